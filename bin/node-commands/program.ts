@@ -13,6 +13,7 @@ import { addUsageCommands } from '../shared-commands/usage-commands.js';
 import { addVersionCommand } from '../shared-commands/version-command.js';
 import { addAuditLogCommand } from './audit.js';
 import { addToolAndDataBundleCommands } from './bundle-commands.js';
+import { addCleanupCommands } from './cleanup-commands.js';
 import { addConfigCommands } from './config.js';
 import { addCopyCommands } from './copy-commands.js';
 import { addCourseCommands } from './course-commands.js';
@@ -39,7 +40,7 @@ const HELP_GROUPS: CommandGroups = {
   'Join or leave a network': ['join', 'rejoin', 'can-stop', 'away', 'drain'],
   'Manage users': ['user', 'course', 'copy', 'audit'],
   'Provide tools and run jobs': ['tool', 'data', 'workflow', 'bundle', 'job', 'pool'],
-  'Store and protect data': ['backup', 'restore', 'storage', 'file-source', 'import', 'export'],
+  'Store and protect data': ['backup', 'restore', 'storage', 'cleanup', 'file-source', 'import', 'export'],
   'Report usage': ['report', 'query'],
   Upgrade: ['version', 'upgrade'],
 };
@@ -85,6 +86,7 @@ Example:
   addVersionCommand(program, 'node', readNodeOptions);
   addBackupCommands(program, { kind: 'node', optionsOf: readNodeOptions });
   addStorageCommands(program, readNodeOptions);
+  addCleanupCommands(program, readNodeOptions);
   addImportCommands(program, readNodeOptions);
   addExportCommand(program, readNodeOptions);
   addUserCommands(program, readNodeOptions);

@@ -2,7 +2,10 @@
  * Derives audit events from the entries that this node writes to account logs. Every change of a permission or a
  * credential is such an entry, so a new route or record kind is audited without code of its own. Pure.
  */
+
+import { logEntrySchemas } from '../../protocol/account/entries.js';
 import type { AccountLogEntry, JsonObject } from '../../protocol/account/entry.js';
+import { DAY_MS } from '../../protocol/deletion/decision.js';
 import type { AuditEvent } from './audit-log.js';
 
 /** Payload fields that hold permissions, as flags or lists of ids. */
@@ -16,6 +19,7 @@ export function deriveAuditEvent({
   type,
   payload,
 }: Pick<AccountLogEntry, 'account' | 'type' | 'payload'>): AuditEvent | undefined {
+  if (type === 'cleanup.applied') return describeCleanup(account, payload);
   const [kind = '', verb] = type.split('.');
   const subject = { action: type, owner: account, kind, id: typeof payload.id === 'string' ? payload.id : undefined };
   if (CREDENTIAL_KINDS.includes(kind) || type === 'account.purged') return { type: 'account', ...subject };
@@ -23,6 +27,13 @@ export function deriveAuditEvent({
   if (changed.length > 0) return { type: 'account', ...subject, details: { changed } };
   const details = kind === 'role' ? { users: extractEntityIds(payload.users) } : extractPermissions(verb, payload);
   return details && { type: 'permission', ...subject, details };
+}
+
+function describeCleanup(owner: string, payload: JsonObject): AuditEvent | undefined {
+  const applied = logEntrySchemas['cleanup.applied'].safeParse(payload).data;
+  if (applied === undefined) return undefined;
+  const { rule, periodMs, histories, datasets } = applied;
+  return { type: 'cleanup', action: rule, owner, details: { days: periodMs / DAY_MS, histories, datasets } };
 }
 
 /** The entity ids in a value or a list of values. */

@@ -22,6 +22,7 @@ export const AUDIT_EVENT_TYPES = [
   'admin',
   'permission',
   'read',
+  'cleanup',
 ] as const;
 export type AuditEventType = (typeof AUDIT_EVENT_TYPES)[number];
 

@@ -19,6 +19,7 @@ import { zipDownloadRoutes } from './histories/archives.js';
 import { historyItemImportExportRoutes } from './histories/content-stores.js';
 import { historyContentsRoutes } from './histories/contents.js';
 import { copyDatasetsRoutes } from './histories/copy-datasets.js';
+import { historyExpiryRoutes } from './histories/expiry.js';
 import { historyRoutes } from './histories/histories.js';
 import { historyExportRoutes } from './histories/history-archives.js';
 import { historyGraphRoutes } from './histories/history-graph.js';
@@ -101,6 +102,7 @@ export const API_ROUTE_MODULES: readonly ApiRouteModuleInstaller[] = [
   userRoutes,
   userApiKeyRoutes,
   apiKeysPageRoutes,
+  historyExpiryRoutes,
   suspectResultsPageRoutes,
   toolCredentialRoutes,
   emailAndTermsRoutes,

@@ -39,6 +39,7 @@ import { accountHomeErrors } from '../network/homes/home-errors.js';
 import { installCourseReturn } from './courses/page-routes.js';
 import { installDirectDownloads } from './entrance/direct-transfers.js';
 import { installInteractiveToolOriginGuard } from './entrance/tool-origin.js';
+import { installHistoryUseTracking } from './histories/expiry.js';
 import { installAuditLogHooks } from './http/audit.js';
 import { cookieOptions, installAuth, isStateChangingRequest } from './http/auth.js';
 import { installBodyParsers } from './http/bodies.js';
@@ -238,6 +239,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   installDirectDownloads(app, context);
   installEmailAndTermsCheck(app, deps);
   if (deps.audit) installAuditLogHooks(app, deps.audit);
+  if (deps.historyUse) installHistoryUseTracking(app, deps.historyUse);
   installFairScheduling(app, clock);
   installImportedIdTranslation(app, deps);
   await deps.web?.register(app, boot);

@@ -129,6 +129,7 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
     }),
     ...createCourseCommandHandlers(domain),
     ...domain.copyCommands,
+    ...domain.cleanupCommands,
     ...createBundleControlCommands(() => neighbours.now.bundles),
     ...createConfigControlHandlers(core.live),
     drain: async (args, ...rest) => {

@@ -444,7 +444,9 @@ function createAccounts(
     new AuditLog({ store: auditStore, clock, log: logger }, { eventsMax: options['audit.eventsMax'] }),
   );
   log.onApplied(({ entries, own }) => {
-    for (const event of own ? entries.map(deriveAuditEvent) : []) if (event !== undefined) void audit.record(event);
+    // An institution also audits what its clean-up rules have done at other homes.
+    const audited = own ? entries : entries.filter((one) => one.type === 'cleanup.applied' && isOwnUser(one.account));
+    for (const event of audited.map(deriveAuditEvent)) if (event !== undefined) void audit.record(event);
   });
   const accounts = lifecycle.add(
     'accounts',

@@ -3,8 +3,10 @@
 import { type AdminActionOnUser, administerUserCall } from '../../protocol/calls/administration.js';
 import { institutionOfAccount, isRoleGroupQuotaLogId } from '../../protocol/trust/institution.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
-import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
+import { FIRST_VERSION_THAT_CLEANS_UP, isAtLeastVersion030 } from '../../protocol/wire/versions.js';
 import { handleRemoteAdminActionOnUser } from '../accounts/administration/user-actions.js';
+import type { CleanupNetwork } from '../accounts/cleanup/cleanup.js';
+import type { AccountHomeManager } from '../network/homes/homes.js';
 import {
   InstitutionLogReplicationTracker,
   type InstitutionLogReplicationTrackerDeps,
@@ -149,4 +151,28 @@ export function createCourseCalls(
     clock: core.runtime.clock,
     log: core.runtime.logger,
   });
+}
+
+export function createCleanupNetwork(
+  { host, members, peers, directory, registration }: NodePeerNetwork,
+  homes: Pick<AccountHomeManager, 'gatherLog'>,
+  separateLogs: { listUnfetched(account: string): readonly unknown[] },
+  follower: Pick<InstitutionLogFollower, 'confirm'>,
+): CleanupNetwork {
+  const institutionNodes = new InstitutionNodeIndex(members);
+  const isSilent = (peer: string) => {
+    const { state = 'serving', routable = false } = peers.status(peer) ?? {};
+    return !routable && !['joined', 'drained', 'revoked'].includes(state) && peers.liveness(peer) !== 'left';
+  };
+  return {
+    isRegistered: () => registration.registered,
+    listSilentMembers: () => members.list().filter(({ peerId }) => peerId !== host.peerId && isSilent(peerId)),
+    listOlderMembers: () => peers.listOlderThan(FIRST_VERSION_THAT_CLEANS_UP).map(({ name }) => name),
+    hasReachableNode: (log) => institutionNodes.nodesOf(log).some((peer) => peers.status(peer)?.routable),
+    confirmRules: (log) => follower.confirm(log),
+    confirm: async (account) =>
+      (await directory.waiting(account)).length === 0 &&
+      (await homes.gatherLog(account)) &&
+      separateLogs.listUnfetched(account).length === 0,
+  };
 }

@@ -34,7 +34,7 @@ import { createToolAndDataBundleServices } from './member-bundles.js';
 import { createNodeDrainProcedure } from './member-drain.js';
 import { createProxyAndFallbackRouting } from './member-failover.js';
 import { createAccountMover, createToolReportingServices } from './member-fit.js';
-import { createCourseCalls, createRemoteUserAdmin } from './member-institutions.js';
+import { createCleanupNetwork, createCourseCalls, createRemoteUserAdmin } from './member-institutions.js';
 import { createJobLendingServices } from './member-lending.js';
 import { createLostNodeAccountLogForwarder } from './member-orphans.js';
 import {
@@ -259,7 +259,8 @@ function createServices(deps: JoinedNodeServicesDeps, network: NodePeerNetwork) 
     router: base.detour.guide,
     jobs: domain.jobs.across,
   });
-  return { ...base, erasures, prefetch, bundles, leaving, lending, orphaned, providing, coordinatorSync };
+  const cleanup = createCleanupNetwork(network, homes, placement.separate, base.institutions.follower);
+  return { ...base, cleanup, erasures, prefetch, bundles, leaving, lending, orphaned, providing, coordinatorSync };
 }
 
 type Services = ReturnType<typeof createServices>;
@@ -342,6 +343,7 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
   readonly placement: Services['placement'];
   readonly erasures: Services['erasures'];
   readonly atWork: Services['atWork'];
+  readonly cleanup: Services['cleanup'];
   readonly waiting: Services['waiting'];
   readonly waitingIds: Services['waitingIds'];
   readonly otherHomes: RemoteAccountReader;
@@ -373,6 +375,7 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
     this.placement = services.placement;
     this.erasures = services.erasures;
     this.atWork = services.atWork;
+    this.cleanup = services.cleanup;
     this.waiting = services.waiting;
     this.waitingIds = services.waitingIds;
     this.otherHomes = services.sharedReads.otherHomes;

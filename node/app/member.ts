@@ -15,6 +15,7 @@ import { COORDINATOR_STORAGE_FAILURE_DOMAIN } from '../../protocol/trust/credent
 import { LIBP2P_PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
 import { canServeImports, FIRST_VERSION_THAT_SERVES_IMPORTS } from '../../protocol/wire/versions.js';
 import type { RemoteUserAdministrationClient } from '../accounts/administration/remote-users.js';
+import type { CleanupNetwork } from '../accounts/cleanup/cleanup.js';
 import type { UserDirectory } from '../accounts/directory.js';
 import type { SignInSite } from '../accounts/vouching/password-rules.js';
 import type { RemotePeekSource } from '../data/datasets/peeks.js';
@@ -73,6 +74,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
   readonly userHomes: RemoteUserAdministrationClient;
   readonly libraryLinks: DataLibraryAccountLogLocator;
   readonly otherHomes: RemoteAccountReader;
+  readonly cleanup: CleanupNetwork;
 
   static async create(deps: JoinedNodeServicesDeps): Promise<MemberNetworkClient> {
     let parts: MemberNodeServices | undefined;
@@ -102,6 +104,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
       clock: deps.core.runtime.clock,
     });
     this.otherHomes = services.otherHomes;
+    this.cleanup = services.cleanup;
   }
 
   start(): Promise<void> {

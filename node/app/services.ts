@@ -23,6 +23,7 @@ import { Invocations } from '../workflows/invocations/invocations.js';
 import { loadWorkflowDefinition } from '../workflows/versions.js';
 import { Workflows } from '../workflows/workflows.js';
 import { createSignInAndNotifyServices } from './account-services.js';
+import { createCleanupServices } from './cleanup-services.js';
 import { createOriginalLookup } from './copy-services.js';
 import type { NodeCore } from './core.js';
 import { createCourseServices } from './course-services.js';
@@ -130,6 +131,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
     ...(await createUserSourceServices(core)),
     ...courseServices,
     publishedResults: reuse.results,
+    ...createCleanupServices(core, { mail, changes: historyServices.changes, siteUrl, isPaused: isDeletionPaused }),
     audit: core.audit,
     fileSourceCatalog: core.fileSourceCatalog,
     imports: createGalaxyImportCommands(core, { histories: historyServices.histories, toolbox, datatypes }),

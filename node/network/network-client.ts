@@ -15,6 +15,7 @@ import type { P2pHost, P2pHostStats } from '../../protocol/runtime/p2p/host.js';
 import type { RemoteUserAdministrationClient } from '../accounts/administration/remote-users.js';
 import type { RemoteAnonymousDataImporter } from '../accounts/anonymous-users.js';
 import type { HomeNodePasswordResetClient } from '../accounts/auth/password-links.js';
+import type { CleanupNetwork } from '../accounts/cleanup/cleanup.js';
 import type { RemoteEnrolmentClient } from '../accounts/courses/enrolments.js';
 import type { RemoteTallyClient } from '../accounts/courses/reports.js';
 import { DelegatingUserDirectory } from '../accounts/current-directory.js';
@@ -119,6 +120,8 @@ export interface NetworkAccountsClient {
     HomeCallClient;
   /** Reaches the institutions of courses and the homes of their participants. Absent on a standalone node. */
   readonly courseCalls?: RemoteEnrolmentClient & RemoteTallyClient;
+  /** Absent on a standalone node. */
+  readonly cleanup?: CleanupNetwork;
   /** Finds the owner of an item at another home, and fetches that account's latest entries. */
   readonly otherHomes: OtherNodeSharedItemAccess;
   /** Administers the institution's users on their home nodes. Absent on a standalone node, like `libraryLinks`. */

@@ -31,6 +31,7 @@ export const HOME_NODE_REDIRECT_SCRIPT_PATH = '/static/galaxy-node/follow.js';
 export const UPLOAD_ERRORS_SCRIPT_PATH = '/static/galaxy-node/uploads.js';
 export const SIGN_IN_RELOAD_SCRIPT_PATH = '/static/galaxy-node/signed-in.js';
 export const API_KEYS_SCRIPT_PATH = '/static/galaxy-node/api-keys.js';
+export const EXPIRY_SCRIPT_PATH = '/static/galaxy-node/expiry.js';
 export const LIST_ROWS_SCRIPT_PATH = '/static/galaxy-node/lists.js';
 export const SHARED_RUNS_SCRIPT_PATH = '/static/galaxy-node/shared-runs.js';
 export const SIGN_IN_SITES_SCRIPT_PATH = '/static/galaxy-node/sign-in-sites.js';

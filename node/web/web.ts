@@ -2,6 +2,7 @@
  * This folder serves the unmodified Galaxy web client and the node's own pages. This file registers their routes and
  * static files. A caller who needs an account for a page is redirected to the client's sign-in page.
  */
+
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
@@ -13,6 +14,7 @@ import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { formatBytes } from '../../protocol/runtime/text/amounts.js';
+import { isUseTracked } from '../accounts/cleanup/history-use.js';
 import { SITE_WELCOME } from '../data/site-welcome.js';
 import type { NodeOptions } from '../options.js';
 import {
@@ -27,6 +29,7 @@ import {
   buildInlineScripts,
   CHARTS_SCRIPT_PATH,
   CLIENT_HOOK_SCRIPT_PATH,
+  EXPIRY_SCRIPT_PATH,
   HOME_NODE_REDIRECT_SCRIPT_PATH,
   HTML_PAGES_SCRIPT_PATH,
   LIST_ROWS_SCRIPT_PATH,
@@ -102,6 +105,7 @@ const VERSIONED = {
   [SIGN_IN_SITES_SCRIPT_PATH]: 'sign-in-sites.js',
   [TOOL_LANDING_SCRIPT_PATH]: 'landing.js',
   [API_KEYS_SCRIPT_PATH]: 'api-keys.js',
+  [EXPIRY_SCRIPT_PATH]: 'expiry.js',
   [LIST_ROWS_SCRIPT_PATH]: 'lists.js',
   [SHARED_RUNS_SCRIPT_PATH]: 'shared-runs.js',
   [ABSENT_PAGES_SCRIPT_PATH]: 'absent-pages.js',
@@ -143,7 +147,8 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
     }
     const title = `Galaxy | ${deps.options.brand || deps.identity.name}`;
     const hasInteractiveTools = deps.options['interactive.enabled'];
-    const page = { title, options: started, scripts: options.scripts ?? [], network, hasInteractiveTools, isReadOnly };
+    const scripts = [...(isUseTracked(request.caller?.view) ? [EXPIRY_SCRIPT_PATH] : []), ...(options.scripts ?? [])];
+    const page = { title, options: started, scripts, network, hasInteractiveTools, isReadOnly };
     reply.header(CSP_HEADER, buildWebClientCsp(Object.values(buildInlineScripts(page))));
     html(reply, renderClientPage(page));
   };

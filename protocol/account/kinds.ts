@@ -4,6 +4,7 @@ import type { JsonObject } from './entry.js';
 import { deepCopyJson } from './json.js';
 import type { AccountLogRecordBase, AccountRecordKindDefinition } from './kind.js';
 import { accountKind, apiKeyKind, revokedSessionKind } from './kinds/account.js';
+import { cleanupClockKind, cleanupItemKind, cleanupNoticeKind, cleanupRuleKind } from './kinds/cleanup.js';
 import { collectionKind } from './kinds/collection.js';
 import { courseRecordKind, enrolmentRecordKind } from './kinds/course.js';
 import { datasetRecordKind } from './kinds/dataset.js';
@@ -74,6 +75,10 @@ export const ACCOUNT_RECORD_KIND_DEFINITIONS = {
   institutionKey: institutionKeyKind,
   course: courseRecordKind,
   enrolment: enrolmentRecordKind,
+  cleanupRule: cleanupRuleKind,
+  cleanupClock: cleanupClockKind,
+  cleanupItem: cleanupItemKind,
+  cleanupNotice: cleanupNoticeKind,
   importedServer: importedServerKind,
   importedAlias: importedAliasKind,
   importedAliasTable: importedAliasTableKind,

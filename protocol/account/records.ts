@@ -80,6 +80,8 @@ export interface AccountView {
   readonly copyGuard?: CopyGuard | undefined;
   /** Returns the histories in which two items have the same number (hid). */
   historiesWithCollisions(): Iterable<string>;
+  /** The number of patches applied to this object, including unsaved ones. Not available on temporary views. */
+  readonly patchCount?: number;
   /** Change tracking for this view. Not available on temporary views. */
   readonly changes?: AccountViewChangeFeed;
   /** Returns the ids of the collections that directly contain a dataset. Not available on temporary views. */

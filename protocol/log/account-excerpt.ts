@@ -18,7 +18,14 @@ import { type AccountLogSummaryRow, accountLogSummaryRowSchema, createJsonPutOp 
 import { MaterialisedAccountView } from './view.js';
 
 /** Kinds whose records read the same without the rest of the account. A dataset, for example, depends on its job. */
-const EXCERPT_KINDS: ReadonlySet<AccountRecordKind> = new Set(['account', 'key', 'identity', 'history', 'invocation']);
+const EXCERPT_KINDS: ReadonlySet<AccountRecordKind> = new Set([
+  'account',
+  'key',
+  'identity',
+  'history',
+  'invocation',
+  'cleanupClock',
+]);
 
 export interface AccountExcerpt {
   view: MaterialisedAccountView;

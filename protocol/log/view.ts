@@ -74,6 +74,7 @@ export interface PersistedAccountViewData {
 
 export class MaterialisedAccountView implements AccountView {
   readonly shownTimes = new FutureUpdateTimeMask();
+  patchCount = 0;
   /** Opens the secrets of records. Without it, as at the coordinator, records show their placeholders. */
   secrets: Pick<AccountSecretSealer, 'openRecord'> | undefined;
   findCopyGuard: (() => CopyGuard | undefined) | undefined;
@@ -313,6 +314,7 @@ export class MaterialisedAccountView implements AccountView {
 
   /** Merges a patch. Returns the record when the patch changed it. */
   apply(patch: AccountRecordPatch, stamp: HybridTimeWriterStamp, applied: number): StampedAccountRecord | undefined {
+    this.patchCount += 1;
     const before = this.storedOf(patch.kind, patch.id);
     const merged = mergeAccountRecordPatch(before, patch, stamp);
     if (merged === before) return undefined;

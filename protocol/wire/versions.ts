@@ -16,6 +16,9 @@ export const FIRST_VERSION_THAT_SERVES_IMPORTS = '0.4.0';
 /** The first version that computes a peek which the log omits. */
 export const FIRST_VERSION_THAT_COMPUTES_PEEKS = '0.5.0';
 
+/** The first version that applies clean-up rules and records the use of histories. */
+export const FIRST_VERSION_THAT_CLEANS_UP = '0.5.0';
+
 /** The first version that supports placement rules, institution logs and ranking successful results above failures. */
 const UPGRADED_VERSION = '0.3.0';
 

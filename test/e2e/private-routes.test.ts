@@ -145,6 +145,7 @@ async function createUncommonObjects(): Promise<void> {
     file_source_instances: (await post<{ uuid: string }>('file_source_instances', source)).uuid,
     credentials: service.id,
     courses: course.id,
+    keep: ownerId('histories'),
     // test/e2e/courses.test.ts opens a course's link with its real secret.
     join: course.id + '0'.repeat(32),
     [`${service.id}/groups`]: credentials.id,

@@ -12,6 +12,7 @@ import { checkNoDataLost, InvariantViolation } from './checks.js';
 import { FILE_INVARIANT_CHECKS } from './file-checks.js';
 import { returnLate } from './incidents/absence.js';
 import { BURST_ROUTES, crashInBurst } from './incidents/burst.js';
+import { applyCleanupRules, CLEANUP_ROUTES } from './incidents/cleanup.js';
 import { abandonDisks, refuseFiles, rehearseOnCopy } from './incidents/disks.js';
 import type { Incident, IncidentScene } from './incidents/incident.js';
 import { useUriElsewhere } from './incidents/moved-uri.js';
@@ -37,6 +38,7 @@ const DRAIN_MS_MAX = 45_000;
 const COLLECTION_MS = 330_000;
 
 const INCIDENTS = {
+  'clean-up': applyCleanupRules,
   'crash in a burst': crashInBurst,
   'copied folder': rehearseOnCopy,
   'dead disks': abandonDisks({ isLocalOnly: false }),
@@ -103,7 +105,7 @@ class CombinationRun implements IncidentScene {
     readonly chance: SimRandom,
   ) {
     this.web = new SimHttpServers(world, {
-      routes: new RegExp(`${ROUTES.source}|${SAME_ID_ROUTES.source}|${BURST_ROUTES.source}`),
+      routes: new RegExp(`${ROUTES.source}|${SAME_ID_ROUTES.source}|${BURST_ROUTES.source}|${CLEANUP_ROUTES.source}`),
       hasGateway: false,
     });
     this.sources = new SameIdSources(world, chance);
@@ -112,7 +114,8 @@ class CombinationRun implements IncidentScene {
 
   async play({ hasStandby, collectsGarbage }: { hasStandby: boolean; collectsGarbage: boolean }): Promise<void> {
     const { world, chance } = this;
-    const incidents = Object.entries(INCIDENTS);
+    const incidents = Object.entries(INCIDENTS).filter(([name]) => name !== 'clean-up');
+    await applyCleanupRules(this);
     if (hasStandby) await this.pair.enrol();
     const promotion = hasStandby ? chance.int(1, EPISODES) : undefined;
     for (let episode = 0; episode < EPISODES; episode++) {

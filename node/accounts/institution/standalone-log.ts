@@ -2,11 +2,13 @@
  * Copies what a node wrote while it was standalone into the log of the institution that it has joined. The entries have
  * to be written again, because the id of a log and the credential of its writer are part of each segment's hash chain.
  */
+
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import { deleteAccountRecordsAndIndexes } from '../../../protocol/erasure/log-rows.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { parseSegmentKey } from '../../../protocol/log/namespaces.js';
 import { type KeyValueStore, parseStoredJson } from '../../../protocol/runtime/store/store.js';
+import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 import type { InstitutionLogLeaseSource } from './institution-lease.js';
 import { isRoleGroupQuotaEntry } from './rights-entries.js';
@@ -50,7 +52,10 @@ async function copy({ self, log, lease }: InstitutionLogMigrationDeps, copied: n
   let count = 0;
   for await (const { type, payload } of entriesInOrder(log, lease.standaloneId)) {
     if (++count <= copied) continue;
-    drafts.push({ type, payload: isRoleGroupQuotaEntry(type) ? { ...payload, importedFrom: self } : payload });
+    // Under its own id, a clean-up rule would replace the institution's, and apply to the users of its other nodes.
+    if (type === 'cleanup_rule.set')
+      drafts.push({ type, payload: { ...payload, id: deriveEntityId(String(payload.id), self) } });
+    else drafts.push({ type, payload: isRoleGroupQuotaEntry(type) ? { ...payload, importedFrom: self } : payload });
     if (drafts.length === ENTRIES_PER_BATCH) await write(count);
   }
   if (count > 0) await write('copied');

@@ -15,6 +15,7 @@ import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { withoutControlCharacters } from '../../../protocol/runtime/text/text.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
+import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
@@ -71,6 +72,8 @@ export const QUEUED_EMAILS_MAX = 1000;
 const RETRY = { firstMs: 30_000, mostMs: 3_600_000 };
 
 export class OutgoingMailQueue implements LifecycleService {
+  /** Reports the id of each message that the mail server has accepted. */
+  readonly accepted = new Listeners<string>();
   private readonly waiting = new Map<string, QueuedMessage>();
   private readonly background: BackgroundTasks;
   /** Ids of the messages that need no further attempt, but are still on disk. */
@@ -91,6 +94,10 @@ export class OutgoingMailQueue implements LifecycleService {
 
   get isOn(): boolean {
     return this.deps.carrier !== undefined;
+  }
+
+  get length(): number {
+    return this.waiting.size;
   }
 
   /** Why the newest delayed message could not be sent, if there is one. */
@@ -211,6 +218,7 @@ export class OutgoingMailQueue implements LifecycleService {
     }
     if (outcome === 'accepted') log.info({ letter: id }, 'e-mail sent');
     else log.warn({ letter: id, reason: outcome, failure: item.failure }, 'gave up sending an e-mail');
+    if (outcome === 'accepted') this.accepted.tell(id);
     // A newer message with the same id may have replaced this one in the meantime.
     if (this.waiting.get(id) !== item) return;
     this.waiting.delete(id);

@@ -13,6 +13,8 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Accounts } from '../accounts.js';
 import type { OutgoingMailQueue } from '../mail/mail.js';
 import {
+  EXPIRED_NOTICE_SOURCE,
+  EXPIRY_NOTICE_SOURCE,
   isNotificationActive,
   NOTIFICATION_CATEGORIES,
   type NotificationPreferences,
@@ -32,6 +34,8 @@ export interface NewNotification {
 
 /** Default lifetime of a notification, as in Galaxy. */
 export const NOTIFICATION_LIFETIME_MS = 180 * 24 * 3_600_000;
+/** A clock that was fast when such a notification was written must not hide it. */
+const UNDATED_SOURCES = [EXPIRY_NOTICE_SOURCE, EXPIRED_NOTICE_SOURCE];
 const PREFERENCE = 'notifications';
 const MAIL_LIFETIME_MS = 3 * 24 * 3_600_000;
 
@@ -84,7 +88,7 @@ export class Notifications {
   shown(view: AccountView): NotificationRecord[] {
     const now = this.deps.clock.now();
     return [...view.list('notification')]
-      .filter((one) => !one.deleted && isNotificationActive(one, now))
+      .filter((one) => !one.deleted && (UNDATED_SOURCES.includes(one.source) || isNotificationActive(one, now)))
       .sort((a, b) => b.createdAt - a.createdAt || (a.id < b.id ? 1 : -1));
   }
 

@@ -34,3 +34,7 @@ export function isNotificationActive(
 ): boolean {
   return publishedAt <= now && (expiresAt === null || expiresAt > now);
 }
+
+/** The sources of the notifications about histories that will expire, and about those that have. */
+export const EXPIRY_NOTICE_SOURCE = 'galaxy_expiry';
+export const EXPIRED_NOTICE_SOURCE = 'galaxy_expired';

@@ -1,5 +1,7 @@
 /** Routes for user notifications, notification preferences and broadcasts: /api/notifications. */
+
 import type { components } from '@galaxyproject/galaxy-api-client';
+import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { NotificationRecord } from '../../../protocol/account/kinds/notification.js';
@@ -9,6 +11,7 @@ import type { BroadcastNotification } from '../../accounts/notifications/broadca
 import { getNotificationPreferences } from '../../accounts/notifications/notifications.js';
 import {
   broadcastNotificationContentSchema,
+  EXPIRY_NOTICE_SOURCE,
   messageNotificationSchema,
   NOTIFICATION_CATEGORIES,
   notificationPreferencesSchema,
@@ -70,6 +73,13 @@ type Uses = 'accounts' | 'notifications' | 'broadcasts' | 'mail' | 'clock';
 export const notificationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { accounts, notifications, broadcasts, mail, clock } = deps;
 
+  /** Seeing a notice of expiry starts its period, so an administrator cannot do that for the user. */
+  const change = (request: FastifyRequest, named: readonly string[], fields: z.output<typeof changes>) => {
+    const { account, view, actingAdmin } = requireSignedInUser(request);
+    const isAllowed = (id: string) => !actingAdmin || view.get('notification', id)?.source !== EXPIRY_NOTICE_SOURCE;
+    return notifications.change(account, named.filter(isAllowed), fields);
+  };
+
   app.get('/api/notifications', async (request): Promise<Schemas['UserNotificationListResponse']> => {
     const { offset = 0, limit } = parseRequestInput(listQuery, request.query);
     // The client also polls this route before sign-in.
@@ -127,14 +137,14 @@ export const notificationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   });
 
   app.put('/api/notifications', async (request): Promise<Schemas['NotificationsBatchUpdateResponse']> => {
-    const { account } = requireSignedInUser(request);
+    requireSignedInUser(request);
     const body = parseRequestInput(z.object({ notification_ids: ids, changes }), request.body);
-    return { updated_count: await notifications.change(account, body.notification_ids, body.changes) };
+    return { updated_count: await change(request, body.notification_ids, body.changes) };
   });
   app.delete('/api/notifications', async (request): Promise<Schemas['NotificationsBatchUpdateResponse']> => {
-    const { account } = requireSignedInUser(request);
+    requireSignedInUser(request);
     const { notification_ids } = parseRequestInput(z.object({ notification_ids: ids }), request.body);
-    return { updated_count: await notifications.change(account, notification_ids, { deleted: true }) };
+    return { updated_count: await change(request, notification_ids, { deleted: true }) };
   });
 
   app.get('/api/notifications/preferences', async (request, reply) => {
@@ -194,15 +204,15 @@ export const notificationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     serializeNotification(requireNotification(requireSignedInUser(request).view, entityIdParam(request.params))),
   );
   app.put('/api/notifications/:id', async (request, reply) => {
-    const { account, view } = requireSignedInUser(request);
+    const { view } = requireSignedInUser(request);
     const { id } = requireNotification(view, entityIdParam(request.params));
-    await notifications.change(account, [id], parseRequestInput(changes, request.body));
+    await change(request, [id], parseRequestInput(changes, request.body));
     return reply.code(204).send();
   });
   app.delete('/api/notifications/:id', async (request, reply) => {
-    const { account, view } = requireSignedInUser(request);
+    const { view } = requireSignedInUser(request);
     const { id } = requireNotification(view, entityIdParam(request.params));
-    await notifications.change(account, [id], { deleted: true });
+    await change(request, [id], { deleted: true });
     return reply.code(204).send();
   });
 };

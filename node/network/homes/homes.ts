@@ -265,8 +265,13 @@ export class AccountHomeManager implements LifecycleService {
 
   /** Fetches and merges the entries that other holders have of an account whose home is this node. */
   async catchUp(account: string): Promise<void> {
-    if (this.deps.leases.current(account) === undefined || this.arrivals.has(account)) return;
-    await this.gathering.bring(account, undefined, this.background.signal);
+    await this.gatherLog(account);
+  }
+
+  /** Like `catchUp`, and returns whether this node now has every entry that a holder has announced. */
+  async gatherLog(account: string): Promise<boolean> {
+    if (this.deps.leases.current(account) === undefined || this.arrivals.has(account)) return false;
+    return (await this.gathering.bring(account, undefined, this.background.signal)).isWhole;
   }
 
   /** Fetches the log of an account that is about to move here from `home`. The account is not served or written. */

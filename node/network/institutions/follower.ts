@@ -137,10 +137,16 @@ export class InstitutionLogFollower implements LifecycleService {
     if (nodesOf(id).every((peer) => peer === self)) return;
     const copy = this.copyOf(id);
     const ours = await log.vector(id);
-    const announced = [...copy.announced.values()].flatMap((vector) => Object.entries(vector));
-    const isBehind = announced.some(([segment, { seq }]) => (ours[segment]?.seq ?? 0) < seq);
     const isUnknown = !copy.isAnswered && Object.keys(ours).length === 0;
-    if (isBehind || isUnknown) throw institutionLogSyncErrors('log-unavailable', { id });
+    if (isBehind(copy, ours) || isUnknown) throw institutionLogSyncErrors('log-unavailable', { id });
+  }
+
+  /** Fetches an institution's log, and returns whether a holder has responded, and none has announced more. */
+  async confirm(id: string): Promise<boolean> {
+    await this.refresh(id, 0);
+    const copy = this.copyOf(id);
+    const isOnlyWriter = this.deps.nodesOf(id).every((peer) => peer === this.deps.self);
+    return (isOnlyWriter || copy.silentSince === undefined) && !isBehind(copy, await this.deps.log.vector(id));
   }
 
   private copyOf(id: string): LogCopyState {
@@ -206,4 +212,9 @@ export class InstitutionLogFollower implements LifecycleService {
       copy.announced.delete(peer);
     }
   }
+}
+
+function isBehind(copy: LogCopyState, ours: VersionVector): boolean {
+  const announced = [...copy.announced.values()].flatMap((vector) => Object.entries(vector));
+  return announced.some(([segment, { seq }]) => (ours[segment]?.seq ?? 0) < seq);
 }

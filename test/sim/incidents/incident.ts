@@ -11,6 +11,8 @@ export interface IncidentScene {
   readonly chance: SimRandom;
   readonly web: SimHttpServers;
   readonly sources: SameIdSources;
+  /** The time for which all machines were off. */
+  readonly offMs: number;
   signUp(node: NodeMachine): Promise<SimResearcher | undefined>;
   setLocalOnly(user: SimResearcher, localOnly: boolean): Promise<void>;
   erase(user: SimResearcher, at: NodeMachine): Promise<void>;

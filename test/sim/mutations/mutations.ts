@@ -216,6 +216,20 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
     edits: [['protocol/blobs/write-refusal.ts', 'this.reason = reason;', '']],
   },
   {
+    name: 'unseen-notice',
+    incident: 'clean-up',
+    breaks: 'nothing is purged early or without its notice',
+    edits: [['node/accounts/cleanup/review.ts', 'isMailed || seenAt != null || deleted', 'true']],
+  },
+  {
+    name: 'hosts-rules',
+    incident: 'clean-up',
+    breaks: 'nothing is purged early or without its notice',
+    edits: [
+      ['node/accounts/cleanup/cleanup.ts', 'const id = institutions.idOf(account);', 'const id = institutions.id;'],
+    ],
+  },
+  {
     name: 'same-id',
     incident: 'moved URI',
     breaks: 'a name means one place',

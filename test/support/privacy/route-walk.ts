@@ -55,6 +55,7 @@ const PATH_VALUES: [before: RegExp, value: string][] = [
   [/\/resumable_upload\/$/, '$upload'],
   [/\/notifications\/(broadcast\/)?$/, '$notification'],
   [/\/api_keys\/$/, '$apiKey'],
+  [/\/cleanup\/keep\/$/, '@history'],
   [/\/courses\/(join\/)?$/, '$course'],
   [/\/credentials\/$/, '$credentials'],
   [/\/credentials\/\$credentials\/groups\/$/, '$credentialGroup'],

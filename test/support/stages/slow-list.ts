@@ -17,6 +17,7 @@ export const SLOW_INTEGRATION_FILES = [
   'sim/rights',
   'sim/controlled-copies',
   'node/import/copies',
+  'sim/cleanup',
   'sim/courses',
   'options/reuse',
   'sim/same-id-sources',

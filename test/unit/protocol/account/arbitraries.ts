@@ -24,6 +24,7 @@ const collection = id(5);
 const job = id(6);
 const time = fc.integer({ min: 0, max: 5 });
 const name = fc.constantFrom('', 'a', 'b', 'ü');
+const cleanupRule = fc.constantFrom('purge-deleted' as const, 'expire-unused' as const);
 const hid = fc.integer({ min: 1, max: 6 });
 const json = fc.jsonValue({ maxDepth: 2 }) as fc.Arbitrary<JsonValue>;
 // Names inherited from `Object.prototype` must work as ordinary field names.
@@ -182,6 +183,32 @@ export const entryPayloadArbitraries: { [T in LogEntryType]: fc.Arbitrary<LogEnt
   'server.imported': fc.record({ id: id(15), hosts: tags }),
   'account.imported': fc.record({ id: account, server: id(15), isReadOnly: fc.boolean() }),
   'datatypes.declared': fc.record({ id: id(15), datatypes: fc.subarray([{ extension: 'plate', parent: 'tabular' }]) }),
+  'cleanup_rule.set': fc.record({
+    id: id(15),
+    name: cleanupRule,
+    setting: fc.option(fc.record({ version: id(15), periodMs: fc.constant(5000), noticeMs: time, setAt: time })),
+  }),
+  'cleanup.counted': fc.record({
+    id: account,
+    reading: fc.record({
+      ...{ epoch: time, serial: time, node: name, storeId: name, countedMs: time, runningMs: time },
+      isMixed: fc.boolean(),
+      isLockedOut: fc.boolean(),
+      tracksUse: fc.boolean(),
+      starts: fc.record({ 'purge-deleted': name, 'expire-unused': name }),
+    }),
+  }),
+  'cleanup.timed': fc.record({
+    timers: fc.dictionary(history, fc.option(fc.record({ state: name, sinceMs: time })), { minKeys: 1, maxKeys: 2 }),
+  }),
+  'cleanup.used': fc.record({ id: history, usedAt: time }),
+  'cleanup.applied': fc.record({
+    rule: cleanupRule,
+    periodMs: fc.constant(5000),
+    histories: fc.tuple(history),
+    datasets: fc.array(dataset, { maxLength: 2 }),
+  }),
+  'cleanup.noticed': fc.record({ id: id(15), histories: optional(fc.tuple(history)), startMs: optional(time) }),
   'alias.created': fc.record({ id: id(15), target: dataset }),
   'alias_table.created': fc.record({
     id: id(15),

@@ -1,0 +1,139 @@
+/** Finds what no clean-up rule may touch in an account. No I/O. The generator yields so that its caller can pause. */
+import { deriveImportedId, type ImportedIdKind } from '../../../protocol/account/imported-ids.js';
+import { isInvocationInProgress } from '../../../protocol/account/kinds/invocation.js';
+import { isAccountReadOnly, listImportedServers } from '../../../protocol/account/read-only.js';
+import {
+  type AccountView,
+  type DatasetRecord,
+  type HistoryRecord,
+  isAnonymousAccount,
+  type WorkflowVersionRecord,
+} from '../../../protocol/account/records.js';
+import { iterateNestedCollections } from '../../data/collections/traversal.js';
+import { isExplicitAccessGrant } from '../../data/sharing/restrictions.js';
+
+export type CleanupExemption = 'published' | 'shared' | 'archived' | 'unfinished work' | 'referenced';
+
+/** Returns the definition of a workflow version, or undefined if parts of it have not arrived. */
+export type WorkflowVersionReader = (view: AccountView, version: WorkflowVersionRecord) => object | undefined;
+
+export interface CleanupExemptions {
+  /** Datasets, and histories with all their datasets. */
+  items: Map<string, CleanupExemption>;
+  /** Histories that must stay because of an item in them. Their other datasets are judged on their own. */
+  containers: Map<string, CleanupExemption>;
+}
+
+const IMPORTED_KINDS: readonly ImportedIdKind[] = [
+  'history',
+  'history_dataset_association',
+  'history_dataset_collection_association',
+  'job',
+  'workflow_invocation',
+];
+
+/** Returns everything in a text that looks like an id here or on a Galaxy server. A needless match only keeps an item. */
+export function findPossibleIds(text: string): string[] {
+  return text.match(/(?<![0-9a-f])(?:[0-9a-f]{16}){1,2}(?![0-9a-f])/g) ?? [];
+}
+
+/** Whether the owner cannot keep anything: the account is disabled, anonymous or still being imported. */
+export function isAccountExempt(view: AccountView): boolean {
+  const owner = view.get('account', view.account);
+  return owner === undefined || owner.deleted || owner.purged || isAnonymousAccount(owner) || isAccountReadOnly(view);
+}
+
+/** Whether a dataset's own permissions open it to other users, whose reads at other nodes leave no trace. */
+export function isDatasetShared(view: AccountView, record: DatasetRecord): boolean {
+  if (record.deleted || record.purged || record.access?.includes(view.account)) return false;
+  return isExplicitAccessGrant(view, record) || (record.manage ?? []).some((role) => role !== view.account);
+}
+
+export function* findCleanupExemptions(
+  view: AccountView,
+  readWorkflow: WorkflowVersionReader,
+): Generator<void, CleanupExemptions> {
+  const items = new Map<string, CleanupExemption>();
+  const containers = new Map<string, CleanupExemption>();
+  for (const history of view.list('history')) {
+    const reason = getOwnExemption(history);
+    if (reason !== undefined) items.set(history.id, reason);
+    yield;
+  }
+  for (const [reason, source] of iterateReferrers(view, readWorkflow)) {
+    const named = findPossibleIds(JSON.stringify(source) ?? '');
+    // The set grows while it is read, with what its members refer to in turn.
+    const ids = new Set(named);
+    // Imported pages and visualisations keep some of the old server's ids, which still lead to their items.
+    for (const server of listImportedServers(view)) {
+      for (const id of named) {
+        for (const kind of IMPORTED_KINDS) ids.add(deriveImportedId(server, kind, id));
+        yield;
+      }
+    }
+    for (const id of ids) {
+      if (items.has(id)) continue;
+      items.set(id, reason);
+      const item = view.get('dataset', id) ?? view.get('collection', id);
+      if (item !== undefined) containers.set(item.history, reason);
+      for (const part of listParts(view, id)) ids.add(part);
+      yield;
+    }
+    yield;
+  }
+  for (const { history, cancelled } of view.openJobs()) if (!cancelled) containers.set(history, 'unfinished work');
+  for (const outer of view.list('collection')) {
+    yield;
+    if (outer.deleted || outer.parent !== undefined || view.get('history', outer.history)?.purged) continue;
+    for (const { elements } of iterateNestedCollections(view, outer)) {
+      for (const { kind, id } of elements) {
+        if (!items.has(id)) items.set(id, 'referenced');
+        // A collection does not keep its own history, since the two go together.
+        const history = view.get(kind, id)?.history ?? outer.history;
+        if (history !== outer.history) containers.set(history, 'referenced');
+        yield;
+      }
+    }
+  }
+  return { items, containers };
+}
+
+function getOwnExemption({ published, importable, sharedWith, archived }: HistoryRecord): CleanupExemption | undefined {
+  if (published) return 'published';
+  if (importable || Object.keys(sharedWith).length > 0) return 'shared';
+  return archived ? 'archived' : undefined;
+}
+
+/** Yields values that contain the ids of exempt items. Earlier revisions count, because users can return to them. */
+function* iterateReferrers(
+  view: AccountView,
+  readWorkflow: WorkflowVersionReader,
+): Iterable<[CleanupExemption, unknown]> {
+  const runningVersions = new Set<string>();
+  for (const { id, params, valuesFrom, cancelled } of view.openJobs())
+    yield ['unfinished work', !cancelled && [id, params, valuesFrom]];
+  for (const run of view.list('invocation')) {
+    if (isInvocationInProgress(run)) runningVersions.add(run.version);
+    yield ['unfinished work', isInvocationInProgress(run) && run];
+  }
+  for (const { outcome, item } of view.list('export')) yield ['unfinished work', outcome === undefined && item];
+  for (const { deleted, history, invocation } of view.list('page'))
+    yield ['referenced', !deleted && [history, invocation]];
+  for (const { page, text } of view.list('pageRevision'))
+    yield ['referenced', !view.get('page', page)?.deleted && text?.join('')];
+  for (const { visualization, config } of view.list('visualizationRevision'))
+    yield ['referenced', !view.get('visualization', visualization)?.deleted && config];
+  for (const version of view.list('workflowVersion')) {
+    const remains = runningVersions.has(version.id) || !view.get('workflow', version.workflow)?.deleted;
+    yield ['referenced', remains && readWorkflow(view, version)];
+  }
+  for (const { deleted, fasta } of view.list('genomeBuild')) yield ['referenced', !deleted && fasta];
+}
+
+/** Returns the ids that a reference to a collection, job or workflow run includes. */
+function listParts(view: AccountView, id: string): string[] {
+  const [job, run] = [view.get('job', id), view.get('invocation', id)];
+  if (job) return findPossibleIds(JSON.stringify([job.inputs, job.outputs, job.outputCollections]));
+  if (run) return findPossibleIds(JSON.stringify([run.history, run.inputs]));
+  return view.get('collection', id)?.elements.map((element) => element.id) ?? [];
+}

@@ -1,0 +1,71 @@
+/** Mails notices, and records that the mail server has accepted them. A message that is only queued starts no notice. */
+import { createDraftEntry } from '../../../protocol/account/entries.js';
+import type { AccountView } from '../../../protocol/account/records.js';
+import { DAY_MS } from '../../../protocol/deletion/decision.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
+import { type OutgoingMailQueue, QUEUED_EMAILS_MAX } from '../mail/mail.js';
+import { buildNoticeMail, type CleanupNotice } from './notices.js';
+
+export interface NoticeMailerDeps {
+  log: Pick<AccountLog, 'append'>;
+  mail: Pick<OutgoingMailQueue, 'isOn' | 'send' | 'length' | 'accepted'>;
+  isLocalOnly(account: string): boolean;
+  siteUrl(): string;
+  clock: Clock;
+  logger: Logger;
+}
+
+const PREFIX = 'cleanup';
+/** For how long the queue tries a message. A notice that has not started by then is queued again. */
+const ATTEMPT_MS = 7 * DAY_MS;
+const ATTEMPTS_MAX = 100_000;
+
+export class NoticeMailer implements LifecycleService {
+  /** The monotonic time at which each notice was last queued. */
+  private readonly queuedAt = new LruCache<string, number>(ATTEMPTS_MAX);
+  private readonly background: BackgroundTasks;
+  private unsubscribe: (() => void) | undefined;
+
+  constructor(private readonly deps: NoticeMailerDeps) {
+    this.background = new BackgroundTasks({ log: deps.logger });
+  }
+
+  async start(): Promise<void> {
+    this.unsubscribe ??= this.deps.mail.accepted.add((message) => {
+      const [prefix, account = '', id = ''] = message.split('-');
+      if (prefix !== PREFIX) return;
+      this.background.run('record a mailed notice', async () => {
+        await this.deps.log.append(account, () => [createDraftEntry('cleanup.noticed', { id, isMailed: true })]);
+      });
+    });
+  }
+
+  async stop(): Promise<void> {
+    this.unsubscribe?.();
+    await this.background.stop();
+  }
+
+  /** Whether `send` would queue the notice. Half of the queue is left to other mail, such as password links. */
+  isDue(notice: string): boolean {
+    const { mail, clock } = this.deps;
+    const sinceMs = clock.monotonic() - (this.queuedAt.get(notice) ?? Number.NEGATIVE_INFINITY);
+    return mail.isOn && mail.length < QUEUED_EMAILS_MAX / 2 && sinceMs >= ATTEMPT_MS;
+  }
+
+  async send(view: AccountView, notice: CleanupNotice): Promise<void> {
+    const { mail, clock } = this.deps;
+    const { account } = view;
+    const to = view.get('account', account)?.email;
+    if (!to || !this.isDue(notice.id)) return;
+    // A mailbox may be outside the institution.
+    const options = { siteUrl: this.deps.siteUrl(), showsNames: !this.deps.isLocalOnly(account) };
+    const message = { id: `${PREFIX}-${account}-${notice.id}`, to, until: clock.now() + ATTEMPT_MS };
+    // The account's log already says what has to be mailed, also after a restart or a move.
+    await mail.send({ ...message, ...buildNoticeMail(view, notice, options) }, { persist: false });
+    this.queuedAt.set(notice.id, clock.monotonic());
+  }
+}

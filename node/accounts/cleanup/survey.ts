@@ -1,0 +1,166 @@
+/**
+ * Lists the histories and datasets to which clean-up rules apply, and decides what is due. No I/O.
+ * Each item has a *state*, a digest that differs after any event that must restart its period. States are compared
+ * instead of times, so the clock of the node that wrote a change does not matter, nor does when the change arrives.
+ */
+import type { CleanupClockReading, CleanupRuleName, CleanupTimer } from '../../../protocol/account/kinds/cleanup.js';
+import { type AccountView, getLastChangeTime, type HistoryRecord } from '../../../protocol/account/records.js';
+import { deriveEntityId } from '../../../protocol/wire/ids.js';
+import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
+import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
+import {
+  type CleanupExemption,
+  findCleanupExemptions,
+  isAccountExempt,
+  isDatasetShared,
+  type WorkflowVersionReader,
+} from './exemptions.js';
+import type { CleanupRules, CleanupSetting } from './rules.js';
+
+export interface CleanupCandidate {
+  kind: 'history' | 'dataset';
+  id: string;
+  rule: CleanupRuleName;
+  setting: CleanupSetting;
+  state: string;
+  /** The stamp of the history's last recorded use. */
+  use: string | undefined;
+  /** The item's timer, if it was started in the present state. */
+  timer: CleanupTimer | undefined;
+  /** The time of the last change or recorded use. Only for display. */
+  lastUsedAt: number;
+}
+
+export interface CleanupSurvey {
+  candidates: CleanupCandidate[];
+  exempt: Partial<Record<CleanupExemption, number>>;
+}
+
+/** Sums up the write times of a history's records. Unlike the latest time, the sum also shows a change that arrives late. */
+class Activity {
+  sum = 0;
+  lastAt = 0;
+
+  add(record: { writtenAt: number; applied: number }): void {
+    this.sum = (this.sum + record.writtenAt) % 2 ** 52;
+    this.lastAt = Math.max(this.lastAt, getLastChangeTime(record));
+  }
+}
+
+export function* surveyAccount(
+  view: AccountView,
+  rules: CleanupRules,
+  starts: CleanupClockReading['starts'] | undefined,
+  readWorkflow: WorkflowVersionReader,
+): Generator<void, CleanupSurvey> {
+  const survey: CleanupSurvey = { candidates: [], exempt: {} };
+  if (isAccountExempt(view) || Object.keys(rules).length === 0) return survey;
+  const { items, containers } = yield* findCleanupExemptions(view, readWorkflow);
+  const inputUse = rules['expire-unused'] ? yield* findInputUse(view) : undefined;
+  const consider = (
+    item: Pick<CleanupCandidate, 'kind' | 'id' | 'rule' | 'lastUsedAt'>,
+    changes: number,
+    exemption: CleanupExemption | undefined,
+  ) => {
+    const { kind, id, rule } = item;
+    const setting = rules[rule];
+    if (setting === undefined) return;
+    if (exemption !== undefined) {
+      survey.exempt[exemption] = (survey.exempt[exemption] ?? 0) + 1;
+      return;
+    }
+    const use = rule === 'expire-unused' ? view.stampOf?.('cleanupItem', id, 'usedAt') : undefined;
+    const deletion = view.stampOf?.(kind, id, 'deleted') ?? '';
+    const state = deriveEntityId(id, rule, setting.version, starts?.[rule] ?? '', deletion, use ?? '', changes);
+    const timer = view.get('cleanupItem', id)?.timer;
+    survey.candidates.push({ ...item, setting, state, use, timer: timer?.state === state ? timer : undefined });
+  };
+
+  for (const history of [...view.list('history')].filter(({ purged }) => !purged)) {
+    const { id, deleted } = history;
+    const activity = inputUse?.get(id) ?? new Activity();
+    const isShared = yield* readHistory(view, history, activity);
+    const exemption = items.get(id) ?? containers.get(id) ?? (isShared && !deleted ? 'shared' : undefined);
+    const usedAt = view.get('cleanupItem', id)?.usedAt ?? 0;
+    const lastUsedAt = Math.max(view.importedUpdateTime?.(id) ?? activity.lastAt, usedAt);
+    // A history is marked as deleted while it is being copied or imported, so each new dataset restarts that period.
+    const changes = deleted ? view.itemIds(id, 'dataset').length : activity.sum;
+    consider(
+      { kind: 'history', id, rule: deleted ? 'purge-deleted' : 'expire-unused', lastUsedAt },
+      changes,
+      exemption,
+    );
+    for (const dataset of iterateHistoryRecords(view, id, 'dataset')) {
+      yield;
+      if (!dataset.deleted || dataset.purged) continue;
+      consider(
+        { kind: 'dataset', id: dataset.id, rule: 'purge-deleted', lastUsedAt: getLastChangeTime(dataset) },
+        0,
+        items.get(id) ?? items.get(dataset.id),
+      );
+    }
+    yield;
+  }
+  return survey;
+}
+
+/** Adds a history and its items to `activity`. Returns whether one of its datasets is shared. */
+function* readHistory(view: AccountView, history: HistoryRecord, activity: Activity): Generator<void, boolean> {
+  let isShared = false;
+  activity.add(history);
+  for (const collection of iterateHistoryRecords(view, history.id, 'collection')) yield activity.add(collection);
+  for (const dataset of iterateHistoryRecords(view, history.id, 'dataset')) {
+    isShared ||= isDatasetShared(view, dataset);
+    yield activity.add(dataset);
+  }
+  return isShared;
+}
+
+/** Returns, by history, the activity of the jobs that ran in it or read from it. */
+function* findInputUse(view: AccountView): Generator<void, Map<string, Activity>> {
+  const activities = new Map<string, Activity>();
+  // Many jobs can read one large collection.
+  const historiesByInput = new Map<string, Set<string | undefined>>();
+  for (const job of view.list('job')) {
+    const histories = new Set([job.history]);
+    const values = (job.valuesFrom ?? []).map((id) => ({ kind: 'dataset' as const, id }));
+    for (const { kind, id } of [...Object.values(job.inputs).flat(), ...values]) {
+      const found = historiesByInput.get(id) ?? new Set([view.get(kind, id)?.history]);
+      const collection = historiesByInput.has(id) ? undefined : view.get('collection', id);
+      if (collection !== undefined) {
+        for (const { history } of iterateCollectionDatasets(view, collection)) yield void found.add(history);
+        historiesByInput.set(id, found);
+      }
+      for (const history of found) if (history !== undefined) histories.add(history);
+      yield;
+    }
+    for (const history of histories) {
+      const activity = activities.get(history) ?? new Activity();
+      activity.add(job);
+      activities.set(history, activity);
+    }
+    yield;
+  }
+  return activities;
+}
+
+/** What happens next to an item, and at which counted time. `delivery` lasts until the notice is mailed or seen. */
+export type CleanupStep = { is: 'start' | 'delivery' } | { is: 'notice' | 'removal'; atMs: number };
+
+export function getNextCleanupStep(view: AccountView, { rule, setting, timer }: CleanupCandidate): CleanupStep {
+  if (timer === undefined) return { is: 'start' };
+  const endMs = timer.sinceMs + setting.periodMs;
+  if (rule === 'purge-deleted') return { is: 'removal', atMs: endMs };
+  if (timer.notice === undefined) return { is: 'notice', atMs: endMs - setting.noticeMs };
+  const startMs = view.get('cleanupNotice', timer.notice)?.startMs;
+  if (startMs === undefined) return { is: 'delivery' };
+  return { is: 'removal', atMs: Math.max(endMs, startMs + setting.noticeMs) };
+}
+
+/** Returns the least time until an item is removed. */
+export function getRemainingMs(view: AccountView, candidate: CleanupCandidate, countedMs: number): number {
+  const step = getNextCleanupStep(view, candidate);
+  const { periodMs, noticeMs } = candidate.setting;
+  if (!('atMs' in step)) return step.is === 'start' ? periodMs : noticeMs;
+  return Math.max(0, step.atMs - countedMs) + (step.is === 'notice' ? noticeMs : 0);
+}

@@ -1,0 +1,84 @@
+/** Lets requests count as use of a history, and users keep the histories that a clean-up rule would delete. */
+
+import type { FastifyInstance } from 'fastify';
+import type { HistoryRecord } from '../../../protocol/account/records.js';
+import { escapeHtml } from '../../../protocol/runtime/text/text.js';
+import { findPossibleIds } from '../../accounts/cleanup/exemptions.js';
+import { type HistoryUse, isUseTracked, listExpiringHistories } from '../../accounts/cleanup/history-use.js';
+import { KEEP_PATH } from '../../accounts/cleanup/notices.js';
+import { isAnonymousCaller, requireSignedInUser } from '../http/auth.js';
+import { renderFormPage, sendFormPage } from '../http/form-page.js';
+import { isPageLoad } from '../http/moved.js';
+import type { ApiRouteModuleInstaller } from '../http/route-file.js';
+import { entityIdParam } from '../http/validation.js';
+
+const PATH_IDS_MAX = 4;
+const VALUES_MAX = 200;
+const VALUE_CHARS_MAX = 200;
+
+/** Every successful request uses the items that it names, so a new route for reading data needs no code of its own. */
+export function installHistoryUseTracking(app: FastifyInstance, use: HistoryUse): void {
+  app.addHook('onSend', (request, reply, _payload, done) => {
+    // `caller` is unset if an earlier hook has already sent the response.
+    const view = request.caller?.view;
+    if ((use.isNeeded || isUseTracked(view)) && reply.statusCode < 400 && !request.is404) {
+      const { params, query, body, caller, routeOptions } = request;
+      // Routes check access to what their path names. Other fields may be ignored, so they count only for the owner.
+      const checked = routeOptions.config?.public
+        ? []
+        : listNamedIds([params, caller?.viewerGrant]).slice(0, PATH_IDS_MAX);
+      use.note(view, { checked, others: isUseTracked(view) ? listNamedIds([query, body]) : [] });
+    }
+    done();
+  });
+}
+
+function listNamedIds(parts: readonly unknown[]): string[] {
+  const values = [...parts];
+  const ids = new Set<string>();
+  for (const value of values) {
+    if (typeof value === 'string') for (const id of findPossibleIds(value.slice(0, VALUE_CHARS_MAX))) ids.add(id);
+    else if (typeof value === 'object' && value !== null && !ArrayBuffer.isView(value) && !('pipe' in value))
+      values.push(...(Array.isArray(value) ? value : Object.values(value)).slice(0, VALUES_MAX - values.length));
+  }
+  return [...ids];
+}
+
+export const historyExpiryRoutes: ApiRouteModuleInstaller = (app, { historyUse }) => {
+  app.get('/api/cleanup/notices', async (request) => {
+    const { view } = requireSignedInUser(request);
+    return [...view.list('cleanupNotice')].flatMap(({ id }) => {
+      const histories = listExpiringHistories(view, id).map((history) => ({ id: history.id, name: history.name }));
+      const { seenAt, deleted = false } = view.get('notification', id) ?? {};
+      return histories.length > 0
+        ? { id, seen: seenAt != null || deleted, histories, keep_url: `${KEEP_PATH}/${id}` }
+        : [];
+    });
+  });
+
+  // A link in an e-mail can only be a GET from another site. Like opening the history, it can only keep data.
+  app.get(`${KEEP_PATH}/:id`, async (request, reply) => {
+    const id = entityIdParam(request.params);
+    if (isAnonymousCaller(request.caller) && isPageLoad(request))
+      return reply.redirect(`/login/start?redirect=${encodeURIComponent(`${KEEP_PATH}/${id}`)}`, 303);
+    const histories = (await historyUse?.keep(requireSignedInUser(request).account, id)) ?? [];
+    return sendFormPage(reply.code(histories.length > 0 ? 200 : 404), renderKeptPage(histories));
+  });
+};
+
+function renderKeptPage(histories: readonly HistoryRecord[]): string {
+  const back = '<p><a href="/">Continue to Galaxy</a></p>';
+  if (histories.length === 0) {
+    const text = 'This link is not for a history of yours. Sign in as the user who got it, and open it again.';
+    return renderFormPage('Nothing was kept', `<p>${text}</p>\n${back}`);
+  }
+  const rows = histories.map(({ id, name, deleted, purged }) => {
+    if (purged) return `<li>${escapeHtml(name)} has already been removed for good.</li>`;
+    const outcome = deleted ? 'stays deleted, because you deleted it yourself' : 'is kept, and counts as used today';
+    return `<li><a href="/histories/view?id=${id}">${escapeHtml(name)}</a> ${outcome}.</li>`;
+  });
+  const kept = histories.filter(({ deleted, purged }) => !deleted && !purged).length;
+  const title = ['Nothing was kept', 'Your history is kept'][kept] ?? `${kept} histories are kept`;
+  const advice = kept > 0 ? '<p>To keep a history for good, archive it.</p>\n' : '';
+  return renderFormPage(title, `<ul>${rows.join('\n')}</ul>\n${advice}${back}`);
+}

@@ -1,0 +1,70 @@
+/** A user keeps histories from expiring, in Chromium, on a node without mail. */
+import { join } from 'node:path';
+import { afterAll, expect, it, onTestFinished } from 'vitest';
+import { TestBrowser } from '../support/chromium.js';
+import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
+import { programPath } from '../support/programs.js';
+import { eventually, getTestPassword, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
+
+const NAME = 'Phage <b>2027</b> [x](y)';
+const scratch = scratchFolder('galaxy-expiry-');
+const lacksBrowser = programPath('chromium') === undefined && process.env.CI !== 'true';
+
+afterAll(async () => {
+  await killAllPrograms();
+  scratch.remove();
+});
+
+it.skipIf(lacksBrowser)('one click keeps a history, and one restores it after a dismissed notice', async () => {
+  const folder = join(scratch.path, 'node');
+  const { url } = await startStandaloneTestNode({ folder, listen: '127.0.0.1:0' });
+  const { visitor, history: current } = await signUpTestUser(url, 'ada');
+  const send = (method: string, path: string, json: object) => visitor.api<{ id: string }>(path, { method, json });
+  await send('PUT', `/api/histories/${current}/publish`, {});
+  const { id } = await send('POST', '/api/histories', { name: NAME });
+  const rule = ['--user', 'ada', '--expire-unused', '8s', '--notice', '5s'];
+  const { stdout } = await runProgramToExit('galaxy-node', ['cleanup', 'set', ...rule, '--data', folder]);
+  expect(stdout).toContain('cannot send e-mail');
+  const isListed = async () => JSON.stringify(await visitor.api('/api/histories')).includes(id);
+  const nextNotice = (last?: string) =>
+    eventually('there is a new notice', async () =>
+      (await visitor.api<{ id: string }[]>('/api/cleanup/notices')).find((notice) => notice.id !== last),
+    );
+  const first = await nextNotice();
+
+  const browser = await TestBrowser.open('expiry');
+  onTestFinished(() => browser.close());
+  const { page } = browser;
+  await browser.signIn(url, 'ada', getTestPassword('ada'));
+  await page.getByText(`Your unused history “${NAME}” will be deleted`).waitFor();
+  await browser.screenshot('banner');
+  await page.getByRole('button', { name: 'Keep it' }).click();
+  await page.getByText(`Your history “${NAME}” is kept.`).waitFor();
+  await browser.screenshot('kept');
+  await nextNotice(first.id);
+  expect(await isListed()).toBe(true);
+
+  await page.reload();
+  await page.getByRole('button', { name: 'Dismiss' }).click();
+  await eventually('the history has expired', async () => !(await isListed()));
+  await page.goto(`${url}/user/notifications`);
+  await page.getByText(`${NAME}: Restore`).waitFor();
+  await browser.screenshot('notification');
+  const [opened] = await Promise.all([
+    browser.context.waitForEvent('page'),
+    page.getByRole('link', { name: 'Restore' }).click(),
+  ]);
+  await opened.getByRole('heading', { name: 'Your history is kept' }).waitFor();
+  await browser.screenshot('restored', opened);
+  expect(await isListed()).toBe(true);
+
+  // The link of an e-mail leads through the sign-in page.
+  await opened.close();
+  await page.goto('about:blank');
+  await browser.context.clearCookies();
+  await page.goto(`${url}/cleanup/keep/${id}`);
+  await page.fill('input[name=login]', 'ada');
+  await page.fill('input[name=password]', getTestPassword('ada'));
+  await page.click('button[name=login]');
+  await page.getByRole('link', { name: NAME }).waitFor();
+});

@@ -1,0 +1,245 @@
+/** Clean-up rules on simulated nodes. The random runs combine them with other features (incidents/cleanup.ts). */
+import { describe, expect, it, onTestFinished } from 'vitest';
+import type { MailMessage } from '../../../node/accounts/mail/mail.js';
+import type { CleanupDryRun, CleanupStatus } from '../../../node/commands/cleanup.js';
+import { DAY_MS } from '../../../protocol/deletion/decision.js';
+import { getFirstHistoryId, SimScenarioDriver } from '../../sim/mutations/scenario.js';
+import { SimHttpServers } from '../../sim/web.js';
+import { SimCluster } from '../../sim/world.js';
+import { createTimedSimApiClient } from '../../support/scene-api.js';
+
+const MINUTE_MS = 60_000;
+const RULES = { purgeDeleted: '2min', expireUnused: '4min', notice: '2min', force: true };
+
+async function setUp(nodes: number) {
+  const world = await SimCluster.create({ seed: 'clean-up', nodes });
+  onTestFinished(() => world.end());
+  const scene = new SimScenarioDriver(world, new SimHttpServers(world));
+  await world.found();
+  const home = scene.node('Uppsala');
+  const ada = await scene.user('ada', home);
+  const account = ada.account as string;
+  const [history, dataset] = [getFirstHistoryId(ada), await scene.dataset(ada, 'twelve byte\n')];
+  const client = await createTimedSimApiClient(scene, ada);
+  const serving = () => world.nodes.find((node) => node.isHomeOf(account)) ?? home;
+  const call = async (method: string, path: string, body?: object, at = serving()) => {
+    const response = await client(at, method, path, body);
+    expect(response.status, JSON.stringify(response.body)).toBeLessThan(300);
+    return response.body;
+  };
+  const view = () => world.until(serving().parts.log.view(account));
+  const notices = async () => (await call('GET', '/api/notifications')) as unknown as { id: string; source: string }[];
+  return {
+    ...{ world, scene, home, ada, account, history, dataset, call, view, notices, client },
+    command: <T>(name: string, args = {}) => world.until(home.command(`cleanup-${name}`, args)) as Promise<T>,
+    pass: (minutes: number) => world.pass(minutes * MINUTE_MS),
+    setDeleted: (deleted: boolean, at = serving()) =>
+      call('PUT', `/api/histories/${history}/contents/${dataset}`, { deleted }, at),
+    async see() {
+      const ids = (await notices()).map(({ id }) => id);
+      await call('PUT', '/api/notifications', { notification_ids: ids, changes: { seen: true } });
+    },
+    /** Reads the log, because a request would count as use. */
+    async stateOf(id: string) {
+      const now = await view();
+      const { purged, deleted } = now.get('history', id) ?? now.get('dataset', id) ?? {};
+      return purged ? 'purged' : deleted ? 'deleted' : 'kept';
+    },
+  };
+}
+
+describe('purge-deleted', () => {
+  it('counts from when it is switched on, is not restarted by the same command, and is audited', async () => {
+    const { world, home, account, dataset, command, pass, setDeleted, stateOf } = await setUp(1);
+    await setDeleted(true);
+    await pass(3);
+    await command('set', RULES);
+    await pass(1.9);
+    await command('set', RULES);
+    expect(await stateOf(dataset)).toBe('deleted');
+    await pass(0.5);
+    expect(await stateOf(dataset)).toBe('purged');
+    expect(await world.until(home.services.core.audit.find({ limit: 9, types: ['cleanup'] }))).toMatchObject([
+      { action: 'purge-deleted', owner: account, details: { datasets: [dataset] } },
+    ]);
+  });
+
+  it('goes on after an outage and a move, and starts again after a restore', async () => {
+    const { world, scene, home, ada, dataset, command, pass, setDeleted, stateOf } = await setUp(2);
+    await command('set', { purgeDeleted: '10min', force: true });
+    await setDeleted(true);
+    await pass(9);
+    scene.putBack(home, home.backUp());
+    home.rejoin();
+    await scene.restart(home);
+    await pass(6);
+    for (const machine of world.machines) machine.kill();
+    await world.pass(20 * DAY_MS);
+    for (const machine of [world.coordinator, ...world.nodes]) await scene.restart(machine);
+    await pass(1);
+    await scene.rehome(ada, scene.node('Freiburg'));
+    await pass(2.5);
+    expect(await stateOf(dataset)).toBe('deleted');
+    await pass(4);
+    expect(await stateOf(dataset)).toBe('purged');
+  });
+
+  it('waits for members that are cut off, where the owner restores the dataset at a temporary home', async () => {
+    const { world, scene, home, dataset, command, pass, setDeleted, stateOf } = await setUp(3);
+    await command('set', RULES);
+    await setDeleted(true);
+    await pass(0.3);
+    const mends = world.nodes.slice(1).map((node) => scene.cutOff(node, [home, world.coordinator]));
+    await pass(1);
+    await setDeleted(false, scene.node('Lyon'));
+    await pass(3);
+    expect(await stateOf(dataset)).toBe('deleted');
+    expect((await command<CleanupStatus>('show')).warnings.join()).toContain('Lyon');
+    for (const mend of mends) mend();
+    await pass(3);
+    expect(await stateOf(dataset)).toBe('kept');
+  });
+
+  it('counts no time while nobody can sign the user in', async () => {
+    const { world, scene, home, ada, account, dataset, command, pass, setDeleted, stateOf } = await setUp(2);
+    await setDeleted(true);
+    const payload = { id: account, state: 'active', source: 'ldap', subject: '', handle: '', granted: [] };
+    await world.until(home.services.core.institutions.append(() => [{ type: 'vouched_user.saved', payload }]));
+    await scene.rehome(ada, scene.node('Freiburg'));
+    await command('set', RULES);
+    await pass(0.3);
+    await world.until(home.stop());
+    await pass(3);
+    await scene.restart(home);
+    await pass(1);
+    expect(await stateOf(dataset)).toBe('deleted');
+    await pass(2);
+    expect(await stateOf(dataset)).toBe('purged');
+  });
+
+  it("is suspended by a standalone node's restore, and does not reach the institution that the node joins", async () => {
+    const { world, scene, dataset, command, pass, setDeleted, stateOf } = await setUp(1);
+    await setDeleted(true);
+    const lab = world.addNode({ institution: 'Uppsala' });
+    const set = () => world.until(lab.command('cleanup-set', { purgeDeleted: '5s', force: true }));
+    await scene.restart(lab);
+    await set();
+    scene.putBack(lab, lab.backUp());
+    lab.rejoin();
+    await scene.restart(lab);
+    expect(await world.until(lab.command('cleanup-show'))).toMatchObject({ rules: [{ isSuspended: true }] });
+    expect(await set()).toMatchObject({ rules: [{ isSuspended: false }] });
+    await command('set', { purgeDeleted: '90' });
+    await world.until(world.join(lab));
+    await pass(0.5);
+    expect(await command('show')).toMatchObject({ rules: [{ days: 90, isSuspended: false }] });
+    await pass(0.5);
+    expect(await stateOf(dataset)).toBe('deleted');
+  });
+
+  it('purges a large history in batches, and stops when its owner restores it', async () => {
+    const { home, account, history, dataset, call, command, pass, view, stateOf } = await setUp(1);
+    for (let count = 0; count < 160; count++)
+      await call('POST', `/api/histories/${history}/contents`, { source: 'hda', content: dataset });
+    await call('DELETE', `/api/histories/${history}`);
+    await command('set', RULES);
+    const stop = home.parts.log.onApplied(({ entries }) => {
+      if (entries.some(({ type }) => type === 'cleanup.applied'))
+        void home.services.domain.histories.undelete(account, history);
+    });
+    await pass(3);
+    stop();
+    expect([...(await view()).list('dataset')].filter(({ purged }) => purged)).toHaveLength(50);
+    await call('DELETE', `/api/histories/${history}`);
+    await pass(2.4);
+    expect(await stateOf(history)).toBe('purged');
+    expect((await view()).usage().bytes).toBe(0);
+  });
+});
+
+describe('expire-unused', () => {
+  it('starts a notice only when the mail server has accepted it, and its link restores the history', async () => {
+    const { world, home, history, call, command, pass, stateOf } = await setUp(1);
+    const { mail } = home.services.domain;
+    await world.until(mail.use({ carry: () => Promise.reject(new Error('the mail server is down')) }));
+    await command('set', RULES);
+    await pass(6);
+    const letters: MailMessage[] = [];
+    await world.until(mail.use({ carry: async (letter) => (letters.push(letter) ? 'accepted' : 'refused') }));
+    await pass(1.9);
+    expect(await stateOf(history)).toBe('kept');
+    await pass(0.6);
+    expect(await stateOf(history)).toBe('deleted');
+    expect(letters).toHaveLength(1);
+    await call('GET', /\/cleanup\S+/.exec(letters[0]?.text ?? '')?.[0] ?? '');
+    await pass(3);
+    expect(await stateOf(history)).toBe('kept');
+  });
+
+  it('takes a download, a copy and a job input as use, but not a list or a rejected request', async () => {
+    const { scene, home, history, dataset, call, command, pass, see, stateOf } = await setUp(1);
+    const stranger = await createTimedSimApiClient(scene, await scene.user('bea', home));
+    const { id: other } = await call('POST', '/api/histories', { name: 'other' });
+    await command('set', RULES);
+    const inputs = { input1: { src: 'hda', id: dataset } };
+    for (const use of [
+      () => call('GET', `/api/datasets/${dataset}/display?to_ext=txt`),
+      () => call('POST', `/api/histories/${other}/contents`, { source: 'hda', content: dataset }),
+      () => call('POST', '/api/tools', { tool_id: 'cat1', history_id: other, inputs }),
+      async () => {
+        await call('GET', '/api/histories');
+        await stranger(home, 'GET', `/api/histories?ignored=${history}`);
+        expect((await stranger(home, 'GET', `/api/histories/${history}`)).status).toBeGreaterThanOrEqual(400);
+      },
+    ]) {
+      await call('GET', `/api/histories/${other}`);
+      await pass(2.5);
+      await see();
+      await pass(1);
+      expect(await stateOf(history)).toBe('kept');
+      await use();
+    }
+    await pass(1.5);
+    expect(await stateOf(history)).toBe('deleted');
+  });
+
+  it('remembers a use while the disk is full, and withdraws its notices when it is switched off', async () => {
+    const { home, history, call, command, pass, see, notices, stateOf } = await setUp(1);
+    await command('set', RULES);
+    await pass(2.5);
+    await see();
+    await pass(1);
+    home.isFull = true;
+    await call('GET', `/api/histories/${history}`);
+    await pass(0.1);
+    home.isFull = false;
+    await pass(4);
+    expect([await stateOf(history), (await notices()).length]).toEqual(['kept', 1]);
+    await command('off');
+    await pass(0.1);
+    expect(await notices()).toEqual([]);
+  });
+});
+
+it('a dry run counts a file only if nothing else needs it, and changes nothing', async () => {
+  const { world, scene, home, account, dataset, command, setDeleted } = await setUp(1);
+  await setDeleted(true);
+  const before = await world.until(home.parts.log.vector(account));
+  const run = () => command<CleanupDryRun>('dry-run', { purgeDeleted: '30' });
+  expect(await run()).toMatchObject({
+    items: [{ id: dataset, bytes: 12, remainingDays: 30 }],
+    totals: { 'purge-deleted': { datasets: 1, freedBytes: 12, idleBytes: 0 } },
+  });
+  await scene.dataset(await scene.user('bea', home), 'twelve byte\n');
+  expect((await run()).totals['purge-deleted']).toMatchObject({ datasets: 1, freedBytes: 0 });
+  expect(await world.until(home.parts.log.vector(account))).toEqual(before);
+  expect(await command('show')).toEqual({ rules: [], warnings: [] });
+  for (const [args, code] of [
+    [{}, 'no-rule'],
+    [{ purgeDeleted: '6m' }, 'bad-period'],
+    [{ purgeDeleted: '0' }, 'bad-period'],
+    [{ purgeDeleted: '1h' }, 'too-short'],
+    [{ expireUnused: '7', notice: '7' }, 'bad-notice'],
+  ] as const)
+    await expect(command('set', args)).rejects.toMatchObject({ code: `cleanup/${code}` });
+});
