@@ -3,12 +3,10 @@
  * Large content goes through the `age` program if it is installed, which is many times faster but takes time to start.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { open } from 'node:fs/promises';
 import { buffer, text } from 'node:stream/consumers';
 import { armor, Decrypter, Encrypter, generateX25519Identity, identityToRecipient } from 'age-encryption';
-import { describeError } from '../../runtime/errors.js';
 import { BLOB_CHUNK_BYTES } from '../../wire/limits.js';
-import { type BackupDeps, BackupSourceFileReadError, readFileInPieces, writeSynced } from './copying.js';
+import { type BackupDeps, BackupSourceFileReadError, readFileInPieces } from './copying.js';
 import { backupErrors } from './errors.js';
 
 /** A private key, which age calls an identity, with its public key. */
@@ -21,6 +19,11 @@ const KILL = { killSignal: 'SIGKILL' } as const;
 const TRIAL_MS_MAX = 30_000;
 /** The deadline only catches a hung program: it allows an hour, and 100 kB a second. */
 const getDeadlineMs = (bytes: number) => Math.min(2 ** 31 - 1, 3_600_000 + Math.ceil(bytes / 100));
+
+/** Returns the least size of an age file: a header for one X25519 key, a nonce, and a tag for each 64 KiB. */
+export function getEncryptedSize(size: number): number {
+  return 168 + 16 + size + 16 * Math.max(1, Math.ceil(size / 65_536));
+}
 
 /**
  * Extracts the keys from a file that `age-keygen` wrote.
@@ -68,35 +71,35 @@ export async function isAgeProgramUsable(): Promise<boolean> {
 export class AgeFiles {
   private trial: Promise<boolean> | undefined;
 
-  constructor(private readonly deps: Pick<BackupDeps, 'disk' | 'signal'>) {}
+  constructor(private readonly deps: Pick<BackupDeps, 'signal'>) {}
 
-  /** Creates and syncs `file`. Each part of `content` is used up before the next is requested. */
-  async encrypt(recipient: string, content: AsyncIterable<Uint8Array>, size: number, file: string): Promise<void> {
-    if (!(await this.hasProgram()))
-      return writeSynced(this.deps, file, await createEncrypter(recipient).encrypt(toWebStream(content)));
-    const output = await open(file, 'wx', 0o600);
-    try {
-      const child = spawn('age', ['-r', recipient], { stdio: ['pipe', output.fd, 'pipe'], ...this.limits(size) });
-      const ended = waitForExit(child);
-      let writeError: unknown;
-      let written = 0;
-      try {
-        for await (const part of content) {
-          writeError = await new Promise((resolve) => child.stdin?.write(part, resolve));
-          if (writeError) break;
-          written += part.length;
-        }
-      } finally {
-        child.stdin?.end();
-        await ended;
+  /** Yields the encrypted form of about `size` bytes. Each part of `content` is used up before the next is requested. */
+  async *encrypt(recipient: string, content: AsyncIterable<Uint8Array>, size: number): AsyncGenerator<Uint8Array> {
+    if (!(await this.hasProgram())) return yield* await createEncrypter(recipient).encrypt(toWebStream(content));
+    const child = spawn('age', ['-r', recipient], this.limits(size));
+    const ended = waitForExit(child);
+    const bytes = { sent: 0, received: 0 };
+    const feed = async () => {
+      for await (const part of content) {
+        bytes.sent += part.length;
+        if (await new Promise((resolve) => child.stdin.write(part, resolve))) return;
       }
+    };
+    const fed = feed().finally(() => child.stdin.end());
+    const settled = Promise.allSettled([fed, ended]);
+    try {
+      for await (const part of child.stdout as AsyncIterable<Buffer>) {
+        bytes.received += part.length;
+        yield part;
+      }
+      await fed;
+      const reason = await ended;
       this.deps.signal.throwIfAborted();
-      const reason = (await ended) ?? (writeError ? describeError(writeError) : undefined);
       if (reason !== undefined) throw createProgramError(reason);
-      await output.datasync();
-      if ((await output.stat()).size <= written) throw createProgramError('its output is too short');
+      if (bytes.received < getEncryptedSize(bytes.sent)) throw createProgramError('its output is too short');
     } finally {
-      await output.close();
+      child.kill('SIGKILL');
+      await settled;
     }
   }
 

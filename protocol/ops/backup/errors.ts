@@ -177,6 +177,11 @@ export const backupErrors = defineErrors('backup', {
     say: '{target} is encrypted to {recipient}, but with a backup-encryption.json that the data folder no longer has.',
     mend: 'Back up to a new folder. The private key still restores the backups in this one.',
   },
+  'no-scratch': {
+    kind: 'unavailable',
+    say: "The stopped server's database cannot be opened through a temporary copy in {folder}: {reason}.",
+    mend: 'Free some space there, or set TMPDIR to another folder.',
+  },
   'no-bucket': {
     kind: 'bad-request',
     say: '--skip-bucket would omit the only copy of the user files, because this coordinator does not use a bucket.',

@@ -5,15 +5,16 @@
 import { rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { BlobRef } from '../../blobs/blob.js';
+import { splitIntoChunks } from '../../blobs/chunker.js';
 import { getErrnoCode } from '../../blobs/disk.js';
 import { type Blake3, createBlake3 } from '../../runtime/blake3.js';
 import { BLOB_CHUNK_BYTES } from '../../wire/limits.js';
-import { type AgeFiles, encryptBytes } from './age.js';
+import { type AgeFiles, encryptBytes, getEncryptedSize } from './age.js';
 import {
   type BackupDeps,
-  BackupSourceFileReadError,
   readFileInPieces,
   StreamingBlobHasher,
+  writeSynced,
   writeVerifiedBlobFile,
 } from './copying.js';
 import { type BackupFileWriter, BackupObjectListing } from './target-files.js';
@@ -107,7 +108,7 @@ export class EncryptedObjects implements BackupObjects {
   }
 
   async has(name: string, size = 0): Promise<boolean> {
-    return this.isListed(name) && (await sizeOf(this.fileOf(name))) > size;
+    return this.isListed(name) && (await sizeOf(this.fileOf(name))) >= getEncryptedSize(size);
   }
 
   async putBytes(name: string, bytes: Buffer): Promise<void> {
@@ -118,15 +119,19 @@ export class EncryptedObjects implements BackupObjects {
 
   putBlob(name: string, ref: BlobRef, content: Content, onBytes: OnBytes): Promise<boolean> {
     const { writer, age, recipient } = this.deps;
+    const [hash, checksum] = [new StreamingBlobHasher(), startChecksum(name)];
+    // The checksum is taken on the way to the disk, so that `verify` also finds a faulty write.
+    async function* encrypted() {
+      for await (const part of splitIntoChunks(age.encrypt(recipient, hash.through(content, onBytes), ref.size))) {
+        checksum.update(part);
+        yield part;
+      }
+    }
     return writer.place(async (file) => {
-      const hash = new StreamingBlobHasher();
-      await age.encrypt(recipient, hash.through(content, onBytes), ref.size, file);
+      await writeSynced(this.deps, file, encrypted());
       if (!hash.is(ref)) return undefined;
       await this.removeOutdated(name);
-      // A failure to read the new file is the target's, and must not be taken for damage to the blob.
-      return this.computePath(name, file).catch((error: unknown) => {
-        throw error instanceof BackupSourceFileReadError ? error.cause : error;
-      });
+      return this.pathWith(name, checksum);
     });
   }
 
@@ -137,7 +142,12 @@ export class EncryptedObjects implements BackupObjects {
   /** @throws `BackupSourceFileReadError` */
   async matchesChecksum(name: string): Promise<boolean> {
     const file = this.fileOf(name);
-    return (await this.computePath(name, file)) === file;
+    const checksum = startChecksum(name);
+    for await (const part of readFileInPieces(file, BLOB_CHUNK_BYTES, { reusesBuffer: true })) {
+      this.deps.signal.throwIfAborted();
+      checksum.update(part);
+    }
+    return this.pathWith(name, checksum) === file;
   }
 
   /** A truncated file's replacement has another checksum, so it would not overwrite that file. */
@@ -147,15 +157,6 @@ export class EncryptedObjects implements BackupObjects {
 
   private find(name: string): string | undefined {
     return this.listing.find(name, name.length + SUFFIX_CHARS);
-  }
-
-  private async computePath(name: string, file: string): Promise<string> {
-    const checksum = startChecksum(name);
-    for await (const part of readFileInPieces(file, BLOB_CHUNK_BYTES, { reusesBuffer: true })) {
-      this.deps.signal.throwIfAborted();
-      checksum.update(part);
-    }
-    return this.pathWith(name, checksum);
   }
 
   private pathWith(name: string, checksum: Blake3): string {

@@ -5,7 +5,8 @@
  *
  * The folder is not locked, because a nightly backup must not block a service from starting. The backup aborts instead.
  */
-import { copyFile, mkdir, readdir, rm, stat, symlink } from 'node:fs/promises';
+import { copyFile, lstat, mkdir, readdir, rm, stat, symlink } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { BlobRef } from '../../blobs/blob.js';
 import type { ObjectStorageClient } from '../../blobs/bucket-storage.js';
@@ -13,6 +14,8 @@ import { getErrnoCode } from '../../blobs/disk.js';
 import { blobErrors } from '../../blobs/errors.js';
 import { DataFolder } from '../../runtime/data-folder.js';
 import { describeError } from '../../runtime/errors.js';
+import { getProcessStartTime, isLockOwnerAlive } from '../../runtime/process-lock.js';
+import { randomHex } from '../../runtime/random.js';
 import { assertStoreIntact } from '../../runtime/store/store.js';
 import { type KeyValueStoreSnapshot, openOfflineStoreSnapshot } from '../../runtime/store/store-snapshots.js';
 import { type BackupDeps, BackupSourceFileReadError, isCausedByFullDisk } from './copying.js';
@@ -29,6 +32,22 @@ export interface OfflineBackupSourceOptions {
   /** Path for the scratch copy of the store. It must not exist yet. */
   scratch: string;
   bucket: ObjectStorageClient | undefined;
+}
+
+/** Returns a path in the system's temporary folder, and removes what killed backups of `folder` have left there. */
+export async function prepareLocalScratch({ random }: Pick<BackupDeps, 'random'>, folder: DataFolder): Promise<string> {
+  const prefix = `galaxy-backup-${folder.info.peerId}-`;
+  for (const name of (await readdir(tmpdir()).catch(() => [])).filter((one) => one.startsWith(prefix))) {
+    const [pid, started = ''] = name.slice(prefix.length).split('-');
+    const path = join(tmpdir(), name);
+    // Any user can create such a name.
+    const isOwn = (await lstat(path).catch(() => undefined))?.uid === process.geteuid?.();
+    if (isOwn && !isLockOwnerAlive({ pid: Number(pid), started })) await rm(path, { recursive: true, force: true });
+  }
+  return join(
+    tmpdir(),
+    prefix + [process.pid, getProcessStartTime(process.pid) ?? 'x', randomHex(random, 8)].join('-'),
+  );
 }
 
 export function createOfflineBackupSource(

@@ -3,16 +3,16 @@
  * ordinary files, takes the snapshot, re-copies changed files, copies pending uploads, the store and its blobs, and
  * finally commits the snapshot. See docs/design/decisions/041-backups.md and 130-incremental-encrypted-backups.md.
  */
-import { lstat, readdir, readFile, realpath, rm, stat } from 'node:fs/promises';
+import { lstat, readFile, realpath, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join, resolve, sep } from 'node:path';
 import type { ObjectStorageClient } from '../../blobs/bucket-storage.js';
+import { getErrnoCode } from '../../blobs/disk.js';
 import { getStorageRoot, listAddedFolders } from '../../blobs/location-file.js';
 import { listBlobFolders } from '../../blobs/shared-folder.js';
 import { DataFolder } from '../../runtime/data-folder.js';
 import { describeError, isDomainError } from '../../runtime/errors.js';
 import { packageVersion } from '../../runtime/package.js';
-import { randomHex } from '../../runtime/random.js';
 import { isMigrationRollbackInProgress } from '../../runtime/store/migrations/rollback-copy.js';
 import {
   LEVELDB_FOLDER_NAME,
@@ -37,7 +37,7 @@ import { recordBackupTarget, recordJournalPosition } from './record.js';
 import { openOnlineBackupSource } from './running-source.js';
 import { type BackupSnapshot, backupSnapshotSchema } from './snapshot.js';
 import type { BackupSource } from './source.js';
-import { createOfflineBackupSource } from './stopped-source.js';
+import { createOfflineBackupSource, prepareLocalScratch } from './stopped-source.js';
 import {
   type ChainedSnapshot,
   type CopiedStore,
@@ -140,18 +140,6 @@ async function realPathOf(path: string): Promise<string> {
   return realpath(full).catch(async () => join(await realPathOf(dirname(full)), basename(full)));
 }
 
-/** Returns a path for the scratch copy of a stopped store. That copy is not encrypted, so it stays out of such a target. */
-async function prepareScratch({ random }: BackupDeps, target: BackupTarget): Promise<string> {
-  if (!target.isEncrypted) return target.scratch();
-  const prefix = `galaxy-backup-${target.naming.blind(target.path).slice(0, 16)}-`;
-  // The target is locked, so these are leftovers of a killed backup. Any user can create such a name, though.
-  for (const name of await readdir(tmpdir()).catch(() => [])) {
-    const path = join(tmpdir(), name);
-    if (name.startsWith(prefix) && (await lstat(path)).uid === process.geteuid?.()) await rm(path, { recursive: true });
-  }
-  return join(tmpdir(), prefix + randomHex(random, 8));
-}
-
 async function withSource(deps: BackupDeps, target: BackupTarget, options: BackupOptions): Promise<BackupResult> {
   const { folder } = options;
   const running = DataFolder.running(folder.path);
@@ -161,7 +149,8 @@ async function withSource(deps: BackupDeps, target: BackupTarget, options: Backu
   if (isMigrationRollbackInProgress(folder)) throw backupErrors('half-a-store', { folder: folder.path });
   // Throws for a store of a newer format, in which this version might miss references to files.
   readFormatVersions(folder);
-  const scratch = await prepareScratch(deps, target);
+  // The scratch copy of a stopped store is not encrypted, so it stays out of an encrypted target.
+  const scratch = await (target.isEncrypted ? prepareLocalScratch(deps, folder) : target.scratch());
   const source = running
     ? await openOnlineBackupSource(deps, folder.path)
     : createOfflineBackupSource(deps, {
@@ -309,7 +298,10 @@ class Backup {
     const onBytes = createProgressCounter(deps, 'copying keys, tools and other files', 0);
     const root = this.options.folder.path;
     let entries = await backUpFolderFiles(deps, target, { root, from: [''], known, onBytes });
-    const { takenAt, underWay, cursor } = await this.source.freeze();
+    const { takenAt, underWay, cursor } = await this.source.freeze().catch((cause: unknown) => {
+      const isLocal = target.isEncrypted && !this.source.isRunning && !isDomainError(cause) && getErrnoCode(cause);
+      throw isLocal ? backupErrors('no-scratch', { folder: tmpdir(), reason: describeError(cause) }, { cause }) : cause;
+    });
     for (let walks = 1; ; walks++) {
       const last = entries;
       entries = await backUpFolderFiles(deps, target, { root, from: [''], known: last, onBytes });

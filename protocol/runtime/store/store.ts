@@ -36,6 +36,7 @@ import { readRowBatches } from './row-batches.js';
 import {
   type LevelDbIntegrityCheckOptions,
   removeLevelDbChecksumFile,
+  verifyLevelDbTableChecksums,
   writeLevelDbChecksumFile,
 } from './store-check.js';
 import { getLevelDbErrorCode, getRootCause, keyValueStoreErrors, toStoreWriteError } from './store-errors.js';
@@ -91,7 +92,7 @@ export interface KeyValueStore {
    * Rewrites the store's files without deleted rows. For the namespaces in `personalKeys`, deleted keys are removed
    * from metadata files too. Unless `keepsJournal` is set, they also leave the change journal, and the next backup is
    * a full one, without the deleted rows. Concurrent calls run in turn.
-   * @throws `store/failed` while a snapshot is open
+   * @throws `store/failed` while a snapshot is open, `store/damaged`
    */
   compact?(personalKeys: readonly string[], options?: { keepsJournal: boolean }): Promise<void>;
   /**
@@ -277,6 +278,9 @@ export class LevelStore implements KeyValueStore {
   }
 
   private async rewriteFiles(personalKeys: readonly string[], keepsJournal: boolean): Promise<void> {
+    // LevelDB would copy a damaged value into a table with valid checksums, where no backup could detect it.
+    const reason = await verifyLevelDbTableChecksums(this.folder, new AbortController().signal, () => {});
+    if (reason !== undefined) throw keyValueStoreErrors('damaged', { folder: this.folder, reason });
     if (!keepsJournal) await this.journal.clear(() => this.commit([{ ...LAST_WRITE_BATCH_MARKER_KEY, delete: true }]));
     const db = await this.readable();
     const outerRows = LEVELDB_COMPACTION_BOUND_NAMESPACES.map((ns) => ({ ns, key: '' }));

@@ -1,6 +1,15 @@
 /** Tests encrypted targets, with the real `age` as the reference for the format. */
-import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { checkBackupEncryption } from '../../../../../bin/doctor/backup.js';
@@ -8,6 +17,7 @@ import { extractAgeKeys } from '../../../../../protocol/ops/backup/age.js';
 import { blake3Hex } from '../../../../../protocol/ops/backup/snapshot.js';
 import { DataFolder } from '../../../../../protocol/runtime/data-folder.js';
 import {
+  BACKUP_TEST_PEER_ID,
   BackupFixture,
   createAgeKey,
   flipByte,
@@ -63,11 +73,31 @@ describe('an encrypted backup', () => {
     for (const file of site.listObjects('pieces')) expect(decrypt(file).toString('hex', 0, 2)).toBe('1f8b');
   });
 
-  it('fails if the program does, and reports a full disk', async () => {
+  it('fails if the program does, or if the disk fills up', async () => {
     const { site, key } = await createSite();
-    replaceAge(site, `[ "$2" != ${key.recipient} ] || exec >/dev/full; exec age "$@"`);
+    replaceAge(site, `[ "$2" != ${key.recipient} ] || exit 1; exec age "$@"`);
+    await expectCode(site.backup(), 'unusable');
+    vi.unstubAllEnvs();
+    site.during('copying new user files', () => Promise.reject(Object.assign(new Error('full'), { code: 'ENOSPC' })));
     await expectCode(site.backup(), 'full');
     expect(await site.with('read', (target) => target.ids())).toEqual([]);
+  });
+
+  it('reports a large file that is missing from the data folder', async () => {
+    const { site, server, blobs } = await createSite();
+    rmSync(server.blobs.path(blobs[2] as string));
+    expect(await site.backup()).toMatchObject({ isGood: false, lacking: [{ reason: 'the file is missing' }] });
+  });
+
+  it("of a stopped server names an unusable temporary folder, and removes a killed backup's copy from it", async () => {
+    const { site, server } = await createSite();
+    await server.stop();
+    const folder = join(site.root, 'tmp');
+    vi.stubEnv('TMPDIR', folder);
+    await expectCode(site.backup(), 'no-scratch');
+    mkdirSync(join(folder, `galaxy-backup-${BACKUP_TEST_PEER_ID}-${spawnSync('true').pid}-1-0`), { recursive: true });
+    await site.backup();
+    expect(readdirSync(folder)).toEqual([]);
   });
 
   it('includes the files in a bucket', async () => {
@@ -119,6 +149,24 @@ describe('damage to an encrypted target', () => {
     }
     expect(await site.verify([key])).toMatchObject({ damaged: [], damage: [] });
     await expectRestored(site, blobs);
+  });
+
+  it('is found if the disk wrote a large file wrongly', async () => {
+    const { site } = await createSite();
+    const { write } = site.deps.disk;
+    site.deps.disk.write = (file, bytes, at) => write(file, at > 0 ? Buffer.alloc(bytes.length) : bytes, at);
+    await site.backup();
+    expect(await site.verify()).toMatchObject({ damaged: [1], damage: [{ what: "a user's file" }] });
+  });
+
+  it('by truncation is repaired by a full backup, which copies nothing else', async () => {
+    const { site } = await createSite();
+    await site.backup();
+    const [cut = '', ...others] = site.listObjects('blobs');
+    truncateSync(cut, statSync(cut).size - 1);
+    await site.backup();
+    expect([cut, ...others].map(existsSync)).toEqual([false, true, true]);
+    expect((await site.verify()).damage).toEqual([]);
   });
 
   it('fails a restore, unless the files are skipped', async () => {

@@ -149,9 +149,10 @@ describe('damage in the data folder', () => {
     const process = await fixture.start();
     await process.set('large', incompressibleBytes('large', 100_000));
     await process.stop();
-    await fixture.start();
+    const { store } = await fixture.start();
     const table = readdirSync(join(fixture.data, 'store')).find((name) => name.endsWith('.ldb')) ?? '';
     flipByte(join(fixture.data, 'store', table));
+    await expect(store.compact?.([])).rejects.toMatchObject({ code: 'store/damaged' });
     await expectRejection(fixture.backup(), 'store/damaged', new RegExp(table));
   });
 });

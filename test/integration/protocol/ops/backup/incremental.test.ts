@@ -1,5 +1,5 @@
 /** Tests backups that read only the changed rows, and each event after which they must read all rows again. */
-import { cpSync, existsSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { JOB_DB_NAMESPACES } from '../../../../../node/jobs/namespaces.js';
@@ -218,6 +218,12 @@ describe('the next backup is a full one', () => {
       expect(await restoreThings(site)).toEqual(await next.things());
       await next.stop();
     }
+  });
+
+  it('if a piece in the target has become empty', async () => {
+    const { site } = await createSite();
+    truncateSync(site.inTarget('pieces', (await site.backup()).snapshot.tables.store.pieces[0] as string));
+    expect([isFull(await site.backup()), (await site.verify()).damage]).toEqual([true, []]);
   });
 
   it('on request, after many changes, and after 30 days', async () => {
