@@ -270,7 +270,7 @@ export class ReplicationTransport
   }
 
   /**
-   * Returns a blob's verified first chunk without storing it, or undefined if no likely holder sends it.
+   * Returns a blob's verified first chunk without storing it, or undefined if no holder sends it.
    * @throws `placement/forbidden`
    */
   async readFirstChunk(ref: BlobRef, signal: AbortSignal): Promise<Uint8Array | undefined> {
@@ -281,7 +281,11 @@ export class ReplicationTransport
     const sources = [...local, ...likely.slice(0, 1), ...(repository ? [{ peer: repository }] : []), ...likely];
     const distinct = [...new Map(sources.map((source) => [source.peer, source])).values()];
     distinct.sort((a, b) => Number(host.isConnected(b.peer)) - Number(host.isConnected(a.peer)));
-    return this.fetcher.readFirstChunk(ref, distinct, signal);
+    const chunk = await this.fetcher.readFirstChunk(ref, distinct, signal);
+    if (chunk !== undefined || canBatchBlobFetch(ref.size)) return chunk;
+    const providers: BlobSourcePeer[] = [];
+    await this.findProviders(ref.blob, providers, [signal], new Set(distinct.map(({ peer }) => peer)));
+    return this.fetcher.readFirstChunk(ref, providers, signal);
   }
 
   /** Looks up a blob's providers in the DHT, and adds them to `found` and to any fetch in progress. Never rejects. */

@@ -55,7 +55,7 @@ export const sharedItemFailoverCalls = {
     }),
     response: z.object({ accounts: z.array(entityId).max(COMPARED_LOGS_PER_CALL_MAX) }),
   }),
-  /** Returns the first lines of each file, or null if the called node does not supply them. Since 0.5.0. */
+  /** Returns each file's first lines, or null. A busy node ends the list early. Since 0.5.0. */
   peeks: defineCall({
     protocol,
     name: 'peeks',

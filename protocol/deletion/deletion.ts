@@ -17,6 +17,7 @@ import type { BlobDeletionDecision } from './decision.js';
 import type { StoreResidueRemover } from './store-residue.js';
 
 const SCAN_FAILED = 'failed to scan for unreferenced blobs; will retry';
+const COMPACTION_FAILED = 'failed to compact the store; the next sweep will retry';
 const FIRST_MS = 60_000;
 const INTERVAL_MS_MIN = 10 * 60_000;
 const INTERVAL_MS_MAX = 24 * 3_600_000;
@@ -141,7 +142,10 @@ export class BlobGarbageCollector implements LifecycleService {
       }
       found.heldUp.by = [...by].map(([name, amount]) => ({ name, ...amount })).sort((a, b) => b.bytes - a.bytes);
       signal.throwIfAborted();
-      await residue?.removeIfDue();
+      // A backup or a full disk can prevent this, which is no reason to judge all blobs again soon.
+      await residue
+        ?.removeIfDue()
+        .catch((error: unknown) => log.warn({ reason: describeError(error) }, COMPACTION_FAILED));
       this.found = found;
       this.lookedAt = clock.now();
       this.problem = null;

@@ -15,7 +15,7 @@ import { controlledCopyErrors } from '../sharing/errors.js';
 import { getOwnerView } from '../sharing/owner-view.js';
 import { getKnownChecksums } from './checksums.js';
 import { resolveDatasetExtension } from './item-info.js';
-import { withoutMisreadHeader } from './outdated-metadata.js';
+import { applyPeekCorrections } from './outdated-metadata.js';
 
 /**
  * Builds the `dataset.created` entry for a copy. Returns undefined for an unfinished dataset of another account,
@@ -32,7 +32,7 @@ export function buildDatasetCopyDraft(
   // In these two moves, the new account succeeds the old one.
   const changesOwner = !to.sharesJob && !['anonymous-takeover', 'library-transfer'].includes(to.derivation?.kind);
   const stored = withDeferredSource(source, dataset.id, getDatasetContent(source, dataset), { changesOwner });
-  const content = stored && withoutMisreadHeader(resolveDatasetExtension(dataset.extension, stored), stored);
+  const content = stored && applyPeekCorrections(resolveDatasetExtension(dataset.extension, stored), stored);
   const decided = content
     ? { content: { ...content, ...originOf(content, dataset), metadata: getMergedMetadata(content, dataset) } }
     : to.sharesJob && dataset.job !== undefined && dataset.output !== undefined

@@ -28,7 +28,7 @@ import { findCollectionElementById, iterateCollectionDatasets } from '../collect
 import { buildFileListDrafts } from './content-files.js';
 import { DatasetContentReader, type DatasetContentReaderDeps } from './dataset-files.js';
 import { type DatasetFileOnDisk, type DatasetInspectionDeps, inspectDatasetFile } from './inspection.js';
-import { hasOutdatedMetadata, repairMetadata } from './outdated-metadata.js';
+import { applyPeekCorrections, hasOutdatedMetadata, repairMetadata } from './outdated-metadata.js';
 
 export interface MetadataRefresherDeps extends DatasetContentReaderDeps, DatasetInspectionDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
@@ -222,7 +222,7 @@ export class MetadataRefresher {
     return ({ record, content, extension }: Subject): DraftLogEntry[] => {
       const metadata = repairMetadata(extension, content, detected);
       if (isDeepStrictEqual(metadata, content.metadata)) return [];
-      const { peek, blurb, validation } = content;
+      const { peek, blurb, validation } = applyPeekCorrections(extension, content);
       // The result applies while the record has this extension, which is `auto` for many uploads.
       const inspected = { extension: record.extension, blob: file.id, peek, blurb, metadata };
       return [createDraftEntry('dataset.updated', { id: record.id, inspected: { ...inspected, validation } })];

@@ -4,13 +4,16 @@
  */
 import type { DatasetContent } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
+import { correctBlurb } from '../../formats/datatypes/blurb.js';
 import { getDatatypeLineage, getMetadataFields } from '../../formats/datatypes/metadata-names.js';
 
 type StoredContent = Pick<DatasetContent, 'metadata' | 'peek'>;
 
 export function hasOutdatedMetadata(extension: string, content: StoredContent): boolean {
   if (lacksExpectedField(extension, content)) return true;
-  return hasHeaderLine(extension) && (content.metadata.comment_lines !== 1 || hasSkippedHeader(content));
+  const { comment_lines: comments, columns, column_types: types } = content.metadata;
+  const lacksTypes = Boolean(columns) && types === undefined;
+  return hasHeaderLine(extension) && (comments !== 1 || lacksTypes || hasSkippedHeader(content));
 }
 
 /** Returns the stored metadata, completed and corrected from a new inspection of the same file. */
@@ -34,10 +37,13 @@ export function repairMetadata(extension: string, content: StoredContent, detect
 }
 
 /**
- * Removes the values that only the peek shows to be outdated. A new dataset does not store the peek, so it gets them
- * detected again because they are missing.
+ * Prepares an earlier release's content for a new entry, which omits the peek that shows what is outdated. The blurb is
+ * corrected, and a misread header is removed, so that it is detected again.
  */
-export function withoutMisreadHeader<T extends StoredContent>(extension: string, content: T): T {
+export function applyPeekCorrections<T extends StoredContent & { blurb: string }>(extension: string, content: T): T {
+  if (content.peek === '') return content;
+  const blurb = correctBlurb({ ...content, extension });
+  if (blurb !== correctBlurb({ ...content, extension, peek: '' })) return { ...content, blurb };
   if (!hasHeaderLine(extension) || !hasSkippedHeader(content)) return content;
   const { column_names: _names, column_types: _types, comment_lines: _comments, ...metadata } = content.metadata;
   return { ...content, metadata };

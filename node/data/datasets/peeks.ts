@@ -11,6 +11,7 @@ import { type Clock, yieldToEventLoop } from '../../../protocol/runtime/clock.js
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { type Datatypes, getBaseExtension } from '../../formats/datatypes/datatypes.js';
 import { createThreadedPeekComputer } from '../../formats/datatypes/inspection-thread.js';
 import { getPeekSourceBytes } from '../../formats/datatypes/peek.js';
@@ -50,6 +51,8 @@ interface CachedPeek extends PeekRequest {
   peek: string | undefined;
   /** The monotonic time before which a response does not try again. */
   retryAt: number;
+  /** The fetch of the first chunk, which concurrent responses share. */
+  fetching?: Promise<string | undefined> | undefined;
 }
 
 /** The number of peeks that are worth loading together, because they share round trips to other nodes. */
@@ -72,6 +75,7 @@ export function toPeekRequest(account: string, dataset: ComputedDatasetState): P
 
 export class DatasetPeeks {
   private cache = new LruCache<string, CachedPeek>(CACHED_PEEKS_MAX);
+  private readonly fetches = new Semaphore(CONCURRENT_FETCHES_MAX);
   private readonly compute: ReturnType<typeof createThreadedPeekComputer>;
 
   constructor(private readonly deps: DatasetPeeksDeps) {
@@ -160,10 +164,20 @@ export class DatasetPeeks {
     const remote = this.deps.findRemote();
     if (remote === undefined || listMissing(entries).length === 0) return;
     await remote.ask(listMissing(entries), (entry, peek) => Object.assign(entry, { peek }), signal);
-    await loadEach(listMissing(entries), CONCURRENT_FETCHES_MAX, signal, async ({ file, extension }) => {
-      const chunk = file.linked ? undefined : await remote.readFirstChunk(file, signal);
-      return chunk && this.compute(chunk.subarray(0, getPeekSourceBytes(extension)), extension);
+    const stored = listMissing(entries).filter(({ file }) => !file.linked);
+    await loadEach(stored, CONCURRENT_FETCHES_MAX, signal, (entry) => {
+      entry.fetching ??= this.fetches
+        .run(() => this.fetch(remote, entry, signal))
+        .finally(() => {
+          entry.fetching = undefined;
+        });
+      return entry.fetching;
     });
+  }
+
+  private async fetch(remote: RemotePeekSource, { file, extension }: PeekRequest, signal: AbortSignal) {
+    const chunk = signal.aborted ? undefined : await remote.readFirstChunk(file, signal);
+    return chunk && this.compute(chunk.subarray(0, getPeekSourceBytes(extension)), extension);
   }
 
   private async readStart({ id, linked }: DatasetPrimaryFile, end: number): Promise<Uint8Array | undefined> {

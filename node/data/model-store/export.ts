@@ -100,7 +100,8 @@ export async function planArchiveMembers(
 ): Promise<ExportArchiveFile[]> {
   const yielder = new EventLoopYielder('planning an archive');
   const selected = await yielder.run(selectItems(view, items, facts, options));
-  const wanted = [...selected.listed.values()].filter(({ id }) => selected.wanted.has(id));
+  // A repeated export must not depend on whether the node of a linked file responds.
+  const wanted = [...selected.listed.values()].filter(({ id, staysAt }) => selected.wanted.has(id) && !staysAt);
   for (const dataset of await peeks.fill(view.account, wanted, 'archive')) selected.listed.set(dataset.id, dataset);
   return yielder.run(serializeItems(view, history, selected, options, run));
 }

@@ -11,7 +11,7 @@ import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.
 import { deriveDatasetUuid } from '../../formats/uuid.js';
 import { splitLongFileLists } from '../datasets/content-files.js';
 import { getUrlIfSafeToStore } from '../datasets/origin-uri.js';
-import { hasOutdatedMetadata, withoutMisreadHeader } from '../datasets/outdated-metadata.js';
+import { applyPeekCorrections, hasOutdatedMetadata } from '../datasets/outdated-metadata.js';
 import { parseTimestampToMs } from '../histories/query.js';
 import { applyDefaultAccess } from '../sharing/restrictions.js';
 import { getCollectionArchiveKeys, getDatasetArchiveKeys, mapArchiveKeysToIds } from './archive-ids.js';
@@ -252,7 +252,7 @@ export function buildImportedDatasetPayload(
     createdAt: parseTimeOrDefault(one.create_time, into.now),
     name: clipped.text('name', one.name || 'Unnamed dataset', 1024),
     extension,
-    content: withoutMisreadHeader(extension, content),
+    content: applyPeekCorrections(extension, content),
     ...(typeof build === 'string' && build !== '?' ? { genomeBuild: clipped.text('genome build', build, 255) } : {}),
     ...(one.annotation ? { annotation: clipped.text('annotation', one.annotation, 65_535) } : {}),
     ...(one.visible === false ? { visible: false } : {}),

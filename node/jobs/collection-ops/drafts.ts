@@ -19,6 +19,8 @@ import {
   type CollectionElementTree,
 } from '../../data/collections/collection-drafts.js';
 import { buildDatasetCopyDraft } from '../../data/datasets/copies.js';
+import { resolveDatasetExtension } from '../../data/datasets/item-info.js';
+import { applyPeekCorrections } from '../../data/datasets/outdated-metadata.js';
 import { buildRestatedDatasetDraft } from '../../data/sharing/copy-control.js';
 import { buildAddedRoleDrafts } from '../../data/sharing/derivation.js';
 import { getRequiredRoles } from '../../data/sharing/restrictions.js';
@@ -119,7 +121,8 @@ export function buildCollectionOpLogEntries(
     const given = result.datasets?.[output];
     if (given === undefined) continue;
     const { dataset, name = dataset.name } = given;
-    const content = getDatasetContent(now, dataset);
+    const stored = getDatasetContent(now, dataset);
+    const content = stored && applyPeekCorrections(resolveDatasetExtension(dataset.extension, stored), stored);
     outputs[output] = content
       ? { ...content, metadata: getMergedMetadata(content, dataset) }
       : discardedContent(dataset.extension);

@@ -134,7 +134,13 @@ export class ResultReuser implements ResultSearches {
     };
     let taken: TakenResult | undefined;
     try {
-      taken = await takeResult({ blobs, fetch, clock, stopped: background.signal }, original, wanted, signal);
+      const omitsPeeks = this.deps.log.omitsPeeks?.() ?? false;
+      taken = await takeResult(
+        { blobs, fetch, omitsPeeks, clock, stopped: background.signal },
+        original,
+        wanted,
+        signal,
+      );
     } catch (error) {
       signal.throwIfAborted();
       if ((error as Error).name === 'TimeoutError') results.markUnreachable(original.job.history);

@@ -13,12 +13,14 @@ import {
   readDiscoveredOutputList,
 } from '../outputs/discovered-list.js';
 import type { JobOutcomeBaseFields } from '../outputs/outcome.js';
+import { withoutListedPeeks } from '../rules/discovered-format.js';
 import { type JobInAccount, listDiscoveredDatasets } from './originals.js';
 import type { PublishedResult } from './published-results.js';
 
 export interface TakenResultDeps {
   blobs: Pick<BlobStore, 'has' | 'read' | 'put' | 'verify'>;
   fetch(blob: string, size: number | undefined, signal: AbortSignal): Promise<void>;
+  omitsPeeks: boolean;
   clock: Clock;
   /** Aborts when the node stops. */
   stopped: AbortSignal;
@@ -54,7 +56,7 @@ export async function takeResult(
   const named = getReferencedBlobs(createDraftEntry('job.outcome', { ...shown, outputs, id: job.id }));
   await fetchFiles(deps, named, signal);
   const theirs = await readDiscoveredOutputList(deps.blobs, { found });
-  const list = theirs && relabel(theirs, original, own);
+  const list = theirs && relabel(deps.omitsPeeks ? withoutListedPeeks(theirs) : theirs, original, own);
   if (theirs && !list) return undefined;
   const discovered = listDiscoveredFiles(list);
   await fetchFiles(deps, discovered, signal);

@@ -43,15 +43,7 @@ export class RemotePeekClient implements RemotePeekSource {
   ): Promise<void> {
     const askInTurn = async (peers: readonly string[], batch: readonly T[]) => {
       let missing = batch;
-      for (const peer of peers) {
-        const peeks = await this.call(peer, missing, signal).catch(this.noteFailure);
-        for (const [index, request] of missing.entries()) {
-          const peek = peeks?.[index];
-          if (typeof peek === 'string') onPeek(request, peek);
-        }
-        missing = missing.filter((_, index) => typeof peeks?.[index] !== 'string');
-        if (missing.length === 0) return;
-      }
+      for (const peer of peers) missing = await this.askPeer(peer, missing, onPeek, signal);
     };
     const asking: Promise<void>[] = [];
     const getGroup = ({ account, file }: T) => file.linked?.node ?? account;
@@ -65,6 +57,27 @@ export class RemotePeekClient implements RemotePeekSource {
 
   readFirstChunk(file: DatasetPrimaryFile, signal: AbortSignal): Promise<Uint8Array | undefined> {
     return this.deps.readFirstChunk(file, signal).catch(this.noteFailure);
+  }
+
+  /** Asks for as long as the peer makes progress, and returns the requests that it did not fulfil. */
+  private async askPeer<T extends PeekRequest>(
+    peer: string,
+    requests: readonly T[],
+    onPeek: (request: T, peek: string) => void,
+    signal: AbortSignal,
+  ): Promise<T[]> {
+    const left = [...requests];
+    const missing: T[] = [];
+    while (left.length > 0) {
+      const peeks = await this.call(peer, left, signal).catch(this.noteFailure);
+      if (!peeks?.length) break;
+      for (const [index, request] of left.splice(0, peeks.length).entries()) {
+        const peek = peeks[index];
+        if (typeof peek === 'string') onPeek(request, peek);
+        else missing.push(request);
+      }
+    }
+    return [...missing, ...left];
   }
 
   private async listPeers({ account, file }: PeekRequest): Promise<string[]> {
@@ -105,8 +118,9 @@ export async function servePeeks(deps: PeekServerDeps, queries: readonly PeekQue
   const until = deps.clock.monotonic() + COMPUTE_MS_MAX;
   const peeks: (string | null)[] = [];
   for (const query of queries) {
-    const file = deps.clock.monotonic() < until ? await findPermittedFile(deps, query) : undefined;
+    const file = await findPermittedFile(deps, query);
     peeks.push((file && (await deps.peeks.readLocal(file, query.extension))) ?? null);
+    if (deps.clock.monotonic() >= until) break;
     await yieldToEventLoop();
   }
   return peeks;

@@ -1,9 +1,9 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { ComputedDatasetState } from '../../../../../node/data/datasets/item-info.js';
 import {
+  applyPeekCorrections,
   hasOutdatedMetadata,
   repairMetadata,
-  withoutMisreadHeader,
 } from '../../../../../node/data/datasets/outdated-metadata.js';
 import {
   DatasetPeeks,
@@ -12,12 +12,13 @@ import {
   toPeekRequest,
 } from '../../../../../node/data/datasets/peeks.js';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
-import { servePeeks } from '../../../../../node/network/sharing/remote-peeks.js';
+import { RemotePeekClient, servePeeks } from '../../../../../node/network/sharing/remote-peeks.js';
 import { getPrimaryFile } from '../../../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../../../protocol/account/entry.js';
 import { withoutDraftPeeks, withoutPeek } from '../../../../../protocol/account/peeks.js';
 import type { AccountView } from '../../../../../protocol/account/records.js';
 import { hashSmallBlob } from '../../../../../protocol/blobs/manifest.js';
+import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
 const BYTES = Buffer.from('secret\n');
@@ -54,6 +55,15 @@ describe('the log', () => {
     expect(withoutPeek({ extension: 'bam', peek }).peek).toBe(peek);
   });
 
+  it('gets the blurb of a copy that only its peek corrects', () => {
+    const old = {
+      blurb: '2 regions',
+      peek: 'track name=a\nc\t1\t2',
+      metadata: { columns: 3, data_lines: 2, comment_lines: 0 },
+    };
+    expect(applyPeekCorrections('bed', old).blurb).toBe('1 region 3 columns, 1 comments');
+  });
+
   it('still shows that the header of a copied table was misread', () => {
     const detected = {
       columns: 1,
@@ -64,9 +74,10 @@ describe('the log', () => {
       delimiter: '\t',
     };
     const copy = withoutPeek(
-      withoutMisreadHeader('tsv', { peek: '#id\na\nb', metadata: { ...detected, column_names: ['a'] } }),
+      applyPeekCorrections('tsv', { blurb: '', peek: '#id\na\nb', metadata: { ...detected, column_names: ['a'] } }),
     );
     expect(hasOutdatedMetadata('tsv', copy)).toBe(true);
+    expect(hasOutdatedMetadata('tsv', { ...copy, metadata: { ...copy.metadata, comment_lines: 1 } })).toBe(true);
     expect(repairMetadata('tsv', copy, detected)).toEqual(detected);
   });
 });
@@ -136,4 +147,18 @@ it.each([true, false])('a peer gets only the peeks of files that it may have (pe
       queries.map((one) => ({ ...one, extension: 'txt' })),
     ),
   ).toEqual([peek, peek, null]);
+});
+
+it('asks a busy home for the rest, and a former home for what that lacks', async () => {
+  const remote = new RemotePeekClient({
+    accountLog: { writingNodes: async () => ['home', 'down', 'former'] },
+    isReachable: (peer) => peer !== 'down',
+    call: async (peer, [first]) => [peer === 'home' && first?.file === 'b' ? null : `${first?.file} from ${peer}`],
+    readFirstChunk: async () => undefined,
+    clock: new ManualClock(),
+    logger: silentLogger,
+  });
+  const load = setUp(undefined, remote).peeks.createLoader('response');
+  const requests = ['a', 'b', 'c'].map((id) => ({ ...REQUEST, dataset: id, file: { id, size: 1 } }));
+  expect(await load(requests)).toEqual(['a from home', 'b from former', 'c from home']);
 });
