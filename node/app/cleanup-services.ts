@@ -11,6 +11,7 @@ import { hasAllDefinitionParts, loadWorkflowDefinition } from '../workflows/vers
 import type { NodeCore } from './core.js';
 
 interface CleanupServicesDeps {
+  use: HistoryUse;
   mail: OutgoingMailQueue;
   changes: Pick<BulkAccountLogWriteService, 'whenWritten'>;
   siteUrl: () => string;
@@ -20,11 +21,16 @@ interface CleanupServicesDeps {
 const readWorkflow: WorkflowVersionReader = (view, version) =>
   hasAllDefinitionParts(version) ? loadWorkflowDefinition(view, version.id) : undefined;
 
-export function createCleanupServices(core: NodeCore, { mail, changes, siteUrl, isPaused }: CleanupServicesDeps) {
+export function createHistoryUse({ log, homeCalls, accounts, lifecycle, runtime }: NodeCore): HistoryUse {
+  const { clock, logger } = runtime;
+  const isHome = (account: string) => accounts.isHome(account);
+  return lifecycle.add('use of histories', new HistoryUse({ log, homeCalls, isHome, clock, logger }));
+}
+
+export function createCleanupServices(core: NodeCore, { use, mail, changes, siteUrl, isPaused }: CleanupServicesDeps) {
   const { log, ids, leases, institutions, accounts, audit, neighbours, placement, lifecycle } = core;
   const { clock, logger } = core.runtime;
   const common = { log, ids, institutions, mail, readWorkflow, network: () => neighbours.now.cleanup, clock, logger };
-  const use = lifecycle.add('use of histories', new HistoryUse({ ...common, isHome: (one) => accounts.isHome(one) }));
   const mailer = lifecycle.add(
     'notices of expiry',
     new NoticeMailer({ ...common, siteUrl, isLocalOnly: (account) => placement.isLocalOnly(account) }),

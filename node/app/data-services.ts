@@ -94,7 +94,7 @@ export function createBlobMaintenance(core: NodeCore, { ledger, jobs, isDeletion
 }
 
 /** Builds the dependencies common to all shareable items: histories, pages, workflows, libraries and visualisations. */
-export function createShareableItemDeps(core: NodeCore) {
+export function createShareableItemDeps(core: NodeCore, onRead?: UserDataAccessSettings['onRead']) {
   const { options, live, ids, log, accounts, neighbours } = core;
   const { clock } = core.runtime;
   const community = live.follow(
@@ -111,7 +111,10 @@ export function createShareableItemDeps(core: NodeCore) {
       isForeign: (account) => !core.isOwnUser(account),
       isReadById: (owner) => options['sharing.readById'] && core.isOwnUser(owner),
       findUnsharedPageIds,
-      onRead: (read) => void core.audit.record({ type: 'read', ...read }),
+      onRead(read) {
+        void core.audit.record({ type: 'read', ...read });
+        onRead?.(read);
+      },
     }),
   );
   return {

@@ -23,7 +23,7 @@ import { Invocations } from '../workflows/invocations/invocations.js';
 import { loadWorkflowDefinition } from '../workflows/versions.js';
 import { Workflows } from '../workflows/workflows.js';
 import { createSignInAndNotifyServices } from './account-services.js';
-import { createCleanupServices } from './cleanup-services.js';
+import { createCleanupServices, createHistoryUse } from './cleanup-services.js';
 import { createOriginalLookup } from './copy-services.js';
 import type { NodeCore } from './core.js';
 import { createCourseServices } from './course-services.js';
@@ -94,7 +94,8 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
   const volunteerServices = await createVolunteerServices(core, tools, jobs, notifications);
   const maintenance = createBlobMaintenance(core, { ledger, jobs, isDeletionPaused });
   addFileMoving(core, jobs);
-  const sharing = createShareableItemDeps(core);
+  const use = createHistoryUse(core);
+  const sharing = createShareableItemDeps(core, (read) => use.noteRead(read));
   const historyServices = createHistoryServices(core, { sharing, datatypes, activity, unwanted, bringBlob, refresher });
   lifecycle.add('libraries', createInstitutionLibraryMirror(core, sharing.libraryHost, isDeletionPaused));
   const { leases, store, runtime } = core;
@@ -131,7 +132,13 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
     ...(await createUserSourceServices(core)),
     ...courseServices,
     publishedResults: reuse.results,
-    ...createCleanupServices(core, { mail, changes: historyServices.changes, siteUrl, isPaused: isDeletionPaused }),
+    ...createCleanupServices(core, {
+      use,
+      mail,
+      changes: historyServices.changes,
+      siteUrl,
+      isPaused: isDeletionPaused,
+    }),
     audit: core.audit,
     fileSourceCatalog: core.fileSourceCatalog,
     imports: createGalaxyImportCommands(core, { histories: historyServices.histories, toolbox, datatypes }),

@@ -102,6 +102,13 @@ export const homeNodeAccountCalls = {
     request: z.object({ account: entityId, dataset: entityId }),
     response: z.object({ released: z.number().int().nonnegative() }),
   }),
+  /** Tells the home of `account` that a history was used at the calling node, so that it does not expire. Since 0.5.0. */
+  recordUse: defineCall({
+    protocol: 'account',
+    name: 'record-use',
+    request: z.object({ account: entityId, history: entityId }),
+    response: z.object({}),
+  }),
   /** Tells the home of `account` that these jobs ran, without a check, on a volunteer that has turned out to be faulty. */
   warnOfResults: defineCall({
     protocol: 'account',

@@ -43,7 +43,7 @@ export interface CleanupDeps extends Pick<AccountReviewDeps, 'readWorkflow' | 'i
   leases: Pick<HeldAccountLeases, 'current' | 'accounts' | 'onChange'>;
   institutions: Pick<InstitutionRoleGroupQuotaLogs, 'id' | 'idOf' | 'loaded' | 'refresh' | 'isFetched'>;
   time: RunningTime;
-  use: Pick<HistoryUse, 'flush' | 'isNeeded'>;
+  use: Pick<HistoryUse, 'flush'>;
   mailer: Pick<NoticeMailer, 'send' | 'isDue'>;
   /** Undefined on a standalone node. */
   network(): CleanupNetwork | undefined;
@@ -180,7 +180,7 @@ export class Cleanup implements LifecycleService {
 
   /** Fetches the rules of the institutions that have users here. Returns whether any of them has ever set one. */
   private async refreshRules(): Promise<boolean> {
-    const { institutions, leases, use } = this.deps;
+    const { institutions, leases } = this.deps;
     const followed = new Set([institutions.id]);
     await new EventLoopYielder('applying clean-up rules').each(leases.accounts(), (account) =>
       followed.add(institutions.idOf(account) ?? institutions.id),
@@ -192,7 +192,6 @@ export class Cleanup implements LifecycleService {
       .flatMap(({ setting }) => setting ?? [])
       .filter((one) => !isRuleSuspended(one, this.standaloneStoreId));
     this.intervalMs = settings.length > 0 ? getReviewIntervalMs(settings) : undefined;
-    use.isNeeded = settings.some(({ noticeMs }) => noticeMs > 0);
     return records.length > 0;
   }
 

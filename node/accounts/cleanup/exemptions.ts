@@ -34,7 +34,8 @@ const IMPORTED_KINDS: readonly ImportedIdKind[] = [
 
 /** Returns everything in a text that looks like an id here or on a Galaxy server. A needless match only keeps an item. */
 export function findPossibleIds(text: string): string[] {
-  return text.match(/(?<![0-9a-f])(?:[0-9a-f]{16}){1,2}(?![0-9a-f])/g) ?? [];
+  // In a link, the digits of an escape such as `%22` would become part of the id.
+  return text.replace(/%[0-9a-f]{2}/gi, ' ').match(/(?<![0-9a-f])(?:[0-9a-f]{16}){1,2}(?![0-9a-f])/g) ?? [];
 }
 
 /** Whether the owner cannot keep anything: the account is disabled, anonymous or still being imported. */
@@ -43,9 +44,20 @@ export function isAccountExempt(view: AccountView): boolean {
   return owner === undefined || owner.deleted || owner.purged || isAnonymousAccount(owner) || isAccountReadOnly(view);
 }
 
-/** Whether a dataset's own permissions open it to other users, whose reads at other nodes leave no trace. */
+/** Returns a text that changes whenever the whole account becomes exempt or stops being so, even between reviews. */
+export function getAccountExemptionStamps(view: AccountView): string {
+  const stampOf = (field: string, key?: string) => view.stampOf?.('account', view.account, field, key);
+  const imports = listImportedServers(view).map((server) => stampOf('importedFrom', server));
+  return [stampOf('deleted'), ...imports.sort()].join();
+}
+
+/**
+ * Whether a dataset's own permissions open it to other users, whose pages and visualisations may then show it. For a
+ * deleted one, default permissions do not count, or a group that uses them would never have a dataset purged.
+ */
 export function isDatasetShared(view: AccountView, record: DatasetRecord): boolean {
-  if (record.deleted || record.purged || record.access?.includes(view.account)) return false;
+  if (record.purged || record.access?.includes(view.account)) return false;
+  if (record.deleted) return record.grants === true;
   return isExplicitAccessGrant(view, record) || (record.manage ?? []).some((role) => role !== view.account);
 }
 

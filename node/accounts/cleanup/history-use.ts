@@ -1,19 +1,28 @@
 /** Records the use of histories that leaves no other trace in the log: opening, downloading and keeping. */
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
+import { homeNodeAccountCalls } from '../../../protocol/calls/account.js';
+import { DAY_MS } from '../../../protocol/deletion/decision.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
+import type { HomeCalls } from '../home-calls.js';
 import { isAccountExempt } from './exemptions.js';
 
 export interface HistoryUseDeps {
-  log: Pick<AccountLog, 'append' | 'view' | 'ownerOf' | 'writer'>;
+  log: Pick<AccountLog, 'append' | 'view' | 'writer'>;
+  homeCalls: Pick<HomeCalls, 'serve'>;
   isHome(account: string): boolean;
   clock: Clock;
   logger: Logger;
 }
+
+const RETRY = { firstMs: 1000, mostMs: 60_000 };
+/** The home may never accept a report: the account may have been erased, or moved to a version before 0.5.0. */
+const REPORT_MS_MAX = 7 * DAY_MS;
 
 export function isUseTracked(view: AccountView | undefined): boolean {
   return view?.get('cleanupClock', view.account)?.reading.tracksUse ?? false;
@@ -29,52 +38,49 @@ export function listExpiringHistories(view: AccountView, notice: string): Histor
 }
 
 export class HistoryUse implements LifecycleService {
-  /** Whether some account at this node may have histories that can expire. */
-  isNeeded = false;
-  /** The histories whose use is not in the log yet, for example because the disk is full, by account. */
+  /** The histories whose use is not in the log yet, for example because the home is full or down, by account. */
   private readonly unsaved = new Map<string, Set<string>>();
   private readonly background: BackgroundTasks;
+  private readonly recordAtHome: (use: { account: string; history: string }) => Promise<unknown>;
 
   constructor(private readonly deps: HistoryUseDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
+    this.recordAtHome = deps.homeCalls.serve(homeNodeAccountCalls.recordUse, async ({ account, history }) => {
+      await deps.log.append(account, (view) => (this.needsRecord(view, history) ? [this.buildUseDraft(history)] : []));
+      return {};
+    });
   }
 
   stop(): Promise<void> {
     return this.background.stop();
   }
 
-  /**
-   * Records that a request has used the items with these ids, of which only the `checked` ones may be another user's.
-   * The request does not wait, and never fails because of it.
-   */
-  note(caller: AccountView | undefined, { checked, others }: { checked: string[]; others: string[] }): void {
-    const ids = [...checked, ...others.filter((id) => caller && findHistory(caller, id))];
-    if (ids.length === 0) return;
-    const { log, logger } = this.deps;
-    this.background.run('record the use of a history', async () => {
-      for (const id of ids) {
-        try {
-          const view = caller && findHistory(caller, id) ? caller : await this.findOwnerView(id);
-          const history = view && isUseTracked(view) && !isAccountExempt(view) && findHistory(view, id);
-          // The next review restarts the period for this process's last entry, which covers all use until then.
-          if (!history || history.deleted || findNewUse(view, history.id)?.endsWith(log.writer)) continue;
-          const unsaved = this.unsaved.get(view.account) ?? new Set();
-          this.unsaved.set(view.account, unsaved.add(history.id));
-          await this.flush(view.account);
-        } catch (error) {
-          if (!isDomainError(error)) throw error;
-          logger.debug({ id, reason: describeError(error) }, 'failed to record the use of a history; will retry');
-        }
-      }
+  /** Records the use of those of these items that are in the account. A request neither waits for it nor fails. */
+  note(view: AccountView, ids: readonly string[]): void {
+    const { account } = view;
+    for (const id of ids) {
+      const history = findHistoryId(view, id);
+      if (!this.needsRecord(view, history)) continue;
+      const unsaved = this.unsaved.get(account);
+      this.unsaved.set(account, (unsaved ?? new Set<string>()).add(history));
+      if (unsaved === undefined) this.flushUntilSaved(account);
+    }
+  }
+
+  /** Records a permitted read by someone other than the owner, whose home may be another node. */
+  noteRead({ owner, id }: { owner: string; id: string }): void {
+    this.background.run('find the history of a read', async () => {
+      const view = await this.deps.log.view(owner, { inPassing: true });
+      if (isUseTracked(view)) this.note(view, [id]);
     });
   }
 
   async flush(account: string): Promise<void> {
-    const unsaved = this.unsaved.get(account);
-    if (unsaved === undefined) return;
-    const ids = [...unsaved];
-    await this.deps.log.append(account, () => ids.map((id) => this.buildUseDraft(id)));
-    for (const id of ids) unsaved.delete(id);
+    const unsaved = this.unsaved.get(account) ?? new Set();
+    for (const history of unsaved) {
+      await this.recordAtHome({ account, history });
+      unsaved.delete(history);
+    }
     if (this.unsaved.get(account)?.size === 0) this.unsaved.delete(account);
   }
 
@@ -102,16 +108,41 @@ export class HistoryUse implements LifecycleService {
     return createDraftEntry('cleanup.used', { id, usedAt: this.deps.clock.now() });
   }
 
-  private async findOwnerView(id: string): Promise<AccountView | undefined> {
-    const owner = await this.deps.log.ownerOf(id);
-    return owner !== undefined && this.deps.isHome(owner) ? this.deps.log.view(owner) : undefined;
+  /** No entry is needed if the next review starts the period anyway, since that covers all use until then. */
+  private needsRecord(view: AccountView, id: string): boolean {
+    const history = view.get('history', id);
+    if (history === undefined || history.deleted || !isUseTracked(view) || isAccountExempt(view)) return false;
+    const newUse = findNewUse(view, id);
+    // A temporary home's log may be old, so a home relies only on its own entry. Others have just fetched the log.
+    if (this.deps.isHome(view.account)) return !newUse?.endsWith(this.deps.log.writer);
+    return newUse === undefined && Boolean(view.get('cleanupItem', id)?.timer);
+  }
+
+  private flushUntilSaved(account: string): void {
+    const { clock, logger, isHome } = this.deps;
+    const deadline = clock.monotonic() + REPORT_MS_MAX;
+    let failures = 0;
+    this.background.repeat('recording the use of histories', {
+      clock,
+      pass: async () => {
+        try {
+          await this.flush(account);
+        } catch (error) {
+          if (!isDomainError(error)) throw error;
+          if (isHome(account) || clock.monotonic() < deadline) return getExponentialDelayMs(failures++, RETRY);
+          logger.warn({ account, reason: describeError(error) }, "gave up reporting a history's use to its home");
+          this.unsaved.delete(account);
+        }
+        return 'done' as const;
+      },
+    });
   }
 }
 
-function findHistory(view: AccountView, id: string): HistoryRecord | undefined {
+function findHistoryId(view: AccountView, id: string): string {
   const item =
     view.get('dataset', id) ?? view.get('collection', id) ?? view.get('job', id) ?? view.get('invocation', id);
-  return view.get('history', item?.history ?? id);
+  return item?.history ?? id;
 }
 
 /** Returns the stamp of a use that is later than the start of the history's period. */

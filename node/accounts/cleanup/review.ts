@@ -124,7 +124,8 @@ export class AccountReview {
     const { account: id, reading, deps } = this;
     const { view } = await deps.log.append(id, () => {
       if (!deps.isCurrent()) return [];
-      const drafts = build(getCountedMs(reading, deps.time.currentMs));
+      // A crash can leave the running time behind the reading, from which the next home would continue.
+      const drafts = build(Math.max(reading.countedMs, getCountedMs(reading, deps.time.currentMs)));
       return this.isReadingSaved ? drafts : [createDraftEntry('cleanup.counted', { id, reading }), ...drafts];
     });
     this.view = view;

@@ -11,6 +11,7 @@ import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
 import {
   type CleanupExemption,
   findCleanupExemptions,
+  getAccountExemptionStamps,
   isAccountExempt,
   isDatasetShared,
   type WorkflowVersionReader,
@@ -57,6 +58,7 @@ export function* surveyAccount(
   if (isAccountExempt(view) || Object.keys(rules).length === 0) return survey;
   const { items, containers } = yield* findCleanupExemptions(view, readWorkflow);
   const inputUse = rules['expire-unused'] ? yield* findInputUse(view) : undefined;
+  const accountStamps = getAccountExemptionStamps(view);
   const consider = (
     item: Pick<CleanupCandidate, 'kind' | 'id' | 'rule' | 'lastUsedAt'>,
     changes: number,
@@ -71,7 +73,8 @@ export function* surveyAccount(
     }
     const use = rule === 'expire-unused' ? view.stampOf?.('cleanupItem', id, 'usedAt') : undefined;
     const deletion = view.stampOf?.(kind, id, 'deleted') ?? '';
-    const state = deriveEntityId(id, rule, setting.version, starts?.[rule] ?? '', deletion, use ?? '', changes);
+    const start = starts?.[rule] ?? '';
+    const state = deriveEntityId(id, rule, setting.version, start, accountStamps, deletion, use ?? '', changes);
     const timer = view.get('cleanupItem', id)?.timer;
     survey.candidates.push({ ...item, setting, state, use, timer: timer?.state === state ? timer : undefined });
   };
@@ -96,7 +99,7 @@ export function* surveyAccount(
       consider(
         { kind: 'dataset', id: dataset.id, rule: 'purge-deleted', lastUsedAt: getLastChangeTime(dataset) },
         0,
-        items.get(id) ?? items.get(dataset.id),
+        items.get(id) ?? items.get(dataset.id) ?? (!deleted && isDatasetShared(view, dataset) ? 'shared' : undefined),
       );
     }
     yield;
@@ -116,9 +119,20 @@ function* readHistory(view: AccountView, history: HistoryRecord, activity: Activ
   return isShared;
 }
 
-/** Returns, by history, the activity of the jobs that ran in it or read from it. */
+/** Returns, by history, the activity of the jobs that ran in it or read from it, and of the copying from it. */
 function* findInputUse(view: AccountView): Generator<void, Map<string, Activity>> {
   const activities = new Map<string, Activity>();
+  const add = (history: string, event: Parameters<Activity['add']>[0]) => {
+    const activity = activities.get(history) ?? new Activity();
+    activity.add(event);
+    activities.set(history, activity);
+  };
+  for (const { copiedFrom, createdAt, applied } of view.list('dataset')) {
+    const original = copiedFrom === undefined ? undefined : view.get('dataset', copiedFrom);
+    // A later change to the copy is no use of the original.
+    if (original !== undefined) add(original.history, { writtenAt: createdAt, applied });
+    yield;
+  }
   // Many jobs can read one large collection.
   const historiesByInput = new Map<string, Set<string | undefined>>();
   for (const job of view.list('job')) {
@@ -134,11 +148,7 @@ function* findInputUse(view: AccountView): Generator<void, Map<string, Activity>
       for (const history of found) if (history !== undefined) histories.add(history);
       yield;
     }
-    for (const history of histories) {
-      const activity = activities.get(history) ?? new Activity();
-      activity.add(job);
-      activities.set(history, activity);
-    }
+    for (const history of histories) add(history, job);
     yield;
   }
   return activities;

@@ -52,8 +52,9 @@ async function copy({ self, log, lease }: InstitutionLogMigrationDeps, copied: n
   let count = 0;
   for await (const { type, payload } of entriesInOrder(log, lease.standaloneId)) {
     if (++count <= copied) continue;
-    // Under its own id, a clean-up rule would replace the institution's, and apply to the users of its other nodes.
-    if (type === 'cleanup_rule.set')
+    // Under its own id, a general clean-up rule would replace the institution's. A user's rule must keep its id, or
+    // the general one would reach a user who was exempt from it.
+    if (type === 'cleanup_rule.set' && payload.user === undefined)
       drafts.push({ type, payload: { ...payload, id: deriveEntityId(String(payload.id), self) } });
     else drafts.push({ type, payload: isRoleGroupQuotaEntry(type) ? { ...payload, importedFrom: self } : payload });
     if (drafts.length === ENTRIES_PER_BATCH) await write(count);

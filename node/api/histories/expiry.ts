@@ -12,23 +12,19 @@ import { isPageLoad } from '../http/moved.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { entityIdParam } from '../http/validation.js';
 
-const PATH_IDS_MAX = 4;
 const VALUES_MAX = 200;
 const VALUE_CHARS_MAX = 200;
 
-/** Every successful request uses the items that it names, so a new route for reading data needs no code of its own. */
+/**
+ * Every successful request uses those of the caller's own items that it names, so a new route for reading data needs no
+ * code of its own. The access checks report reads of other users' items.
+ */
 export function installHistoryUseTracking(app: FastifyInstance, use: HistoryUse): void {
   app.addHook('onSend', (request, reply, _payload, done) => {
     // `caller` is unset if an earlier hook has already sent the response.
-    const view = request.caller?.view;
-    if ((use.isNeeded || isUseTracked(view)) && reply.statusCode < 400 && !request.is404) {
-      const { params, query, body, caller, routeOptions } = request;
-      // Routes check access to what their path names. Other fields may be ignored, so they count only for the owner.
-      const checked = routeOptions.config?.public
-        ? []
-        : listNamedIds([params, caller?.viewerGrant]).slice(0, PATH_IDS_MAX);
-      use.note(view, { checked, others: isUseTracked(view) ? listNamedIds([query, body]) : [] });
-    }
+    const { caller, params, query, body } = request;
+    if (caller?.view && isUseTracked(caller.view) && reply.statusCode < 400 && !request.is404)
+      use.note(caller.view, listNamedIds([params, caller.viewerGrant, query, body]));
     done();
   });
 }

@@ -137,6 +137,70 @@ describe('purge-deleted', () => {
     expect(await stateOf(dataset)).toBe('deleted');
   });
 
+  it('spares what a page, chart, collection, library or paused run needs, as the API stores them', async () => {
+    const { world, scene, home, ada, account, history, dataset, call, command, pass, setDeleted, stateOf } =
+      await setUp(1);
+    await world.until(home.ask(({ accounts }) => accounts.grantAdmin(account)));
+    const post = (path: string, body: object) => call('POST', `/api/${path}`, body);
+    const page = (format: string, content: string) =>
+      post('pages', { title: format, slug: format, content_format: format, content });
+    const { id: other } = await post('histories', { name: 'other' });
+    const steps = { wait: { type: 'pause', in: { input: 'reads' } } };
+    const workflow = await post('workflows', {
+      workflow: { class: 'GalaxyWorkflow', name: 'w', inputs: { reads: 'data' }, steps },
+    });
+    const list = { history_id: other, collection_type: 'list', name: 'list', copy_elements: false };
+    const referrers: ((id: string) => Promise<unknown>)[] = [
+      (id) => page('markdown', ['```galaxy', `history_dataset_display(history_dataset_id=${id})`, '```'].join('\n')),
+      (id) => page('html', `<div class="embedded-item" id="HistoryDatasetAssociation-${id}"></div>`),
+      (id) => post('visualizations', { title: 'chart', type: 'chart', config: { dataset_id: id } }),
+      (id) => post('dataset_collections', { ...list, element_identifiers: [{ src: 'hda', id, name: 'a' }] }),
+      (id) =>
+        post(`workflows/${workflow.id}/invocations`, {
+          history_id: other,
+          no_add_to_history: true,
+          inputs: { 0: { src: 'hda', id } },
+        }),
+    ];
+    const spared: string[] = [];
+    for (const refer of referrers) {
+      const id = await scene.dataset(ada, `${spared.length}\n`);
+      await refer(id);
+      await call('PUT', `/api/histories/${history}/contents/${id}`, { deleted: true });
+      spared.push(id);
+    }
+    const library = await post('libraries', { name: 'library' });
+    const copy = await post(`folders/${library.root_folder_id}/contents`, { from_hda_id: dataset });
+    await call('DELETE', `/api/libraries/datasets/${copy.id}`);
+    await setDeleted(true);
+    await call('DELETE', `/api/histories/${history}`);
+    await command('set', RULES);
+    await pass(3);
+    expect(await stateOf(dataset)).toBe('purged');
+    for (const [index, id] of [...spared, history].entries())
+      expect(await stateOf(id), `item ${index}`).toBe('deleted');
+    await call('DELETE', `/api/libraries/datasets/${copy.id}?undelete=true`);
+    expect(await call('GET', `/api/libraries/datasets/${copy.id}`)).toMatchObject({ deleted: false, state: 'ok' });
+  });
+
+  it('spares a user who was exempt before her node joined', async () => {
+    const { world, scene, command, pass } = await setUp(1);
+    const lab = world.addNode({ institution: 'Uppsala' });
+    await scene.restart(lab);
+    const bea = await scene.user('bea', lab);
+    const [account, history] = [bea.account as string, getFirstHistoryId(bea)];
+    await (await createTimedSimApiClient(scene, bea))(lab, 'DELETE', `/api/histories/${history}`);
+    await world.until(lab.command('cleanup-set', { user: 'bea', purgeDeleted: '36500' }));
+    await world.until(world.join(lab));
+    await command('set', RULES);
+    const isPurged = async () => (await world.until(lab.parts.log.view(account))).get('history', history)?.purged;
+    await pass(3);
+    expect(await isPurged()).toBe(false);
+    await command('off', { user: 'bea' });
+    await pass(3);
+    expect(await isPurged()).toBe(true);
+  });
+
   it('purges a large history in batches, and stops when its owner restores it', async () => {
     const { home, account, history, dataset, call, command, pass, view, stateOf } = await setUp(1);
     for (let count = 0; count < 160; count++)
@@ -200,6 +264,36 @@ describe('expire-unused', () => {
       await use();
     }
     await pass(1.5);
+    expect(await stateOf(history)).toBe('deleted');
+  });
+
+  it.each(['Uppsala', 'Freiburg'])("takes another user's opening, download and job at %s as use", async (name) => {
+    const { world, scene, home, history, dataset, command, pass, see, stateOf } = await setUp(2);
+    const node = scene.node(name);
+    const grace = await scene.user('grace', node);
+    await world.until(node.ask(({ accounts }) => accounts.grantAdmin(grace.account as string)));
+    const client = await createTimedSimApiClient(scene, grace);
+    await command('set', RULES);
+    const inputs = { input1: { src: 'hda', id: dataset } };
+    for (const use of [
+      () => client(node, 'GET', `/api/histories/${history}/contents`),
+      () => client(node, 'POST', '/api/tools', { tool_id: 'cat1', history_id: getFirstHistoryId(grace), inputs }),
+      () => {
+        home.isFull = true;
+        return client(node, 'GET', `/api/datasets/${dataset}/display?to_ext=txt`);
+      },
+    ]) {
+      await pass(2.5);
+      await see();
+      await pass(1);
+      expect((await use()).status).toBe(200);
+      await pass(0.1);
+      home.isFull = false;
+    }
+    await pass(3);
+    expect(await stateOf(history)).toBe('kept');
+    await see();
+    await pass(2.5);
     expect(await stateOf(history)).toBe('deleted');
   });
 

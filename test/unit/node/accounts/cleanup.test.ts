@@ -74,6 +74,7 @@ describe('exemptions', () => {
     ['a workflow run', [['invocation.created', run]], ['invocation.ended', { id: X, state: 'failed', endedAt: 1 }]],
     ['an export', [['export.requested', request]], ['export.ended', { id: X, state: 'ok', endedAt: 1 }]],
     ['a page', page(DELETED), deletion('page')],
+    ['an escaped link in a page', page(`%22${DELETED}%22`), deletion('page')],
     ['a visualisation', [['visualization.created', { id: X, type: 'chart' }], chart], deletion('visualization')],
     ['a workflow', [['workflow.created', { id: X }], version], deletion('workflow')],
     ['a collection in another history', [collection(OTHER)], deletion('collection')],
@@ -81,6 +82,19 @@ describe('exemptions', () => {
     expect(survey(...entries).size).toBe(0);
     expect(survey(...entries, flag('deleted', true)).size).toBe(0);
     expect([...survey(...entries, end).keys()]).toEqual([HISTORY, DELETED]);
+  });
+
+  it('cover a deleted dataset for as long as its own permissions let others read it', () => {
+    const grant: Entry = ['dataset.updated', { id: DELETED, access: [X], grants: true }];
+    expect([survey(grant).size, survey(grant, flag('deleted', true)).size]).toEqual([0, 2]);
+  });
+
+  it('of a whole account are followed by new periods, although no review has seen them', () => {
+    const disabling = (deleted: boolean): Entry => ['account.updated', { id: ADA, deleted }];
+    for (const set of [importing, disabling]) {
+      const states = [...survey().values(), ...survey(set(true), set(false)).values()];
+      expect(new Set(states).size).toBe(4);
+    }
   });
 
   it("follow an imported server's ids", () => {
@@ -98,10 +112,11 @@ describe('exemptions', () => {
   });
 });
 
-it('a change, a use and a job input restart the period of a history, but a purge by the other rule does not', () => {
+it('a change, a use, a copy and a job input restart the period of a history, but a purge by the other rule does not', () => {
   const isRestarted = (...entries: Entry[]) => survey(...entries).get(HISTORY) !== survey().get(HISTORY);
   expect(isRestarted(['dataset.updated', { id: LIVE }])).toBe(true);
   expect(isRestarted(['cleanup.used', { id: HISTORY, usedAt: 0 }])).toBe(true);
+  expect(isRestarted(['dataset.created', { ...DATASET, id: X, history: OTHER, copiedFrom: LIVE }])).toBe(true);
   expect(isRestarted(JOB, ['job.cancelled', { id: X }])).toBe(true);
   expect(isRestarted(['dataset.purged', { id: DELETED }])).toBe(false);
 });
