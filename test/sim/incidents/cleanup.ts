@@ -13,7 +13,7 @@ import { requireSuccessBody } from '../web.js';
 import type { Incident, IncidentScene } from './incident.js';
 
 export const CLEANUP_ROUTES =
-  /^(\/cleanup\/keep\/:id|\/api\/(cleanup\/notices|notifications|histories\/:\w+\/contents\/:\w+))$/;
+  /^(\/cleanup\/keep\/:id|\/api\/(cleanup\/notices|notifications|histories\/:\w+\/(disable_link_access|contents\/:\w+)))$/;
 const WITH_RULES = ['Uppsala', 'Freiburg'];
 const HISTORIES_PER_USER = 2;
 const EVENTS = ['move', 'clock jump', 'restore', 'outage', 'temporary home', 'erasure'] as const;
@@ -35,7 +35,11 @@ class CleanupRun {
     const { world, chance } = this.scene;
     world.forEveryNode((node) => this.prepare(node));
     for (const node of world.nodes) await this.addUser(node);
+    // The user of the institution without rules begins as the guest of one that has them.
+    const guest = this.users.find(({ institution }) => institution === 'Lyon') as SimResearcher;
+    const host = world.nodes.find(({ name }) => name === 'Freiburg') as NodeMachine;
     await this.work(1);
+    await this.scene.attempt(world.coordinator.running.rehome({ login: guest.name }, host.key.peerId));
     const [purgeDeleted, expireUnused, notice] = Object.values(SIM_CLEANUP_MS).map((ms) => `${ms / 1000}s`);
     for (const node of world.nodes.filter(({ name }) => WITH_RULES.includes(name))) {
       this.monitor.rulesSince.set(node.institution, this.monitor.now());
@@ -104,9 +108,9 @@ class CleanupRun {
     const historyPath = `/api/histories/${history.id}`;
     const path = item === history ? historyPath : `${historyPath}/contents/${item.id}`;
     const call = async (method: string, to: string, body?: object) =>
-      requireSuccessBody<{ deleted?: boolean }>(await user.call(method, to, body));
+      requireSuccessBody<{ deleted?: boolean; errors?: string[] }>(await user.call(method, to, body));
     const at = this.monitor.now();
-    const action = chance.pick(['open', 'open', 'keep', 'read', 'delete', 'delete', 'publish'] as const);
+    const action = chance.pick(['open', 'open', 'keep', 'read', 'delete', 'delete', 'share'] as const);
     if (action === 'read') return this.readNotices(user);
     if (item.deletedAt !== undefined && chance.is(0.5)) {
       await call('PUT', path, { deleted: false });
@@ -114,10 +118,15 @@ class CleanupRun {
     } else if (action === 'delete') {
       item.deletedAt ??= at;
       await call('PUT', path, { deleted: true });
-    } else if (action === 'publish') {
+    } else if (action === 'share') {
       const isShared = !history.isShared;
       history.isShared = false;
-      await call('PUT', `${historyPath}/${isShared ? 'publish' : 'unpublish'}`, {});
+      const reader = isShared && chance.is(0.5) ? chance.pick(this.users.filter((one) => one !== user)) : undefined;
+      if (reader === undefined) await call('PUT', `${historyPath}/${isShared ? 'publish' : 'disable_link_access'}`, {});
+      const { errors = [] } = await call('PUT', `${historyPath}/share_with_users`, {
+        user_ids: reader ? [reader.email] : [],
+      });
+      if (errors.length > 0) return;
       history.isShared = isShared;
     } else if ((await call('GET', action === 'keep' ? `/cleanup/keep/${history.id}` : historyPath)).deleted) return;
     history.usedAt = at;
@@ -136,7 +145,9 @@ class CleanupRun {
   private async cause(event: (typeof EVENTS)[number]): Promise<void> {
     const { scene, users } = this;
     const { world, chance } = scene;
-    const user = chance.pick(users) as SimResearcher;
+    const user = chance.pick(
+      users.filter(({ institution }) => this.monitor.rulesSince.has(institution)),
+    ) as SimResearcher;
     const home = scene.homeOf(user);
     if (home === undefined) return;
     world.trace.step(`the event for ${user.name} at ${home.name} is: ${event}`);
@@ -181,10 +192,11 @@ class CleanupRun {
       await scene.attempt(user.newHistory());
       this.watchItems(user);
     }
-    // A request whose response was lost may have published a history.
+    // A request whose response was lost may have shared a history.
     for (const { id, owner } of [...monitor.items.values()].filter(isLeft)) {
       const view = await scene.attempt(owner.ask('lists histories', ({ log }, account) => log.view(account)));
-      if (view?.get('history', id)?.published) (monitor.items.get(id) as WatchedItem).isShared = true;
+      const { published, sharedWith = {} } = view?.get('history', id) ?? {};
+      if (published || Object.keys(sharedWith).length > 0) (monitor.items.get(id) as WatchedItem).isShared = true;
     }
     for (const end = world.time.now + END_MS_MAX; findLeft() && world.time.now < end; await world.pass(STEP_MS))
       for (const user of users) await scene.attempt(this.readNotices(user));

@@ -222,6 +222,12 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
     edits: [['node/accounts/cleanup/review.ts', 'isMailed || seenAt != null || deleted', 'true']],
   },
   {
+    name: 'early-purge',
+    incident: 'clean-up',
+    breaks: 'nothing is purged early or without its notice',
+    edits: [['node/accounts/cleanup/survey.ts', 'atMs: endMs };', 'atMs: endMs - setting.periodMs / 4 };']],
+  },
+  {
     name: 'hosts-rules',
     incident: 'clean-up',
     breaks: 'nothing is purged early or without its notice',
