@@ -8,6 +8,7 @@ import { DAY_MS } from '../../protocol/deletion/decision.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { formatBytes, formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
+import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { formatColumns } from '../cli/columns.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { runCommandAndExit } from '../cli/run.js';
@@ -64,7 +65,7 @@ export function addCleanupCommands(program: Command, optionsOf: OptionsResolver<
     );
 
   addCommonFlags(cleanup.command('off'))
-    .description('Switch rules off, including those for single users.')
+    .description('Switch rules off, including those for single users. Exemptions (36500 days) stay.')
     .addArgument(new Argument('[rule]', 'only this rule').choices(CLEANUP_RULE_NAMES))
     .option('--user <user>', "remove only this user's own rules, so that the general ones apply")
     .addHelpText('after', example('off expire-unused'))
@@ -80,7 +81,8 @@ function addRuleFlags(command: Command): Command {
 }
 
 function formatStatus({ rules, warnings }: CleanupStatus): string[] {
-  if (rules.length === 0) return ['No clean-up rule is on.'];
+  const notes = warnings.map((warning) => withoutControlCharacters(warning));
+  if (rules.length === 0) return ['No clean-up rule is on.', ...notes];
   const rows = rules.map(({ rule, user, days, noticeDays, setAt, isSuspended }) => [
     rule,
     sanitiseForDisplay(user ?? 'all users'),
@@ -88,12 +90,16 @@ function formatStatus({ rules, warnings }: CleanupStatus): string[] {
     noticeDays === null ? '-' : formatDays(noticeDays),
     isSuspended ? 'suspended' : formatUtcDateTime(setAt),
   ]);
-  return [...formatColumns([['rule', 'for', 'period', 'notice', 'since'], ...rows]), ...warnings];
+  return [...formatColumns([['rule', 'for', 'period', 'notice', 'since'], ...rows]), ...notes];
 }
 
 function formatDryRun({ totals, items, itemCount, exempt, isComplete }: CleanupDryRun): string[] {
   const rows = items.map((item) => [
-    ...[item.rule, item.kind, item.id, sanitiseForDisplay(item.user), formatBytes(item.bytes)],
+    item.rule,
+    item.kind,
+    item.id,
+    sanitiseForDisplay(item.user),
+    formatBytes(item.bytes),
     formatUtcDateTime(item.lastUsedAt).slice(0, 10),
     `${formatDays(item.remainingDays)}${item.awaitsNotice ? ' once told' : ''}`,
     sanitiseForDisplay(item.name),

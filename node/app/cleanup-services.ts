@@ -38,7 +38,11 @@ export function createCleanupServices(core: NodeCore, { use, mail, changes, site
   const cleanup = lifecycle.add(
     'clean-up',
     new Cleanup({
-      ...{ ...common, leases, use, mailer, isPaused },
+      ...common,
+      leases,
+      use,
+      mailer,
+      isPaused,
       identity: { node: core.key.peerId, storeId: core.info.storeId },
       // The time is saved even on an idle node, so it must not advance the counter that detects a restore.
       time: new RunningTime({ store: core.lineage.uncounted, clock }),
@@ -46,5 +50,5 @@ export function createCleanupServices(core: NodeCore, { use, mail, changes, site
       isSettled: (account) => neighbours.homes.status(account).at === 'here' && !changes.whenWritten(account),
     }),
   );
-  return { historyUse: use, cleanupCommands: createCleanupCommands({ ...common, cleanup, accounts, audit }) };
+  return { historyUse: use, cleanup, cleanupCommands: createCleanupCommands({ ...common, cleanup, accounts, audit }) };
 }

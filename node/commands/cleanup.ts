@@ -1,7 +1,7 @@
 /** Handlers of `galaxy-node cleanup …`. */
 import { z } from 'zod';
 import { createDraftEntry } from '../../protocol/account/entries.js';
-import { CLEANUP_RULE_NAMES, type CleanupRuleName } from '../../protocol/account/kinds/cleanup.js';
+import { CLEANUP_PERIOD_MS, CLEANUP_RULE_NAMES, type CleanupRuleName } from '../../protocol/account/kinds/cleanup.js';
 import { DAY_MS } from '../../protocol/deletion/decision.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
@@ -15,6 +15,7 @@ import {
   type CleanupRules,
   type CleanupSetting,
   findCleanupRules,
+  formatCleanupPeriod,
   getCleanupRuleId,
   getDefaultNoticeMs,
   isRuleSuspended,
@@ -46,7 +47,7 @@ export interface CleanupStatus {
     setAt: number;
     isSuspended: boolean;
   }[];
-  /** What delays the rules at present. */
+  /** What delays the rules at present, and which users' rules the command has removed. */
   warnings: string[];
 }
 
@@ -79,17 +80,29 @@ export function createCleanupCommands(deps: CleanupCommandDeps): Record<string, 
       for (const name of CLEANUP_RULE_NAMES) if (rules[name]) await saveRule(deps, name, account, rules[name]);
       return describeRules(deps);
     },
-    async 'cleanup-off'(args) {
-      const request = parseControlCommandArguments(offArgs, args);
-      const account = await findOwnUser(deps, request.user);
-      for (const { id, name, user: scope } of [...(await institutions.view(institutions.id, 0)).list('cleanupRule')])
-        if (name === (request.rule ?? name) && scope === (account ?? scope))
-          await saveRule(deps, name, scope, null, id);
-      return describeRules(deps);
-    },
+    'cleanup-off': (args) => switchOff(deps, parseControlCommandArguments(offArgs, args)),
     'cleanup-dry-run': (args, _progress, signal) =>
       runDry(deps, parseControlCommandArguments(dryRunArgs, args), signal),
   };
+}
+
+async function switchOff(deps: CleanupCommandDeps, request: z.output<typeof offArgs>): Promise<CleanupStatus> {
+  const { institutions, accounts } = deps;
+  const account = await findOwnUser(deps, request.user);
+  const records = [...(await institutions.view(institutions.id, 0)).list('cleanupRule')];
+  const removed: string[] = [];
+  for (const { id, name, user: scope, setting } of records) {
+    if (setting === null || name !== (request.rule ?? name) || scope !== (account ?? scope)) continue;
+    if (scope !== undefined && account === undefined) {
+      // An exemption removes nothing, and must still hold when the general rule is switched on again.
+      if (setting.periodMs === CLEANUP_PERIOD_MS.max) continue;
+      const address = (await accounts.people.addressOf(scope)) ?? scope;
+      removed.push(`The ${name} rule of ${address} (${formatCleanupPeriod(setting.periodMs)}) was removed too.`);
+    }
+    await saveRule(deps, name, scope, null, id);
+  }
+  const { rules, warnings } = await describeRules(deps);
+  return { rules, warnings: [...removed, ...warnings] };
 }
 
 function parseRules({ ids, clock, cleanup }: CleanupCommandDeps, request: z.output<typeof ruleArgs>): CleanupRules {

@@ -36,7 +36,7 @@ it.skipIf(lacksBrowser)('one click keeps a history, and one restores it after a 
   onTestFinished(() => browser.close());
   const { page } = browser;
   await browser.signIn(url, 'ada', getTestPassword('ada'));
-  await page.getByText(`Your unused history “${NAME}” will be deleted`).waitFor();
+  await page.getByText(`Your unused history “${NAME}” will be deleted in 5 seconds`).waitFor();
   await browser.screenshot('banner');
   await page.getByRole('button', { name: 'Keep it' }).click();
   await page.getByText(`Your history “${NAME}” is kept.`).waitFor();
@@ -67,4 +67,15 @@ it.skipIf(lacksBrowser)('one click keeps a history, and one restores it after a 
   await page.fill('input[name=password]', getTestPassword('ada'));
   await page.click('button[name=login]');
   await page.getByRole('link', { name: NAME }).waitFor();
+
+  // A user whose current history has expired returns to another one.
+  await visitor.api(`/history/set_as_current?id=${id}`);
+  await eventually('the current history has expired', async () => {
+    const notice = (await visitor.api<{ id: string }[]>('/api/cleanup/notices'))[0];
+    if (notice) await send('PUT', '/api/notifications', { notification_ids: [notice.id], changes: { seen: true } });
+    return !(await isListed());
+  });
+  await page.goto(url);
+  await page.getByText('Unnamed history').first().waitFor();
+  await browser.screenshot('returned');
 });

@@ -100,7 +100,11 @@ export class Cleanup implements LifecycleService {
             this.sweepAt = 0;
             wake();
           }),
-        (wake) => leases.onChange((account) => this.arrivals.add(account).size === 1 && wake()),
+        (wake) =>
+          leases.onChange((account) => {
+            if (this.arrivals.size === 0) wake();
+            this.arrivals.add(account);
+          }),
       ],
       pass: (signal) => this.pass(signal),
     });
@@ -126,6 +130,14 @@ export class Cleanup implements LifecycleService {
     const reading = view.get('cleanupClock', view.account)?.reading;
     const home = { ...identity, epoch: leases.current(view.account)?.epoch ?? -1 };
     return reading && isReadingOf(reading, home) ? getCountedMs(reading, time.currentMs) : (reading?.countedMs ?? 0);
+  }
+
+  /** Returns the least time until the histories of a notice expire, or undefined if the rule is not known here. */
+  getNoticeRemainingMs(view: AccountView, notice: string): number | undefined {
+    const noticeMs = this.findRules(view.account)?.['expire-unused']?.noticeMs;
+    const startMs = view.get('cleanupNotice', notice)?.startMs;
+    if (noticeMs === undefined || startMs === undefined) return noticeMs;
+    return Math.max(0, startMs + noticeMs - this.getCountedMs(view));
   }
 
   private async pass(signal: AbortSignal): Promise<number> {

@@ -14,7 +14,7 @@ import { isExplicitAccessGrant } from '../../data/sharing/restrictions.js';
 
 export type CleanupExemption = 'published' | 'shared' | 'archived' | 'unfinished work' | 'referenced';
 
-/** Returns the definition of a workflow version, or undefined if parts of it have not arrived. */
+/** Returns the definition of a workflow version, or undefined if parts are missing. A removal fetches all first. */
 export type WorkflowVersionReader = (view: AccountView, version: WorkflowVersionRecord) => object | undefined;
 
 export interface CleanupExemptions {
@@ -34,8 +34,10 @@ const IMPORTED_KINDS: readonly ImportedIdKind[] = [
 
 /** Returns everything in a text that looks like an id here or on a Galaxy server. A needless match only keeps an item. */
 export function findPossibleIds(text: string): string[] {
-  // In a link, the digits of an escape such as `%22` would become part of the id.
-  return text.replace(/%[0-9a-f]{2}/gi, ' ').match(/(?<![0-9a-f])(?:[0-9a-f]{16}){1,2}(?![0-9a-f])/g) ?? [];
+  // The digits of an escape such as `%22` or `\u0022` would become part of the id.
+  return (
+    text.replace(/%[0-9a-f]{2}|\\u[0-9a-f]{4}/gi, ' ').match(/(?<![0-9a-f])(?:[0-9a-f]{16}){1,2}(?![0-9a-f])/g) ?? []
+  );
 }
 
 /** Whether the owner cannot keep anything: the account is disabled, anonymous or still being imported. */

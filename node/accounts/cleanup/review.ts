@@ -240,6 +240,9 @@ function setTimers(
 
 function* inBatches<T>(items: Iterable<T>): Iterable<T[]> {
   const batch: T[] = [];
-  for (const item of items) if (batch.push(item) === CLEANUP_ITEMS_PER_ENTRY_MAX) yield batch.splice(0);
+  for (const item of items) {
+    batch.push(item);
+    if (batch.length === CLEANUP_ITEMS_PER_ENTRY_MAX) yield batch.splice(0);
+  }
   if (batch.length > 0) yield batch;
 }

@@ -142,7 +142,10 @@ function* findInputUse(view: AccountView): Generator<void, Map<string, Activity>
       const found = historiesByInput.get(id) ?? new Set([view.get(kind, id)?.history]);
       const collection = historiesByInput.has(id) ? undefined : view.get('collection', id);
       if (collection !== undefined) {
-        for (const { history } of iterateCollectionDatasets(view, collection)) yield void found.add(history);
+        for (const { history } of iterateCollectionDatasets(view, collection)) {
+          found.add(history);
+          yield;
+        }
         historiesByInput.set(id, found);
       }
       for (const history of found) if (history !== undefined) histories.add(history);

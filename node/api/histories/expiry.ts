@@ -40,15 +40,21 @@ function listNamedIds(parts: readonly unknown[]): string[] {
   return [...ids];
 }
 
-export const historyExpiryRoutes: ApiRouteModuleInstaller = (app, { historyUse }) => {
+export const historyExpiryRoutes: ApiRouteModuleInstaller = (app, { historyUse, cleanup }) => {
   app.get('/api/cleanup/notices', async (request) => {
     const { view } = requireSignedInUser(request);
     return [...view.list('cleanupNotice')].flatMap(({ id }) => {
       const histories = listExpiringHistories(view, id).map((history) => ({ id: history.id, name: history.name }));
       const { seenAt, deleted = false } = view.get('notification', id) ?? {};
-      return histories.length > 0
-        ? { id, seen: seenAt != null || deleted, histories, keep_url: `${KEEP_PATH}/${id}` }
-        : [];
+      if (histories.length === 0) return [];
+      const remainingMs = cleanup?.getNoticeRemainingMs(view, id);
+      return {
+        id,
+        seen: seenAt != null || deleted,
+        histories,
+        seconds_left: remainingMs === undefined ? null : Math.floor(remainingMs / 1000),
+        keep_url: `${KEEP_PATH}/${id}`,
+      };
     });
   });
 
@@ -74,7 +80,8 @@ function renderKeptPage(histories: readonly HistoryRecord[]): string {
     return `<li><a href="/histories/view?id=${id}">${escapeHtml(name)}</a> ${outcome}.</li>`;
   });
   const kept = histories.filter(({ deleted, purged }) => !deleted && !purged).length;
-  const title = ['Nothing was kept', 'Your history is kept'][kept] ?? `${kept} histories are kept`;
-  const advice = kept > 0 ? '<p>To keep a history for good, archive it.</p>\n' : '';
-  return renderFormPage(title, `<ul>${rows.join('\n')}</ul>\n${advice}${back}`);
+  const list = `<ul>${rows.join('\n')}</ul>`;
+  if (kept === 0) return renderFormPage('Nothing was kept', `${list}\n${back}`);
+  const title = kept === 1 ? 'Your history is kept' : `${kept} histories are kept`;
+  return renderFormPage(title, `${list}\n<p>To keep a history for good, archive it.</p>\n${back}`);
 }

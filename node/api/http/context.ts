@@ -19,6 +19,7 @@ import type { LinkedIdentities } from '../../accounts/auth/identities.js';
 import type { Impersonations } from '../../accounts/auth/impersonations.js';
 import type { PasswordResetLinks } from '../../accounts/auth/password-links.js';
 import type { ViewerGrant } from '../../accounts/auth/viewer-links.js';
+import type { Cleanup } from '../../accounts/cleanup/cleanup.js';
 import type { HistoryUse } from '../../accounts/cleanup/history-use.js';
 import type { Courses } from '../../accounts/courses/courses.js';
 import type { Enrolments } from '../../accounts/courses/enrolments.js';
@@ -97,6 +98,7 @@ export interface ApiDeps {
   broadcasts: BroadcastNotifications;
   mail: Pick<OutgoingMailQueue, 'isOn' | 'send'>;
   histories: Histories;
+  cleanup: Pick<Cleanup, 'getNoticeRemainingMs'> | undefined;
   historyUse: HistoryUse | undefined;
   datasets: Datasets;
   checksums: DatasetChecksumService;

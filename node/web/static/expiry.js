@@ -4,11 +4,12 @@
   const REQUEST_MS = 30_000;
   const NAMES_MAX = 3;
   const NAME_CHARS_MAX = 60;
+  const UNIT_SECONDS = { days: 86_400, hours: 3600, minutes: 60, seconds: 1 };
   const create = (tag, properties) => Object.assign(document.createElement(tag), properties);
   const banner = create('div', { id: 'galaxy-expiry', className: 'alert alert-warning shadow', role: 'alert' });
   banner.style.cssText =
     'position:fixed;z-index:1030;left:50%;top:3.5rem;transform:translateX(-50%);width:max-content;max-width:min(44rem,90vw);display:flex;gap:.75rem;align-items:center;overflow-wrap:anywhere';
-  /** The ids of the notices that the banner has been shown for. */
+  /** The notices and the time that the banner has been shown for. */
   let shown = '';
 
   async function send(path, options) {
@@ -23,6 +24,13 @@
   function show(textContent, ...controls) {
     banner.replaceChildren(create('span', { textContent }), ...controls);
     document.body.append(banner);
+  }
+
+  /** Takes the notice that ends first, and rounds down, so that it never promises more time than there is. */
+  function describeTimeLeft(notices) {
+    const left = Math.min(...notices.map((notice) => notice.seconds_left ?? 0));
+    const [unit, seconds] = Object.entries(UNIT_SECONDS).find(([, size]) => left >= 2 * size) ?? [];
+    return unit ? `in ${Math.floor(left / seconds)} ${unit}` : 'soon';
   }
 
   function showNotices(notices) {
@@ -47,7 +55,7 @@
     const details = createButton('Details', 'secondary', () =>
       markSeen().then(() => location.assign('/user/notifications')),
     );
-    const text = `Your unused ${what} will be deleted unless you keep ${isOne ? 'it' : 'them'}.`;
+    const text = `Your unused ${what} will be deleted ${describeTimeLeft(notices)} unless you keep ${isOne ? 'it' : 'them'}.`;
     show(text, keep, details, createButton('Dismiss', 'secondary', markSeen));
   }
 
@@ -55,8 +63,9 @@
     if (document.hidden) return;
     const notices = (await (await send('/api/cleanup/notices')).json()).filter(({ seen }) => !seen);
     const ids = notices.map(({ id, histories }) => `${id}/${histories.length}`).join();
-    if (ids === shown) return;
-    shown = ids;
+    const state = ids && `${ids} ${describeTimeLeft(notices)}`;
+    if (state === shown) return;
+    shown = state;
     if (notices.length > 0) showNotices(notices);
     else banner.remove();
   }

@@ -183,15 +183,23 @@ describe('purge-deleted', () => {
     expect(await call('GET', `/api/libraries/datasets/${copy.id}`)).toMatchObject({ deleted: false, state: 'ok' });
   });
 
-  it('spares a user who was exempt before her node joined', async () => {
+  it('spares a user who was exempt before her node joined, also after the rules were off', async () => {
     const { world, scene, command, pass } = await setUp(1);
     const lab = world.addNode({ institution: 'Uppsala' });
     await scene.restart(lab);
-    const bea = await scene.user('bea', lab);
-    const [account, history] = [bea.account as string, getFirstHistoryId(bea)];
-    await (await createTimedSimApiClient(scene, bea))(lab, 'DELETE', `/api/histories/${history}`);
+    const { accounts } = lab.services.core;
+    const { histories } = lab.services.domain;
+    await world.until(accounts.signUp({ email: 'bea@example.org', username: 'bea', password: 'a long password' }));
+    const account = (await world.until(accounts.byLogin('bea')))?.account as string;
+    const { id: history } = await world.until(histories.current(account));
+    await world.until(
+      lab.parts.log.append(account, () => [{ type: 'history.updated', payload: { id: history, deleted: true } }]),
+    );
     await world.until(lab.command('cleanup-set', { user: 'bea', purgeDeleted: '36500' }));
     await world.until(world.join(lab));
+    await pass(0.5);
+    await command('set', { user: 'ada', purgeDeleted: '90' });
+    expect((await command<CleanupStatus>('off')).warnings[0]).toContain('(90 days) was removed');
     await command('set', RULES);
     const isPurged = async () => (await world.until(lab.parts.log.view(account))).get('history', history)?.purged;
     await pass(3);
@@ -232,6 +240,8 @@ describe('expire-unused', () => {
     await world.until(mail.use({ carry: async (letter) => (letters.push(letter) ? 'accepted' : 'refused') }));
     await pass(1.9);
     expect(await stateOf(history)).toBe('kept');
+    const [notice] = (await call('GET', '/api/cleanup/notices')) as unknown as { seconds_left: number }[];
+    expect(notice?.seconds_left).toSatisfy((seconds) => seconds >= 5 && seconds < 20);
     await pass(0.6);
     expect(await stateOf(history)).toBe('deleted');
     expect(letters).toHaveLength(1);
