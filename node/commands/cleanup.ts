@@ -67,7 +67,6 @@ const dryRunArgs = ruleArgs.extend({
 });
 
 export function createCleanupCommands(deps: CleanupCommandDeps): Record<string, ControlCommandHandler> {
-  const { institutions } = deps;
   return {
     'cleanup-show': () => describeRules(deps),
     async 'cleanup-set'(args) {

@@ -18,7 +18,10 @@ it('applies to users hosted elsewhere, through a drain, and to local-only users,
   const smtp = await openSmtpServer();
   onTestFinished(() => smtp.close());
   const mail = [`mail.server=${smtp.address}`, 'mail.security=none', 'mail.from=galaxy@example.org'];
-  const nodeArguments = [CHEAP_HASHING_SETTING, ...mail].flatMap((setting) => ['--set', setting]);
+  const nodeArguments = [CHEAP_HASHING_SETTING, 'accounts.verifyEmail=false', ...mail].flatMap((setting) => [
+    '--set',
+    setting,
+  ]);
   const network = new DemoNetwork({ folder: scratch.path, logLevel: 'info', port: 0, nodeArguments });
   const [uppsala, freiburg, melbourne] = await Promise.all([
     network.startNode('uppsala', UPPSALA),

@@ -31,6 +31,8 @@ it.skipIf(lacksBrowser)('one click keeps a history, and one restores it after a 
       (await visitor.api<{ id: string }[]>('/api/cleanup/notices')).find((notice) => notice.id !== last),
     );
   const first = await nextNotice();
+  const dryRun = await runProgramToExit('galaxy-node', ['cleanup', 'dry-run', '--data', folder]);
+  expect(dryRun.stdout).toContain('5 seconds once told');
 
   const browser = await TestBrowser.open('expiry');
   onTestFinished(() => browser.close());
@@ -76,6 +78,6 @@ it.skipIf(lacksBrowser)('one click keeps a history, and one restores it after a 
     return !(await isListed());
   });
   await page.goto(url);
-  await page.getByText('Unnamed history').first().waitFor();
+  await page.getByText('Unnamed history').locator('visible=true').first().waitFor();
   await browser.screenshot('returned');
 });

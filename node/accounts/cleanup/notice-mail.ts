@@ -7,6 +7,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
+import { isEmailUnverified } from '../admission/admission.js';
 import { type OutgoingMailQueue, QUEUED_EMAILS_MAX } from '../mail/mail.js';
 import { buildNoticeMail, type CleanupNotice } from './notices.js';
 
@@ -25,7 +26,7 @@ const ATTEMPT_MS = 7 * DAY_MS;
 const ATTEMPTS_MAX = 100_000;
 
 export class NoticeMailer implements LifecycleService {
-  /** The monotonic time at which each notice was last queued. */
+  /** The monotonic time at which each notice was last queued or skipped. */
   private readonly queuedAt = new LruCache<string, number>(ATTEMPTS_MAX);
   private readonly background: BackgroundTasks;
   private unsubscribe: (() => void) | undefined;
@@ -59,11 +60,16 @@ export class NoticeMailer implements LifecycleService {
   async send(view: AccountView, notice: CleanupNotice): Promise<void> {
     const { mail, clock } = this.deps;
     const { account } = view;
-    const to = view.get('account', account)?.email;
-    if (!to || !this.isDue(notice.id)) return;
+    const owner = view.get('account', account);
+    if (!this.isDue(notice.id)) return;
+    // An address that awaits confirmation may be someone else's.
+    if (!owner?.email || isEmailUnverified(owner)) {
+      this.queuedAt.set(notice.id, clock.monotonic());
+      return;
+    }
     // A mailbox may be outside the institution.
     const options = { siteUrl: this.deps.siteUrl(), showsNames: !this.deps.isLocalOnly(account) };
-    const message = { id: `${PREFIX}-${account}-${notice.id}`, to, until: clock.now() + ATTEMPT_MS };
+    const message = { id: `${PREFIX}-${account}-${notice.id}`, to: owner.email, until: clock.now() + ATTEMPT_MS };
     // The account's log already says what has to be mailed, also after a restart or a move.
     await mail.send({ ...message, ...buildNoticeMail(view, notice, options) }, { persist: false });
     this.queuedAt.set(notice.id, clock.monotonic());

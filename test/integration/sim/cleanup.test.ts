@@ -1,5 +1,6 @@
 /** Clean-up rules on simulated nodes. The random runs combine them with other features (incidents/cleanup.ts). */
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { buildEmailUnverifiedDraft } from '../../../node/accounts/admission/admission.js';
 import type { MailMessage } from '../../../node/accounts/mail/mail.js';
 import type { CleanupDryRun, CleanupStatus } from '../../../node/commands/cleanup.js';
 import { DAY_MS } from '../../../protocol/deletion/decision.js';
@@ -200,7 +201,7 @@ describe('purge-deleted', () => {
     await pass(0.5);
     await command('set', { user: 'ada', purgeDeleted: '90' });
     expect((await command<CleanupStatus>('off')).warnings[0]).toContain('(90 days) was removed');
-    await command('set', RULES);
+    await world.until(lab.command('cleanup-set', RULES));
     const isPurged = async () => (await world.until(lab.parts.log.view(account))).get('history', history)?.purged;
     await pass(3);
     expect(await isPurged()).toBe(false);
@@ -247,6 +248,15 @@ describe('expire-unused', () => {
     expect(letters).toHaveLength(1);
     await call('GET', /\/cleanup\S+/.exec(letters[0]?.text ?? '')?.[0] ?? '');
     await pass(3);
+    expect(await stateOf(history)).toBe('kept');
+  });
+
+  it('does not rely on mail to an address that awaits confirmation', async () => {
+    const { world, home, account, history, command, pass, stateOf } = await setUp(1);
+    await world.until(home.services.domain.mail.use({ carry: async () => 'accepted' }));
+    await world.until(home.parts.log.append(account, () => [buildEmailUnverifiedDraft(account, true)]));
+    await command('set', RULES);
+    await pass(6);
     expect(await stateOf(history)).toBe('kept');
   });
 
