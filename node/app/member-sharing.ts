@@ -56,6 +56,7 @@ export function createRemoteSharingServices(
   const remotePeeks = new RemotePeekClient({
     accountLog: core.log,
     isReachable: (peer) => peer !== core.key.peerId && holders.status(peer)?.routable === true,
+    mayPlace: (account, peer) => placement.mayPlace(account, peer),
     call: calls.peeks.bind(calls),
     readFirstChunk: ({ id, size }, signal) => courier.readFirstChunk({ blob: id, size }, signal),
     clock,

@@ -16,7 +16,7 @@ export function withoutPeek<T extends { peek?: unknown; extension?: unknown }>(c
   return peek.trim() === 'null' || peek === getBinaryPeek(String(extension)) ? content : { ...content, peek: '' };
 }
 
-/** Applies `withoutPeek` to all content in a draft, which need not be valid. */
+/** Applies `withoutPeek` to all content in a draft, which need not be valid. `library.copied` only repeats a log. */
 export function withoutDraftPeeks(draft: DraftLogEntry): DraftLogEntry {
   const { type, payload } = draft;
   const inContent = (parent: JsonObject) => mapField(parent, 'content', withoutPeek);
@@ -24,6 +24,7 @@ export function withoutDraftPeeks(draft: DraftLogEntry): DraftLogEntry {
     case 'dataset.created':
       return { type, payload: mapField(inContent(payload), 'guarded', inContent) };
     case 'dataset.updated':
+    case 'library.edited':
       return { type, payload: mapField(payload, 'inspected', withoutPeek) };
     case 'job.outcome':
       return { type, payload: mapField(payload, 'outputs', withoutOutputPeeks) };

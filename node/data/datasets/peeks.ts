@@ -83,28 +83,30 @@ export class DatasetPeeks {
   }
 
   /**
-   * Returns a function that loads the peeks of one response, batch by batch. An unavailable peek is empty. After a batch
-   * has timed out, the others come from the cache. An archive waits longer, because repeating it must give equal bytes.
+   * Returns a function that loads the peeks of one response, batch by batch. An unavailable peek is empty. Later batches
+   * skip a source that has timed out. An archive waits longer, because repeating it must give equal bytes.
    */
   createLoader(purpose: 'response' | 'archive'): (requests: readonly PeekRequest[]) => Promise<string[]> {
     const { clock } = this.deps;
     const isArchive = purpose === 'archive';
-    let hasTimedOut = false;
+    const sources = new Set([this.loadLocal, this.loadRemote]);
     return async (requests) => {
       const startedAt = clock.monotonic();
       const entries = requests.map((request) => this.getEntry(request));
       const due = listMissing([...new Set(entries)]).filter(({ retryAt }) => isArchive || retryAt <= startedAt);
-      if (due.length > 0 && !hasTimedOut) {
+      for (const load of sources) {
+        const missing = listMissing(due);
+        if (missing.length === 0) break;
         await runWithTimeout(clock, isArchive ? ARCHIVE_WAIT_MS : RESPONSE_WAIT_MS, undefined, (signal) =>
-          raceWithAbortSignal(this.load(due, signal), signal).catch((error: unknown) => {
+          raceWithAbortSignal(load.call(this, missing, signal), signal).catch((error: unknown) => {
             if (!signal.aborted) throw error;
-            hasTimedOut = true;
+            sources.delete(load);
           }),
         );
-        const now = clock.monotonic();
-        const retryAt = now + RETRY_PAUSE_FACTOR * Math.min(now - startedAt, RESPONSE_WAIT_MS);
-        for (const entry of listMissing(due)) entry.retryAt = retryAt;
       }
+      const now = clock.monotonic();
+      const retryAt = now + RETRY_PAUSE_FACTOR * Math.min(now - startedAt, RESPONSE_WAIT_MS);
+      for (const entry of listMissing(due)) entry.retryAt = retryAt;
       return entries.map(({ peek }) => peek ?? '');
     };
   }
@@ -142,7 +144,10 @@ export class DatasetPeeks {
   }
 
   forgetPurged(entries: readonly Pick<AccountLogEntry, 'type' | 'payload'>[]): void {
-    for (const { type, payload } of entries) if (type === 'dataset.purged') this.cache.delete(String(payload?.id));
+    for (const { type, payload } of entries) {
+      const isPurge = type === 'dataset.purged' || (type === 'library.edited' && payload?.purged);
+      if (isPurge) this.cache.delete(String(payload?.id));
+    }
   }
 
   clear(): void {
@@ -159,11 +164,14 @@ export class DatasetPeeks {
     return entry;
   }
 
-  private async load(entries: readonly CachedPeek[], signal: AbortSignal): Promise<void> {
-    await loadEach(entries, CONCURRENT_READS_MAX, signal, ({ file, extension }) => this.readLocal(file, extension));
+  private loadLocal(entries: readonly CachedPeek[], signal: AbortSignal): Promise<void> {
+    return loadEach(entries, CONCURRENT_READS_MAX, signal, ({ file, extension }) => this.readLocal(file, extension));
+  }
+
+  private async loadRemote(entries: readonly CachedPeek[], signal: AbortSignal): Promise<void> {
     const remote = this.deps.findRemote();
-    if (remote === undefined || listMissing(entries).length === 0) return;
-    await remote.ask(listMissing(entries), (entry, peek) => Object.assign(entry, { peek }), signal);
+    if (remote === undefined) return;
+    await remote.ask(entries, (entry, peek) => Object.assign(entry, { peek }), signal);
     const stored = listMissing(entries).filter(({ file }) => !file.linked);
     await loadEach(stored, CONCURRENT_FETCHES_MAX, signal, (entry) => {
       entry.fetching ??= this.fetches

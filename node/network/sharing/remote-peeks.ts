@@ -14,7 +14,8 @@ import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type { DatasetPeeks, PeekRequest, RemotePeekSource } from '../../data/datasets/peeks.js';
 
-const WRITERS_ASKED_MAX = 3;
+/** Even if all are silent, a response must have time left to ask the other holders. */
+const WRITERS_ASKED_MAX = 2;
 const CALL_TIMEOUT_MS = 2000;
 /** A node responds with the peeks that it has computed in this time, so that its caller does not time out. */
 const COMPUTE_MS_MAX = 1000;
@@ -25,6 +26,8 @@ export interface RemotePeekClientDeps {
   accountLog: Pick<AccountLog, 'writingNodes'>;
   /** Whether the peer is another member that responds. */
   isReachable(peer: string): boolean;
+  /** Whether the peer may still hold the account's data. If not, it must not learn of the account's files. */
+  mayPlace(account: string, peer: string): boolean;
   call(peer: string, queries: PeekQuery[], signal: AbortSignal): Promise<(string | null)[]>;
   readFirstChunk: RemotePeekSource['readFirstChunk'];
   clock: Clock;
@@ -81,9 +84,10 @@ export class RemotePeekClient implements RemotePeekSource {
   }
 
   private async listPeers({ account, file }: PeekRequest): Promise<string[]> {
-    const { accountLog, isReachable } = this.deps;
-    const peers = file.linked ? [file.linked.node] : ((await accountLog.writingNodes?.(account)) ?? []);
-    return peers.filter(isReachable).slice(0, WRITERS_ASKED_MAX);
+    const { accountLog, isReachable, mayPlace } = this.deps;
+    if (file.linked) return [file.linked.node].filter(isReachable);
+    const writers = (await accountLog.writingNodes?.(account)) ?? [];
+    return writers.filter((peer) => isReachable(peer) && mayPlace(account, peer)).slice(0, WRITERS_ASKED_MAX);
   }
 
   private call(peer: string, requests: readonly PeekRequest[], signal: AbortSignal): Promise<(string | null)[]> {

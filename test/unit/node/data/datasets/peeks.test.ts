@@ -1,4 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
+import { z } from 'zod';
 import type { ComputedDatasetState } from '../../../../../node/data/datasets/item-info.js';
 import {
   applyPeekCorrections,
@@ -13,7 +14,7 @@ import {
 } from '../../../../../node/data/datasets/peeks.js';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
 import { RemotePeekClient, servePeeks } from '../../../../../node/network/sharing/remote-peeks.js';
-import { getPrimaryFile } from '../../../../../protocol/account/entries.js';
+import { getPrimaryFile, logEntrySchemas } from '../../../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../../../protocol/account/entry.js';
 import { withoutDraftPeeks, withoutPeek } from '../../../../../protocol/account/peeks.js';
 import type { AccountView } from '../../../../../protocol/account/records.js';
@@ -24,7 +25,6 @@ import { ManualClock } from '../../../../support/manual-clock.js';
 const BYTES = Buffer.from('secret\n');
 const file = { id: hashSmallBlob(BYTES).blob, size: BYTES.length };
 const REQUEST: PeekRequest = { account: 'ada', dataset: 'one', original: undefined, file, extension: 'txt' };
-const PURGE = { type: 'dataset.purged', payload: { id: 'one' } };
 const datatypes = createDatatypes();
 
 function setUp(local: Buffer | undefined, remote?: RemotePeekSource) {
@@ -32,7 +32,7 @@ function setUp(local: Buffer | undefined, remote?: RemotePeekSource) {
   const read = vi.fn(async function* () {
     if (local) yield local;
   });
-  const blobs = { has: () => local !== undefined, read };
+  const blobs = { has: (id: string) => local !== undefined && id === file.id, read };
   const peeks = new DatasetPeeks({ blobs, links: undefined, datatypes, findRemote: () => remote, clock });
   const load = async (change: Partial<PeekRequest> = {}) =>
     (await peeks.createLoader('response')([{ ...REQUEST, ...change }]))[0];
@@ -42,12 +42,22 @@ function setUp(local: Buffer | undefined, remote?: RemotePeekSource) {
 describe('the log', () => {
   const content = { extension: 'txt', peek: 'secret file' };
 
-  it.each<DraftLogEntry>([
+  const drafts: DraftLogEntry[] = [
     { type: 'dataset.created', payload: { content } },
     { type: 'dataset.created', payload: { guarded: { content } } },
     { type: 'dataset.updated', payload: { inspected: content } },
     { type: 'job.outcome', payload: { outputs: { a: content, b: content } } },
-  ])('omits the peek of $type', (draft) => {
+    { type: 'library.edited', payload: { inspected: content } },
+  ];
+
+  it('has no other type of entry with a peek', () => {
+    const withPeek = Object.entries(logEntrySchemas).filter(([, schema]) =>
+      JSON.stringify(z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' })).includes('"peek"'),
+    );
+    expect(new Set(withPeek.map(([type]) => type))).toEqual(new Set(drafts.map(({ type }) => type)));
+  });
+
+  it.each(drafts)('omits the peek of $type', (draft) => {
     expect(JSON.stringify(withoutDraftPeeks(draft))).toBe(JSON.stringify(draft).replaceAll(content.peek, ''));
   });
 
@@ -83,11 +93,14 @@ describe('the log', () => {
 });
 
 describe('a computed peek', () => {
-  it('is cached until a purge or an erasure, even one during the read', async () => {
+  it.each<DraftLogEntry>([
+    { type: 'dataset.purged', payload: { id: 'one' } },
+    { type: 'library.edited', payload: { id: 'one', purged: true } },
+  ])('is cached until an erasure or a purge by $type, even one during the read', async (purge) => {
     const { peeks, read, load } = setUp(BYTES);
     expect([await load(), await load(), read.mock.calls.length]).toEqual(['secret', 'secret', 1]);
     peeks.clear();
-    await Promise.all([load(), peeks.forgetPurged([PURGE])]);
+    await Promise.all([load(), peeks.forgetPurged([purge])]);
     await load();
     expect(read).toHaveBeenCalledTimes(3);
   });
@@ -112,6 +125,16 @@ describe('a computed peek', () => {
     expect([await first, await loadBatch([{ ...REQUEST, dataset: 'two' }]), await load()]).toEqual([[''], [''], '']);
     clock.advance(20_000);
     expect(await load()).toBe('secret');
+  });
+
+  it('still comes from a local file after the holders of another were silent', async () => {
+    const ask = vi.fn(() => new Promise<void>(() => {}));
+    const { clock, peeks } = setUp(BYTES, { ask, readFirstChunk: async () => undefined });
+    const loadBatch = peeks.createLoader('response');
+    const first = loadBatch([{ ...REQUEST, dataset: 'two', file: { id: 'elsewhere', size: 1 } }]);
+    await vi.waitFor(() => expect(ask).toHaveBeenCalled());
+    clock.advance(5000);
+    expect([await first, await loadBatch([REQUEST])]).toEqual([[''], ['secret']]);
   });
 
   it('is not requested for a purged dataset', () => {
@@ -149,9 +172,10 @@ it.each([true, false])('a peer gets only the peeks of files that it may have (pe
   ).toEqual([peek, peek, null]);
 });
 
-it('asks a busy home for the rest, and a former home for what that lacks', async () => {
+it('asks a busy home for the rest, and a permitted former home for what that lacks', async () => {
   const remote = new RemotePeekClient({
-    accountLog: { writingNodes: async () => ['home', 'down', 'former'] },
+    accountLog: { writingNodes: async () => ['home', 'down', 'excluded', 'former'] },
+    mayPlace: (_account, peer) => peer !== 'excluded',
     isReachable: (peer) => peer !== 'down',
     call: async (peer, [first]) => [peer === 'home' && first?.file === 'b' ? null : `${first?.file} from ${peer}`],
     readFirstChunk: async () => undefined,
