@@ -16,6 +16,7 @@ import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { CHEAP_HASHING_SETTING, eventually } from '../support/stand-alone.js';
 import { buildTarArchive } from '../support/tar.js';
 import { findTextsInDataFolder, findTextsInFiles } from '../support/traces.js';
+import { createDatasetFromUpload, tusCreate, tusSend } from '../support/tus.js';
 
 const CONTENT = 'XQJVKZPW';
 const LARGE_ONLY = 'WZKPVQXJ';
@@ -28,7 +29,7 @@ const BZIP2_FASTA = Buffer.from(
 const HOLDERS = ['coordinator', 'uppsala', 'freiburg'];
 
 const TOOL = `<tool id="split" name="Split" version="1" profile="22.05">
-  <command>mkdir parts; sed 's/^/$tag /' '$input' | tee parts/one > '$out'</command>
+  <command>mkdir parts; sed 's/^/$tag /' '$input' | tee parts/one > '$out'; test '$tag' != failing</command>
   <inputs><param name="input" type="data" format="txt"/><param name="tag" type="text"/></inputs>
   <outputs>
     <data name="out" format="txt"/>
@@ -81,8 +82,8 @@ async function expectPeeks(user: SimulatedUser, history: string, count: number):
   for (const { name, peek } of await listFinished(user, history, count)) expect(peek, name).toContain(CONTENT);
 }
 
-/** Starts all programs some days after the purge, and waits until each reports a sweep with the expected result. */
-async function sweepAfter(days: number, expected: object): Promise<void> {
+/** Starts all programs some days after the purge, and waits until each reports a sweep that no member delayed. */
+async function sweepAfter(days: number): Promise<void> {
   const preload = join(scratch.path, 'clock.cjs');
   writeFileSync(preload, buildClockScript(days));
   launcher = ['env', `NODE_OPTIONS=--require=${preload}`];
@@ -92,7 +93,7 @@ async function sweepAfter(days: number, expected: object): Promise<void> {
       const status = await sendControlCommand(network.folderOf(id), 'status', {});
       const { deletion } = status as { deletion: BlobGarbageCollectionStatus };
       expect(deletion, JSON.stringify(deletion)).toMatchObject({
-        ...expected,
+        heldUp: { objects: 0 },
         lookedAt: expect.any(Number),
         problem: null,
       });
@@ -144,6 +145,39 @@ it('shows the peeks of uploads, outputs, lent jobs, collection operations, copie
   await expectPeeks(visitor, history, 11);
   expect((await visitor.api(`/api/jobs/${lent.jobs[0]?.id}`)).place).toContain('lent a job slot');
   await send('DELETE', `/api/jobs/${busy.jobs[0]?.id}`);
+});
+
+it('shows those of a resumable upload, an implicit conversion, a failed job and a library dataset', async () => {
+  const { visitor, send } = ada;
+  const history = await createHistory('more');
+  const bytes = gzipSync(`>${CONTENT} resumed\nACGT\n`);
+  const upload = await tusCreate(visitor, bytes.length);
+  await tusSend(visitor, upload, 0, bytes);
+  const id = await createDatasetFromUpload(visitor, history, upload);
+  await listFinished(visitor, history, 1);
+  const converted = await visitor.api<{ id: string }>(`/api/datasets/${id}/converted/fasta`);
+  await expectPeeks(visitor, history, 2);
+
+  const { outputs } = await visitor.runTool(history, 'split', {
+    input: { src: 'hda', id: converted.id },
+    tag: 'failing',
+  });
+  const showOutput = () => visitor.api(`/api/datasets/${outputs[0]?.id}`);
+  await eventually('the job has failed', async () => (await showOutput()).state === 'error');
+  expect((await showOutput()).peek).toContain(CONTENT);
+
+  const { email } = await visitor.api('/api/users/current');
+  await sendControlCommand(network.folderOf('uppsala'), 'user-create', {
+    email,
+    username: null,
+    admin: true,
+    password: '',
+  });
+  const library = await send<{ id: string; root_folder_id: string }>('POST', '/api/libraries', { name: 'Reads' });
+  const added = await send('POST', `/api/folders/${library.root_folder_id}/contents`, { from_hda_id: converted.id });
+  const edited = await send<{ peek: string }>('PATCH', `/api/libraries/datasets/${added.id}`, { file_ext: 'txt' });
+  expect(edited.peek).toContain(CONTENT);
+  await send('DELETE', `/api/libraries/${library.id}/contents/${added.id}`, { purge: true });
 });
 
 it('takes the peek of an imported dataset from its file, and writes it to an exported archive', async () => {
@@ -204,9 +238,9 @@ it('leaves the content in no file and no row after a purge and its grace period'
   for (const id of HOLDERS) expect(await findTextsInDataFolder(network.folderOf(id), [CONTENT]), id).not.toEqual([]);
 
   // Until its next daily sweep, a home node still confirms the copies, which restarts their grace period.
-  await sweepAfter(1, {});
+  await sweepAfter(1);
   await network.stop(60_000);
-  await sweepAfter(32, { waiting: { objects: 0 } });
+  await sweepAfter(32);
   await killAllPrograms();
   for (const id of [...HOLDERS, 'logs'])
     expect.soft(await findTextsInDataFolder(network.folderOf(id), [CONTENT]), id).toEqual([]);
