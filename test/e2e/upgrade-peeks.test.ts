@@ -2,7 +2,7 @@
 import { afterAll, expect, it } from 'vitest';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { eventually } from '../support/stand-alone.js';
-import { findTextsInDataFolder } from '../support/traces.js';
+import { findTextsInFiles } from '../support/traces.js';
 import { hasRelease } from '../support/upgrade/built-release.js';
 import { createMixedVersionNetwork } from '../support/upgrade/mixed-network.js';
 import { UpgradeTestUser } from '../support/upgrade/user.js';
@@ -17,7 +17,7 @@ afterAll(async () => {
 it.skipIf(!hasRelease('0.4.0') && process.env.CI !== 'true')(
   'a running node stops logging peeks when the last member is upgraded (needs its commit in the clone)',
   async () => {
-    const { network, old, found, stop, start, allSafe } = createMixedVersionNetwork('0.4.0', scratch.path);
+    const { network, old, found, stop, start } = createMixedVersionNetwork('0.4.0', scratch.path);
     old.delete('uppsala');
     await found();
     const { script } = await UpgradeTestUser.signUp('ada', network.node('uppsala').ready.url, network.networkUrl);
@@ -28,8 +28,7 @@ it.skipIf(!hasRelease('0.4.0') && process.env.CI !== 'true')(
       const { id } = await script.paste(history.id, text);
       await script.waitForDataset(id);
       expect((await script.api(`/api/datasets/${id}`)).peek).toContain(text);
-      await allSafe();
-      return (await findTextsInDataFolder(`${network.folderOf('uppsala')}/store`, [`"peek":"${text}"`])).length > 0;
+      return findTextsInFiles(`${network.folderOf('uppsala')}/store`, [`"peek":"${text}"`]).length > 0;
     };
     expect(await logsPeek()).toBe(true);
     await stop('freiburg');
