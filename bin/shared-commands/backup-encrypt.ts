@@ -7,6 +7,7 @@ import { backupErrors } from '../../protocol/ops/backup/errors.js';
 import { DataFolder, type DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
+import { detectEncodingAndDecode } from '../../protocol/runtime/text/text-file.js';
 import {
   addCommonFlags,
   type CommonCliFlags,
@@ -34,7 +35,9 @@ export function addBackupEncryptCommand(
   const name = `galaxy-${kind}`;
   addCommonFlags(backup.command('encrypt'))
     .description('Encrypt future backups to a public age key, after proving that its private key decrypts.')
-    .option('--recipient <key>', 'the public key; prints a message to decrypt where the private key is')
+    .option('--recipient <key>', 'the public key; prints a message to decrypt where the private key is', (key) =>
+      key.trim(),
+    )
     .addOption(
       new Option('--proof <code>', 'the decrypted message, which switches encryption on').conflicts([
         'recipient',
@@ -103,7 +106,7 @@ export async function loadIdentityFile(
 ): Promise<AgeKeyPair[] | undefined> {
   if (file === undefined) return undefined;
   // The error for a missing file would quote the key.
-  if (/AGE-SECRET-KEY-/.test(file))
+  if (/AGE-SECRET-KEY-1\w{20}/i.test(file))
     throw backupErrors('bad-identity', { reason: 'this is a key, not the name of a file' });
   const { extractAgeKeys } = await import('../../protocol/ops/backup/age.js');
   const { collectBytes } = await import('../../protocol/ops/backup/copying.js');
@@ -112,5 +115,5 @@ export async function loadIdentityFile(
     throw signal.aborted ? cause : backupErrors('bad-identity', { reason: describeError(cause) }, { cause });
   });
   if (bytes === undefined) throw backupErrors('bad-identity', { reason: 'it is too large for a key' });
-  return extractAgeKeys(bytes.toString());
+  return extractAgeKeys(detectEncodingAndDecode(bytes)?.text ?? '');
 }

@@ -9,7 +9,13 @@ import { hashSmallBlob } from '../../protocol/blobs/manifest.js';
 import { INCREMENTAL_STORE_ROWS_MIN } from '../../protocol/ops/backup/store-copy.js';
 import { openStore } from '../../protocol/runtime/store/store.js';
 import { killAllPrograms, runProgramToExit, scratchFolder, spawnProgram } from '../support/processes.js';
-import { eventually, getTestPassword, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
+import {
+  buildNodeStartArguments,
+  eventually,
+  getTestPassword,
+  signUpTestUser,
+  startStandaloneTestNode,
+} from '../support/stand-alone.js';
 import { findTextsInDataFolder } from '../support/traces.js';
 import { ensureReleaseBuilt } from '../support/upgrade/built-release.js';
 import { readAllStoreRows } from '../support/upgrade/stored-folder.js';
@@ -38,52 +44,69 @@ async function addRows(folder: string, count = INCREMENTAL_STORE_ROWS_MIN) {
   await store.close();
 }
 
-it('a node is restored from the backup and the private key alone, and the backup shows no name, content or key', async () => {
-  const [folder, target] = [at('node'), at('encrypted')];
-  await node('init', '--data', folder);
-  await addRows(folder);
-  const original = await startStandaloneTestNode({ folder, listen: '127.0.0.1' });
-  const recipient = String(execFileSync('age-keygen', ['-y', KEY])).trim();
-  const { challenge } = await node('backup', 'encrypt', '--recipient', recipient, '--data', folder);
-  const proof = String(execFileSync('age', ['-d', '-i', KEY], { input: challenge }));
-  await node('backup', 'encrypt', '--proof', proof, '--data', folder);
-  await node('backup', target, '--data', folder);
+const PATHS = { program: process.env.PATH ?? '', library: at('no programs') };
 
-  const { visitor, history } = await signUpTestUser(original.url, 'oncologist');
-  const content = 'sample 4711 carries BRCA1 c.68_69delAG\n';
-  const { id } = await visitor.paste(history, content, { ext: 'txt', name: 'variants of the cohort' });
-  await eventually(
-    'the upload is done',
-    async () => (await visitor.api<{ state: string }>(`/api/datasets/${id}`)).state === 'ok',
-  );
-  const killed = spawnProgram('galaxy-node', ['backup', target, '--keep', '1', '--data', folder]);
-  const watcher = watch(join(target, 'pieces'), { recursive: true }, () => killed.child.kill('SIGKILL'));
-  await killed.exited.finally(() => watcher.close());
-  expect((await node('backup', target, '--keep', '1', '--data', folder)).snapshot.isFull).toBe(false);
-  await node('backup', at('plain'), '--unencrypted', '--data', folder);
-  await original.program.stop();
+it.each([
+  ['program', 'library'],
+  ['library', 'program'],
+] as const)(
+  "a backup by age's %s shows no name, content or key, and its %s restores it with the key alone",
+  async (writer, reader) => {
+    const at = (name: string) => join(scratch.path, `${writer}-${name}`);
+    const node = (...args: string[]) => run('galaxy-node', args, { environment: { PATH: PATHS[writer] } });
+    const [folder, target] = [at('node'), at('encrypted')];
+    await node('init', '--data', folder);
+    await addRows(folder);
+    const original = await startStandaloneTestNode({ folder, listen: '127.0.0.1' });
+    const recipient = String(execFileSync('age-keygen', ['-y', KEY])).trim();
+    const { challenge } = await node('backup', 'encrypt', '--recipient', recipient, '--data', folder);
+    const proof = String(execFileSync('age', ['-d', '-i', KEY], { input: challenge }));
+    await node('backup', 'encrypt', '--proof', proof, '--data', folder);
+    await node('backup', target, '--data', folder);
 
-  const keys = readdirSync(folder).filter((name) => name.endsWith('.key'));
-  const secrets = [
-    ...['oncologist', 'variants of the cohort', content.trim(), hashSmallBlob(Buffer.from(content)).blob, 'node.key'],
-    ...keys.map((name) => readFileSync(join(folder, name))),
-  ];
-  expect(await findTextsInDataFolder(target, secrets)).toEqual([]);
-  for (const secret of secrets)
-    expect(await findTextsInDataFolder(at('plain'), [secret]), String(secret)).not.toEqual([]);
-  expect(await findTextsInDataFolder(folder, ['AGE-SECRET-KEY'])).toEqual([]);
+    const { visitor, history } = await signUpTestUser(original.url, 'oncologist');
+    const content = 'sample 4711 carries BRCA1 c.68_69delAG\n';
+    const datasets = new Map<string, string>();
+    // Only a file above 1 MiB goes through the program.
+    for (const text of [content, content.repeat(30_000)]) {
+      const { id } = await visitor.paste(history, text, { ext: 'txt', name: 'variants of the cohort' });
+      datasets.set(id, createHash('sha256').update(text).digest('hex'));
+      await eventually(
+        'the upload is done',
+        async () => (await visitor.api<{ state: string }>(`/api/datasets/${id}`)).state === 'ok',
+      );
+    }
+    const killed = spawnProgram('galaxy-node', ['backup', target, '--keep', '1', '--data', folder], {
+      environment: { PATH: PATHS[writer] },
+    });
+    const watcher = watch(join(target, 'pieces'), { recursive: true }, () => killed.child.kill('SIGKILL'));
+    await killed.exited.finally(() => watcher.close());
+    expect((await node('backup', target, '--keep', '1', '--data', folder)).snapshot.isFull).toBe(false);
+    await node('backup', at('plain'), '--unencrypted', '--data', folder);
+    await original.program.stop();
 
-  for (const lost of [folder, at('plain')]) rmSync(lost, { recursive: true });
-  await node('backup', 'verify', target);
-  mkdirSync(at('empty'));
-  const environment = { HOME: at('empty'), PATH: at('empty') };
-  await run('galaxy-node', ['restore', target, '--identity', KEY, '--data', at('empty')], { environment });
-  const user = new SimulatedUser((await startStandaloneTestNode({ folder: at('empty'), listen: '127.0.0.1' })).url);
-  await user.open('/');
-  await user.signIn('oncologist@example.org', getTestPassword('oncologist'));
-  expect((await user.download(id)).sha256).toBe(createHash('sha256').update(content).digest('hex'));
-  expect(await node('backup', target, '--data', at('empty'))).toMatchObject({ recipient });
-});
+    const keys = readdirSync(folder).filter((name) => name.endsWith('.key'));
+    const secrets = [
+      ...['oncologist', 'variants of the cohort', content.trim(), hashSmallBlob(Buffer.from(content)).blob, 'node.key'],
+      ...keys.map((name) => readFileSync(join(folder, name))),
+    ];
+    expect(await findTextsInDataFolder(target, secrets)).toEqual([]);
+    for (const secret of secrets)
+      expect(await findTextsInDataFolder(at('plain'), [secret]), String(secret)).not.toEqual([]);
+    expect(await findTextsInDataFolder(folder, ['AGE-SECRET-KEY'])).toEqual([]);
+
+    for (const lost of [folder, at('plain')]) rmSync(lost, { recursive: true });
+    await node('backup', 'verify', target);
+    mkdirSync(at('empty'));
+    const environment = { HOME: at('empty'), PATH: PATHS[reader] };
+    await run('galaxy-node', ['restore', target, '--identity', KEY, '--data', at('empty')], { environment });
+    const user = new SimulatedUser((await startStandaloneTestNode({ folder: at('empty'), listen: '127.0.0.1' })).url);
+    await user.open('/');
+    await user.signIn('oncologist@example.org', getTestPassword('oncologist'));
+    for (const [id, sha256] of datasets) expect((await user.download(id)).sha256).toBe(sha256);
+    expect(await node('backup', target, '--data', at('empty'))).toMatchObject({ recipient });
+  },
+);
 
 it('a coordinator is restored with a key from standard input', async () => {
   const [folder, target, restored] = [at('coordinator'), at('of-coordinator'), at('new-coordinator')];
@@ -123,6 +146,7 @@ it("0.4.0's backup is restored and continued, and 0.4.0 rejects only the increme
   for (const args of [
     ['restore', target, '--data', at('old-3')],
     ['backup', 'prune', target, '--keep', '1'],
+    ['backup', target, '--keep', '2', '--data', folder],
   ])
     expect((await runProgramToExit('galaxy-node', args, old)).stderr).toMatch(/snapshot 3/);
   await node('backup', 'verify', target);
@@ -131,4 +155,17 @@ it("0.4.0's backup is restored and continued, and 0.4.0 rejects only the increme
   const rows = await readAllStoreRows(at('old-1'));
   expect(Object.keys(rows).length).toBeGreaterThan(INCREMENTAL_STORE_ROWS_MIN);
   expect(await readAllStoreRows(at('old-2'))).toEqual(rows);
+});
+
+it('a running node of 0.4.0 is backed up, encrypted, before its upgrade', async () => {
+  const [folder, target, restored] = [at('running'), at('of-running'), at('upgraded')];
+  const old = spawnProgram('galaxy-node', buildNodeStartArguments({ folder, listen: '127.0.0.1' }), {
+    packageFolder: ensureReleaseBuilt('0.4.0'),
+  });
+  await signUpTestUser((await old.ready).url, 'oncologist');
+  await node('backup', 'encrypt', '--identity', KEY, '--data', folder);
+  await node('backup', target, '--data', folder);
+  await old.stop();
+  await node('restore', target, '--identity', KEY, '--data', restored);
+  expect(await findTextsInDataFolder(restored, ['oncologist'])).not.toEqual([]);
 });

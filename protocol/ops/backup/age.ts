@@ -26,11 +26,11 @@ export function getEncryptedSize(size: number): number {
 }
 
 /**
- * Extracts the keys from a file that `age-keygen` wrote.
+ * Extracts the keys from a file that `age-keygen` wrote, or that was typed from a printout of one.
  * @throws `backup/bad-identity`
  */
 export async function extractAgeKeys(content: string): Promise<AgeKeyPair[]> {
-  const identities = content.match(/^AGE-SECRET-KEY-1\w+/gm) ?? [];
+  const identities = [...content.toUpperCase().matchAll(/^[ \t]*(AGE-SECRET-KEY-1\w+)/gm)].map(([, key = '']) => key);
   const toPair = async (identity: string) => ({ identity, recipient: await identityToRecipient(identity) });
   // The library's error is dropped, because it quotes the key.
   const pairs = await Promise.all(identities.map(toPair)).catch(() => []);

@@ -20,6 +20,8 @@ import type { BackupTarget } from './target.js';
 
 /** With more new files than this, they are looked for a second time instead of being listed in memory. */
 const WANTED_BLOBS_MAX = 500_000;
+/** Incremental backups take turns to compare the lengths of the target's files, about this many each. */
+const MEASURED_BLOBS = 5000;
 
 export interface BlobCopyDeps extends BackupDeps {
   target: BackupTarget;
@@ -28,6 +30,8 @@ export interface BlobCopyDeps extends BackupDeps {
   unsynced: ReadonlyMap<string, Row>;
   /** The folders that hold blobs. */
   folders: readonly string[];
+  /** The previous snapshot's id, and the names of the blobs that it lacks. The target may hold a part of those. */
+  previous: { id: number; lacking: ReadonlyMap<string, string> };
 }
 
 /**
@@ -58,14 +62,15 @@ export async function copyMissingBlobs(deps: BlobCopyDeps, tables: CopiedStore['
   return { blobs, lacking };
 }
 
-/** An incremental backup compares names only. A full one also compares the length of each file. */
+/** Compares all names with the target's. A full backup also compares all lengths, and an incremental one a share. */
 function forEachMissingBlob(
-  { target, signal }: BlobCopyDeps,
+  { target, signal, previous }: BlobCopyDeps,
   { blobs, blobChanges }: CopiedStore['tables'],
   onChecked: (bytes: number) => void,
   work: (ref: BlobRef) => Promise<void>,
 ): Promise<FileCountAndSize> {
   const objects = target.objects.blobs;
+  const turns = blobChanges === undefined ? 1 : Math.ceil((blobs.rows + blobChanges.rows) / MEASURED_BLOBS);
   return withTaskPool(signal, async (begin) => {
     const all: FileCountAndSize = { files: 0, bytes: 0 };
     for await (const page of listSnapshotBlobs(target, blobs, blobChanges)) {
@@ -75,7 +80,8 @@ function forEachMissingBlob(
         all.files += 1;
         all.bytes += size;
         const isListed = objects.isListed(name);
-        if (isListed && blobChanges !== undefined) continue;
+        const isDue = (all.files + previous.id) % turns === 0 || previous.lacking.has(name);
+        if (isListed && !isDue) continue;
         await begin(async () => {
           if (!isListed || !(await objects.has(name, size))) await work({ blob: target.naming.blobOfName(name), size });
         });

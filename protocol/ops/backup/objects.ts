@@ -2,16 +2,19 @@
  * One folder of a target's objects, stored either as they are or encrypted. An encrypted object is an age file called
  * `NAME.CHECKSUM.age`. The checksum covers the name and the encrypted bytes, so damage is found without any key.
  */
-import { rm, stat } from 'node:fs/promises';
+import { statSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { BlobRef } from '../../blobs/blob.js';
 import { splitIntoChunks } from '../../blobs/chunker.js';
-import { getErrnoCode } from '../../blobs/disk.js';
 import { type Blake3, createBlake3 } from '../../runtime/blake3.js';
+import { yieldToEventLoop } from '../../runtime/clock.js';
 import { BLOB_CHUNK_BYTES } from '../../wire/limits.js';
 import { type AgeFiles, encryptBytes, getEncryptedSize } from './age.js';
 import {
   type BackupDeps,
+  BackupSourceFileReadError,
+  createReadBackMismatchError,
   readFileInPieces,
   StreamingBlobHasher,
   writeSynced,
@@ -120,7 +123,7 @@ export class EncryptedObjects implements BackupObjects {
   putBlob(name: string, ref: BlobRef, content: Content, onBytes: OnBytes): Promise<boolean> {
     const { writer, age, recipient } = this.deps;
     const [hash, checksum] = [new StreamingBlobHasher(), startChecksum(name)];
-    // The checksum is taken on the way to the disk, so that `verify` also finds a faulty write.
+    // The checksum is taken on the way to the disk, because one of the written file would approve a faulty write.
     async function* encrypted() {
       for await (const part of splitIntoChunks(age.encrypt(recipient, hash.through(content, onBytes), ref.size))) {
         checksum.update(part);
@@ -130,8 +133,14 @@ export class EncryptedObjects implements BackupObjects {
     return writer.place(async (file) => {
       await writeSynced(this.deps, file, encrypted());
       if (!hash.is(ref)) return undefined;
+      const path = this.pathWith(name, checksum);
+      const readBack = await this.computePath(name, file).catch((error: unknown) => {
+        // The caller would take this error for damage to the original, and go on without the file.
+        throw error instanceof BackupSourceFileReadError ? error.cause : error;
+      });
+      if (readBack !== path) throw createReadBackMismatchError(file);
       await this.removeOutdated(name);
-      return this.pathWith(name, checksum);
+      return path;
     });
   }
 
@@ -142,12 +151,17 @@ export class EncryptedObjects implements BackupObjects {
   /** @throws `BackupSourceFileReadError` */
   async matchesChecksum(name: string): Promise<boolean> {
     const file = this.fileOf(name);
+    return (await this.computePath(name, file)) === file;
+  }
+
+  /** Returns the path that an object with the content of `file` must have. */
+  private async computePath(name: string, file: string): Promise<string> {
     const checksum = startChecksum(name);
     for await (const part of readFileInPieces(file, BLOB_CHUNK_BYTES, { reusesBuffer: true })) {
       this.deps.signal.throwIfAborted();
       checksum.update(part);
     }
-    return this.pathWith(name, checksum) === file;
+    return this.pathWith(name, checksum);
   }
 
   /** A truncated file's replacement has another checksum, so it would not overwrite that file. */
@@ -168,9 +182,8 @@ export class EncryptedObjects implements BackupObjects {
 const startChecksum = (name: string) => createBlake3().update(Buffer.from(name));
 
 /** Returns -1 for a missing file. */
-function sizeOf(file: string): Promise<number> {
-  return stat(file).then(
-    ({ size }) => size,
-    (error: unknown) => (getErrnoCode(error) === 'ENOENT' ? -1 : Promise.reject(error)),
-  );
+async function sizeOf(file: string): Promise<number> {
+  // A blocking call costs a fraction of one in the thread pool. On a slow disk, timers must still renew the locks.
+  await yieldToEventLoop();
+  return statSync(file, { throwIfNoEntry: false })?.size ?? -1;
 }

@@ -2,7 +2,6 @@
  * Copies a store's rows to a backup, and lists the blobs that they refer to. A full copy reads every row. An
  * incremental one reuses the previous snapshot's tables, and appends the rows that the change journal names.
  */
-import { statSync } from 'node:fs';
 import { getSmallBlobIdFromDbKey, parseBlobRecordRow } from '../../blobs/blob-index.js';
 import { BLOB_INDEX_DB_NAMESPACE } from '../../blobs/record-table.js';
 import { CHANGE_JOURNAL_NAMESPACE, type RawRowChange } from '../../runtime/store/change-journal.js';
@@ -77,9 +76,10 @@ export class StoreCopier {
       rows: tables.store.rows - chain.tail.rows,
       bytes: tables.store.bytes - chain.tail.bytes,
     };
-    // A blocking call costs a tenth of one in the thread pool, and the command has nothing else to do meanwhile.
-    const isStored = (name: string) => statSync(target.fileOf('pieces', name), { throwIfNoEntry: false })?.size;
-    if (!joinTables(tables.storeChanges, base).pieces.every(isStored)) return undefined;
+    for (const piece of joinTables(tables.storeChanges, base).pieces) {
+      signal.throwIfAborted();
+      if (!(await target.hasPiece(piece))) return undefined;
+    }
     const onBytes = createProgressCounter(this.deps, 'copying the store', 0);
     const blobs = new Map<string, number | null>();
     const added = await withTaskPool(signal, async (begin) => {

@@ -21,7 +21,7 @@ import {
 } from '../../runtime/store/migrations/store-format.js';
 import { keyValueStoreErrors } from '../../runtime/store/store.js';
 import { verifyLevelDbTableChecksums } from '../../runtime/store/store-check.js';
-import { copyMissingBlobs } from './blob-copy.js';
+import { type BlobCopyDeps, copyMissingBlobs } from './blob-copy.js';
 import {
   type BackupDeps,
   BackupSourceFileReadError,
@@ -205,6 +205,7 @@ class Backup {
     const { tables, tail, blobs, lacking } = await this.copyData(
       cursor && base,
       before.snapshot?.tables.store.bytes ?? 0,
+      { id: lastId, lacking: before.lacking },
     );
     const fullAt = base && tables.storeChanges ? base.chain.fullAt : takenAt;
     const isChained = cursor !== undefined && tables.store.rows >= INCREMENTAL_STORE_ROWS_MIN;
@@ -352,9 +353,9 @@ class Backup {
   }
 
   /** Copies the store and its blobs: as changes to `base` if possible, and otherwise in full. */
-  private async copyData(base: ChainedSnapshot | undefined, expectedBytes: number) {
+  private async copyData(base: ChainedSnapshot | undefined, expectedBytes: number, previous: BlobCopyDeps['previous']) {
     const { folder, skipBucket = false } = this.options;
-    const deps = { ...this.deps, target: this.target, source: this.source };
+    const deps = { ...this.deps, target: this.target, source: this.source, previous };
     const store = new StoreCopier(deps, { skipBucket });
     const addBlobs = async (copied: CopiedStore) => {
       // The folders are listed after the records, so that a storage folder which was added meanwhile is included.

@@ -70,17 +70,20 @@ export class BackupObjectListing {
 
   constructor(private readonly folder: string) {}
 
-  /** Returns the file name that starts with `name` and has `width` characters. The width must be the same in all calls. */
+  /**
+   * Returns the file name that starts with `name` and has `width` characters, which must be the same in all calls.
+   * Merged copies of a target can have several. The first counts, so that a restore reads the file that was verified.
+   */
   find(name: string, width: number): string | undefined {
     const names = this.list(name.slice(-2), width);
-    for (let low = 0, high = names.length / width; low < high; ) {
+    const nameAt = (index: number) => names.slice(index * width, (index + 1) * width);
+    let low = 0;
+    for (let high = names.length / width; low < high; ) {
       const middle = (low + high) >>> 1;
-      const found = names.slice(middle * width, (middle + 1) * width);
-      if (found < name) low = middle + 1;
-      else if (found.startsWith(name)) return found;
+      if (nameAt(middle) < name) low = middle + 1;
       else high = middle;
     }
-    return undefined;
+    return nameAt(low).startsWith(name) ? nameAt(low) : undefined;
   }
 
   private list(subfolder: string, width: number): string {

@@ -13,6 +13,7 @@ import {
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { checkBackupEncryption } from '../../../../../bin/doctor/backup.js';
+import { loadIdentityFile } from '../../../../../bin/shared-commands/backup-encrypt.js';
 import { extractAgeKeys } from '../../../../../protocol/ops/backup/age.js';
 import { blake3Hex } from '../../../../../protocol/ops/backup/snapshot.js';
 import { DataFolder } from '../../../../../protocol/runtime/data-folder.js';
@@ -83,8 +84,14 @@ describe('an encrypted backup', () => {
     expect(await site.with('read', (target) => target.ids())).toEqual([]);
   });
 
-  it('reports a large file that is missing from the data folder', async () => {
+  it.each(['program', 'library'])('reports a large file that is missing or damaged, with the %s', async (means) => {
     const { site, server, blobs } = await createSite();
+    if (means === 'library') replaceAge(site, undefined);
+    flipByte(server.blobs.path(blobs[2] as string));
+    expect(await site.backup({ target: join(site.root, 'other') })).toMatchObject({
+      isGood: false,
+      lacking: [{ reason: 'the content does not match its checksum' }],
+    });
     rmSync(server.blobs.path(blobs[2] as string));
     expect(await site.backup()).toMatchObject({ isGood: false, lacking: [{ reason: 'the file is missing' }] });
   });
@@ -151,12 +158,14 @@ describe('damage to an encrypted target', () => {
     await expectRestored(site, blobs);
   });
 
-  it('is found if the disk wrote a large file wrongly', async () => {
+  it('fails the backup if the disk writes a large file wrongly', async () => {
     const { site } = await createSite();
     const { write } = site.deps.disk;
     site.deps.disk.write = (file, bytes, at) => write(file, at > 0 ? Buffer.alloc(bytes.length) : bytes, at);
+    await expect(site.backup()).rejects.toThrow(/different content when it was read back/);
+    site.deps.disk.write = write;
     await site.backup();
-    expect(await site.verify()).toMatchObject({ damaged: [1], damage: [{ what: "a user's file" }] });
+    expect(await site.verify()).toMatchObject({ whole: [1], damage: [] });
   });
 
   it('by truncation is repaired by a full backup, which copies nothing else', async () => {
@@ -229,6 +238,17 @@ describe('a key', () => {
     await site.encryption.enableWithIdentity(key);
     await expectCode(site.backup(), 'other-secret');
     expect(await site.verify([key])).toMatchObject({ whole: [1, 2] });
+  });
+
+  it('is read as editors and shells save it', async () => {
+    const site = new BackupFixture();
+    const key = await createAgeKey();
+    for (const content of [
+      `\ufeff${key.identity}`,
+      Buffer.from(`\ufeff# public key: ${key.recipient}\r\n${key.identity}\r\n`, 'utf16le'),
+      `# ${(await createAgeKey()).identity}\n  ${key.identity.toLowerCase()} \n`,
+    ])
+      expect(await loadIdentityFile(site.write('key.txt', content), site.deps.signal)).toEqual([key]);
   });
 
   it('is rejected if it is mistyped, without being quoted', async () => {

@@ -10,6 +10,7 @@ import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { DataFolder } from '../../../../../protocol/runtime/data-folder.js';
 import { CHANGE_JOURNAL_NAMESPACE } from '../../../../../protocol/runtime/store/change-journal.js';
 import { openLevel } from '../../../../../protocol/runtime/store/store.js';
+import { SeededRng } from '../../../../fixtures/fuzz/mutation.js';
 import {
   BackupFixture,
   flipByte,
@@ -101,6 +102,46 @@ describe.each([{ isEncrypted: false }, { isEncrypted: true }])('with %o', (setti
     flipByte(server.blobs.path(blob));
     const result = await site.backup();
     expect([isFull(result), result.lacking, site.listObjects('blobs').length]).toEqual([false, [], 1]);
+  });
+
+  it('a truncated file in the target is replaced, or reported for as long as the original is damaged', async () => {
+    const { site, server, blob } = await createSite(setting);
+    await site.backup();
+    truncateSync(site.listObjects('blobs')[0] as string, 500);
+    flipByte(server.blobs.path(blob));
+    for (const full of [true, false]) expect((await site.backup({ full })).lacking).toHaveLength(1);
+    flipByte(server.blobs.path(blob));
+    expect([isFull(await site.backup()), (await site.verify()).damage]).toEqual([false, []]);
+    truncateSync(site.listObjects('blobs')[0] as string, 500);
+    expect([isFull(await site.backup()), (await site.verify()).damage]).toEqual([false, []]);
+  });
+
+  it('after random changes and prunes, a target holds exactly what its snapshots need', async () => {
+    const { site, server, blob } = await createSite(setting);
+    const rng = new SeededRng(String(setting.isEncrypted));
+    const files = new Map([['first', blob]]);
+    let kept: { id: number; things: Record<string, string>; blobs: string[] }[] = [];
+    for (let round = 0; round < 12; round++) {
+      for (let change = 0; change < 3; change++) {
+        const name = rng.pick(['first', 'row 1', 'row 2', 'new']);
+        const stored = files.get(name);
+        if (stored === undefined) {
+          files.set(name, await server.put(name));
+          await server.set(name, `round ${round}`);
+        } else {
+          files.delete(name);
+          await server.blobs.remove(stored, async () => true);
+          await remove(server, name);
+        }
+        if (rng.below(8) === 0) await site.backup({ target: join(site.root, 'other') });
+      }
+      const keep = 1 + rng.below(4);
+      const { snapshot } = await site.backup({ keep, full: rng.below(8) === 0 });
+      kept = [...kept, { id: snapshot.id, things: await server.things(), blobs: [...files.values()] }].slice(-keep);
+      expect(await site.verify()).toMatchObject({ whole: kept.map(({ id }) => id), damage: [] });
+      expect(site.listObjects('blobs')).toHaveLength(new Set(kept.flatMap(({ blobs }) => blobs)).size);
+    }
+    for (const { id, things } of kept) expect(await restoreThings(site, id)).toEqual(things);
   });
 
   it('a restored folder continues in the same target', async () => {
