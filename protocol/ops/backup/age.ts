@@ -8,6 +8,7 @@ import { armor, Decrypter, Encrypter, generateX25519Identity, identityToRecipien
 import { BLOB_CHUNK_BYTES } from '../../wire/limits.js';
 import { type BackupDeps, BackupSourceFileReadError, readFileInPieces } from './copying.js';
 import { backupErrors } from './errors.js';
+import { readProgramOutput } from './program-output.js';
 
 /** A private key, which age calls an identity, with its public key. */
 export interface AgeKeyPair {
@@ -67,7 +68,7 @@ export async function isAgeProgramUsable(): Promise<boolean> {
   return (await ended) === undefined && (await decryptBytes(identity, output))?.toString() === 'trial';
 }
 
-/** Encrypts and decrypts files of any size in constant memory. */
+/** Encrypts and decrypts files of any size in constant memory. A yielded part is valid until the next is requested. */
 export class AgeFiles {
   private trial: Promise<boolean> | undefined;
 
@@ -88,7 +89,7 @@ export class AgeFiles {
     const fed = feed().finally(() => child.stdin.end());
     const settled = Promise.allSettled([fed, ended]);
     try {
-      for await (const part of child.stdout as AsyncIterable<Buffer>) {
+      for await (const part of readProgramOutput(child.stdout)) {
         bytes.received += part.length;
         yield part;
       }
@@ -114,7 +115,7 @@ export class AgeFiles {
       const ended = waitForExit(child);
       child.stdin.end(`${identity}\n`);
       try {
-        for await (const part of child.stdout as AsyncIterable<Buffer>) {
+        for await (const part of readProgramOutput(child.stdout)) {
           done += part.length;
           yield part;
         }

@@ -6,7 +6,6 @@ import { statSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { BlobRef } from '../../blobs/blob.js';
-import { splitIntoChunks } from '../../blobs/chunker.js';
 import { type Blake3, createBlake3 } from '../../runtime/blake3.js';
 import { yieldToEventLoop } from '../../runtime/clock.js';
 import { BLOB_CHUNK_BYTES } from '../../wire/limits.js';
@@ -125,7 +124,7 @@ export class EncryptedObjects implements BackupObjects {
     const [hash, checksum] = [new StreamingBlobHasher(), startChecksum(name)];
     // The checksum is taken on the way to the disk, because one of the written file would approve a faulty write.
     async function* encrypted() {
-      for await (const part of splitIntoChunks(age.encrypt(recipient, hash.through(content, onBytes), ref.size))) {
+      for await (const part of age.encrypt(recipient, hash.through(content, onBytes), ref.size)) {
         checksum.update(part);
         yield part;
       }
