@@ -46,8 +46,8 @@ interface FingerprintDeps {
 /** Replaced paths are put between two of these. Templates cannot produce it. */
 const MARK = '\0';
 const TOOL_FOLDER = `${MARK}tool${MARK}`;
-const DATASET_FILE = new RegExp(`(?<=${MARK}run${MARK}/(?:in|out)puts/dataset_)[0-9a-f]{16}`, 'g');
-const TOOL_FILE = new RegExp(`${TOOL_FOLDER}['"]?/([\\w./+-]*)`, 'g');
+const DATASET_FILE = /(?<=\0run\0\/(?:in|out)puts\/dataset_)[0-9a-f]{16}/g;
+const TOOL_FILE = /\0tool\0['"]?\/([\w./+-]*)/g;
 const ABSOLUTE_PATH = /(?<=^|[\s=<(,:]['"]?|\s-\w)(?!\/dev\/|\/(?:usr\/)?bin\/)\/[\w.-]+(?=\/)/g;
 const CODE_CHARS_MAX = 2 * 2 ** 20;
 

@@ -1,5 +1,5 @@
 /** Builds the e-mail with which a user reports a failed invocation. No I/O. */
-import { type ErrorReportField, type ErrorReportSection, formatErrorReport } from '../../jobs/error-report.js';
+import { type ErrorReportField, type ErrorReportSection, formatErrorReport } from '../../jobs/rules/error-report.js';
 import { getAllInvocationJobs, type ResolvedWorkflowInvocation } from './progress.js';
 
 /** Maximum number of failed jobs described in the report. Any others are only counted. */

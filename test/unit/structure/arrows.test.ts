@@ -87,7 +87,7 @@ const JOB_LAYERS = [
   ['runners'],
   ['isolation', 'queue'],
   ['run-folder', 'routing', 'rules'],
-  ['run-spec.ts', 'error-report.ts', 'job-log.ts', 'notices.ts'],
+  ['run-spec.ts', 'job-log.ts', 'notices.ts'],
   ['job.ts', 'destination.ts', 'disk-space.ts', 'errors.ts', 'namespaces.ts'],
   ['batch-systems.ts'],
 ];
@@ -222,6 +222,7 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
       'node/toolbox/requirements/engine-images.ts',
       'node/remote/assets/npm-pack.ts',
       'protocol/ops/usage/engine.ts',
+      'protocol/ops/backup/age.ts',
       'bin/demo/processes.ts',
       'bin/doctor/machine.ts',
       'bin/install/system.ts',

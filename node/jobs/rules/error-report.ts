@@ -1,6 +1,6 @@
 /** Formats the e-mail with which a user reports a failed job. */
-import type { AccountView, JobRecord } from '../../protocol/account/records.js';
-import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
+import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import { withoutControlCharacters } from '../../../protocol/runtime/text/text.js';
 
 const LOG_CHARS_MAX = 8192;
 
