@@ -15,6 +15,7 @@ import { BURST_ROUTES, crashInBurst } from './incidents/burst.js';
 import { applyCleanupRules, CLEANUP_ROUTES } from './incidents/cleanup.js';
 import { abandonDisks, refuseFiles, rehearseOnCopy } from './incidents/disks.js';
 import type { Incident, IncidentScene } from './incidents/incident.js';
+import { teachLesson } from './incidents/lesson.js';
 import { useUriElsewhere } from './incidents/moved-uri.js';
 import { SimUnavailableError } from './machine.js';
 import type { NodeMachine } from './node-machine.js';
@@ -45,6 +46,9 @@ const INCIDENTS = {
   "a sibling's dead disks": abandonDisks({ isLocalOnly: true }),
   'refusing disks': refuseFiles,
   'moved URI': useUriElsewhere,
+  lesson: async (scene) => {
+    scene.reusedJobs += await teachLesson(scene, { isUndisturbed: false });
+  },
   'weeks away': returnLate({ hasExpired: false }),
   'months away': returnLate({ hasExpired: true }),
 } satisfies Record<string, Incident>;
@@ -74,6 +78,7 @@ export async function simulateCombinations(
     digest: trace.digest(),
     steps: trace.steps,
     events: time.events,
+    reusedJobs: run.reusedJobs,
     simulatedMs: Math.round(time.now - run.offMs),
   });
   try {
@@ -94,6 +99,7 @@ export async function simulateCombinations(
 class CombinationRun implements IncidentScene {
   /** The time for which all machines were off. */
   offMs = 0;
+  reusedJobs = 0;
   readonly web: SimHttpServers;
   readonly sources: SameIdSources;
   private readonly pair: CoordinatorPair;
@@ -118,6 +124,7 @@ class CombinationRun implements IncidentScene {
     await applyCleanupRules(this);
     if (hasStandby) await this.pair.enrol();
     const promotion = hasStandby ? chance.int(1, EPISODES) : undefined;
+    this.reusedJobs += await teachLesson(this, { isUndisturbed: true });
     for (let episode = 0; episode < EPISODES; episode++) {
       await (episode === promotion ? this.promote() : this.changeNetwork());
       await this.playEpisode();

@@ -108,7 +108,7 @@ async function loadSimulation({
   const { simulate } = await import('./simulation.js');
   return async (options) => {
     const first = await simulateCombinations(options);
-    return first.broken === undefined ? simulate(options) : first;
+    return first.broken === undefined ? { ...(await simulate(options)), reusedJobs: first.reusedJobs } : first;
   };
 }
 
@@ -147,8 +147,9 @@ function printResult(
   const again = `npm run sim -- --seed ${seed} --minutes ${minutes}${nodes ? ` --nodes ${nodes}` : ''}${standby ? ' --standby' : ''}${combinations ? ' --combinations' : ''} --logs --trace sim-${seed}.txt`;
   if (error !== undefined) print(`seed ${seed}: FAILED (${cpu})\n${error}\n  to reproduce: ${again}`);
   else if (report !== undefined) {
-    const { broken, digest, simulatedMs, steps } = report;
-    const stats = `${report.nodes} nodes, ${Math.round(simulatedMs / 60_000)} min, ${steps} steps, trace ${digest}, ${cpu}`;
+    const { broken, digest, simulatedMs, steps, reusedJobs } = report;
+    const reused = reusedJobs === undefined ? '' : `${reusedJobs} reused jobs, `;
+    const stats = `${report.nodes} nodes, ${Math.round(simulatedMs / 60_000)} min, ${steps} steps, ${reused}trace ${digest}, ${cpu}`;
     if (broken === undefined) {
       print(`seed ${seed}: all invariants held (${stats})`);
       return;

@@ -34,6 +34,8 @@ export interface SimulationReport {
   steps: number;
   events: number;
   simulatedMs: number;
+  /** How many jobs took a published result. */
+  reusedJobs?: number | undefined;
   /** With `keepGoing`, the first violation of each invariant. */
   findings?: Record<string, string>;
   broken?: { promise: string; what: string; at: number; lastWords: Record<string, readonly string[]> };

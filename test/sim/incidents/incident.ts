@@ -13,6 +13,7 @@ export interface IncidentScene {
   readonly sources: SameIdSources;
   /** The time for which all machines were off. */
   readonly offMs: number;
+  reusedJobs: number;
   signUp(node: NodeMachine): Promise<SimResearcher | undefined>;
   setLocalOnly(user: SimResearcher, localOnly: boolean): Promise<void>;
   erase(user: SimResearcher, at: NodeMachine): Promise<void>;
