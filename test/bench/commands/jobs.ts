@@ -1,6 +1,7 @@
 /** The commands for benchmarks of jobs, workflows and tools. */
 
 import { type Command, Option } from 'commander';
+import { benchCourse, COURSE_BENCH_TARGETS, type CourseBenchOptions, PHAGE_READS_FOLDER } from '../bench-course.js';
 import { benchDispatch, probeDispatch } from '../bench-dispatch.js';
 import { benchPool, POOL_BENCH_PARTS, POOL_BENCH_TARGETS, type PoolBenchOptions } from '../bench-pool.js';
 import {
@@ -45,6 +46,17 @@ export function addJobBenchmarks(program: Command): void {
       const machine = getBenchMachineInfo();
       const rows = await benchPool(options, { say, signal: interrupted.signal });
       printReport({ bench: 'pool', machine, rows, notes: [POOL_BENCH_TARGETS] }, options);
+    });
+
+  addBenchmark(program, 'course', { runs: 1 })
+    .description('Let students at three institutions call variants, with and without the reuse of published results.')
+    .option('--students <count>', 'number of students, split evenly over the institutions', parseCountUpTo(300), 30)
+    .option('--reads <folder>', 'the folder with reads_1.fq.gz and reads_2.fq.gz', PHAGE_READS_FOLDER)
+    .addHelpText('after', '\nExample:\n  npm run bench -- course --json')
+    .action(async (options: CommonOptions & CourseBenchOptions) => {
+      const machine = getBenchMachineInfo();
+      const rows = await benchCourse(options, { say, signal: interrupted.signal });
+      printReport({ bench: 'course', machine, rows, notes: [COURSE_BENCH_TARGETS] }, options);
     });
 
   addBenchmark(program, 'thousand', { runs: 1 })
