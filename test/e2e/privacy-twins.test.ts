@@ -43,6 +43,11 @@ it('every kind of derivation makes a dataset that differs for its owner', async 
   }
 });
 
+it('the other user does reuse a result whose inputs are all published', async () => {
+  for (const response of await runs.play('other', parseReplayStep('other GET /api/jobs/$jobReused')))
+    expect(response.json()).toMatchObject({ state: 'ok', reused_from: { history_name: 'lesson' } });
+});
+
 it('every collection operation is run', () => {
   expect(COLLECTION_OPERATION_IDS.filter((id) => !steps.some(({ body }) => body?.includes(id)))).toEqual([]);
 });

@@ -42,8 +42,11 @@ export class ScenarioNode {
       'tools.folders': [tools],
       'tools.userTools': 'everyone',
       'uploads.privateHosts': [host],
-      // Earlier releases lack this option.
-      ...(packageFolder === undefined && { 'uploads.fileSourceTemplates': writeFolderTemplate(folder) }),
+      // Earlier releases lack these options.
+      ...(packageFolder === undefined && {
+        'uploads.fileSourceTemplates': writeFolderTemplate(folder),
+        'reuse.enabled': true,
+      }),
     };
     const more = Object.entries(settings).flatMap(([option, value]) => [
       '--set',

@@ -20,12 +20,17 @@ export const SECRETS_BY_RUN = [
   },
 ] as const;
 
-/** Wrappers that quote their input only on the console, fail for some inputs, and leave outputs to be discovered. */
+/** Wrappers that quote their input only on the console or not at all, fail for some inputs, and leave outputs to be discovered. */
 export const SCENARIO_TOOLS = {
   'quote_input.xml': `<tool id="quote_input" name="Quote input" version="1">
     <command detect_errors="exit_code">cat '$input'; cat '$input' >&amp;2; echo done > '$out'; exit $code</command>
     <inputs><param name="input" type="data"/><param name="code" type="integer" value="0"/></inputs>
     <outputs><data name="out" format="txt"/></outputs>
+  </tool>`,
+  'read_silently.xml': `<tool id="read_silently" name="Read silently" version="1">
+    <command>cat '$known' '$input' > '$input.name'; echo done > '$out'</command>
+    <inputs><param name="known" type="data"/><param name="input" type="data"/></inputs>
+    <outputs><data name="out" format="txt" label="done"/></outputs>
   </tool>`,
   'require_rows.xml': `<tool id="require_rows" name="Require rows" version="1">
     <command detect_errors="exit_code">grep chr '$input' > '$out'</command>
