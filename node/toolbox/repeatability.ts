@@ -7,7 +7,7 @@ import { isObject } from './parameters/data-reference.js';
 import type { Tool, ToolParameter } from './tool.js';
 
 const NETWORK =
-  /\b(?:https?|s?ftps?|s3|gs|rsync):\/\/|\/dev\/(?:tcp|udp)\b|\s--?remote\b|\b(?:curl|wget|aria2c|ascp|ssh|scp|sftp|lftp|rsync|rclone|netcat|socat|urllib\d?|urlopen|httpx|aiohttp|http\.client|ftplib|socket|boto3|(?:import|from) requests|Entrez|bioblend|httr2?|RCurl|biomaRt|download\.file|LWP)\b/;
+  /\b(?:https?|s?ftps?|s3|gs|drs|rsync|postgres(?:ql)?|mysql|mongodb):\/\/|\/dev\/(?:tcp|udp)\b|\s--?remote\b|\b(?:curl|wget|aria2c|ascp|ssh|scp|sftp|lftp|rsync|rclone|netcat|socat|urllib\d?|urlopen|httpx|aiohttp|http\.client|ftplib|socket|boto3|(?:import|from) requests|Entrez|bioblend|httr2?|RCurl|biomaRt|download\.file|LWP)\b/;
 const NETWORK_PROGRAM =
   /^(?:nc|ncat|ftp|telnet|git|svn|dig|host|getent|nslookup|ping|aws|gsutil|psql|mysql|pip3?|conda)$/;
 /** Matched against an installed tool's id, name, description and packages. */
@@ -15,11 +15,22 @@ const NETWORK_TOPIC =
   /download|fetch|retriev|remote|online|web ?service|sra-?tool|entrez|ncbi-datasets|biomart|curl|wget|requests/i;
 
 /** What no seed makes repeatable. */
-const ENTROPY =
-  /\/dev\/u?random|\$\{?(?:S?RANDOM|SECONDS|EPOCH\w+|BASHPID|PPID|HOSTNAME|USER)\b|\$\$|\b(?:urandom|SystemRandom|uuid[14]|systime|Sys\.time|time\.time|localtime|Date\.now)\b|\.(?:now|today)\(|\b(?:srand|seed|default_rng)\(\s*(?:\)|None|NULL|time)/;
+const ENTROPY = [
+  // The shell's sources.
+  /\/dev\/u?random|\$\{?(?:S?RANDOM|SECONDS|EPOCH\w+|BASHPID|PPID|HOSTNAME|USER)\b|\$\$/,
+  // Programs and options, also where another program starts them.
+  /\b(?:shuf|uuidgen)\b|--non-?deterministic|\bdate\s+['"]?\+%|"date"\s*\||\bsystem\(\s*['"]date\b/,
+  /\bsort\b[^|;&\n]{0,200}\s-(?:[a-zA-Z]*R|k\s?['"]?[\d.,a-z]+R|-random|-sort=random)/,
+  // Libraries' random numbers.
+  /\b(?:urandom|SystemRandom|uuid[14]|getpid|(?:import|from) secrets)\b/,
+  /\b(?:srand|seed|default_rng)\(\s*(?:\)|None|NULL|time)/,
+  // Libraries' clocks.
+  /\b(?:(?:sys|local|gm|strf)time|Sys\.(?:time|Date)|time\.c?time(?:_ns)?|from time import|new Date)\b/,
+  /\.(?:now|utcnow|today)\(/,
+];
 const VARYING_PROGRAM =
   /^(?:shuf|date|uuidgen|mcookie|openssl|hostname|uname|whoami|id|pwd|nproc|printenv|ls|stat|ps|df)$/;
-const CHANCE = /\b(?:random\w*|shuffle\w*|s?rand[n]?|rnorm|runif)\b|\bsample\(|\bsort\b[^|;&\n]{0,200}\s-[a-zA-Z]*R/i;
+const CHANCE = /\b(?:random\w*|shuffle\w*|s?rand[n]?|rnorm|runif)\b|\bsample\(/i;
 const CHANCE_TOPIC =
   /random|shuffl|(?:sub|down|re)-?sampl|bootstrap|permut|stochastic|monte.carlo|mcmc|rarefa|\bsimulat/i;
 const LITERAL_SEED = /(?:seed|srand|random[_-]state|default_rng)[\s(='"]{1,4}[1-9]/i;
@@ -40,14 +51,16 @@ export function mayUseNetwork({ tool, code, programs }: InspectedJob): boolean {
 }
 
 export function mayVaryBetweenRuns({ tool, state, code, programs }: InspectedJob): boolean {
-  if (ENTROPY.test(code) || programs.some((one) => VARYING_PROGRAM.test(one))) return true;
-  const seeds = listSeeds(tool.inputs, state);
-  const chosen = seeds.filter((seed) => seed !== undefined);
-  // Many programs take 0 or -1 as the request to choose a seed. Those of the bundled tools do not.
-  if (chosen.length > 0) return chosen.some((seed) => seed === '' || !(tool.bundled || Number(seed) > 0));
+  if (ENTROPY.some((sign) => sign.test(code)) || programs.some((one) => VARYING_PROGRAM.test(one))) return true;
   // The bundled tools hide their seed only together with the random step.
-  if (seeds.length > 0 && !tool.bundled) return true;
-  return (CHANCE.test(code) || CHANCE_TOPIC.test(getTopic(tool))) && !LITERAL_SEED.test(code);
+  const seeds = listSeeds(tool.inputs, state).filter((seed) => seed !== undefined || !tool.bundled);
+  // Many programs take 0 or -1 as the request to choose a seed. Those of the bundled tools do not.
+  const isUsed = (seed = '') =>
+    tool.bundled ? seed !== '' : Number(seed) > 0 && new RegExp(`(?<![\\w.])(?:-\\w)?${Number(seed)}\\b`).test(code);
+  if (seeds.length > 0) return !seeds.every((seed) => isUsed(seed));
+  // In a bundled tool's command, such a text could only be a user's.
+  const hasLiteralSeed = !tool.bundled && LITERAL_SEED.test(code);
+  return (CHANCE.test(code) || CHANCE_TOPIC.test(getTopic(tool))) && !hasLiteralSeed;
 }
 
 function getTopic({ id, name, description, requirements, bundled }: InspectedJob['tool']): string {

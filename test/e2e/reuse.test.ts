@@ -23,6 +23,11 @@ const TOOLS = {
   label: `<command>{ echo '$text $input.element_identifier'; sort '$input'; } > '$out'</command>
     <inputs><param name="input" type="data"/><param name="text" type="text" value="of"/></inputs>
     <outputs><data name="out" format="txt"/></outputs>`,
+  measure: `<command>echo #echo len(str($address))# > '$out'</command>
+    <inputs><param name="address" type="text"/></inputs>
+    <outputs><data name="out" format="txt"/></outputs>`,
+  sign: `<command>echo '$__user_email__' > '$out'</command>
+    <inputs/><outputs><data name="out" format="txt"/></outputs>`,
   gather: `<command>cat #for $one in $parts# '$one' #end for# > '$out'</command>
     <inputs><param name="parts" type="data_collection" collection_type="list"/></inputs>
     <outputs><data name="out" format="txt"/></outputs>`,
@@ -35,7 +40,7 @@ const WORKFLOW = {
     split: { tool_id: 'split', in: { input: 'samples' } },
     flatten: { tool_id: '__FLATTEN__', in: { input: 'split/parts' } },
     label: { tool_id: 'label', in: { input: 'flatten/output' } },
-    gather: { tool_id: 'gather', in: { parts: 'label/out' } },
+    gather: { tool_id: 'gather', in: { parts: 'label/out' }, out: { out: { rename: 'basket' } } },
   },
 };
 
@@ -77,7 +82,12 @@ async function createUser(node: string, name: string) {
     return { ...job, why: reuse.join('\n'), output: Object.values(job.outputs)[0]?.id ?? '' };
   };
   return {
-    ...{ visitor, history, send, paste, read, run },
+    visitor,
+    history,
+    send,
+    paste,
+    read,
+    run,
     /** Repeats the teacher's job on a new upload, which the user's own jobs cannot match. */
     repeat: async () => run('label', { input: hda(await paste(SAMPLES.a, 'fruit')) }),
     async runWorkflow(use_cached_job: boolean) {
@@ -170,6 +180,13 @@ it('gives a workflow with mapped jobs and discovered outputs the names and conte
   expect(await reusing.read(split, '?filename=last.txt')).toBe(await reusing.read(split));
 });
 
+it("keeps the user's own job cache working after a reused step", async () => {
+  const input = hda(await student.paste(SAMPLES.a, 'fruit'));
+  const runBoth = async () => student.run('cat1', { input1: hda((await student.run('label', { input })).output) });
+  const { id } = await runBoth();
+  expect(await runBoth()).toMatchObject({ copied_from_job_id: id });
+});
+
 it('reuses an implicit conversion and the job that reads it', async () => {
   const job = await student.run('sort1', { input: hda(await student.paste('a,b\n3,4\n', 'own', 'csv')), column: '1' });
   expect(job.reused_from, job.why).toBeDefined();
@@ -185,6 +202,56 @@ it.each([
 ])('runs a job with %s, and says why', async (_, tool, text, name, more, reason) => {
   const job = await student.run(tool, { input: hda(await student.paste(text, name)), ...more });
   expect([job.reused_from, job.why]).toEqual([undefined, expect.stringContaining(reason)]);
+});
+
+it('reuses a random selection only with the same seed, and as a fresh run makes it', async () => {
+  const lines = Array.from({ length: 50 }, (_, index) => `${index}\n`).join('');
+  const select = async (user: typeof teacher, seed: string, usesCache: boolean) => {
+    const seeded = { 'seed_source|seed_source_selector': 'set_seed', 'seed_source|seed': seed };
+    return user.run(
+      'random_lines1',
+      { input: hda(await user.paste(lines, 'lines')), num_lines: 5, ...seeded },
+      usesCache,
+    );
+  };
+  await select(teacher, '7', false);
+  const user = await createUser('uppsala', 'seeding');
+  const [same, other, fresh] = [
+    await select(user, '7', true),
+    await select(user, '8', true),
+    await select(user, '7', false),
+  ];
+  expect(
+    [same, other, fresh].map((job) => 'reused_from' in job),
+    same.why,
+  ).toEqual([true, false, false]);
+  expect(await user.read(same.output)).toBe(await user.read(fresh.output));
+});
+
+it("runs a job whose command has the user's address, or that picks at random inside a table tool", async () => {
+  const user = await createUser('uppsala', 'signing');
+  await teacher.run('sign', {}, false);
+  expect((await user.run('sign', {})).why).toContain('another command');
+  const input1 = hda(await user.paste('a\t1\na\t2\n', 'table', 'tabular'));
+  const picking = { input1, groupcol: '1', 'operations_0|optype': 'random', 'operations_0|opcol': '2' };
+  expect((await user.run('Grouping1', picking)).why).toContain('without a seed');
+});
+
+it("gives an output the genome build and name tags of the user's input", async () => {
+  const input = await student.paste(SAMPLES.a, 'fruit');
+  await student.visitor.waitForDataset(input);
+  const own = { genome_build: 'hg38', tags: ['name:mine'] };
+  await student.send('PUT', `/api/datasets/${input}`, own);
+  const job = await student.run('label', { input: hda(input) });
+  expect(job.reused_from, job.why).toBeDefined();
+  expect(await student.visitor.api(`/api/datasets/${job.output}`)).toMatchObject(own);
+});
+
+it('does not confirm a parameter that readers are not shown', async () => {
+  const guess = async (user: typeof teacher, usesCache: boolean) =>
+    user.run('measure', { address: 'https://example.org/?token=aardvark' }, usesCache);
+  await guess(teacher, false);
+  expect((await guess(await createUser('uppsala', 'guessing'), true)).why).toContain('no successful job of this tool');
 });
 
 it('runs the job while the original is restricted, deleted or edited', async () => {
@@ -221,6 +288,8 @@ it("gives all outputs the restrictions of the user's input, and hides their orig
   );
   expect(all).toHaveLength(5);
   for (const { id } of all) expect((await student.visitor.fetch(`/api/datasets/${id}/display`)).status).toBe(403);
+  const { misc_info } = await careful.visitor.api(`/api/datasets/${job.output}`);
+  await careful.send('PUT', `/api/datasets/${job.output}`, { info: `${misc_info}\nA note.` });
   await careful.send('PUT', `/api/datasets/${job.output}/permissions`, { action: 'remove_restrictions' });
   for (const path of [`datasets/${job.output}`, `jobs/${job.id}?full=true`])
     expect(JSON.stringify(await student.visitor.api(`/api/${path}`))).not.toContain('reused');

@@ -126,11 +126,9 @@ export class Courses {
       const course = {
         ...{ id, name: given.name, role, grantsAccess: given.grants_access ?? false, trainers },
         ...{ startsAt: given.start ?? clock.now(), endsAt: given.end, endedAt: null },
-        ...{
-          places: given.places ?? null,
-          secret: randomHex(random, 16),
-          reusedHistories: given.reuse_histories ?? [],
-        },
+        places: given.places ?? null,
+        secret: randomHex(random, 16),
+        reusedHistories: given.reuse_histories ?? [],
       };
       assertCourseValid(view, course, clock.now());
       return [...drafts, createDraftEntry('course.created', course)];

@@ -1,4 +1,5 @@
 /** Decides what a reader other than the owner sees of a dataset, collection, job or invocation. All functions are pure. */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { DatasetContent } from '../../../protocol/account/entries.js';
 import {
@@ -13,6 +14,7 @@ import {
 import { getJobOutcomeMessage } from '../datasets/item-info.js';
 import { withholdSecretParameters } from '../provenance/job-references.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
+import { describeReusedResult } from '../provenance/reused-result.js';
 import { withoutSourceSecrets, withoutUrlSecrets } from './url-secrets.js';
 
 const ANY_DEFERRAL = { extension: 'data', toPosixLines: false, spaceToTab: false, autoDecompress: false };
@@ -63,7 +65,8 @@ export function toSharedDataset(
   const { moreFiles: _files, moreFilesRank: _rank, ...rest } = record;
   const shared: DatasetRecord = { ...rest, name: withoutUrlSecrets(record.name) };
   if (stored) shared.content = withoutSourceSecrets(showsConsole ? stored : { ...stored, info: '' });
-  const quotes = [stored?.info ?? '', getJobOutcomeMessage(job)];
+  const origin = job?.outcome?.reusedFrom;
+  const quotes = [stored?.info ?? '', getJobOutcomeMessage(job), origin ? describeReusedResult(origin) : ''];
   // An Info of its own, even an empty one, also replaces the reason why the job waits, which can name an input.
   if (!showsConsole) shared.info = replaceQuotes(record.info ?? '', quotes, () => '').trim();
   else if (record.info !== undefined) shared.info = replaceQuotes(record.info, quotes, withoutUrlSecrets);

@@ -21,7 +21,7 @@ export interface InputFetcherDeps {
     get(job: string): TrackedJob | undefined;
     move(item: TrackedJob, phase: JobPhase, reason: string, isHindered: boolean): void;
     wake(jobs: Iterable<string>): void;
-    searches: { isDue(item: TrackedJob, job: JobRecord): boolean } | undefined;
+    searches: { isDue(item: TrackedJob, job: JobRecord): boolean; screen(item: TrackedJob): void } | undefined;
   };
   waiters: WaitingJobIndex;
   blobs: Pick<BlobStore, 'has'>;
@@ -58,7 +58,10 @@ export class InputFetcher {
     if (item.inputFetch !== undefined || item.note.loan !== undefined || this.onInputsMissing === undefined)
       return item.inputFetch === 'deferred';
     const job = view.get('job', item.job) as JobRecord;
-    if (this.deps.keeper.searches?.isDue(item, job)) return false;
+    if (this.deps.keeper.searches?.isDue(item, job)) {
+      this.deps.keeper.searches.screen(item);
+      return true;
+    }
     const inputs = listJobInputDatasets(view, job);
     if (inputs.some(({ dataset }) => dataset && this.deps.refresher?.isOutdated(view, dataset))) return false;
     const unrequested = [...new Set(blobs)].filter((blob) => !this.deps.waiters.isBeingFetched(blob));

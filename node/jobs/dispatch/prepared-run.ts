@@ -8,7 +8,6 @@ import { type AccountView, getDatasetContent, type JobRecord } from '../../../pr
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { ToolCredentials } from '../../accounts/tool-credentials/tool-credentials.js';
-import { resolveDatasetExtension } from '../../data/datasets/item-info.js';
 import { findUnfitIndex } from '../../data/datasets/metadata-refresher.js';
 import type { LinkedDatasetFileReader } from '../../data/file-sources/linked-files.js';
 import { hasTemplateTableLookups } from '../../toolbox/data-tables/used-lines.js';
@@ -40,7 +39,7 @@ import {
   findJobTool,
   getRequiredConversions,
 } from '../submit/conversions.js';
-import { computeFingerprint, type FingerprintedRun } from '../submit/fingerprint.js';
+import { computeFingerprint, toFingerprintedInput } from '../submit/fingerprint.js';
 import { computeJobCacheDigests } from '../submit/job-cache.js';
 import { findUnpinnedTableRows, trackDataTableAccess } from '../submit/references.js';
 import {
@@ -144,17 +143,17 @@ export async function prepareJobRun(
   if (tool.dataManager) deps.dataManagers?.mayStart(view.account, tool, job.params);
   const inputBlobs: Record<string, string> = {};
   const links: JobInputFileLink[] = [];
-  const inputs: FingerprintedRun['inputs'][number][] = [];
   const linked = new Map<string, string>();
   const textFiles: string[] = [];
   const unfitIndexes = new Map<string, string | undefined>();
   const conversions = getRequiredConversions(deps, view, job);
-  for (const { id, dataset } of listJobInputDatasets(view, job, createConvertedInputLookup(conversions))) {
+  const datasets = listJobInputDatasets(view, job, createConvertedInputLookup(conversions));
+  const inputs = datasets.flatMap(({ dataset }) => toFingerprintedInput(view, dataset));
+  for (const { id, dataset } of datasets) {
     const content = dataset && getDatasetContent(view, dataset);
     const main = getPrimaryFile(content);
     if (content === undefined || main === undefined) continue;
     inputBlobs[id] = main.id;
-    inputs.push({ id, content, extension: resolveDatasetExtension(dataset?.extension ?? '', content) });
     unfitIndexes.set(id, await findUnfitIndex(view, dataset, deps.blobs, toolbox.siteDatatypes));
     const extra = content.files.filter(({ role, path }) => role === 'extra' && isSafeRelativePath(path));
     const isText = !tool.bundled && mayHaveTextEncoding(content.extension);
@@ -174,7 +173,7 @@ export async function prepareJobRun(
     for (const one of extra)
       links.push({ path: `${extraFilesFolder(file)}/${one.path}`, target: blobs.path(one.blob) });
   }
-  const digests = computeJobCacheDigests(view, tool, job.params);
+  let digests = computeJobCacheDigests(view, tool, job.params);
   const submitted = migrateLegacyToolJobParameters(asLoadedTool(tool), { state: job.params, inputs: job.inputs });
   const known = createToolParameterDataLookup(view, job.history, { blobs, tables });
   const { job: expanded, context } = applyFinishedConversions(view, submitted, known, conversions);
@@ -313,21 +312,28 @@ export async function prepareJobRun(
   };
   const { programs } = deps;
   // A volunteer's result is never reused.
-  const compared =
-    digests &&
-    programs?.searchPath !== undefined &&
-    !confined &&
-    (await computeFingerprint(deps, {
-      ...{ tool, toolDigest: digests.tool, job, inputs, reads, run, work, destination },
-      ...{ resolution: programs.refuse(tool), searchPath: programs.searchPath },
-    }));
+  if (digests && programs?.searchPath !== undefined && !confined) {
+    const compared = await computeFingerprint(deps, {
+      tool,
+      toolDigest: digests.tool,
+      job,
+      inputs,
+      reads,
+      run: base,
+      work,
+      destination,
+      resolution: programs.refuse(tool),
+      searchPath: programs.searchPath,
+    });
+    digests = { ...digests, ...compared };
+  }
   return {
     spec: adaptSpecForInteractiveTool({ ...base, work }, tool.id, deps.interactiveWalltimeMs),
     commandLine,
     inputBlobs,
     // Exclude the job from the job cache, which could not detect changes to an unrecorded data table row, or
     // to the service that the credentials give access to.
-    digests: unforeseen || credentials ? undefined : digests && { ...digests, ...compared },
+    digests: unforeseen || credentials ? undefined : digests,
     programs: describeProgramsUsed(deps.programs, tool),
   };
 }

@@ -55,6 +55,8 @@ export interface JobTrackerOptions extends JobDispatcherOptions {
 export interface ResultSearches {
   isDue(item: TrackedJob, job: JobRecord): boolean;
   begin(item: TrackedJob): void;
+  /** Finds out whether a match is likely enough to fetch the job's inputs for, and then wakes the job. */
+  screen(item: TrackedJob): void;
   abort(job: string): void;
 }
 

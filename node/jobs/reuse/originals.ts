@@ -1,7 +1,8 @@
 /**
  * Decides whether a job in a published history can stand for another job. Publication is checked before anything is
- * compared, so that no reason reveals whether private data would have matched. All functions are pure.
+ * compared, so that no reason reveals whether private data would have matched.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { JobFingerprint } from '../../../protocol/account/kinds/job.js';
 import type { RecordGrouping } from '../../../protocol/account/record-groups.js';
@@ -11,7 +12,9 @@ import {
   isAccountPurged,
   type JobRecord,
 } from '../../../protocol/account/records.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { computeInputsDigest } from '../../data/datasets/same-inputs.js';
+import { mayPrintUrlSecret } from '../../data/provenance/job-references.js';
 import { isSuspectJob } from '../../data/provenance/suspect-tag.js';
 import { isPublishedOrLinkAccessible } from '../../data/sharing/access.js';
 import { getCopyControl } from '../../data/sharing/copy-control.js';
@@ -30,10 +33,11 @@ export interface WantedResult extends JobInAccount {
   fingerprint: JobFingerprint;
 }
 
-type ComparedJob = Pick<JobRecord, 'history' | 'tool'> & { fingerprint: JobFingerprint | undefined };
+const CANDIDATES_MAX = 50;
 
-/** The first finds a match. The others find the most similar job, to explain why there is none. */
-export const JOB_GROUPINGS = ([['data', 'command'], ['data'], []] as const).map((parts) => {
+type ComparedJob = Pick<JobRecord, 'history' | 'tool'> & { fingerprint: Partial<JobFingerprint> | undefined };
+
+function groupJobsBy(...parts: (keyof JobFingerprint)[]) {
   const getKey = ({ history, tool, fingerprint }: ComparedJob) =>
     [history, tool, ...parts.map((part) => fingerprint?.[part])].join(' ');
   const grouping: RecordGrouping<'job'> = {
@@ -42,7 +46,27 @@ export const JOB_GROUPINGS = ([['data', 'command'], ['data'], []] as const).map(
       outcome?.state === 'ok' ? getKey({ history, tool, fingerprint: outcome.digests?.fingerprint }) : undefined,
   };
   return { grouping, getKey };
-});
+}
+
+export const JOBS_BY_COMMAND = groupJobsBy('data', 'command');
+export const JOBS_BY_DATA = groupJobsBy('data');
+export const JOBS_BY_TOOL = groupJobsBy();
+
+/** Yields the newest jobs of a group that are wholly published. */
+export async function* listCandidates(
+  view: AccountView,
+  { grouping, getKey }: typeof JOBS_BY_TOOL,
+  like: ComparedJob,
+): AsyncGenerator<JobInAccount> {
+  const slices = new EventLoopYielder('searching published results');
+  const index = view.groupsBy?.(grouping);
+  while (index?.indexNext()) if (slices.isDue()) await slices.pause();
+  for (const id of index?.idsOf(getKey(like)).slice(-CANDIDATES_MAX).reverse() ?? []) {
+    if (slices.isDue()) await slices.pause();
+    const job = view.get('job', id);
+    if (job !== undefined && isWhollyPublished({ view, job })) yield { view, job };
+  }
+}
 
 /** Whether everyone may read the history, without a link or a role. */
 export function isHistoryPublished(view: AccountView, id: string): boolean {
@@ -74,6 +98,8 @@ export function isWhollyPublished({ view, job }: JobInAccount): boolean {
   ]);
   return (
     isHistoryPublished(view, job.history) &&
+    // Readers are not shown such a parameter, and a match would confirm it.
+    !mayPrintUrlSecret(job) &&
     [...collections, ...Object.values(job.outputCollections ?? {})].every(isOpenCollection) &&
     [...datasets].every(isOpenDataset)
   );

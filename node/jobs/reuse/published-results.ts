@@ -2,12 +2,10 @@
  * Finds a published job whose result another job may take. The node fetches the logs of the publishing accounts, as it
  * does for any reader, and compares on its own. No request contains an id, a name or a digest of the user's data.
  */
-import { listRecordGroup } from '../../../protocol/account/record-groups.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import { mayRead, type UserDataAccessSettings, type UserRequestingDataAccess } from '../../data/sharing/access.js';
@@ -18,8 +16,11 @@ import {
   findDifference,
   isHistoryPublished,
   isWhollyPublished,
-  JOB_GROUPINGS,
+  JOBS_BY_COMMAND,
+  JOBS_BY_DATA,
+  JOBS_BY_TOOL,
   type JobInAccount,
+  listCandidates,
   type WantedResult,
 } from './originals.js';
 
@@ -51,10 +52,10 @@ export interface PublishedResult extends JobInAccount {
 /** How many datasets are followed back from a job's inputs. */
 const ANCESTORS_MAX = 200;
 const INPUT_HISTORIES_MAX = 20;
-/** How many jobs of one history are examined for each of `JOB_GROUPINGS`. */
-const CANDIDATES_MAX = 50;
 /** For this long, a failed request is not repeated, so that the jobs of a collection do not each wait for it. */
 const PAUSE_MS = 20_000;
+/** How long a history that was just published can be overlooked. */
+const FRESH_MS = 3000;
 const NAME_WAIT_MS = 1000;
 
 const UNPUBLISHED = 'It is not published for everyone, or does not exist.';
@@ -62,7 +63,7 @@ const NO_JOB =
   'It has no successful job of this tool whose inputs and outputs are all published, unrestricted and not deleted.';
 
 export class PublishedResults {
-  private readonly unreachableUntil = new LruCache<string, number>(1000);
+  private readonly failures = new LruCache<string, { until: number; reason: string }>(1000);
   private refresh: { until: number; done: Promise<void> } | undefined;
 
   constructor(
@@ -79,7 +80,27 @@ export class PublishedResults {
   }
 
   /** Returns a matching result, or else a reason for each history that was searched. */
-  async find(wanted: WantedResult, signal: AbortSignal): Promise<PublishedResult | string[]> {
+  find(wanted: WantedResult, signal: AbortSignal): Promise<PublishedResult | string[]> {
+    return this.visit(wanted, signal, (view, history) => this.search(view, history, wanted));
+  }
+
+  /** Like `find`, but compares only the tool and the digest of the inputs, which needs none of their files. */
+  findByData(own: JobInAccount, data: string, signal: AbortSignal): Promise<JobInAccount | string[]> {
+    return this.visit(own, signal, async (view, history) => {
+      const first = await listCandidates(view, JOBS_BY_DATA, {
+        history,
+        tool: own.job.tool,
+        fingerprint: { data },
+      }).next();
+      return first.done ? 'It has no reusable job of this tool with the same inputs.' : first.value;
+    });
+  }
+
+  private async visit<T extends JobInAccount>(
+    wanted: JobInAccount,
+    signal: AbortSignal,
+    search: (view: AccountView, history: string) => Promise<T | string>,
+  ): Promise<T | string[]> {
     const reasons = new Map<string, string>();
     const lists = [
       () => this.deps.listCourseHistories(wanted.view),
@@ -89,7 +110,8 @@ export class PublishedResults {
     for (const list of lists) {
       for (const history of await list()) {
         signal.throwIfAborted();
-        const found = reasons.get(history) ?? (await this.search(history, wanted));
+        const view = reasons.get(history) ?? (await this.open(history, { view: wanted.view, admin: false }));
+        const found = typeof view === 'string' ? view : await search(view, history);
         if (typeof found !== 'string') return found;
         reasons.set(history, found);
       }
@@ -112,8 +134,10 @@ export class PublishedResults {
     if (actor !== view.account) this.deps.community.onRead?.({ actor, owner: view.account, kind: 'job', id: job.id });
   }
 
-  markUnreachable(history: string): void {
-    this.unreachableUntil.set(history, this.deps.clock.monotonic() + PAUSE_MS);
+  /** Leaves a history out of the searches for a while, and returns the reason. */
+  pause(history: string, reason = 'The nodes that have it did not respond.', ms = PAUSE_MS): string {
+    this.failures.set(history, { until: this.deps.clock.monotonic() + ms, reason });
+    return reason;
   }
 
   /** Returns the name of a history while it is published. Jobs do not store it, as it must go with an erased account. */
@@ -126,24 +150,16 @@ export class PublishedResults {
     return name;
   }
 
-  private async search(history: string, wanted: WantedResult): Promise<PublishedResult | string> {
-    const view = await this.open(history, { view: wanted.view, admin: false });
-    if (typeof view === 'string') return view;
-    const slices = new EventLoopYielder('searching published results');
-    for (const { grouping, getKey } of JOB_GROUPINGS) {
-      const index = view.groupsBy?.(grouping);
-      while (index?.indexNext()) if (slices.isDue()) await slices.pause();
-      const key = getKey({ history, tool: wanted.job.tool, fingerprint: wanted.fingerprint });
-      const ids = index?.idsOf(key) ?? listRecordGroup(view, grouping, key).map(({ id }) => id);
+  private async search(view: AccountView, history: string, wanted: WantedResult): Promise<PublishedResult | string> {
+    const like = { history, tool: wanted.job.tool, fingerprint: wanted.fingerprint };
+    // Only the first group can have a match. The others give the most similar job, to explain why there is none.
+    for (const group of [JOBS_BY_COMMAND, JOBS_BY_DATA, JOBS_BY_TOOL]) {
       let reason: string | undefined;
-      for (const id of ids.slice(-CANDIDATES_MAX).reverse()) {
-        if (slices.isDue()) await slices.pause();
-        const job = view.get('job', id);
-        if (job === undefined || !isWhollyPublished({ view, job })) continue;
-        const verdict = await this.judge({ view, job }, wanted);
+      for await (const candidate of listCandidates(view, group, like)) {
+        const verdict = await this.judge(candidate, wanted);
         if (typeof verdict !== 'string') return verdict;
-        reason ??= `Its job ${id} ${verdict}.`;
-        if (grouping !== JOB_GROUPINGS[0]?.grouping) break;
+        reason ??= `Its job ${candidate.job.id} ${verdict}.`;
+        if (group !== JOBS_BY_COMMAND) break;
       }
       if (reason !== undefined) return reason;
     }
@@ -171,19 +187,20 @@ export class PublishedResults {
   /** Returns the current view of a published history's account, or why there is none. */
   private async open(history: string, reader: UserRequestingDataAccess): Promise<AccountView | string> {
     const { owners, community, clock } = this.deps;
-    const unreachable = 'The nodes that have it did not respond.';
-    if ((this.unreachableUntil.get(history) ?? 0) > clock.monotonic()) return unreachable;
+    const failure = this.failures.get(history);
+    if (failure && failure.until > clock.monotonic()) return failure.reason;
     try {
       const view = await owners.viewWith(history);
-      const record = view?.get('history', history);
-      return view && record && isHistoryPublished(view, history) && mayRead(reader, view, record, community)
+      // Lookups of unknown ids have a limit that all readers of this node share.
+      if (view === undefined) return this.pause(history, UNPUBLISHED, FRESH_MS);
+      const record = view.get('history', history);
+      return record && isHistoryPublished(view, history) && mayRead(reader, view, record, community)
         ? view
         : UNPUBLISHED;
     } catch (error) {
       if (!isDomainError(error)) throw error;
       if (error.code === 'placement/forbidden') return "Its owner's placement rules keep it from this node.";
-      this.markUnreachable(history);
-      return unreachable;
+      return this.pause(history);
     }
   }
 
@@ -199,15 +216,15 @@ export class PublishedResults {
       for (const id of originals) {
         const account = await log.ownerOf(id);
         if (account === undefined) continue;
+        originals.delete(id);
         const view = await log.view(account, { inPassing: true });
         const history = view.get('dataset', id)?.history;
         if (history === undefined || !isHistoryPublished(view, history)) continue;
         if (!isLocalOnly || !community.isForeign(account)) histories.add(history);
-        originals.delete(id);
       }
     };
     await resolve();
-    if (originals.size > 0 && histories.size === 0) {
+    if (originals.size > 0 && !isLocalOnly) {
       if (this.refresh === undefined || this.refresh.until <= clock.monotonic())
         this.refresh = { until: clock.monotonic() + PAUSE_MS, done: owners.refreshPublished() };
       await this.refresh.done;

@@ -24,8 +24,10 @@ import type { JobTracker, JobTrackerDeps, JobTrackerOptions, ResultSearches } fr
 import { buildOutcomeEntries } from '../handover/outbox.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { getEpochForRankingJobOutcomes } from '../rules/failover-jobs.js';
+import { listJobInputDatasets } from '../rules/job-inputs.js';
 import { describeReuseObstacle } from '../rules/reuse-obstacles.js';
-import { findJobTool } from '../submit/conversions.js';
+import { createConvertedInputLookup, findJobTool, getRequiredConversions } from '../submit/conversions.js';
+import { computeDataDigest, toFingerprintedInput } from '../submit/fingerprint.js';
 import type { PublishedResult, PublishedResults } from './published-results.js';
 import { type TakenResult, takeResult } from './taken-result.js';
 
@@ -42,6 +44,10 @@ export interface ResultReuserDeps extends JobTrackerDeps, PublishedResultSource 
 
 type Match = TakenResult & { prepared: PreparedJobRun; original: PublishedResult };
 
+/** Returns a result whose files are all here, the reasons why the job must run, or undefined if it is too early to say. */
+type Search = (signal: AbortSignal) => Promise<Match | string[] | undefined>;
+
+const EXCLUDED = 'the tool is in reuse.excludedTools';
 const SEARCH_MS = 30_000;
 const SEARCHES_PER_ACCOUNT_MAX = 8;
 
@@ -60,6 +66,33 @@ export class ResultReuser implements ResultSearches {
   }
 
   begin(item: TrackedJob): void {
+    this.start(item, (signal) => this.findMatch(item, signal));
+  }
+
+  screen(item: TrackedJob): void {
+    this.start(item, async (signal) => {
+      const { log, results } = this.deps;
+      const view = await log.view(item.account);
+      const job = view.get('job', item.job) as JobRecord;
+      if (results.isExcluded(job.tool)) return [`No result can be reused, because ${EXCLUDED}.`];
+      const read = listJobInputDatasets(
+        view,
+        job,
+        createConvertedInputLookup(getRequiredConversions(this.deps, view, job)),
+      );
+      const data = computeDataDigest(read.flatMap(({ dataset }) => toFingerprintedInput(view, dataset)));
+      const found = await this.withDeadline(signal, (limit) => results.findByData({ view, job }, data, limit));
+      if (Array.isArray(found)) return found;
+      item.inputFetch = 'settled';
+      return undefined;
+    });
+  }
+
+  private withDeadline<T>(signal: AbortSignal, work: (limit: AbortSignal) => Promise<T>): Promise<T> {
+    return runWithTimeout(this.deps.clock, SEARCH_MS, signal, (limit) => raceWithAbortSignal(work(limit), limit));
+  }
+
+  private start(item: TrackedJob, find: Search): void {
     const { tracker, background, clock } = this.deps;
     if (this.searches.has(item.job)) return;
     if (!tracker.dispatcher.isTaking) {
@@ -76,7 +109,7 @@ export class ResultReuser implements ResultSearches {
       details: { job: item.job },
       pass: async (signal) => {
         try {
-          await this.inLine(item.account, async () => this.record(item, await this.search(item, signal), signal));
+          await this.inLine(item.account, () => this.search(item, find, signal));
         } catch (error) {
           // The account is moving. If it stays after all, the next pass succeeds.
           if (isDomainError(error, 'log/not-home') || isDomainError(error, 'log/sealed')) return this.options.retryMs;
@@ -100,17 +133,15 @@ export class ResultReuser implements ResultSearches {
     await line.run(work).finally(() => line.taken === 0 && this.lines.delete(account));
   }
 
-  /** Returns a result whose files are all here, or the reasons why the job must run. */
-  private async search(item: TrackedJob, signal: AbortSignal): Promise<Match | string[]> {
+  private async search(item: TrackedJob, find: Search, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     await yieldToEventLoop();
-    try {
-      return await this.findMatch(item, signal);
-    } catch (err) {
+    const found = await find(signal).catch((err: unknown) => {
       signal.throwIfAborted();
       this.deps.logger.info({ job: item.job, err }, 'failed to search for a published result');
       return [`The search failed: ${withoutUrlSecrets(describeError(err))}`];
-    }
+    });
+    if (found !== undefined) await this.record(item, found, signal);
   }
 
   private async findMatch(item: TrackedJob, signal: AbortSignal): Promise<Match | string[]> {
@@ -122,9 +153,7 @@ export class ResultReuser implements ResultSearches {
     const { tool: toolDigest = '', fingerprint, obstacle = 'reference' } = prepared.digests ?? {};
     if (fingerprint === undefined) return [`No result can be reused, because ${describeReuseObstacle(obstacle)}.`];
     const wanted = { view, job, toolDigest, fingerprint };
-    const original = await runWithTimeout(clock, SEARCH_MS, signal, (limit) =>
-      raceWithAbortSignal(results.find(wanted, limit), limit),
-    );
+    const original = await this.withDeadline(signal, (limit) => results.find(wanted, limit));
     if (Array.isArray(original)) return original;
     const reject = (why: string) => [`History ${original.job.history}: Its job ${original.job.id} matched, but ${why}`];
     const fetch = (blob: string, size: number | undefined, limit: AbortSignal) => {
@@ -143,7 +172,7 @@ export class ResultReuser implements ResultSearches {
       );
     } catch (error) {
       signal.throwIfAborted();
-      if ((error as Error).name === 'TimeoutError') results.markUnreachable(original.job.history);
+      if ((error as Error).name === 'TimeoutError') results.pause(original.job.history);
       return reject(`its files could not be fetched: ${describeError(error)}`);
     }
     if (taken === undefined) return reject('an output with discovered datasets was renamed.');
@@ -161,7 +190,7 @@ export class ResultReuser implements ResultSearches {
     const { tracker, results, tables, capabilities } = this.deps;
     const { router } = tracker.dispatcher;
     const tool = findJobTool(this.deps, view, job);
-    if (results.isExcluded(job.tool)) return 'the tool is in reuse.excludedTools';
+    if (results.isExcluded(job.tool)) return EXCLUDED;
     if (tool?.credentials) return describeReuseObstacle('credentials');
     if (tool?.confine) return describeReuseObstacle('user-tool');
     const route = router.route(view, job, item.note);
@@ -182,7 +211,7 @@ export class ResultReuser implements ResultSearches {
     let isFinished = false;
     await log.append(item.account, (view) => {
       // The job may have been cancelled, or have lost an input.
-      if (signal.aborted || tracker.placeOf(item, view).in !== 'reuse') return [];
+      if (signal.aborted || (!Array.isArray(found) && tracker.placeOf(item, view).in !== 'reuse')) return [];
       if (Array.isArray(found) || !found.blobs.every((blob) => blobs.has(blob))) {
         const all = Array.isArray(found) ? found : ['A file of the matching result was deleted.'];
         const reasons = all.slice(0, NOT_REUSED_REASONS_MAX).map((one) => clipText(one, NOT_REUSED_REASON_CHARS_MAX));
@@ -199,10 +228,10 @@ export class ResultReuser implements ResultSearches {
     tracker.forget(item);
   }
 
-  /** The outcome has no digests, so that the job cache never passes the result on without checking its origin. */
+  /** The outcome has no fingerprint, so only its owner's job cache can pass the result on. */
   private buildOutcome({ job, account, note }: TrackedJob, { outcome, prepared }: Match): JobOutcome {
     const { leases, clock } = this.deps;
-    const { commandLine, inputBlobs, programs } = prepared;
+    const { commandLine, inputBlobs, programs, digests } = prepared;
     const epoch = getEpochForRankingJobOutcomes(leases.current(account)) ?? note.epoch;
     const base = { id: job, epoch, attempt: 1, executor: this.options.executor, endedAt: clock.now() };
     return shrinkOutcomeToFit({
@@ -211,6 +240,7 @@ export class ResultReuser implements ResultSearches {
       commandLine: clipText(commandLine, 16_384),
       inputBlobs,
       programs,
+      digests: digests && { tool: digests.tool, inputs: digests.inputs },
     });
   }
 }

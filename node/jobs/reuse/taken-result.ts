@@ -1,4 +1,5 @@
 /** Turns a published job's outcome into another job's own, with every file on this node. */
+
 import { Readable } from 'node:stream';
 import { createDraftEntry, getReferencedBlobs, type JobOutcome } from '../../../protocol/account/entries.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
@@ -64,8 +65,16 @@ export async function takeResult(
   const { exitCode, message, matchedRules, stdout, stderr, stdoutBlob, stderrBlob, toolVersion } = shown;
   return {
     outcome: {
-      ...{ state: 'ok', startedAt: null, exitCode, message, matchedRules, toolVersion },
-      ...{ stdout, stderr, stdoutBlob, stderrBlob },
+      state: 'ok',
+      startedAt: null,
+      exitCode,
+      message,
+      matchedRules,
+      toolVersion,
+      stdout,
+      stderr,
+      stdoutBlob,
+      stderrBlob,
       outputs: Object.fromEntries(
         Object.entries(outputs).map(([name, content]) => [name, { ...content, info: withoutUrlSecrets(content.info) }]),
       ),

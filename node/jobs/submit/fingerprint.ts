@@ -2,14 +2,21 @@
  * Computes a run's fingerprint: digests of all that decides its result, without the paths and ids of its node and
  * account. Any text that is not recognised as such a path stays in the digest, and so can only prevent a match.
  */
+
 import { hash } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
-import { dirname, extname, isAbsolute, join } from 'node:path';
+import { basename, dirname, extname, isAbsolute, join } from 'node:path';
 import type { DatasetContent } from '../../../protocol/account/entries.js';
 import type { JobFingerprint } from '../../../protocol/account/kinds/job.js';
 import { UNHASHED_FILES_DIGEST_PREFIX } from '../../../protocol/account/needs.js';
-import type { JobRecord } from '../../../protocol/account/records.js';
+import {
+  type AccountView,
+  type DatasetRecord,
+  getDatasetContent,
+  type JobRecord,
+} from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import { resolveDatasetExtension } from '../../data/datasets/item-info.js';
 import { type DataTableLookup, findDataTable, groupRowsByKey } from '../../toolbox/data-tables/line-files.js';
 import { asLoadedTool } from '../../toolbox/loaded.js';
 import { mayUseNetwork, mayVaryBetweenRuns } from '../../toolbox/repeatability.js';
@@ -31,7 +38,7 @@ export interface FingerprintedRun {
   inputs: readonly { id: string; extension: string; content: DatasetContent }[];
   /** The paths of all blobs that the templates were given. */
   reads: ReadonlySet<string>;
-  run: Pick<JobRunSpec, 'folder' | 'cores' | 'batch'>;
+  run: Pick<JobRunSpec, 'folder' | 'cores' | 'batch' | 'datatypes'>;
   work: Extract<JobRunWorkload, { kind: 'command' }>;
   destination: Pick<JobDestination, 'env' | 'setUp'> | undefined;
   resolution: ToolDependencyResolution;
@@ -50,6 +57,8 @@ const DATASET_FILE = /(?<=\0run\0\/(?:in|out)puts\/dataset_)[0-9a-f]{16}/g;
 const TOOL_FILE = /\0tool\0['"]?\/([\w./+-]*)/g;
 const ABSOLUTE_PATH = /(?<=^|[\s=<(,:]['"]?|\s-\w)(?!\/dev\/|\/(?:usr\/)?bin\/)\/[\w.-]+(?=\/)/g;
 const CODE_CHARS_MAX = 2 * 2 ** 20;
+/** Each costs a system call, and a text parameter can name any number. */
+const FOLDERS_MAX = 1000;
 
 /** Returns the fields that the run's outcome adds to the job cache's digests. */
 export async function computeFingerprint(
@@ -68,7 +77,10 @@ function findDeclaredObstacle({ tool, job, inputs, destination }: FingerprintedR
   if (inputs.some(({ content }) => content.linked)) return 'file';
   if (job.references?.some(({ digest }) => digest?.startsWith(UNHASHED_FILES_DIGEST_PREFIX) ?? true))
     return 'reference';
-  const changesPrograms = Object.keys(destination?.env ?? {}).some((name) => /PATH$|^LD_|LIB|HOME$|ENV$/.test(name));
+  // A variable such as BLASTDB names data that no digest covers.
+  const variables = Object.entries(destination?.env ?? {});
+  if (variables.some(([name, value]) => /[/$~]/.test(value) && !/^(?:TMP|TEMP)(?:_?DIR)?$/.test(name))) return 'file';
+  const changesPrograms = variables.some(([name]) => /PATH$|^LD_|LIB|HOME$|ENV$/.test(name));
   return destination?.setUp || changesPrograms ? 'set-up' : undefined;
 }
 
@@ -88,10 +100,10 @@ async function inspectRun(deps: FingerprintDeps, given: FingerprintedRun): Promi
   const mask = createMask(given, inputPaths, referencePaths);
   const code = `${mask(rendered)}\n${own.scripts}`;
   const calls = [...listProgramCalls(mask(commandLine)).filter((call) => !isOwnShellScript(call)), ...own.calls];
-  const inspected = { tool, state: job.params, code, programs: calls.map(({ program }) => program) };
+  const inspected = { tool, state: job.params, code, programs: calls.map(({ program }) => basename(program)) };
   if (mayUseNetwork(inspected)) return 'network';
   if (own.hasVaryingTemplate || mayVaryBetweenRuns(inspected)) return 'random';
-  if (!tool.bundled && readsOtherFiles(code, tool, own.files)) return 'file';
+  if (!tool.bundled && readsOtherFiles(code, given, own.files)) return 'file';
   if (!tool.bundled && /\b\w*PATH[=\n]/.test(code)) return 'program PATH';
   const searchPath = run.batch ? undefined : given.searchPath;
   const programs = await identifyPrograms({ resolution, calls, searchPath, isBundled: tool.bundled === true });
@@ -102,10 +114,11 @@ async function inspectRun(deps: FingerprintDeps, given: FingerprintedRun): Promi
     configFiles.map(({ path, text }) => [mask(path), mask(text)]),
     Object.entries({ ...work.environment, ...environment }).map(([name, value]) => [name, mask(value)]),
     work.outputs.map(({ file: _file, label: _label, ...output }) => output),
+    listUsedSiteDatatypes(given),
     [work.collections, work.validates, work.place?.kind === 'container' ? work.place.arguments : undefined],
   ];
   return {
-    data: digestOf(inputs.map(({ extension, content }) => [extension, listContentFiles(content)])),
+    data: computeDataDigest(inputs),
     programs: digestOf(programs),
     command: digestOf(command),
     ...(job.references?.length && {
@@ -115,11 +128,43 @@ async function inspectRun(deps: FingerprintDeps, given: FingerprintedRun): Promi
   };
 }
 
+export function computeDataDigest(inputs: FingerprintedRun['inputs']): string {
+  return digestOf(inputs.map(({ extension, content }) => [extension, listContentFiles(content)]));
+}
+
+export function toFingerprintedInput(
+  view: AccountView,
+  dataset: DatasetRecord | undefined,
+): FingerprintedRun['inputs'] {
+  const content = dataset && getDatasetContent(view, dataset);
+  if (dataset === undefined || content === undefined) return [];
+  return [{ id: dataset.id, content, extension: resolveDatasetExtension(dataset.extension, content) }];
+}
+
 const digestOf = (value: unknown) => hash('sha256', JSON.stringify(value), 'base64url').slice(0, 27);
 
 /** Leaves out indexes, which count through their paths if the command uses them. */
 function listContentFiles({ files }: DatasetContent): string[] {
   return files.flatMap(({ role, path, blob }) => (role === 'metadata' ? [] : `${blob} ${path}`)).sort();
+}
+
+/** A site's datatype takes its metadata from its ancestors, which another site may declare differently. */
+function listUsedSiteDatatypes({ tool, run, work }: FingerprintedRun): string[] {
+  if (run.datatypes === undefined) return [];
+  const parents = new Map(run.datatypes.map(({ extension, parent }) => [extension, parent]));
+  const formats = JSON.stringify([
+    work.outputs.map(({ extension, discover }) => [extension, discover]),
+    work.collections,
+  ]);
+  const words = new Set(`${formats} ${tool.source}`.toLowerCase().match(/[\w.+-]+/g));
+  const used: string[] = [];
+  for (const word of words) {
+    const parent = parents.get(word);
+    if (parent === undefined) continue;
+    used.push(`${word} ${parent}`);
+    words.add(parent);
+  }
+  return used;
 }
 
 type NamedPath = [path: string, name: string];
@@ -159,8 +204,12 @@ function isOwnShellScript({ program, firstArgument = '' }: ProgramCall): boolean
 }
 
 /** Whether the code names a path on this machine, or a file beside the wrapper that the tool's digest does not cover. */
-function readsOtherFiles(code: string, tool: Tool, digested: ReadonlySet<string>): boolean {
-  if ([...new Set(code.match(ABSOLUTE_PATH))].some((folder) => existsSync(folder))) return true;
+function readsOtherFiles(code: string, { tool, run, work }: FingerprintedRun, digested: ReadonlySet<string>): boolean {
+  const folders = [...new Set(code.match(ABSOLUTE_PATH))];
+  if (folders.length > FOLDERS_MAX) return true;
+  // A pattern of awk or sed looks like a path too, but this node cannot see which folders a cluster has.
+  if (folders.some((folder) => run.batch || existsSync(folder))) return true;
+  if (work.command.home === 'shared' && /\bHOME\b|~\//.test(code)) return true;
   const named = Array.from(code.matchAll(TOOL_FILE), ([, path = '']) => join(dirname(tool.file), path));
   return named.length < code.split(TOOL_FOLDER).length - 1 || named.some((path) => !digested.has(path));
 }

@@ -42,6 +42,8 @@ export async function applyJobCache(
     (digest === undefined || job.outcome.digests?.tool === digest) &&
     areAllJobOutputsUndeleted(view, job);
   const jobs = await findJobsByTool(view, [...new Set(submissions.map((one) => one.tool))], isReusable);
+  // A result that the user has had computed afresh goes before one from a published history.
+  jobs.sort((a, b) => Number(Boolean(a.outcome?.reusedFrom)) - Number(Boolean(b.outcome?.reusedFrom)));
   const slices = new EventLoopYielder('searching the job cache');
   const jobsByInputs = new Map<string | undefined, JobRecord[]>();
   await slices.each(jobs, (job) => {

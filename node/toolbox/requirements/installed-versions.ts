@@ -16,7 +16,7 @@ import {
   type ToolDependencyResolution,
 } from './requirements.js';
 
-const DPKG_FOLDER = '/var/lib/dpkg';
+export const DPKG_FOLDER = '/var/lib/dpkg';
 
 export interface PackageOnPath {
   /** Whether PATH has the package's programs. False for an R, Perl or Python library, which PATH does not reveal. */
@@ -39,20 +39,13 @@ export async function findPackageOnPath(
   const isPresent = !isLanguageLibrary(wanted) && files.every((file) => file !== undefined);
   const [first] = files;
   if (!isPresent || first === undefined) return { isPresent, version: undefined };
-  return { isPresent, version: await findProgramVersion(await realpath(first), wanted, [basename(first)], dpkgFolder) };
-}
-
-/** Returns the version of the package that has the file. `otherNames` are those that Debian may use for the package. */
-export async function findProgramVersion(
-  realPath: string,
-  wanted: RequiredToolPackage,
-  otherNames: readonly string[],
-  dpkgFolder = DPKG_FOLDER,
-): Promise<string | undefined> {
-  return (
-    (await findCondaVersion(dirname(dirname(realPath)), wanted)) ??
-    (await findDebianVersion(dpkgFolder, [wanted.name.toLowerCase(), ...otherNames], realPath))
-  );
+  const real = await realpath(first);
+  const debianNames = [wanted.name.toLowerCase(), basename(first)];
+  const version =
+    (await findCondaVersion(dirname(dirname(real)), wanted)) ??
+    // In `1:2.30.0+dfsg-3`, the epoch, the repacking suffix and the revision are Debian's.
+    (await findDebianVersion(dpkgFolder, debianNames, real))?.replace(/^\d+:|[+~-].*/g, '');
+  return { isPresent, version };
 }
 
 /** Whether an installed version is one that conda would accept for `NAME=wanted`. */
@@ -82,14 +75,18 @@ function getRegistryName({ engine, image }: ResolvedContainer): string | undefin
   return image.startsWith('docker://') ? image.slice('docker://'.length) : undefined;
 }
 
-async function findCondaVersion(prefix: string, wanted: RequiredToolPackage): Promise<string | undefined> {
+export async function findCondaVersion(prefix: string, wanted: RequiredToolPackage): Promise<string | undefined> {
   const name = toCondaPackages([wanted])[0]?.name;
   const records = await readdir(join(prefix, 'conda-meta')).catch(() => []);
   return records.map((file) => /^(.+)-([^-]+)-[^-]+\.json$/.exec(file)).find((parts) => parts?.[1] === name)?.[2];
 }
 
-/** Returns the upstream version of the first of the named Debian packages that owns `file`. */
-async function findDebianVersion(folder: string, names: readonly string[], file: string): Promise<string | undefined> {
+/** Returns the version of the first of the named Debian packages that owns `file`. */
+export async function findDebianVersion(
+  folder: string,
+  names: readonly string[],
+  file: string,
+): Promise<string | undefined> {
   const read = (path: string) => readFile(join(folder, path), 'utf8').catch(() => '');
   for (const name of names.filter((one) => /^[a-z0-9][a-z0-9.+-]*$/.test(one))) {
     const owned = (await read(`info/${name}.list`)).split('\n');
@@ -97,8 +94,7 @@ async function findDebianVersion(folder: string, names: readonly string[], file:
     if (!owned.includes(file) && !owned.includes(file.replace(/^\/usr/, ''))) continue;
     const status = `\n${await read('status')}`;
     const start = status.indexOf(`\nPackage: ${name}\n`);
-    // In `1:2.30.0+dfsg-3`, the epoch, the repacking suffix and the revision are Debian's.
-    if (start >= 0) return /\nVersion: (?:\d+:)?([^\s+~-]+)/.exec(status.slice(start))?.[1];
+    if (start >= 0) return /\nVersion: (\S+)/.exec(status.slice(start))?.[1];
   }
   return undefined;
 }

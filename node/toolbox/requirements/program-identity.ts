@@ -9,7 +9,7 @@ import { basename, delimiter, dirname, isAbsolute, join } from 'node:path';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import type { ProgramCall } from './called-programs.js';
 import { BIOCONTAINERS_PREFIX } from './image-names.js';
-import { findProgramVersion } from './installed-versions.js';
+import { DPKG_FOLDER, findCondaVersion, findDebianVersion } from './installed-versions.js';
 import { isLanguageLibrary, listCondaPrefixes, type ToolDependencyResolution } from './requirements.js';
 
 const toSet = (words: string) => new Set(words.split(/\s+/));
@@ -61,12 +61,10 @@ export async function identifyPrograms(job: JobPrograms): Promise<string[] | { u
   const folders = job.searchPath?.split(delimiter).filter(isAbsolute) ?? [];
   for (const name of [...new Set([...declared.keys(), ...called])].sort()) {
     if (findProgram(condaFolders, name)) continue;
-    const packageName = declared.get(name) ?? (name === 'python' ? declared.get('python3') : undefined);
-    const isOpaque = packageName === undefined && (LAUNCHER.test(name) || !/^\w[\w.+-]*$/.test(name));
+    const packageName = declared.get(name);
+    const isOpaque = LAUNCHER.test(name) || !/^\w[\w.+-]*$/.test(name);
     if (isOpaque && job.isBundled) continue;
     const file = isOpaque ? undefined : findProgram(folders, name);
-    // A job finds Python 3 under this name if PATH has no other.
-    if (file === undefined && name === 'python' && declared.has('python3')) continue;
     const identity = file && (await remember(file, () => identifyFile(file, packageName ?? name), packageName));
     if (!identity) return { unknown: basename(name) };
     lines.push(`${name} ${identity}`);
@@ -105,10 +103,9 @@ async function identifyEnvironment(records: string): Promise<string | undefined>
 /** Without a record of its version, a compiled program of the operating system is identified by its content. */
 async function identifyFile(file: string, packageName: string): Promise<string | undefined> {
   const real = await realpath(file);
-  const version = await findProgramVersion(real, { name: packageName, version: undefined }, [
-    basename(real),
-    'coreutils',
-  ]);
+  const version =
+    (await findCondaVersion(dirname(dirname(real)), { name: packageName, version: undefined })) ??
+    (await findDebianVersion(DPKG_FOLDER, [packageName.toLowerCase(), basename(real), 'coreutils'], real));
   if (version !== undefined) return `${basename(real)} ${version}`;
   if (dirname(real) !== '/usr/bin' || (tryStat(real)?.size ?? 0) > SYSTEM_PROGRAM_BYTES_MAX) return undefined;
   const bytes = await readFile(real);

@@ -1,8 +1,10 @@
 /** The options `reuse.*`, and whom a node believes and asks, in a simulated network. */
+
 import { expect, it, vi } from 'vitest';
 import type { JobExplanation } from '../../../node/commands/jobs.js';
 import type { NodeOptions } from '../../../node/options.js';
 import { createDraftEntry, type JobOutcome } from '../../../protocol/account/entries.js';
+import { computeTextBlobId } from '../../sim/executor.js';
 import { getFirstHistoryId, runSimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 import type { SimUser } from '../../sim/user.js';
@@ -174,5 +176,23 @@ it(
     const interrupted = await submitAndStall();
     await scene.restart(freiburg);
     expect(await explain(student, interrupted)).toContain(REUSED);
+  }),
+);
+
+it(
+  'rules out a match before it fetches the inputs of a job that could go to them',
+  inLesson(async ({ scene, student, set, attempt }) => {
+    await set('jobs.offload', true);
+    const [same, other] = [await scene.dataset(student, READS), await scene.dataset(student, 'other reads\n')];
+    const { blobs, neighbours } = scene.node('Freiburg').services.core;
+    const absent = new Set([READS, 'other reads\n'].map(computeTextBlobId));
+    const has = blobs.has.bind(blobs);
+    vi.spyOn(blobs, 'has').mockImplementation((blob) => !absent.has(blob) && has(blob));
+    const bring = neighbours.now.bringBlob.bind(neighbours.now);
+    vi.spyOn(neighbours.now, 'bringBlob').mockImplementation(async (blob, ...rest) =>
+      absent.delete(blob) ? undefined : bring(blob, ...rest),
+    );
+    expect(await attempt(student, other)).toContain('no reusable job of this tool with the same inputs');
+    expect(await attempt(student, same)).toContain(REUSED);
   }),
 );

@@ -1,10 +1,11 @@
 /** What two runs must share to have one fingerprint, and which runs have none. */
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { computeFingerprint, type FingerprintedRun } from '../../../../node/jobs/submit/fingerprint.js';
 import { listProgramCalls } from '../../../../node/toolbox/requirements/called-programs.js';
+import { packageRoot } from '../../../../protocol/runtime/package.js';
 
 const root = mkdtempSync(join(tmpdir(), 'fingerprint-'));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -68,6 +69,7 @@ function fingerprintOn({
 }
 
 const BIOCONTAINER = 'quay.io/biocontainers/align:1.0--h1';
+const peaks = (parent: string) => ({ datatypes: [{ extension: 'peaks', parent }] });
 const genome = (digest: string) => [{ table: 'all_fasta', key: 'hg38', digest }];
 
 it.each<[string, Variation, Variation]>([
@@ -78,7 +80,9 @@ it.each<[string, Variation, Variation]>([
   ['the image', { image: BIOCONTAINER }, { image: `${BIOCONTAINER}_2` }],
   ['the reference data', { references: genome('a') }, { references: genome('b') }],
   ['cores that the command uses', { command: 'align -t $GALAXY_SLOTS' }, { run: { cores: 2 } }],
-  ['the seed', { command: 'align --random 4', seed: 4 }, { command: 'align --random 5' }],
+  ["a site's datatype", { command: 'align --as peaks', run: peaks('bed') }, { run: peaks('txt') }],
+  ['the order of a sort', { command: 'align sort -r' }, { command: 'align sort' }],
+  ['the seed', { command: 'align --random 4', seed: 4 }, { command: 'align --random 5', seed: 5 }],
   [
     "a program in the tool's script",
     { command: "sh 'TOOL/run.sh'", files: { 'tool/run.sh': 'align' } },
@@ -102,8 +106,20 @@ it.each<[string, Variation]>([
   ['random', { command: 'echo "at $(date)"' }],
   ['random', { command: 'echo $RANDOM', seed: 4 }],
   ['random', { command: "align 'TOOL/pick.py'", files: { 'tool/pick.py': 'import random' } }],
+  ['random', { command: 'align | xargs shuf', image: BIOCONTAINER }],
+  ['random', { command: '/bin/hostname', image: BIOCONTAINER }],
+  ['random', { command: "sort -k '2R,2' 'IN'" }],
+  ['random', { command: 'align --seed 4 --non-deterministic', seed: 4 }],
+  ['random', { command: `awk 'BEGIN { "date" | getline now }'` }],
+  ['random', { command: "align 'TOOL/now.py'", files: { 'tool/now.py': 'print(time.time_ns())' } }],
+  ['random', { command: "align 'random,2,no,seed 1'", tool: { bundled: true } }],
+  ['network', { command: 'align --db postgresql://db.example.org/genes' }],
   ['random', { seed: null }],
   ['random', { seed: -1 }],
+  ['random', { seed: 4 }],
+  ['random', { command: 'align -s4 | sort -R', seed: 4 }],
+  ['file', { destination: { env: { BLASTDB: '/data/blast' } } }],
+  ['file', { command: 'align /on-the-cluster/db', by: 'conda', run: { batch: {} } }],
   ['random', { seed: undefined as never }],
   ['random', { tool: { name: 'Subsample reads' } }],
   ['program own', { command: "align 'IN' | own" }],
@@ -121,6 +137,19 @@ it.each<[string, Variation]>([
   ['file', { command: "align 'TOOL/test-data/db'", files: { 'tool/test-data/db': '' } }],
 ])('gives the obstacle "%s" for %j', async (obstacle, variation) => {
   expect(await fingerprintOn(variation)).toEqual({ obstacle });
+});
+
+it('knows every bundled script that uses chance, the clock or the network, as only their commands are inspected', () => {
+  const sign =
+    /\brandom(?:Int|Bytes|UUID)|Math\.random|Date\.now|Date\(\)|\b(?:s?rand|systime|fetch)\(|\b(?:shuf|curl|wget|RANDOM)\b/;
+  const varying = ['table-program', 'tools'].flatMap((name) => {
+    const folder = join(packageRoot(), 'node/toolbox', name);
+    return readdirSync(folder, { recursive: true, encoding: 'utf8' })
+      .filter((file) => /\.(?:ts|awk|sh)$/.test(file))
+      .filter((file) => sign.test(readFileSync(join(folder, file), 'utf8')));
+  });
+  // Its command names the operation "random".
+  expect(varying).toEqual(['group.ts']);
 });
 
 it.each([
