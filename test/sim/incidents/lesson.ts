@@ -73,12 +73,14 @@ class Lesson {
     await this.check();
     if (isUndisturbed && this.reusedCount === 0)
       throw new InvariantViolation('a published result is reused', `no result of ${teacher.name} was`);
-    const student = await this.admitStudent({ isPlain: false });
+    // This student can reuse a result, so that the disturbance meets a search that matters.
+    const student = await this.admitStudent({ isPlain: true });
     await world.pass(chance.int(0, 300));
     if (student !== undefined) await this.disturb(student);
     await this.check();
     // This student's search races with the withdrawal, and the next one's follows it.
     await this.admitStudent({ isPlain: false });
+    await world.pass(chance.int(0, 3000));
     await this.withdraw();
     await this.admitStudent({ isPlain: true });
     await this.check();
@@ -214,8 +216,13 @@ class Lesson {
     }
   }
 
-  private judge({ user, expected, ban }: Exercise, { id, history, outcome, outputs }: JobRecord, name: string): void {
+  private judge(
+    { user, expected, ban }: Exercise,
+    { id, history, outcome, outputs, notReused }: JobRecord,
+    name: string,
+  ): void {
     const what = `job ${id} of ${user.name}`;
+    if (notReused) this.scene.world.trace.step(`${what} has run: ${notReused.join(' ')}`);
     if (outcome?.reusedFrom) {
       this.reusedCount += 1;
       this.scene.world.trace.step(`${what} has reused a result`);
