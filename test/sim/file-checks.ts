@@ -1,4 +1,6 @@
 /** Invariants about the files of a user's datasets. The network must have settled. */
+import { getTextPeek } from '../../node/formats/datatypes/peek.js';
+import { withoutPeek } from '../../protocol/account/peeks.js';
 import { getDatasetContent } from '../../protocol/account/records.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import { InvariantViolation, readDatasetTextAt, requireSingleHomeNode } from './checks.js';
@@ -12,7 +14,7 @@ async function listFinishedDatasets(world: SimCluster, user: SimUser) {
   const datasets = [...view.list('dataset')].flatMap((record) => {
     const content = record.purged ? undefined : getDatasetContent(view, record);
     return content?.state === 'ok'
-      ? [{ record, files: content.files, what: `${record.name} in the account of ${user.name}` }]
+      ? [{ record, content, files: content.files, what: `${record.name} in the account of ${user.name}` }]
       : [];
   });
   return { home, view, datasets };
@@ -43,16 +45,23 @@ export async function checkNamedHolders(world: SimCluster, user: SimUser): Promi
 export async function checkDatasetsReadable(world: SimCluster, user: SimUser): Promise<void> {
   if (user.account === undefined) return;
   const { home, view, datasets } = await listFinishedDatasets(world, user);
-  for (const { record, files, what } of datasets) {
+  for (const { record, content, files, what } of datasets) {
     const blob = files[0]?.blob;
     // The home cannot detect a corrupt file before its next scrub.
     if (blob === undefined || world.watch.isWrongAt(home, blob)) continue;
     const broken = (why: string) =>
       new InvariantViolation('every ok dataset can be read', `${what}: ${why}`, [home.name]);
+    // Before the read, which would bring the file to the home.
+    const [shown] = await home.ask(({ datasets: all }) =>
+      all.peeks.fill(view.account, [all.get(view, record.id)], 'archive'),
+    );
     const text = await readDatasetTextAt(home, view, record.id).catch((error: unknown) => {
       throw isDomainError(error) ? broken(error.message) : error;
     });
     if (computeTextBlobId(text ?? '') !== blob) throw broken('its content differs');
+    if (withoutPeek(content) !== content) throw broken('its first lines are in the log');
+    const peek = shown?.content?.peek;
+    if (content.peek === '' && peek !== getTextPeek(text ?? '')) throw broken(`its peek is "${peek}"`);
   }
 }
 
