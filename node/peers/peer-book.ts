@@ -78,6 +78,8 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
   private isStale = false;
   /** Whether the coordinator has sent peer updates since the last comparison with `saved`. */
   private isUpdated = false;
+  /** False while the statuses are only those of the file, which lack the registrations since this node stopped. */
+  private hasHeardCoordinator = false;
   /** Whether all members run 0.3.0 or later. Cached, because computing it scans all members. */
   private areAllUpgraded: boolean | undefined;
   private cachedNeedsLoggedPeeks: boolean | undefined;
@@ -137,6 +139,7 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
 
   /** Applies the peer statuses that the coordinator reported. */
   update(statuses: readonly PeerStatus[]): void {
+    this.hasHeardCoordinator = true;
     for (const status of statuses) {
       if (status.peerId === this.deps.host.peerId) continue;
       if (!this.known.has(status.peerId) && this.known.size >= TRACKED_PEERS_MAX) continue;
@@ -287,6 +290,7 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
     if (member === undefined || peer === host.peerId || !members.admits(peer, clock.now())) return undefined;
     const status = this.status(peer);
     const lostAt = this.deps.word?.()?.get(peer)?.announcement?.lostAt;
+    const isUnregistered = this.hasHeardCoordinator && (status?.boot ?? 0) > (this.known.get(peer)?.boot ?? Infinity);
     return {
       peer,
       domain: member.credential.name,
@@ -297,6 +301,7 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
       connected: host.isConnected(peer),
       reachable: this.contacts.canReach(peer),
       boot: status?.boot,
+      ...(isUnregistered && { isUnregistered }),
       ...(lostAt !== undefined && { lostAt }),
     };
   }

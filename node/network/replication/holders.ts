@@ -27,6 +27,8 @@ export interface ReplicaHolder {
   reachable?: boolean;
   /** The holder's boot number, which increases with each start. */
   boot?: number | undefined;
+  /** Whether only the holder itself has reported this start, so that the coordinator has not ruled out a clone. */
+  isUnregistered?: boolean | undefined;
   /** When the holder last lost files with a disk, by its own clock. */
   lostAt?: number | undefined;
   /** The kind of the holder's absence, if it is offline (see holder-watch.ts). */

@@ -2,13 +2,13 @@
  * Audits each holder's confirmed blobs once a day, because a disk can lose files without losing its store. Missing
  * blobs lose their confirmation in the ledger, and the replicator repairs them. Unresponsive holders are left to
  * holder-watch.ts.
- * A holder whose boot number goes back is audited at once: a copy of its folder may have answered in its place. So is
- * one that announces lost files. These audits are urgent: they interrupt the others, and hardly pause.
+ * A holder is audited at once if a copy of its folder may have answered in its place, or if it announces lost files.
+ * These audits are urgent: they interrupt the others, and hardly pause.
  * Each holder has its own time of day, and one is audited at a time. Progress is saved after each query, so the audit
  * also completes on a node that restarts often.
  * A positive response renews the blob's grace period at the holder. That does not block deletion, because only blobs in
  * the ledger are queried, and unneeded ones are released first (docs/design/decisions/024-deleting-bytes.md).
- * Stored in `ledger.compared`: peer → JSON: since, endedAt, after, boot, lostAt.
+ * Stored in `ledger.compared`: peer → JSON: since, endedAt, after, boot, wasUnregistered, lostAt.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
@@ -48,6 +48,8 @@ const progressShape = z.object({
   after: z.string().optional(),
   /** The holder's boot number when it was last seen. */
   boot: z.number().optional(),
+  /** Whether the holder has run without the coordinator's approval, and has not been seen registered since. */
+  wasUnregistered: z.boolean().optional(),
   /** The holder's last loss of a disk for which an audit was scheduled. */
   lostAt: z.number().optional(),
 });
@@ -183,12 +185,19 @@ export class HolderBlobInventoryAuditor implements LifecycleService {
     return changes;
   }
 
-  /** Returns the progress with the holder's current boot number, and overdue if that number has gone back. */
+  /**
+   * Returns the progress with the holder's current boot number. It is overdue if that number has gone back, or once an
+   * unregistered holder has registered, because a copy's first start has the number of the original's next one.
+   */
   private noteBoot(peer: string, known: Progress): Progress {
-    const boot = findHolder(this.deps.holders, peer)?.boot;
-    if (boot === undefined || boot === known.boot) return known;
-    if (known.boot === undefined || boot > known.boot) return { ...known, boot };
-    // Keeping the higher number until the holder responds makes its return wake the audit.
+    const { boot, isUnregistered } = findHolder(this.deps.holders, peer) ?? {};
+    if (boot === undefined) return known;
+    const mayHaveBeenCopy = boot < (known.boot ?? boot) || (known.wasUnregistered && !isUnregistered);
+    if (!mayHaveBeenCopy) {
+      if (isUnregistered && !known.wasUnregistered) return { ...known, boot, wasUnregistered: true };
+      return boot === known.boot ? known : { ...known, boot };
+    }
+    // Keeping the old progress until the holder responds makes its return wake the audit.
     return this.canQuery(peer) ? { since: -this.options.intervalMs, endedAt: known.endedAt, boot } : known;
   }
 
@@ -196,7 +205,7 @@ export class HolderBlobInventoryAuditor implements LifecycleService {
   private noteLoss(peer: string, known: Progress): Progress {
     const lostAt = findHolder(this.deps.holders, peer)?.lostAt;
     if (lostAt === undefined || lostAt === known.lostAt) return known;
-    return { since: -this.options.intervalMs, endedAt: known.endedAt, boot: known.boot, lostAt };
+    return { ...known, since: -this.options.intervalMs, after: undefined, lostAt };
   }
 
   private canQuery(peer: string): boolean {
@@ -219,7 +228,7 @@ export class HolderBlobInventoryAuditor implements LifecycleService {
       await sleep(clock, isUrgent(progress) ? PAUSE_MS.least : this.pauseMs, signal);
     }
     const now = clock.now();
-    await this.save(new Map([[peer, { since: now, endedAt: now, boot: progress.boot, lostAt: progress.lostAt }]]));
+    await this.save(new Map([[peer, { ...progress, since: now, endedAt: now, after: undefined }]]));
   }
 
   private async save(changes: ReadonlyMap<string, Progress | undefined>): Promise<void> {

@@ -19,6 +19,7 @@ export class FakeHolder {
   connected = true;
   freeBytes = 1e12;
   boot = 1;
+  isUnregistered = false;
   lostAt: number | undefined;
   /** Whether every call to this holder fails. */
   failing = false;
@@ -36,8 +37,8 @@ export class FakeHolder {
   }
 
   get holder(): ReplicaHolder {
-    const { peer, domain, kind, freeBytes, serving, connected, boot, lostAt } = this;
-    return { peer, domain, kind, capacityBytes: 1e12, freeBytes, serving, connected, boot, lostAt };
+    const { peer, domain, kind, freeBytes, serving, connected, boot, isUnregistered, lostAt } = this;
+    return { peer, domain, kind, capacityBytes: 1e12, freeBytes, serving, connected, boot, isUnregistered, lostAt };
   }
 }
 

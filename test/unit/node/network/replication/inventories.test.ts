@@ -117,6 +117,25 @@ describe('holder audits', () => {
     expect([askedOf('a'), askedOf('b')]).toEqual([[], ['x']]);
   });
 
+  it('run once a holder has registered, if a copy may have used the same boot number before', async () => {
+    const { start, pass, askedOf, copies, holders } = await createFixture({ ab: ['x'] });
+    const announce = async (change: Partial<FakeHolder>) => {
+      Object.assign(holders.of('b'), change);
+      holders.changed();
+      await pass(1);
+    };
+    const first = await start();
+    await announce({ boot: 2, isUnregistered: true });
+    await first.stop();
+    await start();
+    expect(askedOf('b')).toEqual([]);
+    holders.of('b').blobs.delete('x');
+    await announce({ isUnregistered: false });
+    expect(await copies('x')).toBe('a');
+    await announce({ boot: 3 });
+    expect([askedOf('a'), askedOf('b')]).toEqual([[], ['x']]);
+  });
+
   it('run at once, and once, when a holder announces the loss of a disk', async () => {
     const { start, pass, askedOf, copies, holders } = await createFixture({ ab: ['x'] });
     await start();
