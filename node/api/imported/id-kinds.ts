@@ -47,7 +47,7 @@ const WITHOUT_IDS = new Set(
   (
     'access archive authnz broadcast container_resolvers converted courses credentials custom_builds datatypes decode ' +
     'disconnect display display_data dynamic_tools encode entry_points ep exports favorites fields files genomes h interactivetool ' +
-    'join licenses link notifications p plugins raw resumable_upload short_term_storage tags tasks theme tool_data ' +
+    'join keep licenses link notifications p plugins raw resumable_upload short_term_storage tags tasks theme tool_data ' +
     'tool_landings tool_panels tool_requests tool_shed_repositories tools tours trs_consume u unprivileged_tools v ' +
     'versions w workflow_landings file_source_instances'
   ).split(' '),
