@@ -22,7 +22,8 @@ import type { JobQueue, JobQueueRecord } from '../queue/queue.js';
 import type { RemoteJob, TrackedJob } from '../queue/tracked.js';
 import { getFailureReason, isFailureAtLender, shouldRetryJobFailedOnLender } from '../rules/failed-runs.js';
 import { getLatestLentAttempt } from '../rules/fence.js';
-import { appendOutcome, isOutcomeObsolete, type JobOutcomeOutbox, recordOutcome } from './outbox.js';
+import type { JobOutcomeOutbox } from './outbox.js';
+import { appendOutcome, isOutcomeObsolete, recordOutcome } from './outcome-entries.js';
 import type { RemoteJobStatus, RemoteNodesByJobId } from './remote-runs.js';
 import type { JobResultConflictResolver } from './result-conflicts.js';
 

@@ -19,7 +19,7 @@ import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { readDiscoveredOutputList } from '../outputs/discovered-list.js';
 import { isFailedOutcome } from '../rules/ranked-outcome.js';
 import { buildDuplicateJobRunLogDrafts, buildJobInputCorrectionEntries } from './other-run.js';
-import { buildOutcomeEntries } from './outbox.js';
+import { buildOutcomeEntries } from './outcome-entries.js';
 
 export interface JobResultConflictResolverDeps {
   log: Pick<AccountLog, 'view' | 'append' | 'onApplied'>;

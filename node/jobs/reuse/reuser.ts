@@ -21,7 +21,7 @@ import { withoutUrlSecrets } from '../../data/sharing/url-secrets.js';
 import { listUsedTableNames, usesDataTables } from '../../toolbox/data-tables/used-lines.js';
 import { type PreparedJobRun, prepareJobRun } from '../dispatch/prepared-run.js';
 import type { JobTracker, JobTrackerDeps, JobTrackerOptions, ResultSearches } from '../dispatch/tracker.js';
-import { buildOutcomeEntries } from '../handover/outbox.js';
+import { buildOutcomeEntries } from '../handover/outcome-entries.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { getEpochForRankingJobOutcomes } from '../rules/failover-jobs.js';
 import { listJobInputDatasets } from '../rules/job-inputs.js';

@@ -12,7 +12,7 @@ import { validateDraftEntry } from '../../../protocol/log/draft-check.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { clipText, shrinkOutcomeToFit } from '../../data/datasets/outcome-size.js';
 import { type Datatypes, getBaseExtension } from '../../formats/datatypes/datatypes.js';
-import { buildOutcomeEntries } from '../handover/outbox.js';
+import { buildOutcomeEntries } from '../handover/outcome-entries.js';
 import {
   DISCOVERED_OUTPUT_LIST_BYTES_MAX,
   type DiscoveredOutputList,

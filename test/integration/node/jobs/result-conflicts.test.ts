@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { iterateCollectionDatasets } from '../../../../node/data/collections/traversal.js';
-import { appendOutcome } from '../../../../node/jobs/handover/outbox.js';
+import { appendOutcome } from '../../../../node/jobs/handover/outcome-entries.js';
 import { type DiscoveredOutputList, deriveDiscoveredDatasetId } from '../../../../node/jobs/outputs/discovered-list.js';
 import { createDraftEntry, type DatasetContent, type JobOutcome } from '../../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../../protocol/account/entry.js';

@@ -2,7 +2,7 @@
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createShareableItemDeps } from '../../../../node/app/data-services.js';
 import { MissedRoleRepair } from '../../../../node/data/sharing/role-repair.js';
-import { buildOutcomeEntries } from '../../../../node/jobs/handover/outbox.js';
+import { buildOutcomeEntries } from '../../../../node/jobs/handover/outcome-entries.js';
 import type { JobSubmission, UploadJobSubmission } from '../../../../node/jobs/job.js';
 import { getRequiredConversions, planConversion } from '../../../../node/jobs/submit/conversions.js';
 import { addInheritedDatasetPermissions } from '../../../../node/jobs/submit/new-access.js';

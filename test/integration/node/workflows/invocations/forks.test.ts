@@ -2,7 +2,7 @@
 import { Readable } from 'node:stream';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import { NODE_DATA_FOLDER_MIGRATIONS } from '../../../../../node/app/migrations.js';
-import { appendOutcome } from '../../../../../node/jobs/handover/outbox.js';
+import { appendOutcome } from '../../../../../node/jobs/handover/outcome-entries.js';
 import { WORKFLOW_JOBS_PER_BATCH } from '../../../../../node/jobs/submit/submission.js';
 import type { Toolbox } from '../../../../../node/toolbox/tool.js';
 import type { WorkflowStep } from '../../../../../node/workflows/definition.js';

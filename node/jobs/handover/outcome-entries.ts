@@ -1,0 +1,78 @@
+/** Writes a job's outcome and its discovered datasets to the account's log at its home. */
+import { createDraftEntry, type JobOutcome } from '../../../protocol/account/entries.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
+import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { KeyValueWriteOp } from '../../../protocol/runtime/store/store.js';
+import { storeText } from '../../data/datasets/value-content.js';
+import { buildDiscoveredOutputEntries, type DiscoveredOutputList } from '../outputs/discovered-list.js';
+import { withoutListedPeeks } from '../rules/discovered-format.js';
+import { isLentJobOutcomeStale } from '../rules/fence.js';
+import { assignOutcomeRank, isJobOutcomeOutranked } from '../rules/ranked-outcome.js';
+import { addInheritedDatasetPermissions, buildLateRestrictionDrafts } from '../submit/new-access.js';
+import { buildFailedOutputUnhideEntries } from './failed-outputs.js';
+
+/** Appends an outcome, after replacing a list of discovered outputs that another machine has stored with peeks. */
+export async function recordOutcome(
+  { log, blobs }: { log: AccountLog; blobs: Pick<BlobStore, 'put'> },
+  account: string,
+  outcome: JobOutcome,
+  found: DiscoveredOutputList | undefined,
+  also: readonly KeyValueWriteOp[],
+): Promise<void> {
+  const list = found && log.omitsPeeks?.() ? withoutListedPeeks(found) : found;
+  if (list === found) return appendOutcome(log, account, outcome, found, also);
+  const text = JSON.stringify(list);
+  const stored = { blob: await storeText(blobs, text), size: Buffer.byteLength(text) };
+  return appendOutcome(log, account, { ...outcome, found: stored }, list, also);
+}
+
+/**
+ * Appends a job outcome and its discovered datasets to the account log, unless the outcome is redundant. The store
+ * operations in `also` are committed either way.
+ */
+export async function appendOutcome(
+  log: AccountLog,
+  account: string,
+  outcome: JobOutcome,
+  found: DiscoveredOutputList | undefined,
+  also: readonly KeyValueWriteOp[],
+): Promise<void> {
+  await log.append(account, (view) => ({
+    drafts: isLentJobOutcomeStale(view.get('job', outcome.id), outcome)
+      ? []
+      : buildOutcomeEntries(view, outcome, found),
+    also: [...also],
+  }));
+}
+
+export function buildOutcomeEntries(
+  view: AccountView,
+  reported: JobOutcome,
+  found: DiscoveredOutputList | undefined,
+): DraftLogEntry[] {
+  const job = view.get('job', reported.id);
+  const outcome = assignOutcomeRank(reported, job);
+  if (outcome === undefined) return [];
+  // Create no datasets if the job already has a higher-ranked outcome. If both runs succeeded, result-conflicts.ts
+  // creates the second run's datasets.
+  const made = isJobOutcomeOutranked(outcome, job?.outcome)
+    ? []
+    : [
+        ...(job ? buildLateRestrictionDrafts(view, job) : []),
+        ...addInheritedDatasetPermissions(view, buildDiscoveredOutputEntries(view, outcome, found)),
+        ...(job && outcome.state === 'error' ? buildFailedOutputUnhideEntries(job) : []),
+      ];
+  // The outcome comes last, so that a node with only a part of the log never shows the job as ended without its
+  // datasets.
+  return [...made, createDraftEntry('job.outcome', outcome)];
+}
+
+/**
+ * Whether the outcome would have no effect: it is a duplicate, ranks below the recorded one, or is from a superseded
+ * attempt in a lent slot.
+ */
+export function isOutcomeObsolete(outcome: JobOutcome, job: JobRecord | undefined): boolean {
+  return assignOutcomeRank(outcome, job) === undefined || isLentJobOutcomeStale(job, outcome);
+}
