@@ -290,7 +290,7 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
     if (member === undefined || peer === host.peerId || !members.admits(peer, clock.now())) return undefined;
     const status = this.status(peer);
     const lostAt = this.deps.word?.()?.get(peer)?.announcement?.lostAt;
-    const isUnregistered = this.hasHeardCoordinator && (status?.boot ?? 0) > (this.known.get(peer)?.boot ?? Infinity);
+    const isUnregistered = (status?.boot ?? 0) > (this.known.get(peer)?.boot ?? Infinity);
     return {
       peer,
       domain: member.credential.name,
@@ -301,7 +301,7 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
       connected: host.isConnected(peer),
       reachable: this.contacts.canReach(peer),
       boot: status?.boot,
-      ...(isUnregistered && { isUnregistered }),
+      ...(this.hasHeardCoordinator && { isUnregistered }),
       ...(lostAt !== undefined && { lostAt }),
     };
   }

@@ -27,7 +27,7 @@ export interface ReplicaHolder {
   reachable?: boolean;
   /** The holder's boot number, which increases with each start. */
   boot?: number | undefined;
-  /** Whether only the holder itself has reported this start, so that the coordinator has not ruled out a clone. */
+  /** Whether the coordinator has not admitted this start, which may then be a clone's. Undefined if that is unknown. */
   isUnregistered?: boolean | undefined;
   /** When the holder last lost files with a disk, by its own clock. */
   lostAt?: number | undefined;

@@ -192,7 +192,7 @@ export class HolderBlobInventoryAuditor implements LifecycleService {
   private noteBoot(peer: string, known: Progress): Progress {
     const { boot, isUnregistered } = findHolder(this.deps.holders, peer) ?? {};
     if (boot === undefined) return known;
-    const mayHaveBeenCopy = boot < (known.boot ?? boot) || (known.wasUnregistered && !isUnregistered);
+    const mayHaveBeenCopy = boot < (known.boot ?? boot) || (known.wasUnregistered && isUnregistered === false);
     if (!mayHaveBeenCopy) {
       if (isUnregistered && !known.wasUnregistered) return { ...known, boot, wasUnregistered: true };
       return boot === known.boot ? known : { ...known, boot };

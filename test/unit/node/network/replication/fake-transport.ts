@@ -19,7 +19,7 @@ export class FakeHolder {
   connected = true;
   freeBytes = 1e12;
   boot = 1;
-  isUnregistered = false;
+  isUnregistered: boolean | undefined;
   lostAt: number | undefined;
   /** Whether every call to this holder fails. */
   failing = false;

@@ -128,6 +128,7 @@ describe('holder audits', () => {
     await announce({ boot: 2, isUnregistered: true });
     await first.stop();
     await start();
+    await announce({ isUnregistered: undefined });
     expect(askedOf('b')).toEqual([]);
     holders.of('b').blobs.delete('x');
     await announce({ isUnregistered: false });
