@@ -4,7 +4,7 @@
  */
 
 import { hash } from 'node:crypto';
-import { existsSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, extname, isAbsolute, join } from 'node:path';
 import type { DatasetContent } from '../../../protocol/account/entries.js';
 import type { JobFingerprint } from '../../../protocol/account/kinds/job.js';
@@ -57,8 +57,6 @@ const DATASET_FILE = /(?<=\0run\0\/(?:in|out)puts\/dataset_)[0-9a-f]{16}/g;
 const TOOL_FILE = /\0tool\0['"]?\/([\w./+-]*)/g;
 const ABSOLUTE_PATH = /(?<=^|[\s=<(,:]['"]?|\s-\w)(?!\/dev\/|\/(?:usr\/)?bin\/)\/[\w.-]+(?=\/)/g;
 const CODE_CHARS_MAX = 2 * 2 ** 20;
-/** Each costs a system call, and a text parameter can name any number. */
-const FOLDERS_MAX = 1000;
 
 /** Returns the fields that the run's outcome adds to the job cache's digests. */
 export async function computeFingerprint(
@@ -205,10 +203,10 @@ function isOwnShellScript({ program, firstArgument = '' }: ProgramCall): boolean
 
 /** Whether the code names a path on this machine, or a file beside the wrapper that the tool's digest does not cover. */
 function readsOtherFiles(code: string, { tool, run, work }: FingerprintedRun, digested: ReadonlySet<string>): boolean {
-  const folders = [...new Set(code.match(ABSOLUTE_PATH))];
-  if (folders.length > FOLDERS_MAX) return true;
+  // Looking up a folder itself would block on a stalled mount.
+  const existing = new Set(['.', '..', ...readdirSync('/')]);
   // A pattern of awk or sed looks like a path too, but this node cannot see which folders a cluster has.
-  if (folders.some((folder) => run.batch || existsSync(folder))) return true;
+  if (code.match(ABSOLUTE_PATH)?.some((folder) => run.batch || existing.has(folder.slice(1)))) return true;
   if (work.command.home === 'shared' && /\bHOME\b|~\//.test(code)) return true;
   const named = Array.from(code.matchAll(TOOL_FILE), ([, path = '']) => join(dirname(tool.file), path));
   return named.length < code.split(TOOL_FOLDER).length - 1 || named.some((path) => !digested.has(path));
