@@ -11,10 +11,10 @@ import type { RawKeyValueRow as Row } from '../../runtime/store/store-snapshots.
 export type { Row };
 
 /**
- * The namespaces whose few, short-lived rows hold users' content: small blobs, and previews in undelivered job outcomes.
+ * The namespaces whose short-lived rows hold users' content: small blobs, and previews in undelivered or unchecked results.
  * Each backup reads them whole, and no later snapshot inherits them, so that purged content leaves the target.
  */
-export const TRANSIENT_NAMESPACES = [SMALL_BLOB_CONTENT_DB_NAMESPACE, 'jobs.outbox'];
+export const TRANSIENT_NAMESPACES = [SMALL_BLOB_CONTENT_DB_NAMESPACE, 'jobs.outbox', 'jobs.queue'];
 
 const PIECE_BYTES_USUAL = 64 * 1024;
 const PIECE_BYTES_MAX = 1024 * 1024;
