@@ -143,9 +143,10 @@ export class BlobGarbageCollector implements LifecycleService {
       found.heldUp.by = [...by].map(([name, amount]) => ({ name, ...amount })).sort((a, b) => b.bytes - a.bytes);
       signal.throwIfAborted();
       // A backup or a full disk can prevent this, which is no reason to judge all blobs again soon.
-      await residue
-        ?.removeIfDue()
-        .catch((error: unknown) => log.warn({ reason: describeError(error) }, COMPACTION_FAILED));
+      await residue?.removeIfDue(signal).catch((error: unknown) => {
+        signal.throwIfAborted();
+        log.warn({ reason: describeError(error) }, COMPACTION_FAILED);
+      });
       this.found = found;
       this.lookedAt = clock.now();
       this.problem = null;

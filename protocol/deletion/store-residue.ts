@@ -43,12 +43,12 @@ export class StoreResidueRemover {
   }
 
   /** @throws `store/failed`, for example during a backup */
-  async removeIfDue(): Promise<void> {
+  async removeIfDue(signal?: AbortSignal): Promise<void> {
     const { store, clock } = this.deps;
     if (store.compact === undefined || !(await this.load()).isDue) return;
     // Soon after a start, rows of any age may still await their deletion.
     const cleanBefore = clock.monotonic() - this.startedAt < ROW_LIFETIME_MS ? 0 : clock.now() - ROW_LIFETIME_MS;
-    await store.compact([], { keepsJournal: true });
+    await store.compact([], { isRoutine: true, signal });
     await this.save({ isDue: false, cleanBefore });
   }
 

@@ -18,6 +18,8 @@ import { DatabaseBatchMarkerGenerator, isBatchInWriteAheadLog, LAST_WRITE_BATCH_
 import { ChangeJournal } from './change-journal.js';
 import { collectCommitGroup } from './commit-group.js';
 import {
+  assertCompactable,
+  type CompactionOptions,
   compactTables,
   hasKeysInLevelDbMetadataFiles,
   LEVELDB_COMPACTION_BOUND_NAMESPACES,
@@ -36,7 +38,6 @@ import { readRowBatches } from './row-batches.js';
 import {
   type LevelDbIntegrityCheckOptions,
   removeLevelDbChecksumFile,
-  verifyLevelDbTableChecksums,
   writeLevelDbChecksumFile,
 } from './store-check.js';
 import { getLevelDbErrorCode, getRootCause, keyValueStoreErrors, toStoreWriteError } from './store-errors.js';
@@ -90,11 +91,10 @@ export interface KeyValueStore {
   prepareForBackup?(): void;
   /**
    * Rewrites the store's files without deleted rows. For the namespaces in `personalKeys`, deleted keys are removed
-   * from metadata files too. Unless `keepsJournal` is set, they also leave the change journal, and the next backup is
-   * a full one, without the deleted rows. Concurrent calls run in turn.
+   * from metadata files too. Concurrent calls run in turn.
    * @throws `store/failed` while a snapshot is open, `store/damaged`
    */
-  compact?(personalKeys: readonly string[], options?: { keepsJournal: boolean }): Promise<void>;
+  compact?(personalKeys: readonly string[], options?: CompactionOptions): Promise<void>;
   /**
    * Lets one other thread read the database (store-thread.ts). `attach` starts that thread and returns a function that
    * ends it, which the store awaits before it compacts, reopens or closes the database. Only `openSharedStore` has it.
@@ -273,21 +273,22 @@ export class LevelStore implements KeyValueStore {
     return { ...snapshot, close: () => snapshot.close().finally(() => this.snapshots.delete(snapshot)) };
   }
 
-  compact(personalKeys: readonly string[], { keepsJournal } = { keepsJournal: false }): Promise<void> {
-    return this.compactions.run(() => this.rewriteFiles(personalKeys, keepsJournal));
+  compact(personalKeys: readonly string[], options: CompactionOptions = {}): Promise<void> {
+    return this.compactions.run(() => this.rewriteFiles(personalKeys, options));
   }
 
-  private async rewriteFiles(personalKeys: readonly string[], keepsJournal: boolean): Promise<void> {
-    // LevelDB would copy a damaged value into a table with valid checksums, where no backup could detect it.
-    const reason = await verifyLevelDbTableChecksums(this.folder, new AbortController().signal, () => {});
-    if (reason !== undefined) throw keyValueStoreErrors('damaged', { folder: this.folder, reason });
-    if (!keepsJournal) await this.journal.clear(() => this.commit([{ ...LAST_WRITE_BATCH_MARKER_KEY, delete: true }]));
+  private async rewriteFiles(personalKeys: readonly string[], options: CompactionOptions): Promise<void> {
+    this.assertNoSnapshot();
+    await assertCompactable(this.folder, options);
+    if (!options.isRoutine)
+      await this.journal.clear(() => this.commit([{ ...LAST_WRITE_BATCH_MARKER_KEY, delete: true }]));
     const db = await this.readable();
     const outerRows = LEVELDB_COMPACTION_BOUND_NAMESPACES.map((ns) => ({ ns, key: '' }));
     // The first compaction moves all rows to LevelDB's deepest level, and the second rewrites that level.
     for (const pass of [compactTables, compactTables, unlinkReplacedTables]) {
       // This write also detects a failure of the preceding compaction, which LevelDB reports in no other way.
       await this.commit(outerRows.map((row) => ({ ...row, value: '' })));
+      options.signal?.throwIfAborted();
       await this.interruptReaders();
       await pass(db);
     }
@@ -308,10 +309,14 @@ export class LevelStore implements KeyValueStore {
     this.endReaderThread = attach(this.folder);
   }
 
-  /** Closes all open iterators, which would keep deleted rows and obsolete tables on disk. */
-  private async interruptReaders(): Promise<void> {
+  private assertNoSnapshot(): void {
     if (this.snapshots.size > 0)
       throw keyValueStoreErrors('failed', { folder: this.folder, reason: 'a backup is reading it' });
+  }
+
+  /** Closes all open iterators, which would keep deleted rows and obsolete tables on disk. */
+  private async interruptReaders(): Promise<void> {
+    this.assertNoSnapshot();
     await this.endReaderThread?.();
     await Promise.all([...this.iterators].map((iterator) => iterator.close()));
   }

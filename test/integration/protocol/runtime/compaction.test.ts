@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { assertCompactable } from '../../../../protocol/runtime/store/compaction.js';
 import { deleteRows } from '../../../../protocol/runtime/store/delete-rows.js';
 import { type KeyValueStore, openStore } from '../../../../protocol/runtime/store/store.js';
 import { scratchFolder } from '../../../support/processes.js';
@@ -68,4 +69,16 @@ it('does not make concurrent iterators skip or repeat rows', async () => {
     isOver = true;
   };
   await Promise.all([readAgainAndAgain(), readAgainAndAgain(), compact()]);
+});
+
+it('postpones a routine compaction that could fill the disk, but not that of an erasure', async () => {
+  await store.commit([{ ns: 'names', key: KEY, value: VALUE }]);
+  await store.compact?.([], { isRoutine: true });
+  const nearlyFull = async () => ({ bavail: 1, bsize: 1 });
+  await expect(assertCompactable(folder.path, { isRoutine: true }, nearlyFull)).rejects.toThrow('free space');
+  await expect(assertCompactable(folder.path, {}, nearlyFull)).resolves.toBeUndefined();
+});
+
+it('begins no further pass once its caller stops', async () => {
+  await expect(store.compact?.([], { signal: AbortSignal.abort(new Error('stopping')) })).rejects.toThrow('stopping');
 });

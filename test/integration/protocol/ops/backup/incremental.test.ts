@@ -223,7 +223,7 @@ describe('the next backup is a full one', () => {
     expect(await findTextsInDataFolder(site.target, [name])).not.toEqual([]);
     await server.store.compact?.(['things']);
     expect(isFull(await site.backup({ keep: 1 }))).toBe(true);
-    await server.store.compact?.([], { keepsJournal: true });
+    await server.store.compact?.([], { isRoutine: true });
     expect(isFull(await site.backup())).toBe(false);
     await server.stop();
     for (const folder of [site.data, site.target]) expect(await findTextsInDataFolder(folder, [name])).toEqual([]);
