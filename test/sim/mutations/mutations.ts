@@ -77,7 +77,7 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
   {
     name: 'full-node-read',
     breaks: SERVED,
-    edits: [['protocol/log/account-cache.ts', "if (purpose === 'write') await", 'await']],
+    edits: [['protocol/log/account-cache.ts', "if (purpose === 'write' || purpose === 'pass-write') await", 'await']],
   },
   {
     name: 'full-node-upload',
