@@ -27,6 +27,12 @@ export const KEY_SHARING_TASK = "share an institution's keys";
 /** Run only under a stream of pushes, and after a snapshot was put back. late-entries.test.ts makes them fail. */
 export const RARE_LOG_TASKS = ['save a journal position', 'fetch the changes that a snapshot lacks'];
 
+/** Runs only for a job that may reuse a result. options/reuse.test.ts makes it fail. */
+export const REUSE_TASK = 'reusing a published result';
+
+/** Runs only while histories can expire. cleanup.test.ts makes it fail. */
+export const HISTORY_USE_TASK = 'recording the use of histories';
+
 export class TaskFaults {
   /** The tasks that have begun a pass on this machine. */
   readonly seen = new Set<string>();

@@ -7,6 +7,7 @@ import { createDraftEntry, type JobOutcome } from '../../../protocol/account/ent
 import { computeTextBlobId } from '../../sim/executor.js';
 import { getFirstHistoryId, runSimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
+import { REUSE_TASK } from '../../sim/task-faults.js';
 import type { SimUser } from '../../sim/user.js';
 import { createSimApiClient } from '../../support/placement-scene.js';
 
@@ -58,15 +59,26 @@ it(
   'applies each option without a restart',
   inLesson(async ({ set, attempt }) => {
     expect(await attempt()).toContain(REUSED);
-    for (const [name, value] of [
-      ['reuse.trustedInstitutions', ['Lyon']],
-      ['reuse.histories', []],
-      ['reuse.excludedTools', ['align']],
-      ['reuse.enabled', false],
-    ] as const) {
-      await set(name, value);
-      expect(await attempt()).toContain(name);
-    }
+    await set('reuse.trustedInstitutions', ['Lyon']);
+    expect(await attempt()).toContain('reuse.trustedInstitutions');
+    await set('reuse.histories', []);
+    expect(await attempt()).toContain('reuse.histories');
+    await set('reuse.excludedTools', ['align']);
+    expect(await attempt()).toContain('reuse.excludedTools');
+    await set('reuse.enabled', false);
+    expect(await attempt()).toContain('reuse.enabled');
+  }),
+);
+
+it(
+  'reports a search that keeps failing, and then reuses the result',
+  inLesson(async ({ world, freiburg, student, submit, explain }) => {
+    freiburg.tasks.failsUntilReported.add(REUSE_TASK);
+    await world.pass(5000);
+    const job = await submit();
+    await world.pass(600_000, () => freiburg.tasks.resumed.size > 0);
+    expect([...freiburg.tasks.resumed]).toEqual([REUSE_TASK]);
+    expect(await explain(student, job)).toContain(REUSED);
   }),
 );
 

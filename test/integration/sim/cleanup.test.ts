@@ -5,6 +5,7 @@ import type { MailMessage } from '../../../node/accounts/mail/mail.js';
 import type { CleanupDryRun, CleanupStatus } from '../../../node/commands/cleanup.js';
 import { DAY_MS } from '../../../protocol/deletion/decision.js';
 import { getFirstHistoryId, SimScenarioDriver } from '../../sim/mutations/scenario.js';
+import { HISTORY_USE_TASK } from '../../sim/task-faults.js';
 import { SimHttpServers } from '../../sim/web.js';
 import { SimCluster } from '../../sim/world.js';
 import { createTimedSimApiClient } from '../../support/scene-api.js';
@@ -315,6 +316,18 @@ describe('expire-unused', () => {
     await see();
     await pass(2.5);
     expect(await stateOf(history)).toBe('deleted');
+  });
+
+  it('reports that recording a use keeps failing, and then records it', async () => {
+    const { home, history, call, command, pass, see, stateOf } = await setUp(1);
+    await command('set', RULES);
+    await pass(2.5);
+    await see();
+    home.tasks.failsUntilReported.add(HISTORY_USE_TASK);
+    await call('GET', `/api/histories/${history}`);
+    await pass(10);
+    expect([...home.tasks.resumed]).toEqual([HISTORY_USE_TASK]);
+    expect(await stateOf(history)).toBe('kept');
   });
 
   it('remembers a use while the disk is full, and withdraws its notices when it is switched off', async () => {

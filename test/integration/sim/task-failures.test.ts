@@ -12,7 +12,13 @@ import { SimRandom } from '../../sim/random.js';
 import type { SimResearcher } from '../../sim/researcher.js';
 import { COMMON_OPTIONS, settleAndCheck } from '../../sim/simulation.js';
 import { CoordinatorPair } from '../../sim/standby/pair.js';
-import { KEY_SHARING_TASK, RARE_JOB_TASKS, RARE_LOG_TASKS } from '../../sim/task-faults.js';
+import {
+  HISTORY_USE_TASK,
+  KEY_SHARING_TASK,
+  RARE_JOB_TASKS,
+  RARE_LOG_TASKS,
+  REUSE_TASK,
+} from '../../sim/task-faults.js';
 import { SimUserPopulation } from '../../sim/user-population.js';
 import { SimCluster } from '../../sim/world.js';
 import { LOCAL_AUTHENTICATOR, writeAuthConf } from '../../support/ldap-server.js';
@@ -41,7 +47,14 @@ const NOT_SIMULATED = [
   'sign the placement rule again',
 ];
 
-const LEFT_OUT = [...NOT_SIMULATED, KEY_SHARING_TASK, ...RARE_LOG_TASKS, ...Object.values(RARE_JOB_TASKS).flat()];
+const LEFT_OUT = [
+  ...NOT_SIMULATED,
+  KEY_SHARING_TASK,
+  REUSE_TASK,
+  HISTORY_USE_TASK,
+  ...RARE_LOG_TASKS,
+  ...Object.values(RARE_JOB_TASKS).flat(),
+];
 
 const SEED = 'failing tasks';
 const TOOLS: NodeSetup = { tools: [{ id: 'caller', version: '1.0' }] };
