@@ -6,8 +6,21 @@ import { readLevelDbLogRecords } from '../../protocol/runtime/store/leveldb-log.
 import { readLevelDbTableBlocks } from '../../protocol/runtime/store/leveldb-table.js';
 import { openOfflineStoreSnapshot, splitStoreRowKey } from '../../protocol/runtime/store/store-snapshots.js';
 
+const ATTEMPTS_MAX = 20;
+
 /** Searches the files' paths and bytes. Gzip files and LevelDB's files are also decoded, which reveals deleted rows. */
 export function findTextsInFiles(folder: string, texts: readonly (string | Buffer)[]): string[] {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return searchFiles(folder, texts);
+    } catch (error) {
+      // An open store has replaced a table. Its rows are in a file that was not listed, so the search starts again.
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT' || attempt === ATTEMPTS_MAX) throw error;
+    }
+  }
+}
+
+function searchFiles(folder: string, texts: readonly (string | Buffer)[]): string[] {
   return listFiles(folder).flatMap((path) => {
     const stored = readFileSync(path);
     const bytes = Buffer.concat([Buffer.from(path), stored, ...decode(path, stored)]);
