@@ -29,6 +29,7 @@ async function installCode(scene: SimScenarioDriver, node: NodeMachine, text: st
 
 /** Overrides the version that the coordinator has recorded for the node. */
 function setRelease(scene: SimScenarioDriver, node: NodeMachine, version: string): void {
+  scene.world.watch.hadOlderMember = true;
   Object.assign(scene.world.coordinator.parts.registry.get(node.key.peerId)?.record ?? {}, { version });
 }
 
