@@ -70,7 +70,11 @@ async function measureFurtherBackup(bench: Bench): Promise<void> {
     );
   await addToEach(DATASETS_PER_ACCOUNT);
   say('taking the first backup');
-  await backUp(bench, [at('ours')]);
+  await withNode({ folder, signal }, async (node) => {
+    // A node's first start adds rows for every generated job, which would count as changes in the first run.
+    await waitForIdleAfterStart(node);
+    await backUp(bench, [at('ours')]);
+  });
   // Both versions write the same first backup.
   execFileSync('cp', ['-al', at('ours'), at('0.4.0')]);
   if (bench.encrypted) {
