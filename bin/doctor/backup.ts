@@ -1,10 +1,30 @@
-/** Checks whether backups are encrypted. */
+/** Checks whether backups are encrypted, and whether `backup verify` has found damage. */
 import { isAgeProgramUsable } from '../../protocol/ops/backup/age.js';
+import { isNewestSnapshotMarked } from '../../protocol/ops/backup/damage-marks.js';
 import { BackupEncryption } from '../../protocol/ops/backup/encryption.js';
-import { readBackupStatus } from '../../protocol/ops/backup/record.js';
+import { readBackupStatus, readBackupTargetPaths } from '../../protocol/ops/backup/record.js';
+import { systemClock } from '../../protocol/runtime/clock.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
+import { waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
 import { createDoctorOkResult, createDoctorWarning, type DoctorCheckResult } from './findings.js';
+
+/** A target may be on a network disk that does not respond. */
+const TARGET_WAIT_MS = 5000;
+
+/** Passes over targets that cannot be read, because their disks are often taken away. */
+export async function checkBackupDamage(folder: string): Promise<DoctorCheckResult | undefined> {
+  const damaged: string[] = [];
+  const inspectAll = async () => {
+    for (const target of readBackupTargetPaths(folder)) if (await isNewestSnapshotMarked(target)) damaged.push(target);
+  };
+  await waitAtMost(systemClock, TARGET_WAIT_MS, inspectAll());
+  if (damaged.length === 0) return undefined;
+  return createDoctorWarning(
+    `The newest snapshot in ${damaged.join(' and ')} was damaged when it was last verified.`,
+    'Check the disk, create a new backup, and verify it.',
+  );
+}
 
 export async function checkBackupEncryption({ path, info }: DataFolder): Promise<DoctorCheckResult> {
   const { key } = new BackupEncryption({ random: systemRandom }, path);

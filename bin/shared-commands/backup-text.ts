@@ -68,7 +68,11 @@ export function formatRecipient(recipient: string | undefined): string[] {
 }
 
 export function listedSnapshotToJson(listed: BackupSnapshotListItem) {
-  return listed.damage === undefined ? summarizeBackupSnapshot(listed.snapshot) : listed;
+  if (listed.damage !== undefined) return listed;
+  return {
+    ...summarizeBackupSnapshot(listed.snapshot),
+    ...(listed.failedVerification && { failedVerification: true }),
+  };
 }
 
 export function formatSnapshotList(listed: readonly BackupSnapshotListItem[]): string[] {
@@ -87,7 +91,9 @@ export function formatSnapshotList(listed: readonly BackupSnapshotListItem[]): s
       String(blobs.files),
       formatBytes(copied.bytes),
       version,
-      [remark, isFull ? '' : 'incremental'].filter(Boolean).join(', '),
+      [one.failedVerification && 'damaged when last verified', remark, isFull ? '' : 'incremental']
+        .filter(Boolean)
+        .join(', '),
     ];
   });
   return formatColumns([['SNAPSHOT', 'TAKEN', 'SIZE', 'FILES', 'NEW', 'VERSION', ''], ...rows]);
@@ -114,7 +120,7 @@ const AFTER_RESTORE_NOTES: Record<DataFolderKind | 'standby', string> = {
     'This network has a second coordinator machine, so this one starts as the standby and copies newer data from it. If the other machine is lost too, run `galaxy-coordinator promote` here after the start. Never use the old data folder again, unless this is a trial.',
   node: 'In a network, the node fetches newer data from the other nodes automatically. Never use the old data folder again, unless this is a trial.',
   coordinator:
-    'The coordinator starts a new term and fetches newer data from the nodes. Unused invitations are withdrawn. Never use the old data folder again, unless this is a trial.',
+    'The coordinator starts a new term and fetches newer data from the nodes. Unused invitations are withdrawn. If all nodes were restored too, check `galaxy-node cleanup show` for rules that had been switched off. Never use the old data folder again, unless this is a trial.',
 };
 
 export function formatRestoreResult(

@@ -7,6 +7,7 @@ import { isBlobId } from '../../blobs/manifest.js';
 import { isDomainError } from '../../runtime/errors.js';
 import { fsyncPath } from '../../runtime/folders.js';
 import { type BackupDeps, createProgressCounter } from './copying.js';
+import { setDamageMark } from './damage-marks.js';
 import { backupErrors } from './errors.js';
 import { withTaskPool } from './pool.js';
 import { SnapshotReferencedBackupFiles } from './referenced-files.js';
@@ -44,7 +45,10 @@ export async function pruneBackups(deps: BackupDeps, target: BackupTarget, keep:
     }
   }
   await target.assertHeld();
-  for (const id of removed) await rm(target.snapshotFile(id));
+  for (const id of removed) {
+    await rm(target.snapshotFile(id));
+    await setDamageMark(target, id, false);
+  }
   if (removed.length > 0) await fsyncPath(target.file('snapshots'));
 
   const freed: FileCountAndSize = { files: 0, bytes: 0 };

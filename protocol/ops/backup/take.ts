@@ -28,6 +28,7 @@ import {
   createProgressCounter,
   type DamagedBackupItem,
 } from './copying.js';
+import { setDamageMark } from './damage-marks.js';
 import { BackupEncryption } from './encryption.js';
 import { backupErrors } from './errors.js';
 import { type BackupEntriesByPath, backUpFile, backUpFolderFiles, listChangedPaths } from './folder-walk.js';
@@ -229,6 +230,8 @@ class Backup {
       copied: { ...target.copied },
     };
     await source.confirm();
+    // The id may be that of a damaged snapshot which was removed by hand.
+    await setDamageMark(target, snapshot.id, false);
     await target.commit(snapshot);
     try {
       recordJournalPosition(folder.path, snapshot, before.snapshot);

@@ -3,6 +3,7 @@
  *
  * - `backup.json`: the owner and the format
  * - `snapshots/N.json`: one backup (snapshot.ts), with its hash
+ * - `snapshots/N.damaged`: a finding of `verify` (damage-marks.ts)
  * - `pieces/xx/HASH`: a gzipped piece of a table or file, named by the BLAKE3 of its content
  * - `blobs/xx/ID`: a user's file, unmodified
  * - `tmp/`, `locks/`
@@ -14,14 +15,13 @@
  * snapshot file is written last. A killed command therefore leaves only complete files, which the next backup reuses.
  */
 import { chmod, mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
-import { basename, dirname, join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import type { BlobRef } from '../../blobs/blob.js';
 import { getErrnoCode } from '../../blobs/disk.js';
 import { hashSmallBlob } from '../../blobs/manifest.js';
 import type { DataFolderKind } from '../../runtime/data-folder.js';
 import { describeError, isDomainError } from '../../runtime/errors.js';
 import { fsyncPath } from '../../runtime/folders.js';
-import { formatSchemaProblem, validateWithSchema } from '../../runtime/text/schema-messages.js';
 import { BLOB_CHUNK_BYTES } from '../../wire/limits.js';
 import { AgeFiles, type AgeKeyPair } from './age.js';
 import {
@@ -36,12 +36,12 @@ import { backupErrors } from './errors.js';
 import { acquireBackupLock, BACKUP_LOCKS_FOLDER, type BackupLock } from './lock.js';
 import { type BackupNaming, createKeyedNaming, PLAIN_NAMING } from './naming.js';
 import { type BackupObjects, EncryptedObjects, PlainObjects } from './objects.js';
+import { BACKUP_OWNER_FILE, readOwnerFile } from './owner-file.js';
 import { BackupPieces } from './pieces.js';
 import {
   BACKUP_FORMAT_VERSION,
   type BackupSnapshot,
   type BackupTargetOwnerFile,
-  backupTargetOwnerFileSchema,
   ENCRYPTED_BACKUP_FORMAT_VERSION,
   type FileCountAndSize,
   isSameEncryption,
@@ -51,7 +51,6 @@ import { BACKUP_TMP_FOLDER, BackupFileWriter } from './target-files.js';
 
 export { tryParseJsonBytes };
 
-const INFO = 'backup.json';
 export const BACKUP_CONTENT_FOLDERS = ['pieces', 'blobs', 'lists'] as const;
 export type BackupContentFolder = (typeof BACKUP_CONTENT_FOLDERS)[number];
 const NAMED_MAX = 3;
@@ -164,7 +163,7 @@ export class BackupTarget {
     await chmod(this.path, 0o700).catch(() => {});
     await this.writer.clearScratch();
     if (await this.isInitialized()) return;
-    await this.writer.put(this.file(INFO), Buffer.from(`${JSON.stringify(this.info, null, 2)}\n`));
+    await this.writer.put(this.file(BACKUP_OWNER_FILE), Buffer.from(`${JSON.stringify(this.info, null, 2)}\n`));
     await fsyncPath(this.path);
     await fsyncPath(dirname(this.path));
   }
@@ -380,24 +379,8 @@ export async function withLockedBackupTarget<T>(
   }
 }
 
-async function infoOf(target: string, kind: DataFolderKind): Promise<BackupTargetOwnerFile | undefined> {
-  const file = join(target, INFO);
-  const bytes = await readFile(file).catch((cause: unknown) => {
-    if (getErrnoCode(cause) !== 'ENOENT') throw toBackupTargetError(target, cause);
-  });
-  if (bytes === undefined) return undefined;
-  const value = tryParseJsonBytes(bytes);
-  // Check the format first: a newer one may have different fields, which must not be reported as damage.
-  const found = backupTargetOwnerFileSchema.pick({ format: true }).safeParse(value).data?.format ?? 0;
-  const isEncrypted = value instanceof Object && 'encryption' in value;
-  const format = isEncrypted ? ENCRYPTED_BACKUP_FORMAT_VERSION : BACKUP_FORMAT_VERSION;
-  if (found > format) throw backupErrors('newer', { what: target, found, format });
-  const { data, problem } = validateWithSchema(backupTargetOwnerFileSchema, value);
-  if (problem !== undefined) {
-    throw backupErrors('unusable', { target, reason: `${basename(file)} is damaged: ${formatSchemaProblem(problem)}` });
-  }
-  if (data.kind !== kind) throw backupErrors('other-kind', { target, found: data.kind, kind });
-  return data;
+function infoOf(target: string, kind: DataFolderKind): Promise<BackupTargetOwnerFile | undefined> {
+  return readOwnerFile(target, kind).catch((error: unknown) => Promise.reject(toBackupTargetError(target, error)));
 }
 
 /** Lists a folder's entries, or none if the folder does not exist. */

@@ -10,6 +10,7 @@ import {
   type DamagedBackupItem,
   StreamingBlobHasher,
 } from './copying.js';
+import { hasDamageMark, setDamageMark } from './damage-marks.js';
 import { EncryptedObjects } from './objects.js';
 import { withTaskPool } from './pool.js';
 import { type SnapshotReferencedBackupFile, SnapshotReferencedBackupFiles } from './referenced-files.js';
@@ -17,7 +18,7 @@ import { type BackupSnapshot, type FileCountAndSize, isSameEncryption } from './
 import type { BackupTarget } from './target.js';
 
 export type BackupSnapshotListItem =
-  | { id: number; snapshot: BackupSnapshot; damage?: undefined }
+  | { id: number; snapshot: BackupSnapshot; failedVerification?: boolean; damage?: undefined }
   | { id: number; damage: DamagedBackupItem };
 
 export interface BackupVerifyResult {
@@ -34,7 +35,7 @@ export async function listSnapshots(target: BackupTarget, ids: readonly number[]
   for (const id of ids) {
     listed.push(
       await target.snapshot(id).then(
-        (snapshot) => ({ id, snapshot }),
+        (snapshot) => ({ id, snapshot, failedVerification: hasDamageMark(target, id) }),
         (error: unknown) => ({ id, damage: extractBackupDamage(error) }),
       ),
     );
@@ -99,6 +100,7 @@ export async function verifyBackups(
     if (!unlisted.has(snapshot.id) && !(await needsOneOf(deps, target, snapshot, bad))) whole.push(snapshot.id);
   }
   for (const [name, { area }] of bad) await target.moveAside(area, name);
+  for (const id of ids) await setDamageMark(target, id, !whole.includes(id));
   damage.sort((a, b) => (a.file < b.file ? -1 : 1));
   return { whole, damaged: ids.filter((id) => !whole.includes(id)), damage, checked };
 }

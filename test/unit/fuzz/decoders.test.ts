@@ -41,6 +41,7 @@ const LOCAL_READERS: Record<string, string> = {
   'protocol/blobs/shared-folder.ts#readExternalBlobFolders': 'the data folder',
   'protocol/erasure/log-rows.ts#readEmailFromLog': 'the local store',
   'protocol/ops/backup/age.ts#decryptBytes': 'backup files',
+  'protocol/ops/backup/owner-file.ts#readOwnerFile': 'backup files',
   'protocol/ops/backup/record.ts#readBackupStatus': 'the data folder',
   'protocol/ops/backup/record.ts#readBackupTargetPaths': 'the data folder',
   'protocol/ops/backup/rows.ts#decodeBackupRows': 'backup files and the local store',

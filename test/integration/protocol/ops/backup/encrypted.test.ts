@@ -12,10 +12,12 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { checkBackupEncryption } from '../../../../../bin/doctor/backup.js';
+import { checkBackupDamage, checkBackupEncryption } from '../../../../../bin/doctor/backup.js';
 import { loadIdentityFile } from '../../../../../bin/shared-commands/backup-encrypt.js';
+import { formatSnapshotList } from '../../../../../bin/shared-commands/backup-text.js';
 import { extractAgeKeys } from '../../../../../protocol/ops/backup/age.js';
 import { blake3Hex } from '../../../../../protocol/ops/backup/snapshot.js';
+import { listSnapshots } from '../../../../../protocol/ops/backup/verify.js';
 import { DataFolder } from '../../../../../protocol/runtime/data-folder.js';
 import {
   BACKUP_TEST_PEER_ID,
@@ -184,6 +186,31 @@ describe('damage to an encrypted target', () => {
     for (const file of site.listObjects('blobs')) flipByte(file);
     await expectCode(site.restore(), 'damaged-file');
     expect((await site.restore({ skipDamaged: true })).leftOut).toHaveLength(SIZES.length);
+  });
+
+  it('is shown by the list and by doctor after a verification, until it is repaired', async () => {
+    const { site } = await createSite();
+    await site.backup();
+    const list = async () => formatSnapshotList(await site.with('read', (target) => listSnapshots(target, [1]))).join();
+    rmSync(join(site.target, 'pieces'), { recursive: true });
+    await site.verify();
+    expect(await list()).toContain('damaged when last verified');
+    expect((await checkBackupDamage(site.data))?.found).toContain(site.target);
+    await site.backup();
+    expect(await checkBackupDamage(site.data)).toBeUndefined();
+    await site.verify();
+    expect(await list()).not.toContain('damaged');
+  });
+
+  it.each([false, true])('to backup.json is reported with its content (unencrypted: %s)', async (unencrypted) => {
+    const { site } = await createSite();
+    await site.backup({ unencrypted });
+    const file = join(site.target, 'backup.json');
+    const content = JSON.stringify(JSON.parse(readFileSync(file, 'utf8')));
+    writeFileSync(file, content.slice(2));
+    await expect(site.restore()).rejects.toThrow(`is damaged: it is not JSON. Write ${content} into`);
+    rmSync(file);
+    await expect(site.restore()).rejects.toThrow(`is missing. Write ${content} into`);
   });
 
   it('is found in backup.json, and with the key in a snapshot that has a valid checksum', async () => {
