@@ -5,8 +5,8 @@
 
 import { logEntrySchemas } from '../../protocol/account/entries.js';
 import type { AccountLogEntry, JsonObject } from '../../protocol/account/entry.js';
-import { DAY_MS } from '../../protocol/deletion/decision.js';
 import type { AuditEvent } from './audit-log.js';
+import { formatCleanupPeriod } from './cleanup/rules.js';
 
 /** Payload fields that hold permissions, as flags or lists of ids. */
 const PERMISSION_FIELDS = ['published', 'importable', 'access', 'grants', 'newAccess', 'manage', 'modify', 'add'];
@@ -33,7 +33,12 @@ function describeCleanup(owner: string, payload: JsonObject): AuditEvent | undef
   const applied = logEntrySchemas['cleanup.applied'].safeParse(payload).data;
   if (applied === undefined) return undefined;
   const { rule, periodMs, histories, datasets } = applied;
-  return { type: 'cleanup', action: rule, owner, details: { days: periodMs / DAY_MS, histories, datasets } };
+  return {
+    type: 'cleanup',
+    action: rule,
+    owner,
+    details: { period: formatCleanupPeriod(periodMs), histories, datasets },
+  };
 }
 
 /** The entity ids in a value or a list of values. */
