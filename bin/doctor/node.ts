@@ -17,7 +17,7 @@ import { systemClock } from '../../protocol/runtime/clock.js';
 import type { EffectiveConfig } from '../../protocol/runtime/config/live-options.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
-import { checkBackupEncryption } from './backup.js';
+import { checkBackupDamage, checkBackupEncryption } from './backup.js';
 import {
   assessCoordinatorConnection,
   assessCredentialExpiry,
@@ -50,6 +50,7 @@ import { assessPooling, assessVolunteers } from './pooling.js';
 import { assessProxyTrust } from './proxy.js';
 import { PUBLIC_NODE_CHECKLIST, type PublicNodeChecklistInput } from './public-checklist.js';
 import { checkRclone } from './rclone.js';
+import { assessReuse } from './reuse.js';
 import { checkStorageFolders } from './storage.js';
 
 export async function createNodeDoctorChecks(options: NodeOptions, folder: DataFolder): Promise<DoctorChecks> {
@@ -101,6 +102,7 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
     certificate: () => report && checkCertificate(report.node.url),
     key: () => checkIdentityKey(folder),
     'backup encryption': () => checkBackupEncryption(folder),
+    'backup damage': () => checkBackupDamage(folder.path),
     credential: () => diagnosis && assessCredentialExpiry(diagnosis.credential, systemClock.now()),
     LDAP: () => report?.ldapProblems && createDoctorWarning(report.ldapProblems.join(' '), LDAP_PROBLEM_REMEDY),
     'mail password': () => (passwordFile === null ? undefined : checkReadable(passwordFile)),
@@ -111,6 +113,7 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
     'job isolation': () => checkJobIsolation(options, report),
     // A standalone node has no other nodes to pool with.
     pooling: () => (report?.network === null ? undefined : assessPooling(effective)),
+    reuse: () => report && assessReuse(effective, [report.node.name, ...report.peers.map(({ name }) => name)]),
     volunteers: () => assessVolunteers(report?.volunteers?.connected ?? 0),
     programs: async () => {
       const { tools, problems } = listTools(await openTools());

@@ -1,7 +1,7 @@
 /** `galaxy-node course …`: creates, lists, changes and ends the institution's courses. */
 import type { Command } from 'commander';
 import type { CourseDescription } from '../../node/accounts/courses/courses.js';
-import type { ShownCourse } from '../../node/commands/courses.js';
+import type { CheckedCourse, ShownCourse } from '../../node/commands/courses.js';
 import type { NodeOptions } from '../../node/options.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { collectRepeatedFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
@@ -113,7 +113,7 @@ const formatPlaces = ({ participant_count: count, places }: CourseDescription) =
 const formatTime = (time: string) =>
   new Date(time).toLocaleString('sv', { dateStyle: 'short', timeStyle: 'short' } as const);
 
-function formatCourse(course: CourseDescription): string[] {
+function formatCourse(course: CheckedCourse): string[] {
   const { role, state } = course;
   const reach = course.grants_access
     ? "Anyone with the link gets the role's job routing, and can read the data and file sources that the role opens."
@@ -131,6 +131,7 @@ function formatCourse(course: CourseDescription): string[] {
     ...formatColumns([...rows, ['join link', course.join_url], ["trainers' page", course.trainer_url]]),
     '',
     reach,
+    ...(course.warnings ?? []).map((warning) => `Warning: ${warning}`),
   ];
 }
 

@@ -4,24 +4,34 @@ import type { AuditLog } from '../accounts/audit-log.js';
 import type { CourseDescription, Courses, FoundCourse } from '../accounts/courses/courses.js';
 import type { CourseReport, CourseReports } from '../accounts/courses/reports.js';
 import { courseChangeSchema, newCourseSchema } from '../accounts/courses/rules.js';
+import type { PublishedResults } from '../jobs/reuse/published-results.js';
 import { parseControlCommandArguments } from './users.js';
 
 export interface CourseCommandDeps {
   courses: Courses;
   courseReports: Pick<CourseReports, 'get'>;
   audit: Pick<AuditLog, 'record'>;
+  publishedResults: Pick<PublishedResults, 'listWarnings'> | undefined;
 }
 
+export type CheckedCourse = CourseDescription & { warnings?: string[] };
+
 /** `jobs` is null unless the course is running. */
-export type ShownCourse = CourseDescription & { jobs: CourseReport | null };
+export type ShownCourse = CheckedCourse & { jobs: CourseReport | null };
 
 const courseArgs = z.object({ course: z.string().min(1).max(255) });
 const changeArgs = courseChangeSchema.extend(courseArgs.shape);
 
-export function createCourseCommandHandlers({ courses, courseReports, audit }: CourseCommandDeps) {
+export function createCourseCommandHandlers({ courses, courseReports, audit, publishedResults }: CourseCommandDeps) {
+  // These are only warnings, because a teacher may publish the history later.
+  const describe = async (found: FoundCourse): Promise<CheckedCourse> => {
+    const course = await courses.describe(found);
+    const warnings = course.state === 'ended' ? [] : await publishedResults?.listWarnings(course.reuse_histories);
+    return warnings?.length ? { ...course, warnings } : course;
+  };
   const finish = async (action: string, found: FoundCourse) => {
     await audit.record({ type: 'admin', action, kind: 'course', id: found.course.id });
-    return courses.describe(found);
+    return describe(found);
   };
   return {
     'course-create': async (args: Record<string, unknown>) =>
@@ -35,7 +45,7 @@ export function createCourseCommandHandlers({ courses, courseReports, audit }: C
     'course-list': async () => ({ courses: await courses.describeAll(await courses.list()) }),
     'course-show': async (args: Record<string, unknown>): Promise<ShownCourse> => {
       const found = await courses.get(parseControlCommandArguments(courseArgs, args).course);
-      const course = await courses.describe(found);
+      const course = await describe(found);
       return { ...course, jobs: course.state === 'running' ? await courseReports.get(found.course) : null };
     },
   };

@@ -62,6 +62,12 @@ export function hasMatchingInputs(
   return requested.every(({ path, value }) => isSame(value, state.get(path)));
 }
 
+/** Returns the path of the first parameter, other than data, that has another value in `other`. */
+export function findChangedParameter(own: NormalizedJobInputs, other: NormalizedJobInputs): string | undefined {
+  const values = new Map(other.map(({ path, value }) => [path, value]));
+  return own.find(({ path, value }) => typeof value === 'string' && value !== values.get(path))?.path;
+}
+
 /** Hashes all properties of the input datasets that a tool can read. The owner can change most of them later. */
 export function computeInputsDigest(view: AccountView, params: JsonObject): string {
   return digestOf(view, flatten(view, params));

@@ -13,7 +13,7 @@ import {
   type JobRecord,
 } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import { computeInputsDigest } from '../../data/datasets/same-inputs.js';
+import { computeInputsDigest, findChangedParameter, normalizeJobInputs } from '../../data/datasets/same-inputs.js';
 import { mayPrintUrlSecret } from '../../data/provenance/job-references.js';
 import { isSuspectJob } from '../../data/provenance/suspect-tag.js';
 import { isPublishedOrLinkAccessible } from '../../data/sharing/access.js';
@@ -34,6 +34,7 @@ export interface WantedResult extends JobInAccount {
 }
 
 const CANDIDATES_MAX = 50;
+const PATH_CHARS_MAX = 80;
 
 type ComparedJob = Pick<JobRecord, 'history' | 'tool'> & { fingerprint: Partial<JobFingerprint> | undefined };
 
@@ -48,7 +49,8 @@ function groupJobsBy(...parts: (keyof JobFingerprint)[]) {
   return { grouping, getKey };
 }
 
-export const JOBS_BY_COMMAND = groupJobsBy('data', 'command');
+export const JOBS_BY_BOTH = groupJobsBy('data', 'command');
+export const JOBS_BY_COMMAND = groupJobsBy('command');
 export const JOBS_BY_DATA = groupJobsBy('data');
 export const JOBS_BY_TOOL = groupJobsBy();
 
@@ -66,6 +68,24 @@ export async function* listCandidates(
     const job = view.get('job', id);
     if (job !== undefined && isWhollyPublished({ view, job })) yield { view, job };
   }
+}
+
+const FINGERPRINTED_JOBS: RecordGrouping<'job'> = {
+  kind: 'job',
+  keyOf: ({ history, outcome }) => (outcome?.state === 'ok' && outcome.digests?.fingerprint ? history : undefined),
+};
+
+/** Whether a job of the history lacks a dataset that reuse needs, as after a workflow has deleted its intermediates. */
+export async function hasWithheldJob(view: AccountView, history: string): Promise<boolean> {
+  const slices = new EventLoopYielder('checking published results');
+  const index = view.groupsBy?.(FINGERPRINTED_JOBS);
+  while (index?.indexNext()) if (slices.isDue()) await slices.pause();
+  for (const id of index?.idsOf(history) ?? []) {
+    if (slices.isDue()) await slices.pause();
+    const job = view.get('job', id);
+    if (job !== undefined && !isWhollyPublished({ view, job })) return true;
+  }
+  return false;
 }
 
 /** Whether everyone may read the history, without a link or a role. */
@@ -131,12 +151,19 @@ export function findDifference(original: JobInAccount, wanted: WantedResult): st
   if (fingerprint.data !== own.data) return 'had inputs with other content or datatypes';
   if (fingerprint.references !== own.references) return 'used other reference data';
   if (fingerprint.programs !== own.programs) return 'ran with other versions of the programs';
-  if (fingerprint.command !== own.command)
-    return "had another command: a parameter, an input's name or metadata, an output's datatype or an environment variable differs";
+  if (fingerprint.command !== own.command) return `had another command: ${explainOtherCommand(original, wanted)}`;
   if (fingerprint.cores !== own.cores) return 'ran with another number of cores, which the command uses';
   return hasIntactOutputs(original, wanted)
     ? undefined
     : 'has an output that is incomplete or was edited after the run';
+}
+
+function explainOtherCommand(original: JobInAccount, wanted: JobInAccount): string {
+  const listParameters = ({ view, job }: JobInAccount) => normalizeJobInputs(view, job.params);
+  const path = findChangedParameter(listParameters(wanted), listParameters(original));
+  return path === undefined
+    ? "a parameter, an input's name or metadata, an output's datatype or an environment variable differs"
+    : `the parameter "${path.slice(-PATH_CHARS_MAX)}" differs`;
 }
 
 /** A workflow step may set an output's datatype and columns, so edits show as differences from the wanted outputs. */

@@ -14,8 +14,10 @@ import { stripToolIdVersion } from '../../toolbox/tool-address.js';
 import { listJobInputDatasets } from '../rules/job-inputs.js';
 import {
   findDifference,
+  hasWithheldJob,
   isHistoryPublished,
   isWhollyPublished,
+  JOBS_BY_BOTH,
   JOBS_BY_COMMAND,
   JOBS_BY_DATA,
   JOBS_BY_TOOL,
@@ -61,6 +63,8 @@ const NAME_WAIT_MS = 1000;
 const UNPUBLISHED = 'It is not published for everyone, or does not exist.';
 const NO_JOB =
   'It has no successful job of this tool whose inputs and outputs are all published, unrestricted and not deleted.';
+const WITHHELD_JOBS =
+  'Some of its jobs cannot be reused, because an input or output is deleted, restricted or not published.';
 
 export class PublishedResults {
   private readonly failures = new LruCache<string, { until: number; reason: string }>(1000);
@@ -150,16 +154,29 @@ export class PublishedResults {
     return name;
   }
 
+  /** Tells an administrator what keeps this node from reusing the results of these histories. */
+  async listWarnings(histories: readonly string[]): Promise<string[]> {
+    const inspect = async (history: string) => {
+      const view = await this.open(history, { view: undefined, admin: true });
+      if (typeof view === 'string') return [`History ${history}: ${view}`];
+      return (await hasWithheldJob(view, history)) ? [`History ${history}: ${WITHHELD_JOBS}`] : [];
+    };
+    const warnings = (await Promise.all(histories.map(inspect))).flat();
+    if (histories.length > 0 && !this.isEnabled)
+      warnings.push("This node's users reuse nothing, because reuse.enabled is off.");
+    return warnings;
+  }
+
   private async search(view: AccountView, history: string, wanted: WantedResult): Promise<PublishedResult | string> {
     const like = { history, tool: wanted.job.tool, fingerprint: wanted.fingerprint };
     // Only the first group can have a match. The others give the most similar job, to explain why there is none.
-    for (const group of [JOBS_BY_COMMAND, JOBS_BY_DATA, JOBS_BY_TOOL]) {
+    for (const group of [JOBS_BY_BOTH, JOBS_BY_DATA, JOBS_BY_COMMAND, JOBS_BY_TOOL]) {
       let reason: string | undefined;
       for await (const candidate of listCandidates(view, group, like)) {
         const verdict = await this.judge(candidate, wanted);
         if (typeof verdict !== 'string') return verdict;
         reason ??= `Its job ${candidate.job.id} ${verdict}.`;
-        if (group !== JOBS_BY_COMMAND) break;
+        if (group !== JOBS_BY_BOTH) break;
       }
       if (reason !== undefined) return reason;
     }

@@ -1,6 +1,8 @@
 /** The options `reuse.*`, and whom a node believes and asks, in a simulated network. */
 
 import { expect, it, vi } from 'vitest';
+import { assessReuse } from '../../../bin/doctor/reuse.js';
+import type { CheckedCourse } from '../../../node/commands/courses.js';
 import type { JobExplanation } from '../../../node/commands/jobs.js';
 import type { NodeOptions } from '../../../node/options.js';
 import { createDraftEntry, type JobOutcome } from '../../../protocol/account/entries.js';
@@ -98,6 +100,32 @@ it(
     expect(await attempt()).not.toContain(REUSED);
   }),
 );
+
+it(
+  "warns of a course's history that is unknown, incomplete or unpublished",
+  inLesson(async ({ scene, world, freiburg, teacher, history, original, set }) => {
+    const send = await createSimApiClient(scene, teacher);
+    await world.until(freiburg.command('course-create', { name: 'Phage', end: '2999-01-01' }));
+    const getWarnings = async (listed = history) => {
+      await world.pass(5000);
+      const changed = freiburg.command('course-change', { course: 'Phage', reuse_histories: [listed] });
+      return ((await world.until(changed)) as CheckedCourse).warnings?.join();
+    };
+    expect(await getWarnings()).toBeUndefined();
+    expect(await getWarnings('0a1b2c3d4e5f6071')).toContain('does not exist');
+    await send('PUT', `/api/histories/${history}/contents/${original.output}`, undefined, { deleted: true });
+    expect(await getWarnings()).toContain('an input or output is deleted');
+    await send('PUT', `/api/histories/${history}/unpublish`, undefined, {});
+    await set('reuse.enabled', false);
+    expect(await getWarnings()).toMatch(/not published for everyone.*reuse.enabled is off/);
+  }),
+);
+
+it('lets doctor name a trusted institution that has no node', () => {
+  const options = { 'reuse.enabled': true, 'reuse.trustedInstitutions': ['Lyon', 'Upsala'] };
+  expect(assessReuse(options, ['Lyon', 'Upsala'])?.level).toBe('ok');
+  expect(assessReuse(options, ['Lyon', 'Uppsala'])?.found).toContain('no current node: "Upsala".');
+});
 
 it(
   "finds an imported input's history after a move, without asking any node about the input",
