@@ -20,6 +20,9 @@ export interface WatchedItem {
   /** When the owner was first mailed, or saw, a notice after the last use. */
   toldAt?: number | undefined;
   isShared?: boolean;
+  /** The one user with whom an unpublished history is shared. */
+  reader?: SimResearcher | undefined;
+  readerErasedAt?: number;
   isPurged?: boolean;
 }
 
@@ -59,12 +62,18 @@ export class CleanupMonitor {
     for (const item of this.items.values()) if (text.includes(item.id)) item.toldAt ??= this.now();
   }
 
+  /** An erasure removes the shares with that user. Whole periods must follow. */
+  noteErased(user: SimResearcher): void {
+    for (const item of this.items.values())
+      if (item.isShared && item.reader === user) Object.assign(item, { isShared: false, readerErasedAt: this.now() });
+  }
+
   private findFault(item: WatchedItem, isPurge: boolean): string | undefined {
     const { owner, history = item } = item;
     const since = this.rulesSince.get(owner.institution);
     if (since === undefined) return 'belongs to an institution without rules';
     if (history.isShared) return 'is shared';
-    const ageOf = (time = this.now()) => this.now() - Math.max(time, since);
+    const ageOf = (time = this.now()) => this.now() - Math.max(time, since, history.readerErasedAt ?? 0);
     const deletedMs = Math.max(ageOf(item.deletedAt), ageOf(history.deletedAt));
     if (isPurge) return deletedMs < SIM_CLEANUP_MS.purge ? `has been deleted for ${deletedMs} ms` : undefined;
     if (ageOf(item.usedAt) < SIM_CLEANUP_MS.expiry) return `was used ${ageOf(item.usedAt)} ms ago`;

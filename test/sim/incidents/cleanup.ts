@@ -128,6 +128,7 @@ class CleanupRun {
       });
       if (errors.length > 0) return;
       history.isShared = isShared;
+      history.reader = reader;
     } else if ((await call('GET', action === 'keep' ? `/cleanup/keep/${history.id}` : historyPath)).deleted) return;
     history.usedAt = at;
     history.toldAt = undefined;
@@ -175,6 +176,7 @@ class CleanupRun {
       await world.until(Promise.all([world.coordinator.start(), home.start()]));
     } else {
       users.splice(users.indexOf(user), 1);
+      this.monitor.noteErased(user);
       await scene.erase(user, world.nodes.find(({ institution }) => institution === user.institution) ?? home);
     }
     await world.pass(2 * STEP_MS);
