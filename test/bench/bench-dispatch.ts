@@ -279,7 +279,7 @@ async function withJobs<T>(
       toolbox: new TrivialToolbox(pipe),
       tables: { table: () => undefined },
       executor: polling ?? pool,
-      ...(it.isIsolated && { isolation: createDefaultIsolation(folder, pool) }),
+      ...(it.isIsolated && { isolation: createDefaultIsolation(folder, pipe, pool) }),
       home: alwaysFailingJobReportClient,
       bringBlob: () => Promise.reject(new Error('there is no other node')),
       clock,

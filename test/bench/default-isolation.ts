@@ -7,8 +7,14 @@ import { systemClock } from '../../protocol/runtime/clock.js';
 import { loadConfig } from '../../protocol/runtime/config/config.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
 
-export function createDefaultIsolation(path: string, executor: JobIsolationDeps['executor']): JobIsolation {
-  const sources = { environment: {}, environmentPrefix: 'GALAXY_NODE_', flags: { 'jobs.isolation': 'required' } };
+/** Jobs may also write to `pipe`, which their private /tmp would otherwise cover. */
+export function createDefaultIsolation(
+  path: string,
+  pipe: string,
+  executor: JobIsolationDeps['executor'],
+): JobIsolation {
+  const flags = { 'jobs.isolation': 'required', 'jobs.writable': [pipe] };
+  const sources = { environment: {}, environmentPrefix: 'GALAXY_NODE_', flags };
   const folder = { path, file: (name: string) => join(path, name) };
   return new JobIsolation(
     {

@@ -13,6 +13,7 @@ export const SLOW_INTEGRATION_FILES = [
   'sim/invariant-monitor',
   'bench/tools-generator',
   'bench/server',
+  'bench/dispatch',
   // Long scenarios and sweeps.
   'sim/rights',
   'sim/controlled-copies',
