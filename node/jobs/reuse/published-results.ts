@@ -59,8 +59,11 @@ const PAUSE_MS = 20_000;
 /** How long a history that was just published can be overlooked. */
 const FRESH_MS = 3000;
 const NAME_WAIT_MS = 1000;
+const WARNINGS_WAIT_MS = 15_000;
 
 const UNPUBLISHED = 'It is not published for everyone, or does not exist.';
+const NO_RESPONSE = 'The nodes that have it did not respond.';
+const LOCAL_OWNER = 'Its owner is local-only, so only local-only users of that institution can reuse its results.';
 const NO_JOB =
   'It has no successful job of this tool whose inputs and outputs are all published, unrestricted and not deleted.';
 const WITHHELD_JOBS =
@@ -139,7 +142,7 @@ export class PublishedResults {
   }
 
   /** Leaves a history out of the searches for a while, and returns the reason. */
-  pause(history: string, reason = 'The nodes that have it did not respond.', ms = PAUSE_MS): string {
+  pause(history: string, reason = NO_RESPONSE, ms = PAUSE_MS): string {
     this.failures.set(history, { until: this.deps.clock.monotonic() + ms, reason });
     return reason;
   }
@@ -156,12 +159,17 @@ export class PublishedResults {
 
   /** Tells an administrator what keeps this node from reusing the results of these histories. */
   async listWarnings(histories: readonly string[]): Promise<string[]> {
+    const { clock, community } = this.deps;
+    const reasons = new Map(histories.map((history) => [history, NO_RESPONSE]));
     const inspect = async (history: string) => {
       const view = await this.open(history, { view: undefined, admin: true });
-      if (typeof view === 'string') return [`History ${history}: ${view}`];
-      return (await hasWithheldJob(view, history)) ? [`History ${history}: ${WITHHELD_JOBS}`] : [];
+      if (typeof view === 'string') reasons.set(history, view);
+      else if (await hasWithheldJob(view, history)) reasons.set(history, WITHHELD_JOBS);
+      else if (community.isLocalOnly(view.account)) reasons.set(history, LOCAL_OWNER);
+      else reasons.delete(history);
     };
-    const warnings = (await Promise.all(histories.map(inspect))).flat();
+    await waitAtMost(clock, WARNINGS_WAIT_MS, Promise.all(histories.map(inspect)));
+    const warnings = Array.from(reasons, ([history, reason]) => `History ${history}: ${reason}`);
     if (histories.length > 0 && !this.isEnabled)
       warnings.push("This node's users reuse nothing, because reuse.enabled is off.");
     return warnings;
