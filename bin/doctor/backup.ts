@@ -21,7 +21,7 @@ export async function checkBackupDamage(folder: string): Promise<DoctorCheckResu
   await waitAtMost(systemClock, TARGET_WAIT_MS, inspectAll());
   if (damaged.length === 0) return undefined;
   return createDoctorWarning(
-    `The newest snapshot in ${damaged.join(' and ')} was damaged when it was last verified.`,
+    `The newest snapshot in ${damaged.join(' and ')} has failed a verification.`,
     'Check the disk, create a new backup, and verify it.',
   );
 }

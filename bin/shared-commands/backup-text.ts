@@ -91,7 +91,7 @@ export function formatSnapshotList(listed: readonly BackupSnapshotListItem[]): s
       String(blobs.files),
       formatBytes(copied.bytes),
       version,
-      [one.failedVerification && 'damaged when last verified', remark, isFull ? '' : 'incremental']
+      [one.failedVerification && 'failed a verification', remark, isFull ? '' : 'incremental']
         .filter(Boolean)
         .join(', '),
     ];

@@ -1,5 +1,5 @@
 /**
- * Remembers which snapshots were damaged when they were last verified, as empty files `snapshots/N.damaged`. They are in
+ * Remembers which snapshots have failed a verification, as empty files `snapshots/N.damaged`. They are in
  * the target, because `verify` needs no data folder and may run on another machine.
  */
 import { existsSync } from 'node:fs';

@@ -112,6 +112,11 @@ export const backupErrors = defineErrors('backup', {
     say: 'The backup in {target} is damaged: {what}: {reason}.',
     mend: 'Nothing was restored. Choose another snapshot with --snapshot, or skip damaged files with --skip-damaged.',
   },
+  'keeps-only-damage': {
+    kind: 'corrupt',
+    say: 'Nothing was removed from {target}, because every snapshot that would remain has failed a verification.',
+    mend: 'Create a new backup first, or keep more snapshots.',
+  },
   'not-pruned': {
     kind: 'corrupt',
     say: 'Nothing was removed from {target}, because snapshot {id} must be kept but cannot be read: {reason}.',

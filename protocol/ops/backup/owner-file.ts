@@ -40,7 +40,10 @@ export async function readOwnerFile(target: string, kind: DataFolderKind): Promi
   if (bytes === undefined && original === undefined) return undefined;
   const damage = value === undefined ? 'it is not JSON' : formatSchemaProblem(problem);
   const state = bytes === undefined ? 'missing' : `damaged: ${damage}`;
-  const remedy = original === undefined ? '' : `. Write ${JSON.stringify(original)} into that file`;
+  const remedy =
+    original === undefined
+      ? ''
+      : `. If these are a ${original.kind}'s backups, write ${JSON.stringify(original)} into that file`;
   throw backupErrors('unusable', { target, reason: `${BACKUP_OWNER_FILE} is ${state}${remedy}` });
 }
 

@@ -7,7 +7,7 @@ import { isBlobId } from '../../blobs/manifest.js';
 import { isDomainError } from '../../runtime/errors.js';
 import { fsyncPath } from '../../runtime/folders.js';
 import { type BackupDeps, createProgressCounter } from './copying.js';
-import { setDamageMark } from './damage-marks.js';
+import { hasDamageMark, setDamageMark } from './damage-marks.js';
 import { backupErrors } from './errors.js';
 import { withTaskPool } from './pool.js';
 import { SnapshotReferencedBackupFiles } from './referenced-files.js';
@@ -28,7 +28,7 @@ function getObjectName(file: string): string | undefined {
 
 /**
  * Keeps the newest `keep` snapshots and deletes all other data. `target` must be locked for writing.
- * @throws `backup/not-pruned`
+ * @throws `backup/not-pruned`, `backup/keeps-only-damage`
  */
 export async function pruneBackups(deps: BackupDeps, target: BackupTarget, keep: number): Promise<BackupPruneResult> {
   const ids = await target.ids();
@@ -44,6 +44,9 @@ export async function pruneBackups(deps: BackupDeps, target: BackupTarget, keep:
       throw backupErrors('not-pruned', { target: target.path, id, reason, file: target.snapshotFile(id) });
     }
   }
+  const isMarked = (id: number) => hasDamageMark(target, id);
+  if (kept.every(isMarked) && !removed.every(isMarked))
+    throw backupErrors('keeps-only-damage', { target: target.path });
   await target.assertHeld();
   for (const id of removed) {
     await rm(target.snapshotFile(id));

@@ -100,9 +100,11 @@ export async function verifyBackups(
     if (!unlisted.has(snapshot.id) && !(await needsOneOf(deps, target, snapshot, bad))) whole.push(snapshot.id);
   }
   for (const [name, { area }] of bad) await target.moveAside(area, name);
-  for (const id of ids) await setDamageMark(target, id, !whole.includes(id));
+  const damaged = ids.filter((id) => !whole.includes(id));
+  // Some damage shows only with the private key, so a verification without it removes no mark.
+  for (const id of target.isReadable ? ids : damaged) await setDamageMark(target, id, damaged.includes(id));
   damage.sort((a, b) => (a.file < b.file ? -1 : 1));
-  return { whole, damaged: ids.filter((id) => !whole.includes(id)), damage, checked };
+  return { whole, damaged, damage, checked };
 }
 
 async function needsOneOf(

@@ -189,17 +189,31 @@ describe('damage to an encrypted target', () => {
   });
 
   it('is shown by the list and by doctor after a verification, until it is repaired', async () => {
-    const { site } = await createSite();
+    const { site, key } = await createSite();
     await site.backup();
     const list = async () => formatSnapshotList(await site.with('read', (target) => listSnapshots(target, [1]))).join();
     rmSync(join(site.target, 'pieces'), { recursive: true });
     await site.verify();
-    expect(await list()).toContain('damaged when last verified');
+    expect(await list()).toContain('failed a verification');
     expect((await checkBackupDamage(site.data))?.found).toContain(site.target);
     await site.backup();
     expect(await checkBackupDamage(site.data)).toBeUndefined();
     await site.verify();
-    expect(await list()).not.toContain('damaged');
+    expect(await list()).toContain('failed');
+    await site.verify([key]);
+    expect(await list()).not.toContain('failed');
+  });
+
+  it('keeps a prune from removing the last intact snapshot', async () => {
+    const { site } = await createSite();
+    await site.backup();
+    writeFileSync(join(site.data, 'notes.txt'), 'new');
+    const { snapshot } = await site.backup();
+    await site.with('write', async (target) => rmSync(target.fileOf('pieces', snapshot.tables.files.pieces[0] ?? '')));
+    expect(await site.verify()).toMatchObject({ whole: [1], damaged: [2] });
+    await expectCode(site.prune(1), 'keeps-only-damage');
+    expect((await site.backup({ keep: 1 })).pruned?.removed).toEqual([1, 2]);
+    expect(readdirSync(join(site.target, 'snapshots'))).toEqual(['3.json']);
   });
 
   it.each([false, true])('to backup.json is reported with its content (unencrypted: %s)', async (unencrypted) => {
@@ -207,10 +221,11 @@ describe('damage to an encrypted target', () => {
     await site.backup({ unencrypted });
     const file = join(site.target, 'backup.json');
     const content = JSON.stringify(JSON.parse(readFileSync(file, 'utf8')));
+    const remedy = `If these are a node's backups, write ${content} into`;
     writeFileSync(file, content.slice(2));
-    await expect(site.restore()).rejects.toThrow(`is damaged: it is not JSON. Write ${content} into`);
+    await expect(site.restore()).rejects.toThrow(`is damaged: it is not JSON. ${remedy}`);
     rmSync(file);
-    await expect(site.restore()).rejects.toThrow(`is missing. Write ${content} into`);
+    await expect(site.restore()).rejects.toThrow(`is missing. ${remedy}`);
   });
 
   it('is found in backup.json, and with the key in a snapshot that has a valid checksum', async () => {
