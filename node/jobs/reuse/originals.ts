@@ -49,7 +49,7 @@ function groupJobsBy(...parts: (keyof JobFingerprint)[]) {
   return { grouping, getKey };
 }
 
-export const JOBS_BY_BOTH = groupJobsBy('data', 'command');
+export const JOBS_BY_FINGERPRINT = groupJobsBy('data', 'command');
 export const JOBS_BY_COMMAND = groupJobsBy('command');
 export const JOBS_BY_DATA = groupJobsBy('data');
 export const JOBS_BY_TOOL = groupJobsBy();

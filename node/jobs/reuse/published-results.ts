@@ -17,9 +17,9 @@ import {
   hasWithheldJob,
   isHistoryPublished,
   isWhollyPublished,
-  JOBS_BY_BOTH,
   JOBS_BY_COMMAND,
   JOBS_BY_DATA,
+  JOBS_BY_FINGERPRINT,
   JOBS_BY_TOOL,
   type JobInAccount,
   listCandidates,
@@ -178,13 +178,13 @@ export class PublishedResults {
   private async search(view: AccountView, history: string, wanted: WantedResult): Promise<PublishedResult | string> {
     const like = { history, tool: wanted.job.tool, fingerprint: wanted.fingerprint };
     // Only the first group can have a match. The others give the most similar job, to explain why there is none.
-    for (const group of [JOBS_BY_BOTH, JOBS_BY_DATA, JOBS_BY_COMMAND, JOBS_BY_TOOL]) {
+    for (const group of [JOBS_BY_FINGERPRINT, JOBS_BY_DATA, JOBS_BY_COMMAND, JOBS_BY_TOOL]) {
       let reason: string | undefined;
       for await (const candidate of listCandidates(view, group, like)) {
         const verdict = await this.judge(candidate, wanted);
         if (typeof verdict !== 'string') return verdict;
         reason ??= `Its job ${candidate.job.id} ${verdict}.`;
-        if (group !== JOBS_BY_BOTH) break;
+        if (group !== JOBS_BY_FINGERPRINT) break;
       }
       if (reason !== undefined) return reason;
     }
