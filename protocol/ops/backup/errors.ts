@@ -135,7 +135,7 @@ export const backupErrors = defineErrors('backup', {
   'bad-recipient': {
     kind: 'bad-request',
     say: 'The value of --recipient is not a public age key of the X25519 type.',
-    mend: 'Pass the 62 characters, starting with age1, that `age-keygen -y KEYFILE` prints. AGE-SECRET-KEY-… is the private key: if you passed that, create a new one.',
+    mend: 'Pass the 62 characters, starting with age1, that `age-keygen -y KEYFILE` prints. AGE-SECRET-KEY-… is the private key: if you passed that, use a new key, but keep the old one for existing backups.',
   },
   'bad-identity': {
     kind: 'bad-request',
