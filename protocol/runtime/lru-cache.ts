@@ -1,6 +1,11 @@
 /** A least-recently-used cache with a maximum number of entries. */
 export class LruCache<K, V> {
   private readonly entries = new Map<K, V>();
+  /**
+   * Is shared by consecutive evictions, because a new iterator first walks over the slots of all earlier ones. Any other
+   * removal drops it, since an iterator that stands still retains every table that the map has replaced.
+   */
+  private oldestKeys: Iterator<K> | undefined;
 
   constructor(private readonly max: number) {}
 
@@ -15,16 +20,15 @@ export class LruCache<K, V> {
   }
 
   set(key: K, value: V): void {
-    this.entries.delete(key);
+    this.delete(key);
     this.entries.set(key, value);
-    for (const oldest of this.entries.keys()) {
-      if (this.entries.size <= this.max) break;
-      this.entries.delete(oldest);
-    }
+    if (this.entries.size <= this.max) return;
+    this.oldestKeys ??= this.entries.keys();
+    this.entries.delete(this.oldestKeys.next().value);
   }
 
   delete(key: K): void {
-    this.entries.delete(key);
+    if (this.entries.delete(key)) this.oldestKeys = undefined;
   }
 
   /** Returns the cached value, or creates and caches it. Nothing is cached if the factory throws. */
