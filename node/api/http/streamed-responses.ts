@@ -78,8 +78,12 @@ async function serializeInChunks(
       if (pending.length === 0 || total >= PEEK_BATCH_STEPS_MAX) break;
       await slices.pause();
     }
-    if (pending.length > 0) await loadPeeks(pending);
-    return { text: parts.join(''), isLast: piece.done };
+    if (pending.length === 0) return { text: parts.join(''), isLast: piece.done };
+    await loadPeeks(pending);
+    // The parts were gathered over several turns, and only now become text.
+    const texts: string[] = [];
+    await slices.each(parts, (part) => texts.push(String(part)));
+    return { text: texts.join(''), isLast: piece.done };
   };
   const first = await nextSlice();
   if (first.isLast) return first.text;

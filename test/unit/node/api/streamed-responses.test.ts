@@ -13,6 +13,7 @@ import {
 import { installJsonStreaming } from '../../../../node/api/http/streamed-responses.js';
 import { PEEK_BATCH_SIZE, type PeekRequest } from '../../../../node/data/datasets/peeks.js';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
+import { ITERATIONS_PER_EVENT_LOOP_YIELD } from '../../../../protocol/runtime/event-loop-yielder.js';
 
 const numbers = (length: number) => Array.from({ length }, (_, index) => index);
 
@@ -65,6 +66,18 @@ describe('a streamed response', () => {
     const { url, loadPeeks } = await serve(() => numbers(count).map(pending));
     expect(await (await fetch(url)).json()).toEqual(numbers(count).map((n) => ({ object: { peek: `<${n}>` } })));
     expect(loadPeeks.mock.calls.length).toBeLessThanOrEqual(Math.ceil(count / PEEK_BATCH_SIZE));
+  });
+
+  it('yields to other requests while it renders a batch of peeks', async () => {
+    let inThisTurn = 0;
+    const render = () => {
+      if (inThisTurn === 0) setImmediate(() => (inThisTurn = 0));
+      return String(++inThisTurn);
+    };
+    const pending = () => ({ peek: new PendingPeek({} as PeekRequest, render) });
+    const { url } = await serve(() => new LazyJsonList(numbers(PEEK_BATCH_SIZE), pending));
+    const items = (await (await fetch(url)).json()) as { peek: string }[];
+    expect(Math.max(...items.map(({ peek }) => Number(peek)))).toBe(ITERATIONS_PER_EVENT_LOOP_YIELD);
   });
 
   it('equals the output of JSON.stringify, and has a Content-Length if it fits in one batch', async () => {
