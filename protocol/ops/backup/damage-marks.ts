@@ -3,9 +3,9 @@
  * the target, because `verify` needs no data folder and may run on another machine.
  */
 import { existsSync } from 'node:fs';
-import { readdir, rm, writeFile } from 'node:fs/promises';
+import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { BackupTarget } from './target.js';
+import { type BackupTarget, listSnapshotIds } from './target.js';
 
 type Target = Pick<BackupTarget, 'file'>;
 
@@ -17,9 +17,9 @@ export function hasDamageMark(target: Target, id: number): boolean {
 
 /** Returns false if the target cannot be read. */
 export async function isNewestSnapshotMarked(targetPath: string): Promise<boolean> {
-  const names = await readdir(join(targetPath, 'snapshots')).catch((): string[] => []);
-  const newest = names.reduce((max, name) => Math.max(max, Number(/^(\d+)\.json$/.exec(name)?.[1] ?? 0)), 0);
-  return names.includes(`${newest}.damaged`);
+  const target: Target = { file: (...parts) => join(targetPath, ...parts) };
+  const newest = (await listSnapshotIds(target).catch(() => [])).at(-1);
+  return newest !== undefined && hasDamageMark(target, newest);
 }
 
 /** Does nothing on a read-only target. */

@@ -197,13 +197,8 @@ export class BackupTarget {
     return this.writer.scratch();
   }
 
-  /** Lists the snapshot ids, oldest first. */
-  async ids(): Promise<number[]> {
-    const names = await readdirOrEmpty(this.file('snapshots'));
-    return names
-      .flatMap((name) => /^([1-9]\d{0,14})\.json$/.exec(name)?.[1] ?? [])
-      .map(Number)
-      .sort((a, b) => a - b);
+  ids(): Promise<number[]> {
+    return listSnapshotIds(this);
   }
 
   /**
@@ -384,6 +379,15 @@ function infoOf(target: string, kind: DataFolderKind): Promise<BackupTargetOwner
 }
 
 /** Lists a folder's entries, or none if the folder does not exist. */
+/** Lists the snapshot ids, oldest first. */
+export async function listSnapshotIds(target: Pick<BackupTarget, 'file'>): Promise<number[]> {
+  const names = await readdirOrEmpty(target.file('snapshots'));
+  return names
+    .flatMap((name) => /^([1-9]\d{0,14})\.json$/.exec(name)?.[1] ?? [])
+    .map(Number)
+    .sort((a, b) => a - b);
+}
+
 export function readdirOrEmpty(folder: string): Promise<string[]> {
   return readdir(folder).catch((error: unknown) => {
     if (getErrnoCode(error) === 'ENOENT') return [];
