@@ -7,7 +7,7 @@ import type { StandbyStatus } from '../../coordinator/standby/status.js';
 import { formatStandbyStatus, getStandbyWarnings } from '../../coordinator/standby/status.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
-import { checkBackupEncryption } from './backup.js';
+import { checkBackupDamage, checkBackupEncryption } from './backup.js';
 import {
   createDoctorFailure,
   createDoctorOkResult,
@@ -64,6 +64,7 @@ export async function createCoordinatorDoctorChecks(
     certificate: () => status && checkCertificate(status.networkUrl),
     key: () => checkIdentityKey(folder),
     'backup encryption': () => checkBackupEncryption(folder),
+    'backup damage': () => checkBackupDamage(folder.path),
     repository: () =>
       status && (problem ? createDoctorFailure(problem, remedy) : createDoctorOkResult('The repository accepts data.')),
     nodes: () =>

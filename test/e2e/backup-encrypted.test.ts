@@ -134,6 +134,17 @@ it('a coordinator is restored with a key from standard input', async () => {
   expect(await readAllStoreRows(restored)).toEqual(Object.fromEntries(rows));
 });
 
+it("a coordinator's doctor reports the damage that a verification has found", async () => {
+  const [folder, target] = [at('examined'), at('of-examined')];
+  await run('galaxy-coordinator', ['init', '--network', 'trial', '--data', folder]);
+  await addRows(folder, 1);
+  await run('galaxy-coordinator', ['backup', target, '--data', folder]);
+  rmSync(join(target, 'pieces'), { recursive: true });
+  expect((await runProgramToExit('galaxy-coordinator', ['backup', 'verify', target])).code).toBe(1);
+  const { stdout } = await runProgramToExit('galaxy-coordinator', ['doctor', '--data', folder, '--json']);
+  expect(stdout).toContain(`${target} has failed a verification`);
+});
+
 it("0.4.0's backup is restored and continued, and 0.4.0 rejects only the incremental snapshots", async () => {
   const [folder, target] = [at('old'), at('of-old')];
   const old = { packageFolder: ensureReleaseBuilt('0.4.0') };

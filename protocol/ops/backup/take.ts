@@ -94,7 +94,7 @@ export async function takeBackup(deps: BackupDeps, options: BackupOptions): Prom
     const key = options.unencrypted ? undefined : new BackupEncryption(deps, folder.path).key;
     target = await BackupTarget.prepare(deps, options.target, folder.info, key);
     await target.take('write');
-    const notes = hideFromJobs(folder, target);
+    const notes = rememberTarget(folder, target);
     const result = await withSource(deps, target, options);
     result.notes.push(...notes);
     if (!target.isEncrypted && !(await target.isPrivate())) {
@@ -115,14 +115,15 @@ export async function takeBackup(deps: BackupDeps, options: BackupOptions): Prom
 }
 
 /**
- * Records the backup target's path, before any secret key is copied there, so that the node hides it from jobs. A
- * failure only returns a warning, because a full or read-only data folder must still be backed up.
+ * Records the backup target's path, before any secret key is copied there, so that a node hides it from jobs, and
+ * `doctor` finds it. A failure is at most a warning, because a full or read-only data folder must still be backed up.
  */
-function hideFromJobs(folder: BackupOptions['folder'], target: BackupTarget): string[] {
+function rememberTarget(folder: BackupOptions['folder'], target: BackupTarget): string[] {
   try {
-    if (folder.info.kind === 'node') recordBackupTarget(folder.path, target.path);
+    recordBackupTarget(folder.path, target.path);
     return [];
   } catch (error) {
+    if (folder.info.kind !== 'node') return [];
     return [`Add ${target.path} to jobs.hidden, because the node could not record it: ${describeError(error)}`];
   }
 }
