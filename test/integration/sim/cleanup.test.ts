@@ -265,9 +265,15 @@ describe('expire-unused', () => {
     const { scene, home, history, dataset, call, command, pass, see, stateOf } = await setUp(1);
     const stranger = await createTimedSimApiClient(scene, await scene.user('bea', home));
     const { id: other } = await call('POST', '/api/histories', { name: 'other' });
+    await call('PUT', `/api/datasets/${dataset}`, { datatype: 'wig' });
+    const viewer = { dataset_id: dataset, app_name: 'igv_wig', link_name: 'local_default' };
+    const { resource } = await call('POST', '/api/display_applications/create_link', viewer);
+    const viewed = new URL(String(new URL(String(resource)).searchParams.get('file'))).pathname;
     await command('set', RULES);
     const inputs = { input1: { src: 'hda', id: dataset } };
     for (const use of [
+      async () => expect((await stranger(home, 'GET', viewed)).status).toBe(200),
+      () => call('GET', `/api/drs_download/hda-${dataset}`),
       () => call('GET', `/api/datasets/${dataset}/display?to_ext=txt`),
       () => call('POST', `/api/histories/${other}/contents`, { source: 'hda', content: dataset }),
       () => call('POST', '/api/tools', { tool_id: 'cat1', history_id: other, inputs }),
