@@ -378,7 +378,6 @@ function infoOf(target: string, kind: DataFolderKind): Promise<BackupTargetOwner
   return readOwnerFile(target, kind).catch((error: unknown) => Promise.reject(toBackupTargetError(target, error)));
 }
 
-/** Lists a folder's entries, or none if the folder does not exist. */
 /** Lists the snapshot ids, oldest first. */
 export async function listSnapshotIds(target: Pick<BackupTarget, 'file'>): Promise<number[]> {
   const names = await readdirOrEmpty(target.file('snapshots'));
@@ -388,6 +387,7 @@ export async function listSnapshotIds(target: Pick<BackupTarget, 'file'>): Promi
     .sort((a, b) => a - b);
 }
 
+/** Lists a folder's entries, or none if the folder does not exist. */
 export function readdirOrEmpty(folder: string): Promise<string[]> {
   return readdir(folder).catch((error: unknown) => {
     if (getErrnoCode(error) === 'ENOENT') return [];
