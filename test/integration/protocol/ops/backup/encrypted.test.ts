@@ -45,6 +45,15 @@ async function createSite(options?: Parameters<BackupFixture['start']>[0]) {
   return { site, key, server, blobs: await Promise.all(SIZES.map((size) => server.put('file', size))) };
 }
 
+/** Returns a site whose backups all have the same pieces: its store is closed, and no file counts as just changed. */
+async function createSettledSite() {
+  const { site, key, server, blobs } = await createSite();
+  await server.stop();
+  const { clock } = site.deps;
+  site.deps.clock = { ...clock, now: () => clock.now() + 10_000 };
+  return { site, key, blobs };
+}
+
 async function expectRestored(site: BackupFixture, blobs: string[]) {
   await site.restore();
   const restored = await RunningBackupSource.on(site.restored);
@@ -145,10 +154,7 @@ describe('an encrypted backup', () => {
 
 describe('damage to an encrypted target', () => {
   it('is found in every object without the private key, and the next backup repairs it', async () => {
-    const { site, key, server, blobs } = await createSite();
-    await server.stop();
-    const { clock } = site.deps;
-    site.deps.clock = { ...clock, now: () => clock.now() + 10_000 };
+    const { site, key, blobs } = await createSettledSite();
     await site.backup();
     for (const [index, file] of site.listObjects().entries()) {
       if (index % 2 === 0) flipByte(file);
@@ -189,7 +195,7 @@ describe('damage to an encrypted target', () => {
   });
 
   it('is shown by the list and by doctor after a verification, until it is repaired', async () => {
-    const { site, key } = await createSite();
+    const { site, key } = await createSettledSite();
     await site.backup();
     const list = async () => formatSnapshotList(await site.with('read', (target) => listSnapshots(target, [1]))).join();
     rmSync(join(site.target, 'pieces'), { recursive: true });
