@@ -21,6 +21,8 @@ export interface ReplicationBandwidthLimits {
 export class ReplicationRateLimiter {
   /** Whether `drain --now` overrides all bandwidth limits and hours. */
   isUrgent = false;
+  /** Whether the node is handing its data over before it stops. */
+  isStopping = false;
   private all: ThroughputLimiter | undefined;
   private repairsOut: ThroughputLimiter | undefined;
   private busy: ThroughputLimiter | undefined;
