@@ -28,7 +28,7 @@ import type { NodeHttpUrlsAndActivity } from './site.js';
 export function createReplication(
   core: NodeCore,
   uploadsLeft: () => JobManager['uploadsLeft'],
-  missingFiles?: () => NodeFeatureServices['missingFiles'],
+  missingFiles: () => NodeFeatureServices['missingFiles'],
 ) {
   const { options, live, lifecycle, store, log, blobs, neighbours } = core;
   const { clock, logger } = core.runtime;

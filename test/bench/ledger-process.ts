@@ -3,7 +3,6 @@
  * repository and one of 50 nodes. `measure FOLDER COUNT` starts the ledger and replicator on it and prints the
  * measurements.
  */
-import { omitGuards } from '../support/omitted-guards.js';
 import '../../protocol/runtime/polyfill.js';
 import { BlobReplicator } from '../../node/network/replication/blob-replicator.js';
 import {
@@ -16,6 +15,7 @@ import { systemClock, yieldToEventLoop } from '../../protocol/runtime/clock.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
 import { openStore } from '../../protocol/runtime/store/store.js';
+import { openBlobGuards } from '../support/placement-guards.js';
 import type { LedgerMeasurements } from './bench-ledger.js';
 
 const NODES = 50;
@@ -73,7 +73,7 @@ async function measure(): Promise<LedgerMeasurements> {
   const never = () => Promise.reject(new Error('no transfer is expected'));
   const replicator = new BlobReplicator(
     {
-      ...omitGuards('blobRules', 'isAsked'),
+      ...(await openBlobGuards()),
       blobs: { has: () => true },
       ledger,
       lane: { send: never, have: never, fetch: never },

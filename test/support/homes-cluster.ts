@@ -33,6 +33,7 @@ import { NodeKey } from '../../protocol/trust/identity.js';
 import { issueLease } from '../../protocol/trust/lease.js';
 import { omitGuards } from './omitted-guards.js';
 import { isNeverErased, OPEN_BLOB_ACCESS, OPEN_LOG_GUARDS } from './open-guards.js';
+import { openBlobGuards, openDurabilityGuards, openPlacementGuards } from './placement-guards.js';
 
 export const HOMES_TEST_ACCOUNT_ID = '00000000000000a1';
 export const HOMES_TEST_HISTORY_ID = '00000000000000b1';
@@ -184,8 +185,9 @@ export class TestNode implements ReplicaHolderList {
     await serveAccountLogProtocol({ host, log, store, clock, logger, storeId, policy });
     const access = OPEN_BLOB_ACCESS;
     await serveBlobs({ host, blobs, access, clock, log: logger }, { storeId });
+    const guards = await openPlacementGuards(store, key.peerId);
     this.lanes = new ReplicationTransport({
-      ...omitGuards('placement'),
+      placement: () => ({ ...guards, exchange: { tell: async () => {} } }),
       mayStore: async () => undefined,
       host,
       accountLog: log,
@@ -200,7 +202,7 @@ export class TestNode implements ReplicaHolderList {
     const { ledger, lanes, leases } = this;
     const replication = new ReplicationDurabilityTracker(
       {
-        ...omitGuards('placement', 'sharesFolder', 'uploadsLeft'),
+        ...(await openDurabilityGuards()),
         log,
         ledger,
         holders: this,
@@ -215,12 +217,13 @@ export class TestNode implements ReplicaHolderList {
     );
     const placement = { domain: this.name, maySendTo: null };
     const deps = { ledger, holders: this, clock, random, logger };
+    const separate = guards.createSeparateLogs({ ...deps, log, leases, lane: lanes });
     this.logReplicator = new AccountLogReplicator(
-      { ...omitGuards('separate'), ...deps, log, leases, lane: lanes },
+      { ...deps, separate, log, leases, lane: lanes },
       { ...placement, peerId: key.peerId, partners: 2, paused: false },
     );
     this.blobReplicator = new BlobReplicator(
-      { ...omitGuards('blobRules', 'isAsked'), ...deps, blobs, lane: lanes },
+      { ...(await openBlobGuards()), ...deps, blobs, lane: lanes },
       { ...placement, copies: 2, pushDeadlineMs: WAIT_MS, paused: false },
     );
     this.homes = new AccountHomeManager({

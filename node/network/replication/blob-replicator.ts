@@ -9,12 +9,15 @@
  */
 import type { BlobId, BlobStore } from '../../../protocol/blobs/blob.js';
 import type { BlobPlacementRule, BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
+import type { DataPlacementPolicy } from '../../../protocol/placement/policy.js';
+import type { SignedDataPlacementRules } from '../../../protocol/placement/rules.js';
 import { type Clock, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import { BlobReplicationBacklog, type UnderReplicatedBlob, type UnderReplicatedBlobGroupToScan } from './backlog.js';
 import { MissingBlobHolderFinder } from './blob-finder.js';
 import type { FailureDomainLookup } from './holder-sets.js';
@@ -31,6 +34,7 @@ import { getConfirmedHolders, type ReplicationLedger } from './ledger.js';
 import { chooseHolders, type ReplicaPlacementRequest } from './placement.js';
 import { BlobPushScheduler } from './pushes.js';
 import { type ReplicationBandwidthLimits, ReplicationRateLimiter } from './rate-limiter.js';
+import { BLOB_REPLICATOR_DEFAULTS } from './released-defaults.js';
 import {
   type BlobReplicationNeed,
   type BlobReplicationNeedInputs,
@@ -89,6 +93,25 @@ interface Track {
   pushes: BlobPushScheduler;
 }
 
+export interface BlobReplicatorDeps {
+  blobs: Pick<BlobStore, 'has'>;
+  ledger: ReplicationLedger;
+  lane: BlobTransferChannel;
+  holders: ReplicaHolderList;
+  blobRules: Pick<BlobPlacementRules, 'of'> & {
+    policy: Pick<DataPlacementPolicy, 'isUnused' | 'hasLocalOnly'> & {
+      rules: Pick<SignedDataPlacementRules, 'onChange'>;
+    };
+  };
+  /** Whether users are currently sending requests to this node. */
+  isAsked: () => boolean;
+  /** Called with a blob that could not be fetched. */
+  onMissed?: (blob: BlobId) => void;
+  clock: Clock;
+  random: Random;
+  logger: Logger;
+}
+
 export class BlobReplicator implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
@@ -110,37 +133,21 @@ export class BlobReplicator implements LifecycleService {
   /** Whether full replication is allowed now: within the replication hours, or in an urgent drain. */
   private isOpen = true;
   private isLeaving = false;
+  private readonly deps: BlobReplicatorDeps;
 
   constructor(
-    private readonly deps: {
-      blobs: Pick<BlobStore, 'has'>;
-      ledger: ReplicationLedger;
-      lane: BlobTransferChannel;
-      holders: ReplicaHolderList;
-      /** Programs written against 0.2.0 may omit it. */
-      blobRules: Pick<BlobPlacementRules, 'of' | 'policy'>;
-      /** Whether users are currently sending requests to this node. Programs written against 0.2.0 may omit it. */
-      isAsked: () => boolean;
-      /** Called with a blob that could not be fetched. */
-      onMissed?: (blob: BlobId) => void;
-      clock: Clock;
-      random: Random;
-      logger: Logger;
-    },
+    deps: BlobReplicatorDeps,
     private readonly options: BlobReplicatorOptions & { paused: boolean },
   ) {
+    this.deps = withDefaults(deps, BLOB_REPLICATOR_DEFAULTS);
     this.paused = options.paused;
     this.copies = options.copies;
-    this.background = new BackgroundTasks({ log: deps.logger });
-    this.wakeup = new WakeupSignal(deps.clock);
-    this.allowance = new ReplicationRateLimiter(
-      deps.clock,
-      options,
-      () => !this.isLeaving && (deps.isAsked?.() ?? false),
-    );
+    this.background = new BackgroundTasks({ log: this.deps.logger });
+    this.wakeup = new WakeupSignal(this.deps.clock);
+    this.allowance = new ReplicationRateLimiter(this.deps.clock, options, () => !this.isLeaving && this.deps.isAsked());
     this.finder = new MissingBlobHolderFinder(
       {
-        ...deps,
+        ...this.deps,
         background: this.background,
         allowance: this.allowance,
         isWanted: async (blob) => (await this.lackingCopies([blob])).length > 0,
@@ -161,9 +168,8 @@ export class BlobReplicator implements LifecycleService {
         this.changed(blobs);
       }),
       this.deps.holders.onChange(() => this.holdersChanged()),
+      this.deps.blobRules.policy.rules.onChange(() => this.optionsChanged()),
     );
-    const rules = this.deps.blobRules?.policy.rules;
-    if (rules) this.releases.push(rules.onChange(() => this.optionsChanged()));
     this.background.repeat('replicate blobs', {
       clock: this.deps.clock,
       wakeup: this.wakeup,
@@ -376,10 +382,10 @@ export class BlobReplicator implements LifecycleService {
     });
     if (track === undefined) return true;
     const found = await track.backlog.next(BLOBS_PER_ROUND);
-    const rules = await this.deps.blobRules?.of(found.map(({ blob }) => blob));
+    const rules = await this.deps.blobRules.of(found.map(({ blob }) => blob));
     const common = this.round();
     for (const one of found) {
-      const round = applyRule(common, rules?.get(one.blob));
+      const round = applyRule(common, rules.get(one.blob));
       const need = getBlobReplicationNeed(one, round);
       if (!needsMoreCopiesNow(need) || finder.isAsking(one.blob)) continue;
       const right = need.is === 'repair' ? this.repairs : usual;
@@ -430,14 +436,15 @@ export class BlobReplicator implements LifecycleService {
 
   private setsToScan(isRepair: boolean): UnderReplicatedBlobGroupToScan[] {
     const round = this.round();
+    const { policy } = this.deps.blobRules;
     return this.deps.ledger.lacking(round.copies, round.domainOf).flatMap((set) => {
       const need = getBlobReplicationNeed(set, round);
       if (!needsMoreCopiesNow(need) || (need.is === 'repair') !== isRepair) return [];
-      // Ignore the `maySendTo` allow list: the data owners' institutions are exempt from it, and the owners of this
+      // Placement rules exempt the data owners' institutions from the `maySendTo` allow list, and the owners of this
       // group of blobs are unknown.
-      const request = { ...this.request('', need), ...(this.deps.blobRules && { maySendTo: null }) };
-      const canBeTaken = () =>
-        this.deps.blobRules?.policy.hasLocalOnly || chooseHolders(request, round.serving).chosen.length > 0;
+      const request = this.request('', need);
+      if (!policy.isUnused) request.maySendTo = null;
+      const canBeTaken = () => policy.hasLocalOnly || chooseHolders(request, round.serving).chosen.length > 0;
       return [{ ...set, canBeTaken }];
     });
   }
@@ -468,8 +475,8 @@ export class BlobReplicator implements LifecycleService {
     };
     // Apply placement rules, because copies of a local-only blob outside its institution do not count. Otherwise the
     // blob would be dequeued and immediately queued again.
-    const rules = await this.deps.blobRules?.of(blobs.filter((blob) => !isWanted(blob)));
-    return blobs.filter((blob) => isWanted(blob, rules?.get(blob)));
+    const rules = await this.deps.blobRules.of(blobs.filter((blob) => !isWanted(blob)));
+    return blobs.filter((blob) => isWanted(blob, rules.get(blob)));
   }
 
   private round(): Round {

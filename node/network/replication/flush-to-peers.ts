@@ -7,8 +7,10 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import { isHolderReachable, type ReplicaHolderList } from './holders.js';
 import type { ReplicationLedger } from './ledger.js';
+import { FLUSH_DEFAULTS } from './released-defaults.js';
 import type { ReplicationDurabilityTracker } from './replication.js';
 
 export interface WaitUntilPeersHoldAllDataDeps {
@@ -19,7 +21,7 @@ export interface WaitUntilPeersHoldAllDataDeps {
   /** Whether no holder accepts any of the remaining files. */
   isStuck: () => boolean;
   /** Counts the unreplicated changes that no holder is allowed to store. */
-  unplaceable?: () => number;
+  unplaceable: () => number;
   clock: Clock;
   logger: Logger;
 }
@@ -39,13 +41,13 @@ export async function waitUntilPeersHoldAllData(
     onLeft?: (left: ReturnType<ReplicationDurabilityTracker['onlyHere']>) => void;
   },
 ): Promise<boolean> {
-  const { replication, ledger, holders, clock, logger } = deps;
+  const { replication, ledger, holders, unplaceable, clock, logger } = withDefaults(deps, FLUSH_DEFAULTS);
   const limit = startDeadline(clock, waitMs, signal);
   const wakeup = new WakeupSignal(clock);
   const releases = [ledger.onChange(() => wakeup.wake()), holders.onChange(() => wakeup.wake())];
   const canProgress = ({ changes }: { changes: number }) =>
     !deps.isPaused() &&
-    (changes > (deps.unplaceable?.() ?? 0) || !deps.isStuck()) &&
+    (changes > unplaceable() || !deps.isStuck()) &&
     holders.list().some((holder) => holder.serving && isHolderReachable(holder));
   try {
     let left = replication.onlyHere();

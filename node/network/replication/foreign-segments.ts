@@ -10,8 +10,10 @@ import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/l
 import { parseSegmentKey } from '../../../protocol/log/namespaces.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
+import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import type { SingleAccountLogPushChannel } from './holders.js';
 import type { ReplicationLedger } from './ledger.js';
+import { INHERITED_LOG_DEFAULTS, LEDGER_DEFAULTS } from './released-defaults.js';
 
 /** Timeout for sending one account's log, which can be very long. */
 const OFFER_MS = 10 * 60_000;
@@ -22,11 +24,10 @@ const CONCURRENT_ACCOUNTS_MAX = 16;
 export interface InheritedAccountLogReplicatorDeps {
   log: Pick<AccountLog, 'census' | 'vector' | 'writers'>;
   leases: AccountLogWriteLeaseSource;
-  ledger: Pick<ReplicationLedger, 'foreignConfirmation' | 'confirmForeign' | 'safeForeignEntries'> &
-    Partial<Pick<ReplicationLedger, 'isRestored'>>;
-  lane: SingleAccountLogPushChannel;
-  /** Whether placement rules forbid sending the account to the peer. Programs written against 0.2.0 may omit it. */
-  withholds: (account: string, peer: string) => Promise<boolean> | undefined;
+  ledger: Pick<ReplicationLedger, 'foreignConfirmation' | 'confirmForeign' | 'safeForeignEntries' | 'isRestored'>;
+  lane: Pick<SingleAccountLogPushChannel, 'offerAccount'>;
+  /** Whether placement rules forbid sending the account to the peer. */
+  withholds: (account: string, peer: string) => Promise<boolean>;
   clock: Clock;
 }
 
@@ -45,8 +46,11 @@ export class InheritedAccountLogReplicator {
   private changes = 0;
   /** Whether the entries written by other nodes have been counted for all accounts since startup. */
   private isCounted = false;
+  private readonly deps: InheritedAccountLogReplicatorDeps;
 
-  constructor(private readonly deps: InheritedAccountLogReplicatorDeps) {}
+  constructor(deps: InheritedAccountLogReplicatorDeps) {
+    this.deps = { ...withDefaults(deps, INHERITED_LOG_DEFAULTS), ledger: withDefaults(deps.ledger, LEDGER_DEFAULTS) };
+  }
 
   /**
    * Schedules an account's entries from other nodes to be recounted and sent to the log partners, after the account was
@@ -160,7 +164,7 @@ export class InheritedAccountLogReplicator {
     const { ledger, lane, clock } = this.deps;
     const summary = await this.describe(account);
     if (summary === undefined || ledger.foreignConfirmation(account, peer) === summary.digest) return;
-    if (await this.deps.withholds?.(account, peer)) return;
+    if (await this.deps.withholds(account, peer)) return;
     const { storeId } = await runWithTimeout(clock, OFFER_MS, signal, (limit) =>
       lane.offerAccount(peer, account, limit),
     );
@@ -173,7 +177,7 @@ export class InheritedAccountLogReplicator {
    */
   private async ownWriters(): Promise<Set<string>> {
     const { log, ledger } = this.deps;
-    return new Set((await log.writers()).map(({ writer }) => writer).filter((writer) => !ledger.isRestored?.(writer)));
+    return new Set((await log.writers()).map(({ writer }) => writer).filter((writer) => !ledger.isRestored(writer)));
   }
 
   /** Returns a digest and an entry count of the account's segments from other nodes, or undefined if there are none. */

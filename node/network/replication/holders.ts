@@ -195,8 +195,8 @@ export interface AccountLogBatchPushChannel {
 export interface SingleAccountLogPushChannel {
   /** Sends a holder the entries of the account that it lacks, and resolves after its fsync. */
   offerAccount(peer: string, account: string, signal: AbortSignal): Promise<AccountLogSendResult>;
-  /** Fetches the entries of the account that only the holder has. Programs written against 0.4.0 may omit it. */
-  pull?(peer: string, account: string, signal: AbortSignal): Promise<number>;
+  /** Fetches the entries of the account that only the holder has. */
+  pull(peer: string, account: string, signal: AbortSignal): Promise<number>;
 }
 
 export interface BlobPushResult {

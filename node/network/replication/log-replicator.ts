@@ -17,6 +17,7 @@ import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import type { SupervisedLoop } from '../../../protocol/runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
 import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import type { RestrictedAccountLogReplicator } from '../placement/separate-logs.js';
@@ -35,6 +36,7 @@ import type { ReplicationLedger } from './ledger.js';
 import { LogPartnerPacer } from './log-pacing.js';
 import { AccountLogReplicaPeerProgress } from './partner-progress.js';
 import { chooseHolders, chooseSameInstitutionHolders } from './placement.js';
+import { createLogReplicatorDefaults, LOG_LANE_DEFAULTS } from './released-defaults.js';
 import { RollbackRecovery } from './rollback-recovery.js';
 import type { AccountLogReplicaPeer, LogReplicationProgressSource } from './second-holder.js';
 
@@ -74,6 +76,31 @@ interface Worker {
   isSibling: boolean;
 }
 
+export interface AccountLogReplicatorDeps {
+  log: AccountLog;
+  ledger: ReplicationLedger;
+  leases: Pick<HeldAccountLeases, 'current' | 'onChange'>;
+  lane: AccountLogBatchPushChannel & SingleAccountLogPushChannel;
+  separate: Pick<
+    RestrictedAccountLogReplicator,
+    | 'has'
+    | 'isOutsideJournal'
+    | 'withholds'
+    | 'without'
+    | 'mayFollow'
+    | 'isSafe'
+    | 'atRisk'
+    | 'areAt'
+    | 'progress'
+    | 'onRulesChange'
+    | 'onProgress'
+  >;
+  holders: ReplicaHolderList;
+  clock: Clock;
+  random: Random;
+  logger: Logger;
+}
+
 export class AccountLogReplicator implements LogReplicationProgressSource, LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly workers = new Map<string, Worker>();
@@ -90,37 +117,29 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
    * new partners must then respond before they count.
    */
   private isCutOff = false;
+  private readonly deps: AccountLogReplicatorDeps;
 
   constructor(
-    private readonly deps: {
-      log: AccountLog;
-      ledger: ReplicationLedger;
-      leases: Pick<HeldAccountLeases, 'current' | 'onChange'>;
-      lane: AccountLogBatchPushChannel & SingleAccountLogPushChannel;
-      /** Programs written against 0.2.0 may omit it. */
-      separate: RestrictedAccountLogReplicator;
-      holders: ReplicaHolderList;
-      clock: Clock;
-      random: Random;
-      logger: Logger;
-    },
+    deps: AccountLogReplicatorDeps,
     private readonly options: AccountLogReplicatorOptions,
   ) {
-    this.background = new BackgroundTasks({ log: deps.logger });
+    this.deps = withDefaults(deps, createLogReplicatorDefaults(deps.log));
+    this.background = new BackgroundTasks({ log: this.deps.logger });
     this.paused = options.paused;
-    const { separate, leases } = deps;
+    const { separate, leases } = this.deps;
     this.foreign = new InheritedAccountLogReplicator({
-      ...deps,
-      leases: { current: (account) => (separate?.has(account) ? undefined : leases.current(account)) },
-      withholds: (account, peer) => separate?.withholds(account, peer),
+      ...this.deps,
+      leases: { current: (account) => (separate.has(account) ? undefined : leases.current(account)) },
+      withholds: (account, peer) => separate.withholds(account, peer),
     });
-    const log = separate?.without((account) => separate.isOutsideJournal(account)) ?? deps.log;
+    const log = separate.without((account) => separate.isOutsideJournal(account));
     this.pushes = new AccountLogPushCache({ log, partners: () => this.workers.size });
     const onRecovered = (account: string) => this.onForeignEntries(account);
-    this.rollback = new RollbackRecovery({ ...deps, background: this.background, onRecovered });
-    this.toCount = new WakeupSignal(deps.clock);
+    const lane = withDefaults(deps.lane, LOG_LANE_DEFAULTS);
+    this.rollback = new RollbackRecovery({ ...this.deps, lane, background: this.background, onRecovered });
+    this.toCount = new WakeupSignal(this.deps.clock);
     this.deferring = new LegacyPeerLogReplicationChannel({
-      ...deps,
+      ...this.deps,
       background: this.background,
       onResumed: (peer) => this.wake(peer),
     });
@@ -131,7 +150,7 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
       this.deps.log.onApplied(({ account, own, entries }) => {
         if (!own) return this.onForeignEntries(account);
         // Placement rules may exclude the quickest partner.
-        const canWait = isJobProgress(entries) && !this.deps.separate?.has(account);
+        const canWait = isJobProgress(entries) && !this.deps.separate.has(account);
         for (const { journal, pacer } of this.workers.values()) {
           if (canWait) pacer.noteProgress(isLocalJobStart(entries));
           else pacer.hurry();
@@ -149,13 +168,9 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
         this.foreign.forget(holder);
         this.wake(holder);
       }),
+      this.deps.separate.onRulesChange(() => this.assign()),
+      this.deps.separate.onProgress(() => this.progressed.tell()),
     );
-    const { separate } = this.deps;
-    if (separate)
-      this.releases.push(
-        separate.onRulesChange(() => this.assign()),
-        separate.onProgress(() => this.progressed.tell()),
-      );
     this.startCounting();
     this.assign();
   }
@@ -179,16 +194,16 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
    * `copies` other failure domains have.
    */
   foreignAtRisk(copies: number, domainOf: (peer: string) => string | undefined): number {
-    return this.foreign.atRisk(copies, domainOf) + (this.deps.separate?.atRisk(copies, domainOf) ?? 0);
+    return this.foreign.atRisk(copies, domainOf) + this.deps.separate.atRisk(copies, domainOf);
   }
 
   isForeignSafe(account: string, copies: number, domainOf: (peer: string) => string | undefined): boolean {
     const { separate } = this.deps;
-    return (separate?.has(account) ? separate : this.foreign).isSafe(account, copies, domainOf);
+    return (separate.has(account) ? separate : this.foreign).isSafe(account, copies, domainOf);
   }
 
   hasForeign(peer: string): boolean {
-    return this.foreign.areAt(peer) && (this.deps.separate?.areAt(peer) ?? true);
+    return this.foreign.areAt(peer) && this.deps.separate.areAt(peer);
   }
 
   partners(): string[] {
@@ -215,7 +230,7 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
 
   progressOf(account: string, partners: readonly AccountLogReplicaPeer[]): readonly AccountLogReplicaPeer[] {
     const { separate, holders } = this.deps;
-    if (!separate?.has(account)) return partners;
+    if (!separate.has(account)) return partners;
     // Placement rules never withhold a journalled account from the repository, so the repository's confirmed journal
     // position also counts for this account.
     const isRepository = ({ peer }: AccountLogReplicaPeer) => findHolder(holders, peer)?.kind === 'repository';
@@ -278,7 +293,7 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
   /** Chooses the log partners again, after the holders or the options have changed. */
   assign(): void {
     if (this.workers.size > 0) this.isCutOff = [...this.workers.values()].every(({ progress }) => progress.isLost);
-    const holders = this.deps.holders.list().filter(({ peer }) => this.deps.separate?.mayFollow(peer) ?? true);
+    const holders = this.deps.holders.list().filter(({ peer }) => this.deps.separate.mayFollow(peer));
     const repositories = holders.filter((holder) => holder.kind === 'repository' && isHolderReachable(holder));
     const { chosen } = chooseHolders(
       {
@@ -446,8 +461,7 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
 
   /** Sends a push without the entries that placement rules forbid the peer to hold. */
   private async pushAllowed(peer: string, push: AccountLogPushBatch, last: number, width: number, signal: AbortSignal) {
-    const { separate, log } = this.deps;
-    if (separate === undefined) return this.push(peer, push, log, last, signal);
+    const { separate } = this.deps;
     const rebuild = async (source: JournalSource) => {
       const rebuilt = await buildNextAccountLogPush(source, push.writer, push.after, width);
       if (rebuilt === undefined) throw new Error('an account was erased while the journal was read');

@@ -14,6 +14,7 @@ import { type Clock, yieldToEventLoop } from '../../../protocol/runtime/clock.js
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import type { FailureDomainLookup } from './holder-sets.js';
 import {
   createInstitutionFailureDomainLookup,
@@ -28,6 +29,7 @@ import {
   type SafeAndAtRiskBlobTotals,
 } from './ledger.js';
 import type { MissingFileTracker } from './missing-files.js';
+import { DURABILITY_DEFAULTS } from './released-defaults.js';
 
 export { getReferencedBlobs };
 
@@ -65,42 +67,45 @@ const BLOBS_PER_TRACK = 5000;
 /** Delay before retrying to track blobs after a failure, which is usually a full disk. */
 const RETRY_MS = 2000;
 
+export interface ReplicationDurabilityTrackerDeps {
+  log: AccountLog;
+  ledger: ReplicationLedger;
+  holders: ReplicaHolderList;
+  blobs: { size(blob: BlobId): number | undefined };
+  clock: Clock;
+  logger: Logger;
+  paused: () => boolean;
+  placement: Pick<DataPlacementPolicy, 'hasLocalOnly' | 'isLocalOnly'>;
+  /** Whether a node's files are in this node's shared folder. */
+  sharesFolder: (peer: string) => boolean;
+  /** Counts the at-risk entries that other nodes wrote for accounts whose home is this node. */
+  foreignAtRisk: (copies: number, domainOf: FailureDomainLookup) => number;
+  isForeignSafe: (account: string, copies: number, domainOf: FailureDomainLookup) => boolean;
+  /**
+   * Counts the data that only this node has and no entry refers to yet: accepted uploads, and undelivered job
+   * results.
+   */
+  uploadsLeft: () => number;
+  missingFiles: () => Pick<MissingFileTracker, 'isLost' | 'countLost'>;
+  /** Counts local-only data apart. */
+  separateLocalOnly: (status: ReplicationStatus) => ReplicationStatus;
+}
+
 export class ReplicationDurabilityTracker implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   /** The last position of each of this node's journals, by writer. Updated before the write's response is sent. */
   private readonly ownLast = new Map<string, number>();
   private last: { status: ReplicationStatus; atMs: number } | undefined;
+  private readonly deps: ReplicationDurabilityTrackerDeps;
 
   constructor(
-    private readonly deps: {
-      log: AccountLog;
-      ledger: ReplicationLedger;
-      holders: ReplicaHolderList;
-      blobs: { size(blob: BlobId): number | undefined };
-      clock: Clock;
-      logger: Logger;
-      paused: () => boolean;
-      /** Programs written against 0.2.0 may omit it. */
-      placement: Pick<DataPlacementPolicy, 'hasLocalOnly' | 'isLocalOnly'>;
-      /** Whether a node's files are in this node's shared folder. Programs written against 0.2.0 may omit it. */
-      sharesFolder: (peer: string) => boolean;
-      /** Counts the at-risk entries that other nodes wrote for accounts whose home is this node. */
-      foreignAtRisk: (copies: number, domainOf: FailureDomainLookup) => number;
-      isForeignSafe: (account: string, copies: number, domainOf: FailureDomainLookup) => boolean;
-      /**
-       * Counts the data that only this node has and no entry refers to yet: accepted uploads, and undelivered job
-       * results. Programs written against 0.2.0 may omit it.
-       */
-      uploadsLeft: () => number;
-      missingFiles?: () => Pick<MissingFileTracker, 'isLost' | 'countLost'>;
-      /** Counts local-only data apart. */
-      separateLocalOnly?: (status: ReplicationStatus) => ReplicationStatus;
-    },
+    deps: ReplicationDurabilityTrackerDeps,
     private readonly options: { copies: number },
   ) {
-    this.background = new BackgroundTasks({ log: deps.logger });
-    this.wakeup = new WakeupSignal(deps.clock);
+    this.deps = withDefaults(deps, DURABILITY_DEFAULTS);
+    this.background = new BackgroundTasks({ log: this.deps.logger });
+    this.wakeup = new WakeupSignal(this.deps.clock);
   }
 
   async start(): Promise<void> {
@@ -155,14 +160,14 @@ export class ReplicationDurabilityTracker implements LifecycleService {
   status(): ReplicationStatus {
     const { copies } = this.options;
     const count = this.countFor(copies);
-    count.atRisk.blobs += this.deps.uploadsLeft?.() ?? 0;
+    count.atRisk.blobs += this.deps.uploadsLeft();
     return { ...count, lost: this.countLost(), copies, paused: this.deps.paused() };
   }
 
   /** Returns the status as it is shown, with the local-only data that cannot get more copies counted apart. */
   shownStatus(): ReplicationStatus {
     const all = this.status();
-    const status = (this.deps.placement?.hasLocalOnly && this.deps.separateLocalOnly?.(all)) || all;
+    const status = this.deps.placement.hasLocalOnly ? this.deps.separateLocalOnly(all) : all;
     this.last = { status, atMs: this.deps.clock.monotonic() };
     return status;
   }
@@ -194,7 +199,7 @@ export class ReplicationDurabilityTracker implements LifecycleService {
   }
 
   private countLost(): { objects: number; bytes: number } {
-    return this.deps.missingFiles?.().countLost() ?? { objects: 0, bytes: 0 };
+    return this.deps.missingFiles().countLost();
   }
 
   /**
@@ -207,7 +212,7 @@ export class ReplicationDurabilityTracker implements LifecycleService {
       createServingFailureDomainLookup(holders),
       createInstitutionFailureDomainLookup(holders),
     ];
-    return placement?.hasLocalOnly ? (peer) => outside(peer) ?? inside(peer) : outside;
+    return placement.hasLocalOnly ? (peer) => outside(peer) ?? inside(peer) : outside;
   }
 
   private countFor(copies: number): SafeAndAtRiskBlobTotals & { logAtRisk: number } {
@@ -235,8 +240,8 @@ export class ReplicationDurabilityTracker implements LifecycleService {
     const content = getDatasetContent(view, dataset);
     const copies = this.options.copies;
     if (content === undefined) return { state: 'accepted', holders: [], copies };
-    const missing = this.deps.missingFiles?.();
-    if (!dataset.purged && content.files.some(({ blob }) => missing?.isLost(blob)))
+    const missing = this.deps.missingFiles();
+    if (!dataset.purged && content.files.some(({ blob }) => missing.isLost(blob)))
       return { state: 'lost', holders: [], copies };
     const domainOf = createServingFailureDomainLookup(this.deps.holders);
     const found = await this.deps.ledger.find(content.files.map(({ blob }) => blob));
@@ -261,10 +266,10 @@ export class ReplicationDurabilityTracker implements LifecycleService {
   private isFileSafe(tracked: BlobTrackedForReplication): boolean {
     const domainOf = this.blobDomains();
     if (getConfirmedFailureDomains(tracked, domainOf).size < this.options.copies) return false;
-    if (!this.deps.placement?.hasLocalOnly) return true;
+    if (!this.deps.placement.hasLocalOnly) return true;
     // Copies in the shared folder are links to one file, and are lost with the machine that serves it.
     const inside = createInstitutionFailureDomainLookup(this.deps.holders);
-    const isLink = (peer: string) => inside(peer) !== undefined && this.deps.sharesFolder?.(peer);
+    const isLink = (peer: string) => inside(peer) !== undefined && this.deps.sharesFolder(peer);
     return tracked.confirmations.some(({ peer }) => domainOf(peer) !== undefined && !isLink(peer));
   }
 
@@ -276,7 +281,7 @@ export class ReplicationDurabilityTracker implements LifecycleService {
     const { log, ledger, isForeignSafe } = this.deps;
     const { copies } = this.options;
     if (!isForeignSafe(account, copies, domainOf)) return false;
-    if (this.deps.placement?.isLocalOnly(account)) return true;
+    if (this.deps.placement.isLocalOnly(account)) return true;
     const current = log.writtenBy(applied);
     const needed = new Map(this.ownLast).set(current.writer, current.position);
     return [...needed].every(([writer, position]) => ledger.safeLogPosition(writer, copies, domainOf) >= position);

@@ -2,10 +2,12 @@
  * Invalidates the confirmations of holders that were restored from a backup, so that their copies are replaced. A
  * restored holder has a new store id, which the coordinator announces to all members.
  */
-import { type Clock, systemClock } from '../../../protocol/runtime/clock.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import type { ReplicationLedger } from './ledger.js';
+import { RESTORE_DETECTOR_DEFAULTS } from './released-defaults.js';
 
 export interface HolderBackupRestoreDetectorDeps {
   holders: {
@@ -19,14 +21,15 @@ export interface HolderBackupRestoreDetectorDeps {
 
 export class HolderBackupRestoreDetector implements LifecycleService {
   private readonly background: BackgroundTasks;
+  private readonly deps: HolderBackupRestoreDetectorDeps;
 
-  constructor(private readonly deps: HolderBackupRestoreDetectorDeps) {
-    this.background = new BackgroundTasks({ log: deps.log });
+  constructor(deps: HolderBackupRestoreDetectorDeps) {
+    this.deps = withDefaults(deps, RESTORE_DETECTOR_DEFAULTS);
+    this.background = new BackgroundTasks({ log: this.deps.log });
   }
 
   async start(): Promise<void> {
-    // Programs written against 0.2.0 omit `clock`.
-    const { holders, ledger, clock = systemClock } = this.deps;
+    const { holders, ledger, clock } = this.deps;
     let hasChanged = false;
     this.background.repeat('invalidate confirmations of restored holders', {
       clock,

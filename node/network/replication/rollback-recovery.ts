@@ -67,7 +67,7 @@ export class RollbackRecovery {
     let isComplete = true;
     for (const account of accounts) {
       try {
-        await lane.pull?.(peer, account, signal);
+        await lane.pull(peer, account, signal);
       } catch (error) {
         // A partner that may not have the account has none of its entries.
         if (isDomainError(error, 'placement/forbidden')) continue;

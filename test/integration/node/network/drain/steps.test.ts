@@ -80,6 +80,7 @@ import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryNetwork } from '../../../../support/memory-streams.js';
 import { omitGuards } from '../../../../support/omitted-guards.js';
 import { isNeverErased } from '../../../../support/open-guards.js';
+import { openBlobGuards } from '../../../../support/placement-guards.js';
 
 function context(
   clock: ManualClock,
@@ -834,7 +835,7 @@ describe('replication in a drain', () => {
     const blobs = { has: () => true } as Partial<BlobStore> as BlobStore;
     const replicator = new BlobReplicator(
       {
-        ...omitGuards('blobRules', 'isAsked'),
+        ...(await openBlobGuards()),
         blobs,
         ledger,
         lane: {

@@ -10,7 +10,7 @@ import {
 } from '../../../../fixtures/node/network/drain/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
-import { omitGuards } from '../../../../support/omitted-guards.js';
+import { openBlobGuards } from '../../../../support/placement-guards.js';
 import { FakeHolder, FakeHolders, FakeReplicationTransport } from './fake-transport.js';
 
 async function createFixture(
@@ -27,7 +27,7 @@ async function createFixture(
   const here = new Set<string>();
   const replicator = new BlobReplicator(
     {
-      ...omitGuards('blobRules', 'isAsked'),
+      ...(await openBlobGuards()),
       blobs: { has: (blob) => here.has(blob) },
       ledger,
       lane: lanes,
@@ -319,7 +319,7 @@ describe('the blobs of an adopted account', () => {
     for (const peer of ['repo', 'b']) holders.of(peer).blobs.add('far');
     const replicator = new BlobReplicator(
       {
-        ...omitGuards('blobRules', 'isAsked'),
+        ...(await openBlobGuards()),
         blobs: { has: () => false },
         ledger,
         lane: lanes,

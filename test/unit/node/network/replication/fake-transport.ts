@@ -132,6 +132,11 @@ export class FakeReplicationTransport
     return { storeId: holder.storeId, entries: 1 };
   }
 
+  async pull(peer: string, _account: string, signal: AbortSignal): Promise<number> {
+    await this.reach(peer, signal);
+    return 0;
+  }
+
   private async reach(peer: string, signal: AbortSignal): Promise<FakeHolder> {
     const holder = this.holders.of(peer);
     if (holder.hold) {

@@ -27,6 +27,7 @@ function createFixture() {
         holders,
         isPaused: () => state.isPaused,
         isStuck: () => state.isStuck,
+        unplaceable: () => 0,
         clock,
         logger,
       },

@@ -9,7 +9,7 @@ import { silentLogger as logger } from '../../../../../protocol/runtime/logging/
 import { advanceClockUntil, constantRandom as random } from '../../../../fixtures/node/network/drain/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
-import { omitGuards } from '../../../../support/omitted-guards.js';
+import { openBlobGuards } from '../../../../support/placement-guards.js';
 import { FakeHolder, FakeHolders, FakeReplicationTransport } from './fake-transport.js';
 
 const HOUR_MS = 3_600_000;
@@ -85,7 +85,7 @@ describe('holder audits', () => {
   it('detect blobs that a holder has lost, which are then replicated again', async () => {
     const { start, until, ...deps } = await createFixture({ ab: ['x', 'y'] });
     const replicator = new BlobReplicator(
-      { ...omitGuards('blobRules', 'isAsked'), ...deps, blobs: { has: () => true }, random },
+      { ...(await openBlobGuards()), ...deps, blobs: { has: () => true }, random },
       { copies: 2, maySendTo: null, pushDeadlineMs: DAY_MS, paused: false },
     );
     await replicator.start();

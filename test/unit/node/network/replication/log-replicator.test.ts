@@ -26,7 +26,7 @@ import {
 } from '../../../../fixtures/protocol/log/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
-import { omitGuards } from '../../../../support/omitted-guards.js';
+import { openPlacementGuards } from '../../../../support/placement-guards.js';
 import { FakeHolder, FakeHolders, FakeReplicationTransport } from './fake-transport.js';
 
 afterEach(removeTestLogs);
@@ -52,10 +52,11 @@ async function createFixture(
       return () => homeChanged.delete(listener);
     },
   };
+  const { createSeparateLogs } = await openPlacementGuards(store);
   const make = () =>
     new AccountLogReplicator(
       {
-        ...omitGuards('separate'),
+        separate: createSeparateLogs({ log: mine.log, leases, lane: lanes, holders, clock }),
         log: mine.log,
         ledger,
         leases,

@@ -13,7 +13,7 @@ import { silentLogger as logger } from '../../../../../protocol/runtime/logging/
 import { advanceClockUntil, constantRandom as random } from '../../../../fixtures/node/network/drain/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
-import { omitGuards } from '../../../../support/omitted-guards.js';
+import { openBlobGuards } from '../../../../support/placement-guards.js';
 import { FakeHolder, FakeHolders, FakeReplicationTransport } from './fake-transport.js';
 
 const running: { stop(): Promise<void> }[] = [];
@@ -36,7 +36,7 @@ async function createFixture() {
   const holders = new HolderAbsenceMonitor({ peers, clock, log: logger }, { graceMs: 60_000 });
   const lane = new FakeReplicationTransport(all);
   const replicator = new BlobReplicator(
-    { ...omitGuards('blobRules', 'isAsked'), blobs: { has: () => true }, ledger, lane, holders, clock, random, logger },
+    { ...(await openBlobGuards()), blobs: { has: () => true }, ledger, lane, holders, clock, random, logger },
     { copies: 2, maySendTo: null, pushDeadlineMs: 1e8, paused: false },
   );
   for (const part of [holders, replicator]) await part.start();

@@ -8,7 +8,7 @@ import { silentLogger as logger } from '../../../../../protocol/runtime/logging/
 import { advanceClockUntil, constantRandom as random } from '../../../../fixtures/node/network/drain/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
-import { omitGuards } from '../../../../support/omitted-guards.js';
+import { openBlobGuards } from '../../../../support/placement-guards.js';
 import { FakeHolder, FakeHolders, FakeReplicationTransport } from './fake-transport.js';
 
 const MINUTE_MS = 60_000;
@@ -47,7 +47,17 @@ async function createFixture(
   const blobs = { has: (blob: string) => !blob.startsWith('far') || lane.fetched.includes(blob) };
   const users = { areAsking: true };
   const replicator = new BlobReplicator(
-    { ...omitGuards('blobRules'), blobs, ledger, lane, holders, clock, random, logger, isAsked: () => users.areAsking },
+    {
+      ...(await openBlobGuards()),
+      blobs,
+      ledger,
+      lane,
+      holders,
+      clock,
+      random,
+      logger,
+      isAsked: () => users.areAsking,
+    },
     { copies: 2, maySendTo: null, pushDeadlineMs: 1e8, paused: false, repairBytesPerSecond: 1000, ...options },
   );
   for (const part of [holders, replicator]) await part.start();

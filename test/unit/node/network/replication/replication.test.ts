@@ -22,7 +22,7 @@ import {
 } from '../../../../fixtures/protocol/log/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
-import { omitGuards } from '../../../../support/omitted-guards.js';
+import { openDurabilityGuards } from '../../../../support/placement-guards.js';
 import { FakeHolder, FakeHolders } from './fake-transport.js';
 
 afterEach(removeTestLogs);
@@ -49,10 +49,11 @@ async function createFixture() {
   await ledger.start();
   const holders = new FakeHolders([new FakeHolder('repo', 'repository', 'repository'), new FakeHolder('b')]);
   const foreign = { atRisk: 3, isSafe: true, uploadsLeft: 0 };
+  const guards = await openDurabilityGuards();
   const make = (tracked = ledger, log = mine.log) =>
     new ReplicationDurabilityTracker(
       {
-        ...omitGuards('placement', 'sharesFolder'),
+        ...guards,
         log,
         ledger: tracked,
         holders,

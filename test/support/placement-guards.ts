@@ -1,0 +1,54 @@
+/** The real placement guards, as a node has them in a network in which no rule has been signed yet. */
+
+import { DrainIncomingDataGate } from '../../node/network/drain/gate.js';
+import {
+  RestrictedAccountLogReplicator,
+  type RestrictedAccountLogReplicatorDeps,
+} from '../../node/network/placement/separate-logs.js';
+import { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
+import { DataPlacementPolicy } from '../../protocol/placement/policy.js';
+import { SignedDataPlacementRules } from '../../protocol/placement/rules.js';
+import { silentLogger } from '../../protocol/runtime/logging/logger.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
+import { MemoryStore } from './memory-store.js';
+
+/** A test that signs rules passes the account log's store, from which the owners of blobs are read. */
+export async function openPlacementGuards(store: KeyValueStore = new MemoryStore(), self = 'me') {
+  const rules = await SignedDataPlacementRules.open(store);
+  const policy = new DataPlacementPolicy({ self, rules, store, isErased: () => false, originOf: undefined });
+  const blobRules = new BlobPlacementRules({ policy, store, askOwners: undefined, producersOf: undefined });
+  const createSeparateLogs = (
+    deps: Pick<RestrictedAccountLogReplicatorDeps, 'log' | 'leases' | 'lane' | 'holders' | 'clock'>,
+  ) =>
+    new RestrictedAccountLogReplicator(
+      {
+        ...deps,
+        policy,
+        store,
+        storeOf: () => undefined,
+        isPaused: () => false,
+        gate: new DrainIncomingDataGate(),
+        logger: silentLogger,
+      },
+      { partners: 2, maySendTo: null },
+    );
+  return { policy, blobRules, createSeparateLogs };
+}
+
+/** The guards of a `BlobReplicator` on a node without requests from users. */
+export async function openBlobGuards() {
+  const { blobRules } = await openPlacementGuards();
+  return { blobRules, isAsked: () => false };
+}
+
+/** The guards of a `ReplicationDurabilityTracker` on a node without a shared folder, pending uploads or lost files. */
+export async function openDurabilityGuards() {
+  const { policy } = await openPlacementGuards();
+  return {
+    placement: policy,
+    sharesFolder: () => false,
+    uploadsLeft: () => 0,
+    missingFiles: () => ({ isLost: () => false, countLost: () => ({ objects: 0, bytes: 0 }) }),
+    separateLocalOnly: <Status>(status: Status) => status,
+  };
+}
