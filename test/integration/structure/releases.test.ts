@@ -50,7 +50,8 @@ it('the earlier releases are recorded in full', () => {
   expect(sizes('0.2.0')).toEqual([1421, 100, 131, 504]);
   expect(sizes('0.3.0')).toEqual([11, 123, 159, 529]);
   expect(sizes('0.4.0')).toEqual([11, 157, 180, 555]);
-  expect(RECORDED_RELEASES).toEqual(expect.arrayContaining(['0.1.0', '0.2.0', '0.3.0', '0.4.0']));
+  expect(sizes('0.5.0')).toEqual([11, 179, 187, 566]);
+  expect(RECORDED_RELEASES).toEqual(expect.arrayContaining(['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0']));
 });
 
 it('the comparison reports lost subjects and names, and allows new ones', () => {

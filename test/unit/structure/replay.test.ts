@@ -222,24 +222,14 @@ it.each([
   ['0.2.0', { served: 573, onlyRefused: 81, notRequested: 34 }],
   ['0.3.0', { served: 591, onlyRefused: 94, notRequested: 35 }],
   ['0.4.0', { served: 621, onlyRefused: 106, notRequested: 29 }],
+  ['0.5.0', { served: 630, onlyRefused: 109, notRequested: 29 }],
 ])('the requests of version %s cover its routes: %o', (release, expected) => {
   const coverage = Object.entries(computeRouteCoverage(release, readRecordedExchanges(release)));
   expect(Object.fromEntries(coverage.map(([kind, routes]) => [kind, routes.length]))).toEqual(expected);
 });
 
 /** Bundled tools that no release has yet. The next release records their cases. */
-const UNRELEASED_TOOLS: string[] = [
-  'Extract_features1',
-  'bed2gff1',
-  'bed_to_bigBed',
-  'createInterval',
-  'gene2exon1',
-  'gff_filter_by_attribute',
-  'gff_filter_by_feature_count',
-  'gtf_filter_by_attribute_values_list',
-  'secure_hash_message_digest',
-  'wiggle2simple1',
-];
+const UNRELEASED_TOOLS: string[] = [];
 
 it('every bundled tool has a case, and a recorded run that the node accepted', () => {
   const cases = parseToolCases(readProjectFile('test/data/tool-cases.txt')).map(({ toolId }) => toolId);
