@@ -5,3 +5,8 @@
 export function omitGuards<Key extends string>(..._keys: Key[]): Record<Key, never> {
   return {} as Record<Key, never>;
 }
+
+/** Keeps only the keys that a release had, so that a key which is added later is omitted too. */
+export function pickReleased<T extends object>(current: T, keys: readonly (keyof T)[]): T {
+  return Object.fromEntries(keys.map((key) => [key, current[key]])) as T;
+}

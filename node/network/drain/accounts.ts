@@ -9,6 +9,7 @@ import { countVectorEntries } from '../../../protocol/log/segment.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import {
   type AccountHandoverUploadHooks,
   type AccountLogSealControl,
@@ -18,13 +19,13 @@ import {
 import { runDrainStepOrReannounce } from './announce.js';
 import { drainErrors } from './errors.js';
 import type { CoordinatorDrainApi } from './handover.js';
+import { ACCOUNTS_STEP_DEFAULTS, HANDOVER_DEFAULTS, JOB_CONTROL_DEFAULTS } from './released-defaults.js';
 import {
   getDrainStepDeadline,
   type NodeDrainStep,
   type NodeDrainStepContext,
   type NodeDrainStepResult,
 } from './step.js';
-import type { DrainJobControl } from './uploads.js';
 
 export interface AccountsDrainStepDeps {
   log: Pick<AccountLog, 'accounts' | 'vector'>;
@@ -34,13 +35,10 @@ export interface AccountsDrainStepDeps {
   handover: Pick<CoordinatorDrainApi, 'prepare' | 'rehome' | 'reachable'>;
   /** Lists the accounts that the directory assigns to this node, including any that this node does not know of. */
   assigned: () => AsyncIterable<string>;
-  /**
-   * Closes the failed-over accounts that this node serves as a temporary home. Programs written against 0.2.0 may omit
-   * it.
-   */
+  /** Closes the failed-over accounts that this node serves as a temporary home. */
   closeGuests: (signal: AbortSignal) => Promise<void>;
-  jobs?: Pick<DrainJobControl, 'accountsWithQueuedJobs'>;
-  clock?: Clock;
+  jobs: { accountsWithQueuedJobs(): ReadonlySet<string> };
+  clock: Clock;
   logger: Logger;
 }
 
@@ -53,12 +51,19 @@ export class AccountsDrainStep implements NodeDrainStep {
    */
   private readonly locals = new Set<string>();
   private copiesEndMs: number | undefined;
+  private readonly deps: AccountsDrainStepDeps;
+  private readonly handover: AccountsDrainStepDeps['handover'];
+  private readonly jobs: AccountsDrainStepDeps['jobs'];
 
   constructor(
-    private readonly deps: AccountsDrainStepDeps,
+    deps: AccountsDrainStepDeps,
     /** `logCopiesMs` is how long after the step's start handovers still wait for long logs to be copied. */
     private readonly options = { logCopiesMs: 0 },
-  ) {}
+  ) {
+    this.deps = withDefaults(deps, ACCOUNTS_STEP_DEFAULTS);
+    this.handover = withDefaults(deps.handover, HANDOVER_DEFAULTS);
+    this.jobs = withDefaults(this.deps.jobs, JOB_CONTROL_DEFAULTS);
+  }
 
   run(context: NodeDrainStepContext): Promise<NodeDrainStepResult> {
     return runDrainStepOrReannounce(async () => {
@@ -84,7 +89,7 @@ export class AccountsDrainStep implements NodeDrainStep {
    */
   async handOver(context: NodeDrainStepContext): Promise<void> {
     const { signal, report } = context;
-    await this.deps.closeGuests?.(signal);
+    await this.deps.closeGuests(signal);
     const waiting = await this.listHomedAccounts();
     let left = waiting.length;
     report({ objects: left });
@@ -133,7 +138,7 @@ export class AccountsDrainStep implements NodeDrainStep {
    * while it has no queued job, because this node starts no more jobs.
    */
   private async *inHandOverOrder(accounts: readonly string[], context: NodeDrainStepContext): AsyncGenerator<string> {
-    const { log, jobs } = this.deps;
+    const { log } = this.deps;
     const long = new Set<string>();
     for (const account of accounts) {
       // An unreadable log must not stop the other accounts. Its own handover reports the error.
@@ -143,7 +148,7 @@ export class AccountsDrainStep implements NodeDrainStep {
     }
     for (const account of long) {
       do {
-        for (const busy of jobs?.accountsWithQueuedJobs?.() ?? []) if (long.delete(busy)) yield busy;
+        for (const busy of this.jobs.accountsWithQueuedJobs()) if (long.delete(busy)) yield busy;
       } while (long.has(account) && (await this.isLogBeingCopied(account, context)));
       if (long.delete(account)) yield account;
     }
@@ -151,11 +156,11 @@ export class AccountsDrainStep implements NodeDrainStep {
 
   /** Has the account's next home copy its log, and waits briefly. Returns whether to wait again. */
   private async isLogBeingCopied(account: string, { signal, since, now }: NodeDrainStepContext): Promise<boolean> {
-    const { handover, clock, logger } = this.deps;
-    if (now || !clock) return false;
+    const { clock, logger } = this.deps;
+    if (now) return false;
     this.copiesEndMs ??= getDrainStepDeadline(clock, since, this.options.logCopiesMs);
     try {
-      return clock.monotonic() < this.copiesEndMs && (await handover.prepare?.(account, signal)) === false;
+      return clock.monotonic() < this.copiesEndMs && !(await this.handover.prepare(account, signal));
     } catch (error) {
       signal.throwIfAborted();
       // An older coordinator lacks the call. The handover itself reports any other cause.
@@ -165,12 +170,12 @@ export class AccountsDrainStep implements NodeDrainStep {
   }
 
   private async handOverOne(account: string, signal: AbortSignal): Promise<void> {
-    const { handover, logger } = this.deps;
+    const { logger } = this.deps;
     // Check the coordinator connection before blocking the account's writes, so that the user is not locked out for a
     // call that cannot succeed.
-    if (!handover.reachable()) throw drainErrors('away');
+    if (!this.handover.reachable()) throw drainErrors('away');
     try {
-      const rehome = (id: string, limit: AbortSignal) => handover.rehome(id, limit);
+      const rehome = (id: string, limit: AbortSignal) => this.handover.rehome(id, limit);
       const { home, epoch, reasons } = await handOverAccount(this.deps, account, rehome, signal);
       logger.info({ account, home, epoch, reasons }, 'an account was handed over');
     } catch (error) {

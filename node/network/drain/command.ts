@@ -7,11 +7,13 @@ import { z } from 'zod';
 import type { ControlCommandHandler } from '../../../protocol/runtime/control.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
+import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import { formatUnreplicatedBundles } from './bundles.js';
 import type { DrainOutcome, NodeDrainService } from './drain.js';
 import { drainErrors } from './errors.js';
 import { formatDrainDryRunReport } from './plan.js';
 import type { DrainProcedure } from './procedure.js';
+import { OWN_PROCEDURE_DEFAULTS } from './released-defaults.js';
 import { formatUnderReplicatedData } from './report.js';
 
 export interface DrainCommandResponse extends Record<string, unknown> {
@@ -45,7 +47,8 @@ export function createDrainCommandHandler({
     const { dryRun, abandon, now, cancel } = data;
     if (now && cancel) throw drainErrors('bad-arguments', { reason: '--now and --cancel cannot be used together' });
     const acceptCopies = data.acceptCopies ?? undefined;
-    const leaving = current();
+    const procedure = current();
+    const leaving = procedure && withDefaults(procedure, OWN_PROCEDURE_DEFAULTS);
     if (leaving === undefined) {
       if (cancel) throw drainErrors('not-draining');
       if (!dryRun) drain.endAlone();
@@ -67,8 +70,8 @@ export function createDrainCommandHandler({
     }
     if (dryRun) {
       const plan = await leaving.plan(acceptCopies, signal, now);
-      plan.unserved = await leaving.unserved?.(signal);
-      plan.bundles = (await leaving.bundles?.preview(signal)) ?? [];
+      plan.unserved = await leaving.unserved(signal);
+      plan.bundles = await leaving.bundles.preview(signal);
       return { text: formatDrainDryRunReport(plan), safe: plan.possible, plan };
     }
     const outcome = drain.outcome(signal);
@@ -95,7 +98,7 @@ async function toResponse(
   leaving: DrainProcedure,
   receiptPath: string,
 ): Promise<DrainCommandResponse> {
-  const bundlesNotTaken = leaving.bundles?.notTaken ?? [];
+  const bundlesNotTaken = leaving.bundles.notTaken;
   switch (outcome.is) {
     case 'drained':
       return {

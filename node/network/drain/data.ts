@@ -11,13 +11,13 @@
  */
 
 import type { BlobId, BlobRef, BlobStore, DamagedBlob } from '../../../protocol/blobs/blob.js';
-import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { formatBytes, pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import {
   type BlobTransferChannel,
   createServingFailureDomainLookup,
@@ -36,7 +36,8 @@ import { CopyBacklog } from './copy-backlog.js';
 import { createCopyDemandLookup } from './copy-demand.js';
 import type { UnderReplicatedDataSummary, UnderReplicatedDrainItem } from './handover.js';
 import { QUERY_BATCH_SIZE, queryHolders } from './holder-query.js';
-import { explainTooFewAllowedHolders, explainUnreachableHolders } from './restrictions.js';
+import { type BlobListings, completeBlobListings, OPTION_DEFAULTS, PLACEMENT_DEFAULTS } from './released-defaults.js';
+import { type DrainPlacementRules, explainTooFewAllowedHolders, explainUnreachableHolders } from './restrictions.js';
 import type { NodeDrainStep, NodeDrainStepContext, NodeDrainStepResult } from './step.js';
 
 /** The operations of the blob replicator that a drain uses. */
@@ -59,15 +60,13 @@ export interface ReplicateAllDataDrainStepDeps {
   offerAccount: (peer: string, account: string, signal: AbortSignal) => Promise<unknown>;
   holders: ReplicaHolderList;
   copies: DrainReplicationControl;
-  /** Programs written against 0.2.0 may omit it. */
-  blobRules: BlobPlacementRules;
+  blobRules: DrainPlacementRules;
   clock: Clock;
   logger: Logger;
 }
 
 export interface ReplicateAllDataDrainStepOptions {
   copies: number;
-  /** Programs written against 0.2.0 may omit it. */
   limits: ReplicationBandwidthLimits;
 }
 
@@ -98,12 +97,15 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
   isUrgent = false;
   private wanted: number;
   private pausedBefore: boolean | undefined;
+  private readonly deps: ReplicateAllDataDrainStepDeps;
+  private readonly options: ReplicateAllDataDrainStepOptions;
+  private readonly listings: BlobListings;
 
-  constructor(
-    private readonly deps: ReplicateAllDataDrainStepDeps,
-    private readonly options: ReplicateAllDataDrainStepOptions,
-  ) {
-    this.wakeup = new WakeupSignal(deps.clock);
+  constructor(deps: ReplicateAllDataDrainStepDeps, options: ReplicateAllDataDrainStepOptions) {
+    this.deps = withDefaults(deps, PLACEMENT_DEFAULTS);
+    this.options = withDefaults(options, OPTION_DEFAULTS);
+    this.listings = completeBlobListings(deps.blobs);
+    this.wakeup = new WakeupSignal(this.deps.clock);
     this.wanted = options.copies;
   }
 
@@ -205,7 +207,7 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
     const { blobs, holders, clock } = this.deps;
     for (;;) {
       const gone: DamagedBlob[] = [];
-      for await (const one of blobs.listDamaged?.(named) ?? blobs.damaged()) {
+      for await (const one of this.listings.listDamaged(named)) {
         signal.throwIfAborted();
         if (named.has(one.id)) gone.push(one);
       }
@@ -213,14 +215,14 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
       const demandOf = createCopyDemandLookup(holders, this.wanted);
       const found = new Map<BlobId, Set<string>>(gone.map(({ id }) => [id, new Set()]));
       const asked = gone.map(({ id }) => id);
-      const rules = await this.deps.blobRules?.of(asked);
+      const rules = await this.deps.blobRules.of(asked);
       for (const { peer, held } of await queryHolders(this.deps, asked, signal)) {
         for (const blob of held) {
-          const domain = demandOf(rules?.get(blob)).domainOf(peer);
+          const domain = demandOf(rules.get(blob)).domainOf(peer);
           if (domain !== undefined) found.get(blob)?.add(domain);
         }
       }
-      const lacking = gone.filter(({ id }) => (found.get(id)?.size ?? 0) < demandOf(rules?.get(id)).required);
+      const lacking = gone.filter(({ id }) => (found.get(id)?.size ?? 0) < demandOf(rules.get(id)).required);
       if (lacking.length === 0) return undefined;
       const lost = lacking.filter(({ id }) => found.get(id)?.size === 0).length;
       const isAway = lacking.some(({ id }) => blobs.folders?.isAway(id));
@@ -336,7 +338,7 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
     const { clock, offerAccount } = this.deps;
     const domains = new Set<string>();
     this.forked.delete(account);
-    const localTo = this.deps.blobRules?.ruleFor([{ account }]).localTo;
+    const localTo = this.deps.blobRules.ruleFor([{ account }]).localTo;
     const holders =
       localTo === undefined
         ? listReachableHolders(this.deps.holders)
@@ -373,14 +375,14 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
   private async lacking(blobs: readonly BlobId[]): Promise<Set<BlobId>> {
     const tracked = await this.deps.ledger.find(blobs);
     const { holders, blobRules } = this.deps;
-    const rules = await blobRules?.of(blobs);
+    const rules = await blobRules.of(blobs);
     const demandOf = createCopyDemandLookup(holders, this.wanted);
     const lacking = blobs.filter((blob) => {
       const one = tracked.get(blob);
-      const { required, domainOf } = demandOf(rules?.get(blob));
+      const { required, domainOf } = demandOf(rules.get(blob));
       return one === undefined || getConfirmedFailureDomains(one, domainOf).size < required;
     });
-    if (rules?.size && lacking.length > 0)
+    if (rules.size > 0 && lacking.length > 0)
       this.restriction = lacking
         .slice(0, LOGGED_IDS_MAX)
         .map((blob) => explainTooFewAllowedHolders(rules.get(blob), holders, this.wanted))
@@ -405,7 +407,7 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
     for (const size of lacking.values()) largest = Math.max(largest, size);
     const full = this.deps.holders.list().filter((holder) => holder.serving && holder.freeBytes < largest).length;
     if (full > 0) parts.push(`${pluralise(full, 'node')} without enough space for copies (storage.capacityBytes)`);
-    const { hours, maxBytesPerSecond } = this.isUrgent ? {} : (this.options.limits ?? {});
+    const { hours, maxBytesPerSecond } = this.isUrgent ? {} : this.options.limits;
     if (hours && !isWithinTimeWindow(hours, new Date(this.deps.clock.now()))) {
       parts.push(`additional copies are sent only during ${hours} (override with \`drain --now\`)`);
     } else if (maxBytesPerSecond)

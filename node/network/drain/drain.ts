@@ -20,12 +20,14 @@ import { runWithTimeout, startDeadline } from '../../../protocol/runtime/waiting
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import { drainErrors } from './errors.js';
 import type { UnderReplicatedDataSummary } from './handover.js';
 import { NodeDrainStateStore, type PersistedDrainState } from './journal.js';
 import type { DrainProcedure } from './procedure.js';
 import { DRAIN_BROWSER_IDLE_WAIT_MS_MAX } from './quiet.js';
 import type { DrainReceiptStore } from './receipt-file.js';
+import { DRAIN_SERVICE_DEFAULTS } from './released-defaults.js';
 import type { DrainProgress, DrainStatus } from './report.js';
 import { type DrainRunnerDeps, reapplyDrainRestrictions, runDrainSteps } from './run-steps.js';
 import { DrainProgressTracker } from './view.js';
@@ -68,10 +70,7 @@ export interface NodeDrainServiceDeps {
   /** Returns the drain's steps and planner, or undefined on a standalone node. */
   leaving: () => DrainProcedure | undefined;
   receipts: DrainReceiptStore;
-  /**
-   * Called when a drained node starts again. Awaited before the drain journal is cleared. Programs written against
-   * 0.2.0 may omit it.
-   */
+  /** Called when a drained node starts again. Awaited before the drain journal is cleared. */
   onReturn: () => Promise<void>;
   /** Resolves when no browser session polls this node any more. The drain waits at most a minute for it. */
   quiet: (signal: AbortSignal) => Promise<void>;
@@ -115,7 +114,7 @@ export class NodeDrainService implements LifecycleService {
 
   /** Creates the drain and loads its journal, so that `state` is correct from the first read. */
   static async open(deps: NodeDrainServiceDeps, options: NodeDrainServiceOptions): Promise<NodeDrainService> {
-    const drain = new NodeDrainService(deps, options);
+    const drain = new NodeDrainService(withDefaults(deps, DRAIN_SERVICE_DEFAULTS), options);
     await drain.load();
     return drain;
   }
@@ -273,7 +272,7 @@ export class NodeDrainService implements LifecycleService {
     // Any saved receipt belongs to a previous run, and does not cover data that is written from now on.
     this.deps.receipts.retire();
     if (record.phase === 'drained') {
-      await this.deps.onReturn?.();
+      await this.deps.onReturn();
       await this.journal.clear();
     } else this.current = 'draining';
   }

@@ -36,7 +36,7 @@ export interface CoordinatorDrainApi {
     signal: AbortSignal,
   ): Promise<{ copies: number; domains: number; accounts: number }>;
   /** Has the account's next home copy its log, and waits briefly. Returns whether the handover may proceed. */
-  prepare?(account: string, signal: AbortSignal): Promise<boolean>;
+  prepare(account: string, signal: AbortSignal): Promise<boolean>;
   rehome(account: string, signal: AbortSignal): Promise<AssignedHomeNode>;
   inventory(page: number, items: readonly DrainInventoryItem[], last: boolean, signal: AbortSignal): Promise<number>;
   /**

@@ -1,6 +1,5 @@
 /** Asks the holders which of a draining node's blobs they have. */
 import type { BlobId } from '../../../protocol/blobs/blob.js';
-import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -11,6 +10,7 @@ import {
   listReachableSiblings,
   type ReplicaHolderList,
 } from '../replication/holders.js';
+import type { DrainPlacementRules } from './restrictions.js';
 
 export const QUERY_BATCH_SIZE = 4096;
 const QUERY_TIMEOUT_MS = 60_000;
@@ -18,8 +18,7 @@ const QUERY_TIMEOUT_MS = 60_000;
 interface HolderQueryDeps {
   lane: Pick<BlobTransferChannel, 'have'>;
   holders: ReplicaHolderList;
-  /** Programs written against 0.2.0 may omit it. */
-  blobRules: BlobPlacementRules;
+  blobRules: DrainPlacementRules;
   clock: Clock;
   logger: Logger;
 }
@@ -40,7 +39,7 @@ export async function queryHolders(
   const responses: HolderResponse[] = [];
   if (ids.length === 0) return responses;
   const siblings = listReachableSiblings(holders);
-  const rules = siblings.length > 0 ? await blobRules?.of(ids) : undefined;
+  const rules = siblings.length > 0 ? await blobRules.of(ids) : undefined;
   const localOnly = ids.filter((id) => rules?.get(id)?.localTo !== undefined);
   const questions = [
     ...listReachableHolders(holders).map(({ peer }) => ({ peer, blobs: ids })),

@@ -14,11 +14,13 @@ import {
 } from '../../../protocol/calls/handover.js';
 import { drainAndReceiptErrors } from '../../../protocol/calls/handover-errors.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
+import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
 import { runDrainStepOrReannounce } from './announce.js';
 import { drainErrors } from './errors.js';
 import type { CoordinatorDrainApi } from './handover.js';
+import { completeBlobListings, PLACEMENT_DEFAULTS } from './released-defaults.js';
+import type { DrainPlacementRules } from './restrictions.js';
 import type { NodeDrainStep, NodeDrainStepContext, NodeDrainStepResult } from './step.js';
 
 /** Maximum JSON size of an inventory page: half the message limit, to leave space for framing. */
@@ -50,21 +52,11 @@ export async function* listDrainInventory(
       .map(([segment, { hash }]) => [segment, hash.slice(0, HASH_CHARS)]);
     yield { kind: 'account', id, bytes: 0, vector, ...(hashes.length > 0 && { hashes: Object.fromEntries(hashes) }) };
   }
-  // One listing cannot miss a blob that is found damaged meanwhile. The stores of older programs need two merged.
-  const damaged = blobs.listRecorded ? [] : [...blobs.damaged()].sort((a, b) => (a.id < b.id ? -1 : 1));
-  let next = 0;
-  for await (const { blob, size } of blobs.listRecorded?.() ?? blobs.list()) {
+  // One listing cannot miss a blob that is found damaged meanwhile.
+  for await (const { blob, size } of completeBlobListings(blobs).listRecorded()) {
     signal?.throwIfAborted();
-    for (
-      let quarantined = damaged[next];
-      quarantined !== undefined && quarantined.id <= blob;
-      quarantined = damaged[++next]
-    ) {
-      if (quarantined.id < blob) yield { kind: 'blob', id: quarantined.id, bytes: quarantined.size };
-    }
     yield { kind: 'blob', id: blob, bytes: size };
   }
-  for (const { id, size } of damaged.slice(next)) yield { kind: 'blob', id, bytes: size };
 }
 
 /** Splits inventory items into pages. Always yields a final page with `last` set, even for an empty inventory. */
@@ -98,9 +90,9 @@ export async function* paginateInventory(
  */
 async function* withPlacement(
   all: AsyncIterable<DrainInventoryItem>,
-  blobRules: BlobPlacementRules | undefined,
+  blobRules: DrainPlacementRules,
 ): AsyncIterable<DrainInventoryItem> {
-  if (blobRules === undefined || blobRules.policy.isUnused) return yield* all;
+  if (blobRules.policy.isUnused) return yield* all;
   for await (const { items } of paginateInventory(all)) {
     const rules = await blobRules.of(items.filter(({ kind }) => kind === 'blob').map(({ id }) => id));
     for (const item of items) {
@@ -111,19 +103,23 @@ async function* withPlacement(
   }
 }
 
+export interface SendInventoryDrainStepDeps extends DrainInventorySource {
+  handover: Pick<CoordinatorDrainApi, 'inventory'>;
+  blobRules: DrainPlacementRules;
+}
+
 export class SendInventoryDrainStep implements NodeDrainStep {
   readonly name = 'inventory';
   readonly say = "sending this node's data inventory to the coordinator";
   private sent: string | undefined;
+  private readonly deps: SendInventoryDrainStepDeps;
 
   constructor(
-    private readonly deps: DrainInventorySource & {
-      handover: Pick<CoordinatorDrainApi, 'inventory'>;
-      /** Programs written against 0.2.0 may omit it. */
-      blobRules: BlobPlacementRules;
-    },
+    deps: SendInventoryDrainStepDeps,
     private readonly options: { itemsMax: number } = { itemsMax: DRAIN_INVENTORY_ITEMS_MAX },
-  ) {}
+  ) {
+    this.deps = withDefaults(deps, PLACEMENT_DEFAULTS);
+  }
 
   /**
    * The Merkle root of the inventory that the coordinator has received. Undefined until it has been sent completely.

@@ -6,6 +6,8 @@
 
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
+import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
+import { JOBS_STEP_DEFAULTS } from './released-defaults.js';
 import {
   getDrainStepDeadline,
   type NodeDrainStep,
@@ -15,16 +17,25 @@ import {
 } from './step.js';
 import { DRAIN_STEP_POLL_MS, type DrainJobControl, type DrainUploadControl } from './uploads.js';
 
+export interface JobsDrainStepDeps {
+  uploads: Pick<DrainUploadControl, 'close'>;
+  jobs: DrainJobControl;
+  clock: Clock;
+}
+
 export class JobsDrainStep implements NodeDrainStep {
   readonly name = 'jobs';
   readonly say = 'waiting for running jobs to finish';
   private endMs: number | undefined;
   private readonly abandoned = new Set<string>();
+  private readonly deps: JobsDrainStepDeps;
 
   constructor(
-    private readonly deps: { uploads: Pick<DrainUploadControl, 'close'>; jobs: DrainJobControl; clock: Clock },
+    deps: JobsDrainStepDeps,
     private readonly options: { jobsMs: number },
-  ) {}
+  ) {
+    this.deps = withDefaults(deps, JOBS_STEP_DEFAULTS);
+  }
 
   async begin(): Promise<void> {
     this.deps.uploads.close('this node is leaving the network; try again in a minute, on your new home node');

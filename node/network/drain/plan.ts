@@ -9,8 +9,8 @@ import {
 } from '../../../protocol/calls/handover.js';
 import { batchBlobs } from '../../../protocol/deletion/deletion.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
-import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
 import { formatBytes, formatDuration, pluralise } from '../../../protocol/runtime/text/amounts.js';
+import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import {
   canAskHolder,
   excludeHolders,
@@ -29,7 +29,8 @@ import {
   type ReplicationTimeEstimate,
 } from './estimate.js';
 import { formatLinkedFilesSummary, type LinkedInPlaceFilesSummary } from './linked-files.js';
-import { explainUnreachableHolders, findDrainPlacementBlockers } from './restrictions.js';
+import { createLedgerDefaults, PLAN_DEFAULTS } from './released-defaults.js';
+import { type DrainPlacementRules, explainUnreachableHolders, findDrainPlacementBlockers } from './restrictions.js';
 import { type DrainToolCoverageGaps, formatDrainToolCoverageGaps } from './unserved.js';
 
 export interface BlobCountAndSize {
@@ -74,17 +75,15 @@ export interface DrainDryRunDeps {
   log: Pick<AccountLog, 'accounts'>;
   leases: AccountLogWriteLeaseSource;
   blobs: CheckedBlobSource;
-  /** Programs written against 0.4.0 may give `blob` alone. */
-  ledger: Pick<ReplicationLedger, 'find'> | Pick<ReplicationLedger, 'blob'>;
+  ledger: Pick<ReplicationLedger, 'find' | 'blob'>;
   holders: ReplicaHolderList;
-  /** Programs written against 0.2.0 may omit it. */
-  blobRules: BlobPlacementRules;
+  blobRules: DrainPlacementRules;
   jobs: { counts(): { queued: number; running: number } };
   staying: (signal?: AbortSignal) => Promise<LinkedInPlaceFilesSummary>;
   /** Names the holders that have lost files, and have not been checked since. */
   listDoubtedHolders: (signal?: AbortSignal) => Promise<string[]>;
   /** Lists what the operator should know, although it does not prevent a drain. */
-  listWarnings?: (() => string[]) | undefined;
+  listWarnings: () => string[];
   /** Returns the required copies and the available failure domains, or undefined if the coordinator is unreachable. */
   terms: () => Promise<DrainTerms | undefined>;
   /** Returns the replication rate measured since startup, if any. */
@@ -99,15 +98,16 @@ export interface DrainDryRunOptions {
 }
 
 export async function buildDrainDryRunReport(
-  deps: DrainDryRunDeps,
+  supplied: DrainDryRunDeps,
   { acceptCopies, copies: known, limits = { at: 0, isLifted: true }, deadlineMs }: DrainDryRunOptions,
   signal?: AbortSignal,
 ): Promise<DrainDryRunReport> {
+  const deps = withDefaults(supplied, PLAN_DEFAULTS);
+  const ledger = withDefaults(deps.ledger, createLedgerDefaults(deps.ledger));
   const terms = await deps.terms();
   const wanted = terms?.copies ?? known;
   const copies = Math.min(acceptCopies ?? wanted, wanted);
-  // Programs written against 0.4.0 omit it.
-  const doubted = (await deps.listDoubtedHolders?.(signal)) ?? [];
+  const doubted = await deps.listDoubtedHolders(signal);
   const demandOf = createCopyDemandLookup(deps.holders, copies);
   // The coordinator counts the holders that it can reach, but this node has to send them the data.
   const reachable = excludeHolders(deps.holders, (holder) => !isHolderReachable(holder));
@@ -120,7 +120,7 @@ export async function buildDrainDryRunReport(
   }
   const [total, unique, lacking, unknown] = [emptyTotals(), emptyTotals(), emptyTotals(), emptyTotals()];
   let toSend = 0;
-  for await (const { size, tracked, rule } of listTrackedBlobs(deps)) {
+  for await (const { size, tracked, rule } of listTrackedBlobs(deps, ledger)) {
     signal?.throwIfAborted();
     add(total, size);
     if (tracked === undefined) {
@@ -162,7 +162,7 @@ export async function buildDrainDryRunReport(
     { all: deps.log.accounts(), isHome },
     copies,
   );
-  reasons.push(...obstacles, ...(deps.listWarnings?.() ?? []));
+  reasons.push(...obstacles, ...deps.listWarnings());
   if (doubted.length > 0) reasons.push(describeDoubtedHolders(doubted));
   const needsHome = accounts.home > 0 && !deps.holders.list().some((one) => one.kind === 'node' && canAskHolder(one));
   if (needsHome) reasons.push("no other node is available as the new home of this node's accounts");
@@ -195,20 +195,12 @@ export async function buildDrainDryRunReport(
   };
 }
 
-async function* listTrackedBlobs({ blobs, ledger, blobRules }: DrainDryRunDeps) {
+async function* listTrackedBlobs({ blobs, blobRules }: DrainDryRunDeps, ledger: Pick<ReplicationLedger, 'find'>) {
   for await (const batch of batchBlobs(listCheckedBlobs(blobs))) {
-    const tracked = await findTracked(
-      ledger,
-      batch.map(({ blob }) => blob),
-    );
-    const rules = await blobRules?.of([...tracked.keys()]);
-    for (const { blob, size } of batch) yield { size, tracked: tracked.get(blob), rule: rules?.get(blob) };
+    const tracked = await ledger.find(batch.map(({ blob }) => blob));
+    const rules = await blobRules.of([...tracked.keys()]);
+    for (const { blob, size } of batch) yield { size, tracked: tracked.get(blob), rule: rules.get(blob) };
   }
-}
-
-async function findTracked(ledger: DrainDryRunDeps['ledger'], ids: string[]) {
-  if ('find' in ledger) return ledger.find(ids);
-  return new Map(await Promise.all(ids.map(async (id) => [id, await ledger.blob(id)] as const)));
 }
 
 export function describeDoubtedHolders(names: readonly string[]): string {

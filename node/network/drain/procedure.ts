@@ -5,16 +5,16 @@
  */
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
-import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
+import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import type { AccountLogSealControl } from '../homes/hand-over.js';
 import { type BlobTransferChannel, excludeOfflineHolders, type ReplicaHolderList } from '../replication/holders.js';
 import type { ReplicationLedger } from '../replication/ledger.js';
 import type { ReplicationBandwidthLimits } from '../replication/rate-limiter.js';
-import { AccountsDrainStep } from './accounts.js';
+import { AccountsDrainStep, type AccountsDrainStepDeps } from './accounts.js';
 import { NotifyCoordinatorDrainStep } from './announce.js';
 import { type ToolAndDataBundleDrainDeps, ToolAndDataBundleDrainStep } from './bundles.js';
 import { type DrainReplicationControl, ReplicateAllDataDrainStep } from './data.js';
@@ -26,6 +26,8 @@ import { JobsDrainStep } from './jobs.js';
 import { formatLinkedFilesSummary, type LinkedInPlaceFilesSummary } from './linked-files.js';
 import { buildDrainDryRunReport, type DrainDryRunReport } from './plan.js';
 import { formatDrainReceiptSummary, ObtainReceiptDrainStep, verifyOwnDrainReceipt } from './receipt.js';
+import { OPTION_DEFAULTS, PROCEDURE_DEFAULTS } from './released-defaults.js';
+import type { DrainPlacementRules } from './restrictions.js';
 import type { NodeDrainStep } from './step.js';
 import {
   AwaitUserUploadsDrainStep,
@@ -36,34 +38,29 @@ import {
 
 export interface DrainProcedureDeps {
   handover: CoordinatorDrainApi;
-  /** Programs written against 0.2.0 may omit it. */
   bundles: ToolAndDataBundleDrainDeps;
-  /** Programs written against 0.2.0 may omit it. */
   references: PendingReferenceDataDigestCount;
   gate: DrainIncomingDataGate;
   uploads: DrainUploadControl;
-  jobs: DrainJobControl & { counts(): { queued: number; running: number } };
+  jobs: DrainJobControl & AccountsDrainStepDeps['jobs'] & { counts(): { queued: number; running: number } };
   homes: AccountLogSealControl;
   log: Pick<AccountLog, 'accounts' | 'vector'>;
   leases: AccountLogWriteLeaseSource & { accounts(): string[] };
   /** Lists the accounts that the directory assigns to this node. */
   assigned: () => AsyncIterable<string>;
-  /** Programs written against 0.2.0 may omit it. */
   closeGuests: (signal: AbortSignal) => Promise<void>;
   blobs: Pick<BlobStore, 'list' | 'has' | 'damaged'>;
   ledger: DataDepsLedger;
   lane: Pick<BlobTransferChannel, 'have'>;
   offerAccount: (peer: string, account: string, signal: AbortSignal) => Promise<unknown>;
   holders: ReplicaHolderList;
-  /** Programs written against 0.2.0 may omit it. */
-  blobRules: BlobPlacementRules;
+  blobRules: DrainPlacementRules;
   /** Names the holders that have lost files, and have not been checked since. */
   listDoubtedHolders: (signal?: AbortSignal) => Promise<string[]>;
   /** Lists what else is lost with this node's data folder. */
-  listWarnings?: () => string[];
+  listWarnings: () => string[];
   /** Lists this node's linked files, which are never copied to other nodes. */
   staying: (signal?: AbortSignal) => Promise<LinkedInPlaceFilesSummary>;
-  /** Programs written against 0.2.0 may omit it. */
   unserved: DrainProcedure['unserved'];
   copies: DrainReplicationControl & { bytesPerSecond(): number | undefined };
   clock: Clock;
@@ -79,7 +76,6 @@ export interface DrainProcedureOptions {
   /** The node's boot number, which increases at every start. */
   boot: number;
   copies: number;
-  /** Programs written against 0.2.0 may omit it. */
   limits: ReplicationBandwidthLimits;
   /** Time limit of the whole drain. Steps that wait for users or jobs get a fraction of it. */
   deadlineMs: number;
@@ -88,10 +84,10 @@ export interface DrainProcedureOptions {
 /** The steps and operations that a member node provides for running its drain. */
 export interface DrainProcedure {
   readonly steps: readonly NodeDrainStep[];
-  readonly bundles?: Pick<ToolAndDataBundleDrainStep, 'preview' | 'notTaken'> | undefined;
+  readonly bundles: Pick<ToolAndDataBundleDrainStep, 'preview' | 'notTaken'>;
   cancel(signal: AbortSignal): Promise<void>;
   plan(copies: number | undefined, signal?: AbortSignal, now?: boolean): Promise<DrainDryRunReport>;
-  readonly unserved?: ((signal?: AbortSignal) => Promise<DrainDryRunReport['unserved']>) | undefined;
+  readonly unserved: (signal?: AbortSignal) => Promise<DrainDryRunReport['unserved']>;
   /** Returns a readable summary of a receipt, with notes on the files and accounts that were not handed over. */
   explain(receipt: string): Promise<string[]>;
 }
@@ -101,6 +97,13 @@ const JOBS_MS = 60 * 60_000;
 const REQUIREMENTS_TIMEOUT_MS = 10_000;
 
 export function createDrainProcedure(deps: DrainProcedureDeps, options: DrainProcedureOptions): DrainProcedure {
+  const procedure = buildProcedure(withDefaults(deps, PROCEDURE_DEFAULTS), withDefaults(options, OPTION_DEFAULTS));
+  if (deps.bundles !== undefined) return procedure;
+  // A program that predates bundles sees the steps of its release.
+  return { ...procedure, steps: procedure.steps.filter(({ name }) => name !== 'bundles') };
+}
+
+function buildProcedure(deps: DrainProcedureDeps, options: DrainProcedureOptions): DrainProcedure {
   const { handover, gate, uploads, jobs, homes, log, leases, blobs, clock, logger } = deps;
   const { node, coordinator, boot } = options;
   const holders = excludeOfflineHolders(deps.holders);
@@ -121,10 +124,10 @@ export function createDrainProcedure(deps: DrainProcedureDeps, options: DrainPro
     },
   };
   const accounts = new AccountsDrainStep(deps, times);
-  const bundles = deps.bundles && new ToolAndDataBundleDrainStep({ ...deps.bundles, clock, logger }, times);
+  const bundles = new ToolAndDataBundleDrainStep({ ...deps.bundles, clock, logger }, times);
   const steps: NodeDrainStep[] = [
     new NotifyCoordinatorDrainStep({ handover, gate, copying: data }),
-    ...(bundles ? [bundles] : []),
+    bundles,
     new AwaitUserUploadsDrainStep({ uploads, jobs, references: deps.references, clock }, times),
     accounts,
     new JobsDrainStep({ uploads, jobs, clock }, times),
@@ -173,7 +176,7 @@ export function createDrainProcedure(deps: DrainProcedureDeps, options: DrainPro
       const summary = formatDrainReceiptSummary(
         verifyOwnDrainReceipt(receipt, { coordinator, node, root: inventory.root, boot }),
       );
-      const notes = (deps.listWarnings?.() ?? []).map((warning) => `Note: ${warning}.`);
+      const notes = deps.listWarnings().map((warning) => `Note: ${warning}.`);
       const lines = [...summary, ...formatLinkedFilesSummary(await deps.staying()), ...notes];
       const local = accounts.local();
       if (local.length === 0) return lines;

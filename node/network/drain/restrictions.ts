@@ -1,8 +1,13 @@
 /** Explains how placement rules and missing connections prevent a drain from completing. */
 import type { BlobPlacementRule, BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
+import type { DataPlacementPolicy } from '../../../protocol/placement/policy.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { describeOtherNode } from '../node-names.js';
 import { isHolderReachable, listServingHolders, type ReplicaHolderList } from '../replication/holders.js';
+
+export interface DrainPlacementRules extends Pick<BlobPlacementRules, 'of' | 'ruleFor'> {
+  policy: Pick<DataPlacementPolicy, 'isUnused' | 'learn' | 'whyNotHome'>;
+}
 
 const NAMED_MAX = 5;
 
@@ -37,11 +42,11 @@ export function explainTooFewAllowedHolders(
  * Lists the placement rules that would block a drain, each with the number of affected accounts. For `drain --dry-run`.
  */
 export async function findDrainPlacementBlockers(
-  { blobRules, holders }: { blobRules: BlobPlacementRules | undefined; holders: ReplicaHolderList },
+  { blobRules, holders }: { blobRules: DrainPlacementRules; holders: ReplicaHolderList },
   accounts: { all: AsyncIterable<string>; isHome(account: string): boolean },
   copies: number,
 ): Promise<string[]> {
-  if (blobRules === undefined || blobRules.policy.isUnused) return [];
+  if (blobRules.policy.isUnused) return [];
   const { policy } = blobRules;
   const nodes = listServingHolders({ list: () => holders.list() }).filter(({ kind }) => kind === 'node');
   const obstacles = new Map<string, number>();

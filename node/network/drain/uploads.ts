@@ -7,7 +7,9 @@
  * new home.
  */
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import type { AccountHandoverUploadHooks } from '../homes/hand-over.js';
+import { UPLOADS_STEP_DEFAULTS } from './released-defaults.js';
 import {
   getDrainStepDeadline,
   type NodeDrainStep,
@@ -27,7 +29,6 @@ export interface DrainJobControl {
   stopTaking(options: { keepUploads: boolean }): void;
   resumeTaking(): void;
   running(): { job: string; isUpload: boolean }[];
-  accountsWithQueuedJobs?(): ReadonlySet<string>;
   /** Number of accepted upload jobs without an outcome, whose content exists only on this node. */
   readonly uploadsLeft: number;
   /** Number of job outcomes that their account's home node has not acknowledged. */
@@ -46,21 +47,25 @@ export interface PendingReferenceDataDigestCount {
 
 export const DRAIN_STEP_POLL_MS = 250;
 
+export interface AwaitUserUploadsDrainStepDeps {
+  uploads: DrainUploadControl;
+  jobs: DrainJobControl;
+  references: PendingReferenceDataDigestCount;
+  clock: Clock;
+}
+
 export class AwaitUserUploadsDrainStep implements NodeDrainStep {
   readonly name = 'uploads';
   readonly say = 'waiting for uploads to finish';
   private endMs: number | undefined;
+  private readonly deps: AwaitUserUploadsDrainStepDeps;
 
   constructor(
-    private readonly deps: {
-      uploads: DrainUploadControl;
-      jobs: DrainJobControl;
-      /** Programs written against 0.2.0 may omit it. */
-      references: PendingReferenceDataDigestCount;
-      clock: Clock;
-    },
+    deps: AwaitUserUploadsDrainStepDeps,
     private readonly options: { uploadsMs: number },
-  ) {}
+  ) {
+    this.deps = withDefaults(deps, UPLOADS_STEP_DEFAULTS);
+  }
 
   async begin(): Promise<void> {
     this.deps.jobs.stopTaking({ keepUploads: true });
@@ -71,7 +76,7 @@ export class AwaitUserUploadsDrainStep implements NodeDrainStep {
     this.endMs ??= getDrainStepDeadline(clock, since, this.options.uploadsMs);
     const sending = uploads.underWay();
     for (;;) {
-      const digests = references?.digestsLeft ?? 0;
+      const digests = references.digestsLeft;
       const left = sending.left + jobs.uploadsLeft + digests;
       report({
         objects: left,

@@ -320,6 +320,7 @@ const REAL_TIME = [
   'node/formats/datatypes/metadata/hdf5-metadata.ts',
   'node/jobs/dispatch/unwanted.ts',
   'node/jobs/handler/handler-main.ts',
+  'node/network/drain/released-defaults.ts',
   'node/network/replication/released-defaults.ts',
   'node/remote/assets/pinned-package.ts',
   'node/toolbox/toolbox.ts',

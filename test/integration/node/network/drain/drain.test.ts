@@ -95,6 +95,7 @@ describe('a drain', () => {
     expect(progress.map(({ step }) => step).filter((step, at, all) => all.indexOf(step) === at)).toEqual([
       'begin',
       'announce',
+      'bundles',
       'uploads',
       'accounts',
       'jobs',
@@ -118,6 +119,7 @@ describe('a drain', () => {
     const status = node.drain.status();
     expect(status.steps.filter(({ done }) => done).map(({ name }) => name)).toEqual([
       'announce',
+      'bundles',
       'uploads',
       'accounts',
     ]);

@@ -105,7 +105,7 @@ describe('the uploads step', () => {
     uploads.inProgress = 1;
     jobs.uploadsLeft = 2;
     const step = new AwaitUserUploadsDrainStep(
-      { ...omitGuards('references'), uploads, jobs, clock },
+      { references: { digestsLeft: 0 }, uploads, jobs, clock },
       { uploadsMs: HOUR_MS },
     );
     await step.begin();
@@ -125,7 +125,7 @@ describe('the uploads step', () => {
     const [uploads, jobs] = [new FakeUploads(), new FakeJobs()];
     uploads.inProgress = 1;
     const step = new AwaitUserUploadsDrainStep(
-      { ...omitGuards('references'), uploads, jobs, clock },
+      { references: { digestsLeft: 0 }, uploads, jobs, clock },
       { uploadsMs: 1000 },
     );
     expect(await step.run(context(clock, { since: clock.now() - 1000 }))).toBeUndefined();
@@ -143,7 +143,7 @@ describe('the time limit of a step', () => {
     const began = clock.monotonic();
     const ends: number[] = [];
     const uploading = new AwaitUserUploadsDrainStep(
-      { ...omitGuards('references'), uploads, jobs, clock },
+      { references: { digestsLeft: 0 }, uploads, jobs, clock },
       { uploadsMs: 10_000 },
     )
       .run(context(clock, { since }))
@@ -292,6 +292,16 @@ describe('linked files', () => {
 });
 
 describe('the accounts step', () => {
+  it('closes the accounts that the node serves as a temporary home', async () => {
+    const fixture = await createSmallDrainFixture();
+    fixture.guests.add('00000000000000a3');
+    const node = await fixture.start();
+    await node.drain.begin();
+    await advanceUntilSettled(fixture.clock, node.drain.done);
+    expect([...fixture.guests]).toEqual([]);
+    await node.stop();
+  });
+
   it('does not keep short logs or queued jobs waiting while a long log is copied', async () => {
     const fixture = await createSmallDrainFixture();
     const [idle, busy, short] = ['00000000000000a1', '00000000000000a2', '00000000000000a4'];
@@ -438,7 +448,7 @@ describe('an inventory that is too large', () => {
     const fixture = await createSmallDrainFixture();
     const sent: number[] = [];
     const handover = { inventory: async (page: number) => sent.push(page) };
-    const source = { log: fixture.log, blobs: fixture.blobStore, handover, ...omitGuards('blobRules') };
+    const source = { log: fixture.log, blobs: fixture.blobStore, handover, ...(await openBlobGuards()) };
     const { reports, ...rest } = context(fixture.clock);
     await expect(new SendInventoryDrainStep(source, { itemsMax: 14 }).run(rest)).rejects.toMatchObject({
       code: 'handover/inventory-too-large',
@@ -513,7 +523,7 @@ describe("during the coordinator's comparison", () => {
         receipt: async () => next(receipts),
       },
       inventory: { root: '0'.repeat(64), forget: () => {} },
-      data: { distrust: (unsafe) => distrusted.push(unsafe) },
+      data: { explain: (unsafe) => unsafe, distrust: (unsafe) => distrusted.push(unsafe) },
       check: (receipt) => checkedReceipts.push(receipt),
       clock,
     });

@@ -1,4 +1,4 @@
-/** Uses the folder's released exports with only the arguments of 0.1.0. Never add an argument here. */
+/** Uses the folder's released exports with only the arguments of 0.2.0. Never add an argument here. */
 import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { BlobReplicator } from '../../../../../node/network/replication/blob-replicator.js';
 import { waitUntilPeersHoldAllData } from '../../../../../node/network/replication/flush-to-peers.js';
