@@ -2,6 +2,7 @@
  * The control command that finds what would stop a workflow on the running node. A request on the control socket is too
  * small for a workflow, so the caller leaves it in the data folder for the duration of the command.
  */
+
 import { readFile } from 'node:fs/promises';
 import { z } from 'zod';
 import type { AccountLog } from '../../protocol/log/account-log.js';
@@ -11,10 +12,11 @@ import { createToolParameterDataLookup, type ToolParameterDataLookupDeps } from 
 import { migrateLegacyParamAndOutputNames } from '../workflows/former-steps.js';
 import { generateWorkflowObstacles, type WorkflowObstacleDeps } from '../workflows/invocations/obstacles.js';
 import { readWorkflow } from '../workflows/read.js';
+import { findNamedAccount, type NamedAccountSource } from './named-account.js';
 import { parseControlCommandArguments } from './users.js';
 
 export interface WorkflowCheckDeps extends ToolParameterDataLookupDeps, Pick<WorkflowObstacleDeps, 'toolbox'> {
-  accounts: Pick<Accounts, 'byLogin' | 'list'>;
+  accounts: NamedAccountSource & Pick<Accounts, 'list'>;
   log: Pick<AccountLog, 'view'>;
   folder: { file(name: string): string };
 }
@@ -40,7 +42,7 @@ export async function checkWorkflowOnNode(
   migrateLegacyParamAndOutputNames(definition);
   const users = login === null ? await accounts.list({ deleted: false }) : [];
   const only = users.length === 1 ? users[0]?.id : undefined;
-  const account = login === null ? only : (await accounts.byLogin(login))?.account;
+  const account = login === null ? only : await findNamedAccount(accounts, login);
   const view = account === undefined ? undefined : await deps.log.view(account);
   const context = view
     ? createToolParameterDataLookup(view, '', deps)

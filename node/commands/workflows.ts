@@ -11,6 +11,7 @@ import { flattenWorkflowSteps } from '../workflows/definition.js';
 import { getStepToolIdIfNotInstalled } from '../workflows/missing.js';
 import { resolveStepTool } from '../workflows/step-model.js';
 import { getLatestWorkflowVersionIds, loadWorkflowDefinition } from '../workflows/versions.js';
+import { findNamedAccount, type NamedAccountSource } from './named-account.js';
 import { nodeCliCommandErrors, parseControlCommandArguments } from './users.js';
 
 export interface CliUserSession {
@@ -49,16 +50,16 @@ export interface WorkflowCliSocketHandlers {
 }
 
 export function createWorkflowCliSocketHandlers(
-  accounts: Pick<Accounts, 'byLogin' | 'list' | 'record' | 'openSession'>,
+  accounts: NamedAccountSource & Pick<Accounts, 'list' | 'record' | 'openSession'>,
   toolbox: Toolbox,
   url: () => string,
   siteUrl = url,
 ): WorkflowCliSocketHandlers {
   const accountOf = async (login: string | null) => {
     if (login !== null) {
-      const found = await accounts.byLogin(login);
+      const found = await findNamedAccount(accounts, login);
       if (found === undefined) throw nodeCliCommandErrors('no-user', { login });
-      return found.account;
+      return found;
     }
     const [only, ...others] = await accounts.list({ deleted: false });
     if (only === undefined || others.length > 0) {
