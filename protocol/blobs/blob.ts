@@ -58,6 +58,8 @@ export interface IncomingBlobOptions {
   isCold?: boolean;
   /** Whether this node needs the blob itself. Only the disk then limits it, not the space offered for replicas. */
   isOwn?: boolean;
+  /** Whether the blob has enough copies elsewhere, so that it may not use the space that is kept for new data. */
+  isRefill?: boolean;
 }
 
 /** Read access to a blob while it is still being fetched. */

@@ -209,7 +209,7 @@ export class StorageFolderSet {
     }
   }
 
-  private get reservedBytes(): number {
+  get reservedBytes(): number {
     return this.added.reduce((sum, { space }) => sum + space.reserved, this.first.space.reserved);
   }
 

@@ -28,7 +28,7 @@ const REASON_LENGTH_MAX = 1000;
 const STORE_ID_LENGTH_MAX = 64;
 
 export type BlobProtocolRequest =
-  | { kind: 'offer'; items: OfferedBlob[] }
+  | { kind: 'offer'; items: OfferedBlob[]; isRefill?: boolean | undefined }
   | { kind: 'get'; id: BlobId; manifest: boolean; start: number; count: number }
   | { kind: 'have'; ids: BlobId[] };
 
@@ -55,7 +55,7 @@ export function encodeBlobRequest(request: BlobProtocolRequest): Uint8Array {
       size,
       manifest: manifest && asUnshared(manifest),
     }));
-    return BlobRequest.encode({ offer: { items } });
+    return BlobRequest.encode({ offer: request.isRefill ? { items, isRefill: true } : { items } });
   }
   if (request.kind === 'have') return BlobRequest.encode({ have: { ids: request.ids } });
   const { id, manifest, start, count } = request;
@@ -77,7 +77,7 @@ export async function readBlobRequest(reader: FrameReader): Promise<BlobProtocol
     const items = offer.items.map(validateOfferItem);
     const chunks = items.reduce((sum, { size }) => sum + chunkCount(size), 0);
     if (chunks > BLOB_OFFER_CHUNKS_MAX) throw createBlobProtocolError(`too many chunks in one offer (${chunks})`);
-    return { kind: 'offer', items };
+    return offer.isRefill ? { kind: 'offer', items, isRefill: true } : { kind: 'offer', items };
   }
   if (have !== undefined) return { kind: 'have', ids: have.ids.map(validateBlobId) };
   if (get === undefined) throw createBlobProtocolError('a request must contain exactly one operation');

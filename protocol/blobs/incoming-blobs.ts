@@ -15,7 +15,7 @@ import { verifyManifest } from './manifest.js';
 import { countReceivedBytes, PartialBlobFile, type PartialBlobPaths, readSavedChunkBitmap } from './partial.js';
 import { listIdlePartials } from './recover.js';
 import { InMemoryPartialBlob } from './small-partial.js';
-import type { DiskSpaceReservation } from './space.js';
+import { type DiskSpaceReservation, getSpareBytes } from './space.js';
 import type { StorageFolder } from './storage-folder.js';
 
 /** Minimum blob size for direct I/O. Smaller blobs use little page cache and are written faster through it. */
@@ -58,7 +58,11 @@ export class IncomingBlobs {
     }
   }
 
-  async open(id: BlobId, manifestBytes: Uint8Array, { isCold, isOwn }: IncomingBlobOptions): Promise<PartialBlob> {
+  async open(
+    id: BlobId,
+    manifestBytes: Uint8Array,
+    { isCold, isOwn, isRefill }: IncomingBlobOptions,
+  ): Promise<PartialBlob> {
     const manifest = verifyManifest(id, manifestBytes);
     this.deps.offsite?.assertThere();
     if (this.deps.index.has(id)) throw blobErrors('exists', { blob: id });
@@ -68,7 +72,10 @@ export class IncomingBlobs {
     try {
       const { disk, shelf, folders, writes } = this.deps;
       const folder = folders.hasSeveral ? await this.chooseForPartial(id, manifest) : folders.first;
-      const reserve = (bytes: number) => this.reserveIncoming(folder, bytes, isOwn ? 'own' : 'copy');
+      const reserve = (bytes: number) => {
+        if (isRefill) this.requireSpareBytes(bytes);
+        return this.reserveIncoming(folder, bytes, isOwn ? 'own' : 'copy');
+      };
       if (manifest.size <= SMALL_BLOB_BYTES_MAX)
         return this.openSmall(id, manifest, manifestBytes, await reserve(manifest.size));
       const paths: PartialBlobPaths =
@@ -127,6 +134,12 @@ export class IncomingBlobs {
     );
     this.partials.set(id, partial);
     return partial;
+  }
+
+  private requireSpareBytes(needed: number): void {
+    const { index, folders, offsite } = this.deps;
+    const usage = { bytes: index.bytes + folders.reservedBytes, freeBytes: folders.roomForCopies() };
+    if (needed > getSpareBytes(usage, offsite !== undefined)) throw blobErrors('no-space', { needed });
   }
 
   /** Reserves space for a blob from a peer. If space is short, deletes idle partial fetches, oldest first. */

@@ -1,8 +1,15 @@
 /** Throttles outgoing data to a bandwidth limit. */
 import type { Clock } from '../runtime/clock.js';
 
-/** Resolves when the given number of bytes may be sent. Returns undefined if no bandwidth limit applies. */
-export type BandwidthThrottle = (bytes: number, signal?: AbortSignal) => Promise<void> | undefined;
+/**
+ * Resolves when the given number of bytes may be sent. Returns undefined if no bandwidth limit applies, and the rest of
+ * the packet, which has `packetBytes`, is then sent at once.
+ */
+export type BandwidthThrottle = (
+  bytes: number,
+  signal?: AbortSignal,
+  packetBytes?: number,
+) => Promise<void> | undefined;
 
 /**
  * Size of each throttled write. Small, so that all streams sharing a low limit make progress before their deadlines.
@@ -17,7 +24,7 @@ export function throttlePackets(pace: BandwidthThrottle | undefined, signal?: Ab
     for await (const packet of packets) {
       for (let start = 0; start < packet.length; start += PACED_BYTES) {
         const part = packet.subarray(start, start + PACED_BYTES);
-        const permit = pace(part.length, signal);
+        const permit = pace(part.length, signal, packet.length - start);
         if (permit === undefined) {
           yield packet.subarray(start);
           break;
@@ -44,9 +51,9 @@ export class PacedTransfer {
 
   async *send(packets: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, undefined> {
     const { clock, pace } = this.deps;
-    const timed: BandwidthThrottle = (bytes, signal) => {
+    const timed: BandwidthThrottle = (...request) => {
       const since = clock.monotonic();
-      return pace?.(bytes, signal)?.then(() => {
+      return pace?.(...request)?.then(() => {
         this.throttledMs += clock.monotonic() - since;
       });
     };

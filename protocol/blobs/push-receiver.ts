@@ -74,7 +74,7 @@ export class BlobPushReceiver {
     private readonly options: { storeId: string },
   ) {}
 
-  async run(items: readonly OfferedBlob[]): Promise<void> {
+  async run(items: readonly OfferedBlob[], isRefill = false): Promise<void> {
     try {
       const decisions: BlobOfferDecision[] = [];
       // Renew the retention of all present blobs in one batch, before confirming them to the sender. Their files are
@@ -84,7 +84,7 @@ export class BlobPushReceiver {
       const slices = new EventLoopYielder('evaluating a blob offer');
       const permissions = await this.checkPermissions(items, held, slices);
       for (const [index, item] of items.entries()) {
-        decisions.push(await this.decide(index, item, permissions[index] as Permission));
+        decisions.push(await this.decide(index, item, permissions[index] as Permission, isRefill));
         if (slices.isDue()) await slices.pause();
       }
       await writeFrame(this.wire.stream, encodeOfferReply(this.options.storeId, decisions));
@@ -117,7 +117,12 @@ export class BlobPushReceiver {
     return Promise.all(checks);
   }
 
-  private async decide(index: number, item: OfferedBlob, permission: Permission): Promise<BlobOfferDecision> {
+  private async decide(
+    index: number,
+    item: OfferedBlob,
+    permission: Permission,
+    isRefill: boolean,
+  ): Promise<BlobOfferDecision> {
     const { blobs } = this.deps;
     const refuse = (error: unknown): BlobOfferDecision => ({ kind: 'refused', refusal: errorToBlobRefusal(error) });
     let early: BlobOfferDecision | undefined;
@@ -130,7 +135,7 @@ export class BlobPushReceiver {
     }
     const manifest = item.manifest ?? (await this.wire.reader.readExactly(getBlobManifestByteLength(item.size)));
     try {
-      const partial = await blobs.partial(item.id, manifest, { isCold: true });
+      const partial = await blobs.partial(item.id, manifest, { isCold: true, isRefill });
       if (partial.manifest.size !== item.size) {
         await partial.release();
         return refuse(blobErrors('bad-manifest', { blob: item.id, reason: 'its size differs from the offered size' }));

@@ -64,6 +64,8 @@ export type BlobPushOutcome =
 export interface PushBlobsArguments {
   peer: string;
   ids: Iterable<BlobId> | AsyncIterable<BlobId>;
+  /** Whether the blobs have enough copies elsewhere, and are sent only to complete the repository. */
+  isRefill?: boolean | undefined;
   /** Lets a series of small pushes share a stream. */
   idleStreams?: IdlePushStreams | undefined;
   /** Called once per blob, as soon as its outcome is known. */
@@ -265,7 +267,7 @@ class Push {
     const items = offered.map(({ id, size, manifest }): OfferedBlob => {
       return { id, size, manifest: manifest && manifestToBytes(manifest) };
     });
-    await writeFrame(this.stream, encodeBlobRequest({ kind: 'offer', items }));
+    await writeFrame(this.stream, encodeBlobRequest({ kind: 'offer', items, isRefill: this.request.isRefill }));
     for (const { id, manifest } of offered) {
       if (manifest === undefined) await this.stream.write(manifestToBytes(await this.deps.blobs.manifest(id)));
     }

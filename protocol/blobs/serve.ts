@@ -115,7 +115,7 @@ class BlobSession {
   private async handleRequest(request: BlobProtocolRequest): Promise<void> {
     const { stream, reader } = this;
     if (request.kind === 'offer')
-      return new BlobPushReceiver(this.deps, { stream, reader }, this.options).run(request.items);
+      return new BlobPushReceiver(this.deps, { stream, reader }, this.options).run(request.items, request.isRefill);
     if (request.kind === 'get') return this.handleGet(request);
     await this.findUnrecorded(request.ids);
     const served: BlobId[] = [];

@@ -33,6 +33,18 @@ export interface DiskSpaceReservation {
   release(): void;
 }
 
+const KEPT_SHARE = 0.05;
+const KEPT_BYTES_MAX = 50e9;
+
+/**
+ * Returns the space for files that have enough copies elsewhere. The rest is kept for new data. The files in a bucket
+ * say nothing about the size of the disk that they pass through.
+ */
+export function getSpareBytes({ bytes, freeBytes }: { bytes: number; freeBytes: number }, hasBucket: boolean): number {
+  const totalBytes = hasBucket ? freeBytes : bytes + freeBytes;
+  return Math.max(0, freeBytes - Math.min(KEPT_BYTES_MAX, Math.ceil(totalBytes * KEPT_SHARE)));
+}
+
 export class DiskSpaceTracker {
   private reservedBytes = 0;
   private reservations = 0;

@@ -43,6 +43,14 @@ const listed = async (node: TransferNode) => {
 const storeAtHome = async (bytes: Uint8Array) => (await putTestBlob(home.blobs, bytes, MiB)).blob;
 
 describe('a push', () => {
+  it('that refills the repository leaves the last twentieth of its space to other copies', async () => {
+    await net.node('repository', 1_000_000);
+    const ids = [await storeAtHome(generateTestBytes(900_000)), await storeAtHome(generateTestBytes(70_000))];
+    const refills = await home.push('repository', ids, undefined, true);
+    expect(refills.filter(({ held }) => !held)).toMatchObject([{ id: ids[1], code: 'blobs/no-space' }]);
+    expect(await home.push('repository', ids)).toMatchObject([{ held: true }, { held: true }]);
+  });
+
   it('transfers blobs of every size, each confirmed with the holder’s store id', async () => {
     const sizes = [0, 1, MiB - 1, MiB, MiB + 1, 3.5 * MiB];
     const ids = await Promise.all(sizes.map((size) => storeAtHome(generateTestBytes(size))));
