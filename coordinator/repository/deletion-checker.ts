@@ -26,10 +26,23 @@ export interface UnreferencedBlobCheckerDeps {
 }
 
 export class UnreferencedBlobChecker implements BlobDeletionPolicy {
+  /** The time up to which the repository had every member's entries when the current scan began. */
+  private deliveredUntil = 0;
+
   constructor(
     private readonly deps: UnreferencedBlobCheckerDeps,
     private readonly options: { graceMs: number },
   ) {}
+
+  async prepare(): Promise<void> {
+    const [oldest] = this.deps.reports.list();
+    this.deliveredUntil = oldest === undefined ? Number.POSITIVE_INFINITY : (oldest.until ?? 0);
+  }
+
+  /** Files and logs travel separately, and after a rebuild a file can arrive long before its account's log. */
+  async awaitsReference({ blob, keptAt }: BlobRefWithLastKeptTime): Promise<boolean> {
+    return keptAt >= this.deliveredUntil && (await this.deps.accounts().needs.of(blob)).endedAt === undefined;
+  }
 
   judge(blobs: readonly Omit<BlobRefWithLastKeptTime, 'size'>[]): Promise<BlobDeletionDecision[]> {
     return this.judgeFor(blobs, { graceMs: this.options.graceMs, busySince: undefined });

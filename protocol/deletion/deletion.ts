@@ -34,6 +34,8 @@ export interface BlobDeletionPolicy {
   judge(blobs: readonly BlobRefWithLastKeptTime[], signal: AbortSignal): Promise<BlobDeletionDecision[]>;
   /** Rechecks, under the deletion lock, whether the blob can still be deleted. */
   mayGo(blob: BlobRefWithLastKeptTime): Promise<boolean>;
+  /** Whether a log that references the blob may still be on its way. It is then not shown as awaiting deletion. */
+  awaitsReference?(blob: BlobRefWithLastKeptTime): Promise<boolean>;
   /** Called before each blob garbage collection. */
   prepare?(signal: AbortSignal): Promise<void>;
 }
@@ -132,6 +134,7 @@ export class BlobGarbageCollector implements LifecycleService {
             await residue?.noteDeletion(blob);
             if (await blobs.remove(blob.blob, (now) => this.isStillDeletable(blob, now))) add(this.deleted, blob.size);
           } else if (decision.because !== 'needed') {
+            if (decision.because === 'grace' && (await judges.awaitsReference?.(blob))) continue;
             add(found.waiting, blob.size);
             if (decision.because !== 'reports') continue;
             add(found.heldUp, blob.size);

@@ -158,6 +158,30 @@ const datasetWithBlob = (id: string, { blob, size }: { blob: string; size: numbe
 const purged = (id: string): DraftLogEntry => ({ type: 'dataset.purged', payload: { id } });
 
 describe('blobs in a network', () => {
+  it('are not shown as awaiting deletion while their log may be on its way to the repository', async () => {
+    const home = await member('Uppsala', toHexEntityId(1));
+    const fixture = await BlobFixture.create();
+    stores.push(fixture);
+    fixture.clock = clock;
+    const blobs = await fixture.open();
+    const localNeeds = { of: async () => ({ awaited: new Set<string>(), silent: [] }) };
+    const judges = new UnreferencedBlobChecker(
+      { localNeeds, accounts: () => repository.log, reports, clock },
+      { graceMs },
+    );
+    const deletion = new BlobGarbageCollector(
+      { blobs, judges, clock, log: silentLogger, residue: undefined, isPaused: undefined },
+      { graceMs },
+    );
+    await home.append(datasetWithBlob(toHexEntityId(10), await putTestBlob(blobs, generateTestBytes(5000))));
+    const orphan = await putTestBlob(blobs, generateTestBytes(700));
+    await deletion.look();
+    expect(deletion.status().waiting.objects).toBe(0);
+    await advanceDays(2, home);
+    await deletion.look();
+    expect(deletion.status().waiting).toEqual({ objects: 1, bytes: orphan.size });
+  });
+
   it('are deleted from every holder only after all members have reported', async () => {
     const [home, holder] = [await member('Uppsala', toHexEntityId(1)), await member('Freiburg', toHexEntityId(2))];
     const bytes = generateTestBytes(5000);
