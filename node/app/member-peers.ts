@@ -1,7 +1,11 @@
 /** Builds a member node's libp2p adapter (peers/). Part of the composition root. */
 
 import type { BandwidthThrottle } from '../../protocol/blobs/pace.js';
-import type { AccountErasureSyncDigest, CoordinatorAccountCommand } from '../../protocol/calls/register.js';
+import type {
+  AccountErasureSyncDigest,
+  CoordinatorAccountCommand,
+  DeliveryReport,
+} from '../../protocol/calls/register.js';
 import type { DomainError } from '../../protocol/runtime/errors.js';
 import type { P2pByteStream } from '../../protocol/runtime/p2p/host.js';
 import type { AccountLogSyncWatermarkTracker } from '../network/deletion/log-watermark.js';
@@ -40,6 +44,7 @@ export const DHT_ANNOUNCED_BLOB_BYTES_MIN = 64 * 2 ** 20;
 /** The state that the libp2p adapter reads from the member services, and the events that it reports to them. */
 export interface PeerNetworkCallbacks {
   readonly written: AccountLogSyncWatermarkTracker['written'];
+  readonly delivery: DeliveryReport | undefined;
   readonly takesDetours: boolean;
   /** Programs written against 0.2.0 may omit it. */
   readonly placement: TransferDataPlacementRules;
@@ -96,8 +101,8 @@ export function createNodePeerNetwork(
       peersFile: core.folder.file('peers.json'),
       record,
       digest: () => {
-        const written = listener()?.written;
-        return { ...deps.digest(), ...(written === undefined ? {} : { written }) };
+        const { written, delivery } = listener() ?? {};
+        return { ...deps.digest(), ...(written && { written }), ...(delivery && { delivery }) };
       },
       logPartners: () => listener()?.logPartners() ?? [],
       followers: () => listener()?.followers?.(),

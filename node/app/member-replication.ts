@@ -1,9 +1,12 @@
 /** Builds a member node's replication and placement services, each from earlier ones. Part of the composition root. */
 
+import { BlobUseReader } from '../../protocol/log/blob-uses.js';
 import type { ActiveUserTracker } from '../network/away/active-users.js';
 import { AccountLogSyncWatermarkTracker } from '../network/deletion/log-watermark.js';
 import { trackAdoptedBlobs } from '../network/replication/adopted-blobs.js';
 import { BlobReplicator } from '../network/replication/blob-replicator.js';
+import { DeliveryReporter } from '../network/replication/delivery-report.js';
+import { FileWorthTracker } from '../network/replication/file-worth.js';
 import { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
 import { HolderBlobInventoryAuditor } from '../network/replication/inventories.js';
 import { AccountLogReplicator } from '../network/replication/log-replicator.js';
@@ -14,6 +17,7 @@ import type { NodePeerNetwork } from '../peers/network.js';
 import { createRoleGroupQuotaSyncServices } from './member-institutions.js';
 import type { JoinedNodeServicesDeps } from './member-peers.js';
 import { createBlobRules, createDataPlacementServices } from './member-placement.js';
+import { isServedBy } from './missing-files.js';
 
 /**
  * Timeout of one blob push. It is long because a push may be a terabyte; the transfer channel detects stalls itself.
@@ -49,8 +53,24 @@ export function createMemberReplication(
   const blobRules = createBlobRules(deps, network);
   const isAsked = () => atWork.isAskedNow();
   const onMissed = (blob: string) => deps.domain.missingFiles.suspect(blob);
+  const uses = new BlobUseReader(core.store);
+  const fileWorth = new FileWorthTracker({ uses, accountLog: log, isServed: isServedBy(core), logger });
+  const speedTo = (peer: string) => network.lanes.speeds.bytesPerSecond(peer);
   const blobReplicator = new BlobReplicator(
-    { blobs, ledger, lane: network.lanes, holders, isAsked, onMissed, blobRules, clock, random, logger },
+    {
+      blobs,
+      ledger,
+      lane: network.lanes,
+      holders,
+      isAsked,
+      onMissed,
+      blobRules,
+      fileWorth,
+      speedTo,
+      clock,
+      random,
+      logger,
+    },
     live.follow(() => ({
       maySendTo: options['replication.maySendTo'],
       copies: options['replication.copies'],
@@ -62,6 +82,7 @@ export function createMemberReplication(
       paused: options['replication.paused'],
     })),
   );
+  network.lanes.watchLogPushes((peer, push) => blobReplicator.yieldToLog(peer, push));
   const institutions = createRoleGroupQuotaSyncServices(deps, network, holders, (_id, needed) =>
     trackAdoptedBlobs({ replication, blobReplicator }, needed),
   );
@@ -119,6 +140,14 @@ export function createMemberReplication(
     clock,
     logger,
   });
+  const deliveryReporter = new DeliveryReporter({
+    repository,
+    ledger,
+    journalEnds: () => replication.journalEnds,
+    hasForeign: (peer) => logReplicator.hasForeign(peer),
+    hasFilesFor: (peer) => blobReplicator.hasFilesFor(peer),
+    clock,
+  });
   const restoredHolders = new HolderBackupRestoreDetector({ holders: network.peers, ledger, clock, log: logger });
   return {
     holders,
@@ -130,6 +159,8 @@ export function createMemberReplication(
     replicators,
     inventories,
     watermark,
+    fileWorth,
+    deliveryReporter,
     restoredHolders,
   };
 }

@@ -307,6 +307,7 @@ function listInStartOrder(
     ...placement.afterNetwork,
     ['log replicator', services.logReplicator],
     ['entries of lost nodes', services.orphaned],
+    ['worth of files', services.fileWorth],
     ['blob replicator', services.blobReplicator],
     ["custody of institutions' logs", institutions.custody],
     ["follower of institutions' logs", institutions.follower],
@@ -407,6 +408,10 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
 
   get written(): PeerNetworkCallbacks['written'] {
     return this.services.watermark.written;
+  }
+
+  get delivery(): PeerNetworkCallbacks['delivery'] {
+    return this.services.deliveryReporter.report();
   }
 
   get takesDetours(): boolean {

@@ -302,6 +302,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
       statuses: network.peers.statuses(),
       repair: {
         ...this.blobReplicator.repairCount(),
+        queuedForRepository: this.blobReplicator.countRefills(),
         missing: this.holders.missing(),
         comparedAgoMs: this.services.inventories.endedAgoMs(),
       },

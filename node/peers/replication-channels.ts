@@ -57,6 +57,8 @@ export const blobHolderLookupErrors = defineErrors('lane', {
   },
 });
 
+type LogPushWatcher = <T>(peer: string, push: Promise<T>) => Promise<T>;
+
 const DHT_MS = 3000;
 /**
  * How long a fetch waits for the DHT lookup before starting, because a lookup that meets a dead node runs until its
@@ -81,6 +83,7 @@ export class ReplicationTransport
   private readonly exchange: AccountLogExchangeClient;
   private readonly fetcher: BlobFetcher;
   private readonly idleStreams: IdlePushStreams;
+  private watchLogPush: LogPushWatcher = (_peer, push) => push;
 
   constructor(
     private readonly deps: {
@@ -132,6 +135,11 @@ export class ReplicationTransport
     await this.fetcher.stop();
   }
 
+  /** Supplies the service that gives log entries precedence over files. It is built after this transport. */
+  watchLogPushes(watcher: LogPushWatcher): void {
+    this.watchLogPush = watcher;
+  }
+
   async push(
     peer: string,
     push: AccountLogPushBatch,
@@ -143,7 +151,7 @@ export class ReplicationTransport
         push.runs.map(({ key }) => key.account),
         signal,
       );
-    return this.exchange.push(peer, push, signal);
+    return this.watchLogPush(peer, this.exchange.push(peer, push, signal));
   }
 
   position(peer: string, writer: string, signal: AbortSignal): Promise<{ position: number; storeId: string }> {
@@ -163,7 +171,7 @@ export class ReplicationTransport
 
   async offerAccount(peer: string, account: string, signal: AbortSignal): Promise<AccountLogSendResult> {
     if (this.rules) await this.requireAllowed(peer, [account], signal);
-    return this.exchange.offerAccount(peer, account, signal);
+    return this.watchLogPush(peer, this.exchange.offerAccount(peer, account, signal));
   }
 
   /** The placement rules to enforce, or undefined if the network has none. */
@@ -315,6 +323,7 @@ export class ReplicationTransport
     wanted: readonly string[],
     signal: AbortSignal,
     pace?: TransferRateLimiter,
+    isRefill = false,
   ): Promise<BlobPushResult> {
     const result: BlobPushResult = { storeId: '', confirmed: [], had: [], refused: [] };
     const { rules } = this;
@@ -332,6 +341,7 @@ export class ReplicationTransport
       {
         peer,
         ids,
+        isRefill,
         idleStreams: this.idleStreams,
         onOutcome: (outcome) => {
           if (outcome.held) {

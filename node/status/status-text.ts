@@ -115,7 +115,7 @@ function connectionText({ node, network, peers, copies }: NodeStatusReport): str
   ];
 }
 
-function repairText({ awaited, due, missing }: ReplicaRepairStatus): string[] {
+function repairText({ awaited, due, missing, queuedForRepository }: ReplicaRepairStatus): string[] {
   const lines = due.objects > 0 ? [`Repair: lost copies of ${files(due)} are to be replaced`] : [];
   const expected = missing.filter(({ repairInMs }) => repairInMs > 0);
   if (awaited.objects > 0 && expected.length > 0) {
@@ -125,6 +125,7 @@ function repairText({ awaited, due, missing }: ReplicaRepairStatus): string[] {
       `Repair: starts in ${formatDuration(inMs)} for ${files(awaited)}; waiting until then for ${names} to return`,
     );
   }
+  if (queuedForRepository) lines.push(`Repair: ${pluralise(queuedForRepository, 'file')} queued for the repository`);
   return lines.length > 0 ? lines : ['Repair: nothing to do'];
 }
 

@@ -121,6 +121,16 @@ export type AccountLogHead = z.output<typeof accountLogHeadSchema>;
 
 export const HEARTBEAT_FAILING_TASKS_MAX = 5;
 
+/** What a node has yet to send to the repository's store `storeId`. */
+const deliveryReportSchema = z.object({
+  storeId,
+  /** The store has all log entries that are older than this. 0 if it has every one, and null if that is not known. */
+  lagMs: z.number().int().nonnegative().nullable(),
+  /** Whether the node may still send files. */
+  isSending: z.boolean(),
+});
+export type DeliveryReport = z.output<typeof deliveryReportSchema>;
+
 export const nodeToCoordinatorHeartbeatSchema = peerLoadSchema.extend({
   kind: z.literal('digest'),
   publicUrl: httpBaseUrlSchema.nullable(),
@@ -139,6 +149,8 @@ export const nodeToCoordinatorHeartbeatSchema = peerLoadSchema.extend({
    * did not reference at that time. Absent at first, and in older versions.
    */
   written: z.object({ until: unixMillisSchema, storeId }).optional(),
+  /** Since 0.6.0. */
+  delivery: deliveryReportSchema.optional(),
   /**
    * The names of the background tasks that keep failing, worst first. The errors stay on the node, because they may
    * name its files and users. Absent if there are none, and in older versions.

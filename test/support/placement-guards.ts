@@ -5,6 +5,7 @@ import {
   RestrictedAccountLogReplicator,
   type RestrictedAccountLogReplicatorDeps,
 } from '../../node/network/placement/separate-logs.js';
+import { BLOB_REPLICATOR_DEFAULTS } from '../../node/network/replication/released-defaults.js';
 import { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
 import { DataPlacementPolicy } from '../../protocol/placement/policy.js';
 import { SignedDataPlacementRules } from '../../protocol/placement/rules.js';
@@ -35,10 +36,11 @@ export async function openPlacementGuards(store: KeyValueStore = new MemoryStore
   return { policy, blobRules, createSeparateLogs };
 }
 
-/** The guards of a `BlobReplicator` on a node without requests from users. */
+/** The guards of a `BlobReplicator` on a node without requests from users, whose blobs are in no log. */
 export async function openBlobGuards() {
   const { blobRules } = await openPlacementGuards();
-  return { blobRules, isAsked: () => false };
+  const { fileWorth, speedTo } = BLOB_REPLICATOR_DEFAULTS;
+  return { blobRules, fileWorth, speedTo, isAsked: () => false };
 }
 
 /** The guards of a `ReplicationDurabilityTracker` on a node without a shared folder, pending uploads or lost files. */

@@ -62,13 +62,15 @@ export class BlobReplicationBacklog {
 
   add(blobs: Iterable<BlobId>): void {
     for (const blob of blobs) {
-      if (this.named.size < CHANGED_IDS_MAX) {
-        this.named.add(blob);
-        continue;
-      }
-      this.isDue = true;
-      this.settled.clear();
+      if (this.named.size < CHANGED_IDS_MAX) this.named.add(blob);
+      else this.rescan();
     }
+  }
+
+  /** Scans all under-replicated blobs again, once the current group has been scanned. */
+  rescan(): void {
+    this.isDue = true;
+    this.settled.clear();
   }
 
   /** Restarts the scan of all under-replicated blobs. */

@@ -4,6 +4,7 @@
  */
 
 import type { BlobId, InFlightBlobReaderCallback } from '../../../protocol/blobs/blob.js';
+import type { BandwidthThrottle } from '../../../protocol/blobs/pace.js';
 import type { AccountLogSendResult } from '../../../protocol/log/exchange-client.js';
 import type { LogSegmentEntryBatch } from '../../../protocol/log/segment.js';
 import type { FailureDomainLookup } from './holder-sets.js';
@@ -208,15 +209,16 @@ export interface BlobPushResult {
 }
 
 /** A rate limiter. Resolves when `bytes` may be sent, or returns undefined if no limit applies. */
-export type TransferRateLimiter = (bytes: number, signal?: AbortSignal) => Promise<void> | undefined;
+export type TransferRateLimiter = BandwidthThrottle;
 
 export interface BlobTransferChannel {
-  /** Pushes blobs to a holder, and resolves after the holder's fsync. */
+  /** Pushes blobs to a holder, and resolves after the holder's fsync. A refill may use only spare space. */
   send(
     peer: string,
     blobs: readonly BlobId[],
     signal: AbortSignal,
     pace?: TransferRateLimiter,
+    isRefill?: boolean,
   ): Promise<BlobPushResult>;
   /** Queries which of the blobs the holder has in full. */
   have(peer: string, blobs: readonly BlobId[], signal: AbortSignal): Promise<{ storeId: string; held: BlobId[] }>;

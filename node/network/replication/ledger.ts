@@ -54,6 +54,8 @@ export interface SafeAndAtRiskBlobTotals {
 export interface ReplicationLedgerChange {
   /** The blobs that were tracked or released, or that gained or lost a confirmation. */
   blobs: readonly BlobId[];
+  /** Set if these blobs are no longer tracked. */
+  isReleased?: true;
   /** A holder whose confirmations have all been invalidated. Its blobs may be too many to list. */
   holder?: string;
   /** Whether any holder's confirmation of log entries changed. */
@@ -208,7 +210,7 @@ export class ReplicationLedger implements LifecycleService {
       const free = new Set<BlobId>();
       for (const blob of blobs) if (!(await isNeeded(blob))) free.add(blob);
       const released = await this.table.change([...free], () => undefined);
-      if (released.length > 0) this.listeners.tell({ blobs: released, log: false });
+      if (released.length > 0) this.listeners.tell({ blobs: released, isReleased: true, log: false });
       return released.length;
     });
   }

@@ -1,7 +1,4 @@
-/**
- * The queue of blobs to push to one holder. Blobs without any other copy go first; otherwise the order is first in,
- * first out.
- */
+/** A queue of blobs for one holder. Those with the fewest copies go first; otherwise it is first in, first out. */
 import type { BlobId } from '../../../protocol/blobs/blob.js';
 
 export interface BlobPushBatchSizeLimits {

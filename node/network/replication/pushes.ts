@@ -1,8 +1,9 @@
 /**
- * Schedules outgoing blob pushes. Each holder has a queue and one push at a time, which can carry many small blobs. The
- * repository always has a slot; nodes share a few slots in rotation. A failed holder is retried with backoff. The
- * replicator uses two instances, so that new data never queues behind a slow repair.
+ * Schedules outgoing blob pushes. Each holder has a queue for each class of copies (copy-order.ts), and each queue one
+ * push at a time, which can carry many small blobs. link-arbiter.ts decides which pushes may use the link. The
+ * repository always has a slot; nodes share a few slots in rotation. A failed holder is retried with backoff.
  */
+
 import type { BlobId } from '../../../protocol/blobs/blob.js';
 import { SMALL_BLOB_BYTES_MAX } from '../../../protocol/blobs/blob-index.js';
 import { PushAllowance } from '../../../protocol/log/push-allowance.js';
@@ -13,10 +14,14 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import { getJitteredBackoffMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
+import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import { BLOB_OFFER_ITEMS_MAX } from '../../../protocol/wire/limits.js';
+import { type CopyRank, compareCopies, getSizeClass, isFirstCopy, isRepairCopy } from './copy-order.js';
 import type { BlobTransferChannel, ReplicaHolder, TransferRateLimiter } from './holders.js';
 import type { ReplicationLedger } from './ledger.js';
-import { type BlobPushBatchSizeLimits, BlobPushQueue } from './push-queue.js';
+import { LinkArbiter, type LinkClaim, type LinkTransfer } from './link-arbiter.js';
+import { BlobPushQueue } from './push-queue.js';
+import { PUSH_SCHEDULER_DEFAULTS } from './released-defaults.js';
 
 /**
  * Maximum number of blobs per push: as many as one protocol message can list, because each push costs the same round
@@ -24,10 +29,9 @@ import { type BlobPushBatchSizeLimits, BlobPushQueue } from './push-queue.js';
  */
 export const BLOBS_PER_PUSH = BLOB_OFFER_ITEMS_MAX;
 export const BLOB_BYTES_PER_PUSH = 64 * 2 ** 20;
-const PUSH: BlobPushBatchSizeLimits = { blobsMax: BLOBS_PER_PUSH, bytesMax: BLOB_BYTES_PER_PUSH };
 /**
- * Maximum number of nodes pushed to concurrently. Each may need a dial, and enough bandwidth under a limit not to
- * appear stalled.
+ * Maximum number of nodes that get copies of one rank concurrently. Each may need a dial, and enough bandwidth under a
+ * limit not to appear stalled.
  */
 const CONCURRENT_NODES_MAX = 7;
 /** Number of consecutive failures after which placement skips a holder during its backoff. */
@@ -41,6 +45,10 @@ const BUSY_MS = 2000;
 const MEASURED_BYTES_MIN = 2 ** 20;
 /** Number of queued blobs that justify a push of their own, even if none is urgent. */
 const BATCHED_BLOBS_MAX = 32;
+/** Maximum number of pushes to one holder, paused ones included. First copies may add as many again. */
+const PUSHES_PER_HOLDER_MAX = 6;
+/** How often the order is reviewed while a push is under way or waits for the link. */
+const REVIEW_MS = 250;
 
 export interface BlobPushSchedulerDeps {
   lane: Pick<BlobTransferChannel, 'send'>;
@@ -49,34 +57,60 @@ export interface BlobPushSchedulerDeps {
   random: Random;
   logger: Logger;
   background: BackgroundTasks;
-  pacer: () => TransferRateLimiter | undefined;
+  pacer: (isRepair: boolean) => TransferRateLimiter | undefined;
+  /** Whether the node is stopping or draining. */
+  isDeparting: () => boolean;
   /**
    * Filters out the blobs that need no push any more, because another holder confirmed them or they were quarantined.
    */
-  stillWanted: (blobs: readonly BlobId[]) => Promise<BlobId[]>;
-  onRefused: (peer: string, blob: BlobId, reason: string) => void;
+  stillWanted: (blobs: readonly BlobId[], peer: string) => Promise<BlobId[]>;
+  onRefused: (peer: string, blob: BlobId, reason: string, isRefill: boolean) => void;
+  /** Called with the first copies that wait for a holder which has stopped responding. */
+  onStalled: (blobs: readonly BlobId[]) => void;
   /** Called with blobs that are no longer queued or in transfer, whether or not their push succeeded. */
   onEnded: (blobs: readonly BlobId[]) => void;
 }
 
+interface ClassQueue extends LinkClaim {
+  blobs: BlobPushQueue;
+}
+
+interface RunningPush {
+  blobs: ReadonlySet<BlobId>;
+  transfer: LinkTransfer;
+  controller: AbortController;
+  isStalled: boolean;
+  /** Whether one of its blobs has changed its rank. A push has the rank of its most urgent blob. */
+  isReranked: boolean;
+}
+
 export class BlobPushScheduler {
-  /** The bytes that holders have confirmed and the number of failed pushes, since startup. */
-  readonly sent = { bytes: 0, failures: 0 };
-  private readonly queues = new Map<string, BlobPushQueue>();
-  /** The blobs that are queued or in transfer, each with its size and target holders. */
-  private readonly placed = new Map<BlobId, { size: number; peers: Set<string> }>();
-  private readonly running = new Map<string, AbortController>();
+  /** The bytes that holders have confirmed, the repairs among them, and the number of failed pushes, since startup. */
+  readonly sent = { bytes: 0, repairBytes: 0, failures: 0 };
+  private readonly deps: BlobPushSchedulerDeps;
+  private readonly arbiter: LinkArbiter;
+  private readonly queues = new Map<string, ClassQueue>();
+  /** The blobs that are queued or in transfer, each with its size and its rank at each target holder. */
+  private readonly placed = new Map<BlobId, { size: number; ranks: Map<string, CopyRank> }>();
+  private readonly countsByRank = new Map<CopyRank, number>();
+  private readonly countsByPeer = new Map<string, number>();
+  private readonly running = new Set<RunningPush>();
+  /** Until when each queue waits, whose holder was receiving one of its blobs from another peer. */
+  private readonly busyUntil = new Map<string, number>();
   private readonly allowances = new Map<string, PushAllowance>();
   private repository: string | undefined;
-  /** The backoff state of each holder whose last push failed or found it busy. */
+  /** The backoff state of each holder whose last push failed. */
   private readonly backoffs = new Map<string, { failures: number; until: number }>();
   /** The totals from which the transfer rate is computed. Time in which pushes overlap counts once. */
   private readonly measured = { bytes: 0, ms: 0, untilMs: 0 };
 
   constructor(
-    private readonly deps: BlobPushSchedulerDeps,
+    deps: BlobPushSchedulerDeps,
     private readonly options: { pushDeadlineMs: number },
-  ) {}
+  ) {
+    this.deps = withDefaults(deps, PUSH_SCHEDULER_DEFAULTS);
+    this.arbiter = new LinkArbiter(this.deps);
+  }
 
   /** Number of blobs that are queued or in transfer. */
   get size(): number {
@@ -84,11 +118,30 @@ export class BlobPushScheduler {
   }
 
   peersOf(blob: BlobId): string[] {
-    return [...(this.placed.get(blob)?.peers ?? [])];
+    return [...(this.placed.get(blob)?.ranks.keys() ?? [])];
+  }
+
+  rankAt(peer: string, blob: BlobId): CopyRank | undefined {
+    return this.placed.get(blob)?.ranks.get(peer);
+  }
+
+  /** Counts the copies of these ranks that are queued or in transfer. */
+  countRanked(ranks: readonly CopyRank[]): number {
+    return ranks.reduce((sum, rank) => sum + (this.countsByRank.get(rank) ?? 0), 0);
+  }
+
+  /** Counts the copies for a holder that are queued or in transfer. */
+  countFor(peer: string): number {
+    return this.countsByPeer.get(peer) ?? 0;
   }
 
   queuedFor(peer: string): number {
-    return this.queues.get(peer)?.size ?? 0;
+    return this.runningTo(peer).reduce((left, { blobs }) => left - blobs.size, this.countFor(peer));
+  }
+
+  /** Whether the holder's last push failed, or a current one makes no progress. */
+  isStalled(peer: string): boolean {
+    return this.backoffs.has(peer) || this.runningTo(peer).some(({ isStalled }) => isStalled);
   }
 
   isFailing(peer: string): boolean {
@@ -100,6 +153,7 @@ export class BlobPushScheduler {
 
   forgetFailures(): void {
     this.backoffs.clear();
+    this.busyUntil.clear();
   }
 
   /** Returns the combined transfer rate to all holders, or undefined until enough data has been sent. */
@@ -115,81 +169,157 @@ export class BlobPushScheduler {
     size: number,
     isRarest: boolean,
     canWait = false,
+    rank: CopyRank = 'further',
   ): void {
     if (kind === 'repository') this.repository = peer;
-    const queue = this.queues.get(peer) ?? new BlobPushQueue();
+    this.setRank(peer, blob, size, rank);
+    const queue = this.openQueue({ peer, rank, sizeClass: getSizeClass(size) });
     queue.add(blob, isRarest);
     queue.isUrgent ||= !canWait || size > SMALL_BLOB_BYTES_MAX || queue.size >= BATCHED_BLOBS_MAX;
-    this.queues.set(peer, queue);
-    const placed = this.placed.get(blob) ?? { size, peers: new Set() };
-    placed.peers.add(peer);
-    this.placed.set(blob, placed);
+  }
+
+  /** Changes the rank of a copy that is queued or in transfer. */
+  rerank(peer: string, blob: BlobId, rank: CopyRank): void {
+    const placed = this.placed.get(blob);
+    if (placed === undefined || placed.ranks.get(peer) === rank) return;
+    const push = this.findPush(peer, blob);
+    if (push === undefined) {
+      this.dequeue(peer, blob);
+      this.add({ peer, kind: 'node' }, blob, placed.size, false, false, rank);
+    } else {
+      this.setRank(peer, blob, placed.size, rank);
+      push.isReranked = true;
+    }
   }
 
   /** Empties the queues. Pushes in progress continue. */
   clear(): void {
-    for (const peer of [...this.queues.keys()]) this.unqueue(peer);
+    this.unqueue(() => true);
   }
 
   /** Aborts the pushes in progress. Holders retain the chunks they have received, so little is sent twice. */
   interrupt(): void {
-    for (const controller of this.running.values()) controller.abort();
+    for (const { controller } of this.running) controller.abort();
   }
 
   /** Removes a blob from all queues, and aborts the pushes that contain it. */
   withdraw(blob: BlobId): void {
     for (const peer of this.peersOf(blob)) {
-      if (this.queues.get(peer)?.delete(blob)) this.unplace(blob, peer);
-      else this.running.get(peer)?.abort();
+      const push = this.findPush(peer, blob);
+      if (push === undefined) this.dequeue(peer, blob);
+      else push.controller.abort();
     }
   }
 
-  /** Starts a push to each holder that is ready. Returns the delay in ms until the next holder is. */
-  step(): number {
+  /** Makes the copies of files wait while this push of log entries is slow. */
+  async yieldToLog<T>(peer: string, push: Promise<T>): Promise<T> {
+    const transfer = this.arbiter.begin({ peer, rank: 'log', sizeClass: 0 }, 0);
+    try {
+      return await push;
+    } finally {
+      this.arbiter.end(transfer);
+    }
+  }
+
+  /** Resumes the pushes that are due, and starts new ones unless paused. Returns the delay in ms until the next step. */
+  step(isPaused = false): number {
     const now = this.deps.clock.monotonic();
+    for (const push of this.running) this.reviewPush(push);
     let next = Number.POSITIVE_INFINITY;
-    for (const [peer, queue] of this.queues) {
-      if (this.running.has(peer) || !this.hasSlotFor(peer)) continue;
-      const allowance = this.allowances.get(peer) ?? new PushAllowance();
-      const until = Math.max(this.backoffs.get(peer)?.until ?? 0, queue.isUrgent ? 0 : now + allowance.delayMs(now));
-      if (until > now) {
-        next = Math.min(next, until - now);
-        continue;
-      }
-      const { blobs } = queue.take(PUSH, (blob) => this.placed.get(blob)?.size);
-      // Move the holder's remaining queue to the end, so that holders are served in rotation.
-      this.queues.delete(peer);
-      if (queue.size > 0) this.queues.set(peer, queue);
-      if (blobs.length === 0) continue;
-      allowance.spend(now);
-      this.allowances.set(peer, allowance);
-      const controller = new AbortController();
-      this.running.set(peer, controller);
-      this.deps.background.run('push blobs', (signal) => this.push(peer, blobs, [signal, controller.signal]));
+    const ready: ClassQueue[] = [];
+    for (const queue of isPaused ? [] : this.queues.values()) {
+      if (!this.hasSlotFor(queue)) continue;
+      const delayMs = this.delayOf(queue, now);
+      if (delayMs === 0) ready.push(queue);
+      next = Math.min(next, delayMs || REVIEW_MS);
     }
-    return next;
+    this.arbiter.review(ready);
+    ready.sort((a, b) => compareCopies(a, b, this.deps.isDeparting()));
+    for (const queue of ready) if (this.hasSlotFor(queue)) this.startPush(queue, now);
+    this.arbiter.resume();
+    return this.running.size > 0 ? Math.min(next, REVIEW_MS) : next;
   }
 
-  private hasSlotFor(peer: string): boolean {
-    const { repository, running } = this;
-    const toNodes = running.size - Number(repository !== undefined && running.has(repository));
-    return peer === repository || toNodes < CONCURRENT_NODES_MAX;
+  private reviewPush(push: RunningPush): void {
+    const { transfer, blobs } = push;
+    const { peer } = transfer;
+    if (push.isReranked) {
+      const classes = Array.from(blobs, (blob) => ({ rank: this.rankAt(peer, blob) ?? transfer.rank, sizeClass: 0 }));
+      transfer.rank = classes.reduce((a, b) => (compareCopies(a, b, this.deps.isDeparting()) <= 0 ? a : b)).rank;
+      push.isReranked = false;
+    }
+    const wasStalled = push.isStalled;
+    push.isStalled = this.arbiter.isStalled(transfer);
+    if (wasStalled || !push.isStalled) return;
+    this.deps.onStalled([...this.placed.keys()].filter((blob) => isFirstCopy(this.rankAt(peer, blob) ?? 'further')));
   }
 
-  private async push(peer: string, blobs: BlobId[], signals: AbortSignal[]): Promise<void> {
+  private delayOf(queue: ClassQueue, now: number): number {
+    const until = Math.max(this.backoffs.get(queue.peer)?.until ?? 0, this.busyUntil.get(toQueueKey(queue)) ?? 0);
+    return Math.max(until - now, queue.blobs.isUrgent ? 0 : (this.allowances.get(queue.peer)?.delayMs(now) ?? 0));
+  }
+
+  private hasSlotFor({ peer, rank, sizeClass }: LinkClaim): boolean {
+    const nodes = new Set<string>();
+    let toPeer = 0;
+    for (const { transfer } of this.running) {
+      if (transfer.peer === peer) toPeer += 1;
+      if (transfer.rank !== rank) continue;
+      if (transfer.peer === peer && transfer.sizeClass === sizeClass) return false;
+      if (transfer.peer !== peer && transfer.peer !== this.repository) nodes.add(transfer.peer);
+    }
+    if (toPeer >= PUSHES_PER_HOLDER_MAX * (isFirstCopy(rank) ? 2 : 1)) return false;
+    return peer === this.repository || nodes.size < CONCURRENT_NODES_MAX;
+  }
+
+  private startPush(queue: ClassQueue, now: number): void {
+    const sizeOf = (blob: BlobId) => this.placed.get(blob)?.size;
+    const allowedBytes = this.arbiter.allowBytes(queue);
+    const [oldest = ''] = queue.blobs;
+    if (allowedBytes <= (sizeOf(oldest) ?? 0)) return;
+    const limits = { blobsMax: BLOBS_PER_PUSH, bytesMax: Math.min(allowedBytes, BLOB_BYTES_PER_PUSH) };
+    const { blobs, bytes } = queue.blobs.take(limits, sizeOf);
+    // Move the remaining queue to the end, so that holders are served in rotation.
+    const key = toQueueKey(queue);
+    this.queues.delete(key);
+    if (queue.blobs.size > 0) this.queues.set(key, queue);
+    this.busyUntil.delete(key);
+    const allowance = this.allowances.get(queue.peer) ?? new PushAllowance();
+    allowance.spend(now);
+    this.allowances.set(queue.peer, allowance);
+    const push: RunningPush = {
+      blobs: new Set(blobs),
+      transfer: this.arbiter.begin(queue, bytes),
+      controller: new AbortController(),
+      isStalled: false,
+      isReranked: false,
+    };
+    this.running.add(push);
+    this.deps.background.run('push blobs', (signal) => this.send(push, blobs, [signal, push.controller.signal]));
+  }
+
+  private async send(push: RunningPush, blobs: BlobId[], signals: AbortSignal[]): Promise<void> {
     const { lane, ledger, clock, logger } = this.deps;
+    const { transfer } = push;
+    const { peer } = transfer;
     const begun = clock.monotonic();
     const limit = startDeadline(clock, this.options.pushDeadlineMs, ...signals);
+    // The limit is looked up for each packet, because the push may change its rank.
+    const pace = this.arbiter.pace(transfer, (...packet) => this.deps.pacer(isRepairCopy(transfer.rank))?.(...packet));
     try {
-      const wanted = await this.deps.stillWanted(blobs);
+      const wanted = await this.deps.stillWanted(blobs, peer);
       if (wanted.length === 0) return;
-      const { storeId, confirmed, had = [], refused } = await lane.send(peer, wanted, limit.signal, this.deps.pacer());
+      const isRefill = transfer.rank === 'refill';
+      const { storeId, confirmed, had = [], refused } = await lane.send(peer, wanted, limit.signal, pace, isRefill);
       await ledger.confirmBlobs(peer, storeId, confirmed);
-      this.measure(this.bytesOf(confirmed) - this.bytesOf(had), begun);
+      const bytes = this.bytesOf(confirmed) - this.bytesOf(had);
+      this.sent.bytes += bytes;
+      if (isRepairCopy(transfer.rank)) this.sent.repairBytes += bytes;
+      else this.measure(bytes, begun);
       this.backoffs.delete(peer);
       for (const { blob, code, reason } of refused) {
-        if (code === BUSY) this.backoffs.set(peer, { failures: 0, until: clock.monotonic() + BUSY_MS });
-        else this.deps.onRefused(peer, blob, reason);
+        if (code === BUSY) this.busyUntil.set(toQueueKey(transfer), clock.monotonic() + BUSY_MS);
+        else this.deps.onRefused(peer, blob, reason, isRefill);
       }
     } catch (error) {
       if (signals.some(({ aborted }) => aborted)) return;
@@ -199,18 +329,18 @@ export class BlobPushScheduler {
         failures,
         until: clock.monotonic() + getJitteredBackoffMs(failures, this.deps.random.float()),
       });
-      if (failures >= FAILURES_BEFORE_SKIP) this.deps.onEnded(this.unqueue(peer));
+      if (failures >= FAILURES_BEFORE_SKIP) this.deps.onEnded(this.unqueue((queue) => queue.peer === peer));
       logger.warn({ peer, reason: describeError(error), failures }, 'failed to push blobs to a holder');
     } finally {
       limit.cancel();
-      this.running.delete(peer);
+      this.running.delete(push);
+      this.arbiter.end(transfer);
       for (const blob of blobs) this.unplace(blob, peer);
       this.deps.onEnded(blobs);
     }
   }
 
   private measure(bytes: number, begunMs: number): void {
-    this.sent.bytes += bytes;
     if (bytes < MEASURED_BYTES_MIN) return;
     const { measured } = this;
     const now = this.deps.clock.monotonic();
@@ -223,17 +353,63 @@ export class BlobPushScheduler {
     return blobs.reduce((sum, blob) => sum + (this.placed.get(blob)?.size ?? 0), 0);
   }
 
-  private unplace(blob: BlobId, peer: string): void {
-    const placed = this.placed.get(blob);
-    placed?.peers.delete(peer);
-    if (placed?.peers.size === 0) this.placed.delete(blob);
+  private runningTo(peer: string): RunningPush[] {
+    return [...this.running].filter(({ transfer }) => transfer.peer === peer);
   }
 
-  /** Empties a holder's queue and returns the blobs that were in it. */
-  private unqueue(peer: string): BlobId[] {
-    const blobs = [...(this.queues.get(peer) ?? [])];
-    for (const blob of blobs) this.unplace(blob, peer);
-    this.queues.delete(peer);
-    return blobs;
+  private findPush(peer: string, blob: BlobId): RunningPush | undefined {
+    return this.runningTo(peer).find(({ blobs }) => blobs.has(blob));
   }
+
+  private openQueue(claim: LinkClaim): BlobPushQueue {
+    const key = toQueueKey(claim);
+    const queue = this.queues.get(key) ?? { ...claim, blobs: new BlobPushQueue() };
+    this.queues.set(key, queue);
+    return queue.blobs;
+  }
+
+  private setRank(peer: string, blob: BlobId, size: number, rank: CopyRank): void {
+    this.unplace(blob, peer);
+    const placed = this.placed.get(blob) ?? { size, ranks: new Map() };
+    placed.ranks.set(peer, rank);
+    this.placed.set(blob, placed);
+    this.addToCounts(peer, rank, 1);
+  }
+
+  private unplace(blob: BlobId, peer: string): void {
+    const ranks = this.placed.get(blob)?.ranks;
+    const rank = ranks?.get(peer);
+    if (ranks === undefined || rank === undefined) return;
+    ranks.delete(peer);
+    if (ranks.size === 0) this.placed.delete(blob);
+    this.addToCounts(peer, rank, -1);
+  }
+
+  private addToCounts(peer: string, rank: CopyRank, copies: number): void {
+    this.countsByPeer.set(peer, this.countFor(peer) + copies);
+    this.countsByRank.set(rank, this.countRanked([rank]) + copies);
+  }
+
+  private dequeue(peer: string, blob: BlobId): void {
+    const rank = this.rankAt(peer, blob);
+    if (rank === undefined) return;
+    const key = toQueueKey({ peer, rank, sizeClass: getSizeClass(this.bytesOf([blob])) });
+    const queue = this.queues.get(key)?.blobs;
+    queue?.delete(blob);
+    if (queue?.size === 0) this.queues.delete(key);
+    this.unplace(blob, peer);
+  }
+
+  /** Empties the chosen queues, and returns the blobs that were in them. */
+  private unqueue(isChosen: (queue: ClassQueue) => boolean): BlobId[] {
+    return [...this.queues.values()].filter(isChosen).flatMap((queue) => {
+      for (const blob of queue.blobs) this.unplace(blob, queue.peer);
+      this.queues.delete(toQueueKey(queue));
+      return [...queue.blobs];
+    });
+  }
+}
+
+function toQueueKey({ peer, rank, sizeClass }: LinkClaim): string {
+  return `${rank}/${sizeClass}/${peer}`;
 }

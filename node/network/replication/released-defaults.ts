@@ -13,7 +13,16 @@ export const BLOB_REPLICATOR_DEFAULTS = {
     policy: { isUnused: true, hasLocalOnly: false, rules: { onChange: ignoreListener } },
   },
   isAsked: () => false,
+  fileWorth: {
+    of: async (blobs: readonly string[]) => blobs.map(() => ({ worth: 'unknown' as const, accounts: [] })),
+    isServed: () => false,
+    isNeeded: async () => true,
+    onChange: ignoreListener,
+  },
+  speedTo: () => undefined,
 };
+
+export const PUSH_SCHEDULER_DEFAULTS = { isDeparting: () => false, onStalled: () => {} };
 
 /** Without placement rules, no account is replicated separately, and every partner gets the whole journal. */
 export function createLogReplicatorDefaults(accountLog: AccountLog) {

@@ -72,6 +72,8 @@ export function getBlobReplicationNeed(
   return { is: isRepair ? 'repair' : 'further', have, wanted };
 }
 
-export function needsMoreCopiesNow({ is }: BlobReplicationNeed): boolean {
-  return is !== 'nothing' && is !== 'awaited';
+export function needsMoreCopiesNow(
+  need: BlobReplicationNeed,
+): need is BlobReplicationNeed & { is: 'first' | 'further' | 'repair' } {
+  return need.is !== 'nothing' && need.is !== 'awaited';
 }

@@ -181,6 +181,10 @@ export class ReplicationDurabilityTracker implements LifecycleService {
     return last !== undefined && this.deps.clock.monotonic() - last.atMs <= ageMaxMs ? last.status : this.shownStatus();
   }
 
+  get journalEnds(): ReadonlyMap<string, number> {
+    return this.ownLast;
+  }
+
   /** Returns the age of the oldest file that exists only on this node, or 0 if there is none. */
   lagMs(): number {
     return this.deps.ledger.count(1, this.blobDomains()).atRisk.oldestAgeMs;

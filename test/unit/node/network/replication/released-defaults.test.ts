@@ -57,7 +57,13 @@ it('replicates a dataset, waits for its copies and reports it as safe', async ()
     { peerId: 'me', partners: 1, maySendTo: null, paused: false },
   );
   const blobs = new BlobReplicator(
-    { ...omitGuards('blobRules', 'isAsked'), ...common, blobs: { has: () => true }, lane, random },
+    {
+      ...omitGuards('blobRules', 'isAsked', 'fileWorth', 'speedTo'),
+      ...common,
+      blobs: { has: () => true },
+      lane,
+      random,
+    },
     { copies: 2, maySendTo: null, pushDeadlineMs: 60_000, paused: false },
   );
   const replication = await start(
