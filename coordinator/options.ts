@@ -193,7 +193,7 @@ export const COORDINATOR_OPTIONS = {
   'repository.rebuildBytesPerSecond': defineLiveOption(
     z.number().int().min(1000),
     50_000_000,
-    'Maximum rate at which the repository fetches lost files from nodes, in bytes per second.',
+    'Maximum rate at which the repository fetches lost and missing files from nodes, in bytes per second.',
   ),
   'repository.graceDays': defineLiveOption(
     z.number().min(BLOB_DELETION_GRACE_DAYS_MIN).max(3650),

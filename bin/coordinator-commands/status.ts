@@ -2,6 +2,7 @@
 
 import type { Command } from 'commander';
 import type { CoordinatorStatus } from '../../coordinator/coordinator.js';
+import { describeCompleteness } from '../../coordinator/repository/completeness.js';
 import { formatStandbyStatus, getStandbyWarnings } from '../../coordinator/standby/status.js';
 import { formatDeletionStatus } from '../../protocol/deletion/deletion-text.js';
 import { formatBackupStatus } from '../../protocol/ops/backup/record.js';
@@ -73,6 +74,7 @@ function statusText({ network, networkUrl, nodes, serving, problems, standby, ..
         ]
       : []),
     formatCoordinatorStorageUsage(more.repository),
+    ...(more.completeness ? [`Missing from the repository: ${describeCompleteness(more.completeness)}`] : []),
     ...(more.rebuild === null ? [] : [formatCoordinatorStorageRebuild(more.rebuild, more.now)]),
     ...(more.scrub === undefined ? [] : formatCoordinatorStorageDamage(more.scrub)),
     ...formatDeletionStatus(more.deletion),

@@ -84,7 +84,7 @@ Example:
     async () => (await import('../../node/app/migrations.js')).NODE_DATA_FOLDER_MIGRATIONS,
   );
   addVersionCommand(program, 'node', readNodeOptions);
-  addBackupCommands(program, { kind: 'node', optionsOf: readNodeOptions });
+  addBackupCommands(program, { kind: 'node', optionsOf: readNodeOptions, readCompleteness: undefined });
   addStorageCommands(program, readNodeOptions);
   addCleanupCommands(program, readNodeOptions);
   addImportCommands(program, readNodeOptions);

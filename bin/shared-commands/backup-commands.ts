@@ -35,6 +35,8 @@ export interface AddBackupCommandsDeps<T> {
   optionsOf: (flags: CommonCliFlags) => { options: T; folder: string; configFile: string | undefined };
   /** Opens the repository's S3 bucket. Only the coordinator provides this. */
   openBucket?: (options: T) => Promise<ObjectStorageClient | undefined>;
+  /** Asks which of the network's files the backup is going to lack. Undefined for a node. */
+  readCompleteness: ((flags: CommonCliFlags) => Promise<{ json: object; text: string[] }>) | undefined;
   /** Loads a test for the stored row which shows that a restored coordinator starts as the standby. */
   loadStandbyTest?: () => Promise<(peerId: string, key: string, value: Uint8Array) => boolean>;
 }
@@ -56,7 +58,7 @@ const JSON_FLAG = ['--json', 'print one JSON object for scripts'] as const;
 
 export function addBackupCommands<T>(
   program: Command,
-  { kind, optionsOf, openBucket, loadStandbyTest }: AddBackupCommandsDeps<T>,
+  { kind, optionsOf, openBucket, readCompleteness, loadStandbyTest }: AddBackupCommandsDeps<T>,
 ): void {
   const name = `galaxy-${kind}`;
   const example = (...lines: string[]) => `\nExample:\n${lines.map((line) => `  $ ${name} ${line}\n`).join('')}`;
@@ -76,6 +78,8 @@ export function addBackupCommands<T>(
       run(flags, 'Interrupted. Earlier backups are intact.', async (deps, print) => {
         const { options, folder, configFile } = optionsOf(flags);
         const { takeBackup } = await import('../../protocol/ops/backup/take.js');
+        // A file that arrives during the backup may not be in it, so this comes first.
+        const { json, text = [] } = (await readCompleteness?.(flags)) ?? {};
         const result = await takeBackup(deps, {
           target,
           folder: DataFolder.open(folder, kind),
@@ -86,7 +90,7 @@ export function addBackupCommands<T>(
           config: configFile === undefined ? undefined : { file: configFile, name: `${name}.yml` },
           openBucket: openBucket && (() => openBucket(options)),
         });
-        print(backupResultToJson(result), () => formatBackupResult(result));
+        print({ ...backupResultToJson(result), ...json }, () => [...formatBackupResult(result), ...text]);
         return result.isGood ? 0 : 1;
       }),
     );

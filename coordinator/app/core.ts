@@ -39,6 +39,7 @@ import type { UnreferencedBlobChecker } from '../repository/deletion-checker.js'
 import type { AccountDirectoryRecovery } from '../repository/directory-recovery.js';
 import type { CoordinatorAccountErasureService } from '../repository/erasures.js';
 import type { AccountLogToHomeForwarder } from '../repository/forwarding.js';
+import type { RepositoryGapFiller } from '../repository/gap-filler.js';
 import type { NodeAccountLogPositionTracker } from '../repository/heads.js';
 import type { CoordinatorStorageRebuilder } from '../repository/rebuild.js';
 import type { NodeToCoordinatorLogWatermarks } from '../repository/reports.js';
@@ -60,6 +61,7 @@ import {
   createCoordinatorDataStorage,
   createCoordinatorStorageRecovery,
   createCoordinatorUsageStatistics,
+  createGapFiller,
   createLocalOnlyAccountEviction,
 } from './repository-services.js';
 
@@ -103,6 +105,7 @@ export interface CoordinatorCore
   /** Recovers the account directory's entries from members after the coordinator was restored from a backup. */
   reminders: AccountDirectoryRecovery;
   rebuild: CoordinatorStorageRebuilder;
+  gapFiller: RepositoryGapFiller;
   reports: NodeToCoordinatorLogWatermarks;
   /** Decides which blobs may be deleted. */
   judges: UnreferencedBlobChecker;
@@ -145,6 +148,7 @@ export async function createCoordinatorCore(
   const usage = createCoordinatorUsageStatistics(base, services, storage);
   const { reminders, sources, rebuild } = createCoordinatorStorageRecovery(base, services, storage);
   const maintenance = createBlobCleanupAndRepair(base, services, storage, rebuild);
+  const gapFiller = createGapFiller(base, services, { ...storage, ...maintenance, rebuild });
   const erasures = createAccountErasureServices(base, services, { ...storage, ...maintenance, usage });
   const supervision = createNodeLossAndDrainServices(base, services, storage.repository);
 
@@ -173,6 +177,7 @@ export async function createCoordinatorCore(
     usage,
     reminders,
     rebuild,
+    gapFiller,
     ...maintenance,
     ...supervision,
     tombstones: base.tombstones,

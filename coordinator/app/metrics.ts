@@ -12,7 +12,7 @@ import { declareNetworkNodeMetrics } from './node-metrics.js';
 type Sources = Pick<
   CoordinatorCore,
   'folder' | 'host' | 'registry' | 'directory' | 'repository' | 'rebuild' | 'scrub' | 'deletion'
->;
+> & { gapFiller: CoordinatorCore['gapFiller'] | undefined };
 
 /** Registers the coordinator's metrics. The returned service must start after the repository. */
 export function declareCoordinatorMetrics(metrics: Metrics, core: Sources): LifecycleService {
@@ -48,7 +48,27 @@ export function declareCoordinatorMetrics(metrics: Metrics, core: Sources): Life
     'Lost files that no reachable node has.',
     () => rebuilding()?.filesNowhere ?? 0,
   );
+  if (core.gapFiller !== undefined) declareCompletenessMetrics(metrics, core.gapFiller);
   return disk;
+}
+
+function declareCompletenessMetrics(metrics: Metrics, gapFiller: CoordinatorCore['gapFiller']): void {
+  const completeness = metrics.once(() => gapFiller.status());
+  metrics.gauge(
+    'galaxy_repository_backlog_files',
+    'Referenced files that are not in the repository. It has no sample while that is unknown.',
+    () => completeness().missing?.files,
+  );
+  metrics.gauge(
+    'galaxy_repository_backlog_bytes',
+    'Size of the referenced files that are not in the repository. It has no sample while that is unknown.',
+    () => completeness().missing?.bytes,
+  );
+  metrics.gauge(
+    'galaxy_repository_unreported_nodes',
+    'Members whose changes may reference files that the repository does not know of.',
+    () => completeness().unreported.length,
+  );
 }
 
 /** Registers the standby metrics, which both roles report. A network without a standby has no samples. */

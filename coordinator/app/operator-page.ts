@@ -15,6 +15,7 @@ import type { CoordinatorHttpServerDeps } from '../http/server.js';
 import type { CoordinatorPeerView } from '../members/peer.js';
 import { findNodesUnusableByBrowsers } from '../members/redirects.js';
 import { DrainHolderQueryClient } from '../peers/holders.js';
+import { describeCompleteness } from '../repository/completeness.js';
 import { formatStandbyName, formatStandbyStatus, getStandbyWarnings } from '../standby/status.js';
 import { DrainProgressMonitor } from '../watch/drain-watch.js';
 import { dashboardErrors } from '../watch/errors.js';
@@ -158,6 +159,8 @@ function getDashboardSnapshot(
 ): ReturnType<DashboardFeedDeps['look']> {
   const { network, peers, repository, notice, rebuild } = buildPeerListing(core, facts, 'operator');
   const standby = getStandbyStatusSeenByActive(core);
+  const completeness = core.gapFiller.status();
+  const { missing, lacksSpace, unavailableFiles } = completeness;
   const notices = [
     notice,
     core.geoStatus().problem,
@@ -165,6 +168,7 @@ function getDashboardSnapshot(
     ...(standby === null ? [] : getStandbyWarnings(standby)).map(({ problem, remedy }) => `${problem} ${remedy}`),
     repository.problem && `The repository is not accepting new data: ${repository.problem}`,
     repository.ownerProblem,
+    (lacksSpace || unavailableFiles > 0) && `Missing from the repository: ${describeCompleteness(completeness)}.`,
     rebuild &&
       `The repository is fetching ${rebuild.isTakeover ? 'missing' : 'lost'} data from the nodes. It holds ${formatBytes(repository.bytes)}.`,
   ];
@@ -179,7 +183,7 @@ function getDashboardSnapshot(
     summary: {
       network,
       version: packageVersion(),
-      repository: { bytes: repository.bytes, freeBytes: Number(repository.freeBytes.toPrecision(4)) },
+      repository: { bytes: repository.bytes, freeBytes: Number(repository.freeBytes.toPrecision(4)), missing },
       notices: notices.filter((text) => typeof text === 'string'),
       ...(standby && { standby: formatStandbyStatus(standby) }),
       redirects: findNodesUnusableByBrowsers(peers, facts.networkUrl()),

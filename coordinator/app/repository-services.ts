@@ -2,12 +2,14 @@
 
 import type { BlobScrubberDeps } from '../../protocol/blobs/scrub.js';
 import { BlobScrubber } from '../../protocol/blobs/scrub.js';
+import { getSpareBytes } from '../../protocol/blobs/space.js';
 import { DAY_MS } from '../../protocol/deletion/decision.js';
 import type { BlobDeletionPolicy } from '../../protocol/deletion/deletion.js';
 import { BlobGarbageCollector } from '../../protocol/deletion/deletion.js';
 import { StoreResidueRemover } from '../../protocol/deletion/store-residue.js';
 import { ErasedAccountBlobList } from '../../protocol/erasure/erased-files.js';
 import { AccountEraser, type AccountErasureHooks, getUnerasedBackupInfo } from '../../protocol/erasure/eraser.js';
+import { BlobUseReader } from '../../protocol/log/blob-uses.js';
 import { deriveUsagePseudonymKey } from '../../protocol/ops/usage/rows.js';
 import { UsageStatisticsService } from '../../protocol/ops/usage/usage.js';
 import { LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
@@ -19,6 +21,8 @@ import { UnreferencedBlobChecker } from '../repository/deletion-checker.js';
 import { AccountDirectoryRecovery } from '../repository/directory-recovery.js';
 import { CoordinatorAccountErasureService } from '../repository/erasures.js';
 import { AccountLogToHomeForwarder } from '../repository/forwarding.js';
+import { RepositoryGapFiller } from '../repository/gap-filler.js';
+import { RepositoryGapIndex } from '../repository/gap-index.js';
 import { findUnfetchedBlobs, LocalOnlyNeedSurvey } from '../repository/local-needs.js';
 import { CoordinatorStorageRebuilder } from '../repository/rebuild.js';
 import { NodeToCoordinatorLogWatermarks } from '../repository/reports.js';
@@ -229,6 +233,52 @@ export function createBlobCleanupAndRepair(
     isBusy: () => rebuild.isBusy,
   });
   return { reports, localNeeds, judges, ...maintenance };
+}
+
+/** Creates the services that count and fetch the files which the repository lacks. */
+export function createGapFiller(
+  base: CoordinatorSharedResources,
+  { directory, registry, terms }: MemberServices,
+  {
+    repository,
+    rebuild,
+    reports,
+  }: Storage & { rebuild: CoordinatorStorageRebuilder; reports: NodeToCoordinatorLogWatermarks },
+): RepositoryGapFiller {
+  const { options, live, lifecycle, store, placement, tombstones, clock, log } = base;
+  let ruleChanges = 0;
+  placement.rules.onChange(() => {
+    ruleChanges += 1;
+  });
+  const gapIndex = lifecycle.add(
+    'gap index',
+    new RepositoryGapIndex({
+      repository,
+      uses: new BlobUseReader(store),
+      isStored: (account) => !tombstones.has(account) && !placement.isLocalOnly(account),
+      generation: () => `${terms.storeId}/${ruleChanges}`,
+      clock,
+      log,
+    }),
+  );
+  return lifecycle.add(
+    'gap filler',
+    new RepositoryGapFiller(
+      {
+        gapIndex,
+        repository,
+        spareBytes: () => getSpareBytes(repository.usage(), base.bucket !== undefined),
+        reports,
+        directory,
+        registry,
+        memberFiles: rebuild.memberFiles,
+        isRebuilding: () => rebuild.isBusy,
+        clock,
+        log,
+      },
+      live.follow(() => ({ startGraceMs: options['liveness.startGraceMs'] })),
+    ),
+  );
 }
 
 /** Creates the blob deletion and scrub services, which also run on a standby. */

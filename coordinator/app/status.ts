@@ -10,6 +10,7 @@ import { formatCoordinatorRestoreNotice } from '../directory/terms.js';
 import type { GeoDatabaseStatus } from '../members/default-geo.js';
 import { hasLeftLongAgo } from '../members/peer.js';
 import type { StatusAudience } from '../peers/commands.js';
+import type { RepositoryCompleteness } from '../repository/completeness.js';
 import type { CoordinatorStorageRebuildStatus } from '../repository/rebuild.js';
 import type { CoordinatorDataRepository } from '../repository/repository.js';
 import type { StandbyStatus } from '../standby/status.js';
@@ -32,6 +33,8 @@ export interface CoordinatorStatus extends Partial<BackupStatus> {
   serving: number;
   repository: ReturnType<CoordinatorDataRepository['usage']>;
   rebuild: CoordinatorStorageRebuildStatus | null;
+  /** What the repository lacks. Included only for the operator, and not by a standby. */
+  completeness?: RepositoryCompleteness;
   /** Results of the repository's integrity checks. Older coordinators omit this field. */
   scrub?: BlobScrubStatus;
   deletion: BlobGarbageCollectionStatus;
@@ -76,6 +79,7 @@ export function getCoordinatorStatus(
     ...(audience === 'operator'
       ? {
           ...readBackupStatus(core.folder.path),
+          completeness: core.gapFiller.status(),
           standby: getStandbyStatusSeenByActive(core),
           geo: core.geoStatus(),
           failingTasks: core.log.tasks?.listFailing() ?? [],

@@ -391,7 +391,7 @@ export class NodeRegistrationServer {
         const before = this.deps.registry.get(session.peer)?.record.publicUrl;
         this.deps.registry.heard(session.peer, message, message);
         this.deps.heads.observe(session.peer, message.heads);
-        this.deps.reports?.observe(session.peer, message.written);
+        this.deps.reports?.observe(session.peer, message.written, message.delivery);
         session.failingTasks = message.failingTasks;
         session.digests.tell();
         if (before !== message.publicUrl) this.urls.check(session.peer);

@@ -6,16 +6,16 @@
  * - files that only such accounts need, and damaged files. Each chunk is verified before it is written.
  * When idle, it does one cheap check every few seconds. Fetches are rate-limited to give home nodes priority.
  */
+
 import { z } from 'zod';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { fetchBlobsConcurrently } from '../../protocol/blobs/fetch-many.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { type Clock, sleep } from '../../protocol/runtime/clock.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { type KeyValueStore, parseStoredJson } from '../../protocol/runtime/store/store.js';
-import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import type { CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { CoordinatorRestoreDetector } from '../directory/terms.js';
 import type { CoordinatorPeerView } from '../members/peer.js';
@@ -23,22 +23,20 @@ import type { MemberNodeRegistry } from '../members/registry.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { AccountDirectoryRecovery } from './directory-recovery.js';
 import { RepositoryLostBlobTracker, type RepositoryLostBlobTrackerDeps } from './losses.js';
+import { MemberFileFetcher, type MemberFileSources } from './member-files.js';
 
 /** Access to the members' copies of the data that the repository lacks. */
-export interface CoordinatorStorageRebuildSources {
+export interface CoordinatorStorageRebuildSources extends MemberFileSources {
   /** Lists the accounts whose logs the peer has. */
   accounts(peer: string, signal: AbortSignal): AsyncIterable<string>;
   /** Fetches the account's log entries that the repository lacks, and returns their number. */
   pull(peer: string, account: string, signal: AbortSignal): Promise<number>;
-  held(peer: string, blobs: readonly string[], signal: AbortSignal): Promise<ReadonlySet<string>>;
-  /** Fetches a blob from the given peers and returns its size. */
-  fetch(blob: string, peers: readonly string[], signal: AbortSignal): Promise<number>;
 }
 
 export interface CoordinatorStorageRebuilderDeps extends Pick<RepositoryLostBlobTrackerDeps, 'onRenewed'> {
   store: Pick<KeyValueStore, 'get' | 'iterate' | 'commit'>;
   repository: {
-    blobs: Pick<BlobStore, 'has' | 'damaged' | 'listDamaged' | 'comparison'>;
+    blobs: Pick<BlobStore, 'has' | 'remove' | 'damaged' | 'listDamaged' | 'comparison'>;
     accounts: Pick<AccountLog, 'needs'>;
   };
   terms: Pick<CoordinatorRestoreDetector, 'storeId' | 'renewStore'> &
@@ -77,7 +75,6 @@ const RETRY_MS = 60_000;
 const QUERY_BATCH_SIZE = 4096;
 /** With more files to fetch than this, they are listed a second time instead of being kept in memory. */
 const WANTED_FILES_MAX = 200_000;
-const QUERY_CONCURRENCY = 32;
 
 const stored = z.object({
   storeId: z.string(),
@@ -106,6 +103,7 @@ interface Search {
 }
 
 export class CoordinatorStorageRebuilder implements LifecycleService {
+  readonly memberFiles: MemberFileFetcher;
   private readonly losses: RepositoryLostBlobTracker;
   private search: Search | undefined;
   private wasComparing = false;
@@ -116,14 +114,13 @@ export class CoordinatorStorageRebuilder implements LifecycleService {
   private readonly recovered = { logs: 0, files: 0, bytes: 0 };
   private left = 0;
   private nowhere = 0;
-  /** Time until which fetches pause. Shared, so that concurrent fetches obey one rate limit. */
-  private pacedUntilMs = 0;
 
   constructor(
     private readonly deps: CoordinatorStorageRebuilderDeps,
     private readonly options: CoordinatorStorageRebuilderOptions,
   ) {
     this.background = new BackgroundTasks({ log: deps.log });
+    this.memberFiles = new MemberFileFetcher({ ...deps, members: () => this.members() }, options);
     this.losses = new RepositoryLostBlobTracker(deps);
   }
 
@@ -173,13 +170,13 @@ export class CoordinatorStorageRebuilder implements LifecycleService {
 
   /** Fetches a single damaged file from the members. */
   async bring(blob: string, signal: AbortSignal): Promise<void> {
-    const { holders } = await this.holdersOf([blob], signal);
+    const { holders } = await this.memberFiles.holdersOf([blob], signal);
     await this.deps.sources.fetch(blob, holders.get(blob) ?? [], signal);
   }
 
   /** Whether any connected member reports having the blob. */
   async isElsewhere(blob: string, signal: AbortSignal): Promise<boolean> {
-    return (await this.holdersOf([blob], signal)).holders.has(blob);
+    return (await this.memberFiles.holdersOf([blob], signal)).holders.has(blob);
   }
 
   private async step(signal: AbortSignal): Promise<void> {
@@ -305,13 +302,15 @@ export class CoordinatorStorageRebuilder implements LifecycleService {
       this.left += Math.max(0, listed - expected);
       expected = Math.max(expected, listed);
       const available = this.members();
-      const { holders, answers } = await this.holdersOf(some, signal);
+      const { holders, answers } = await this.memberFiles.holdersOf(some, signal);
       isAnswered &&= answers === available.length;
       const files = some.map((blob) => ({ blob }));
       await fetchBlobsConcurrently(files, signal, async ({ blob }, stop) => {
         const peers = holders.get(blob);
         if (peers === undefined) this.nowhere += 1;
-        else if (await this.fetchFile(blob, peers, stop)) this.left -= 1;
+        // The home node may have pushed the file meanwhile.
+        else if (this.deps.repository.blobs.has(blob)) this.left -= 1;
+        else await this.memberFiles.fetch(blob, peers, stop, (bytes) => this.countRecovered(bytes));
       });
     }
     // Files that arrived since they were counted were not listed again.
@@ -330,6 +329,7 @@ export class CoordinatorStorageRebuilder implements LifecycleService {
     const batch: string[] = [];
     for await (const { id } of blobs.listDamaged?.(undefined, signal) ?? blobs.damaged()) {
       signal.throwIfAborted();
+      if (await this.forgetIfPurged(id)) continue;
       if (batch.push(id) === QUERY_BATCH_SIZE) yield batch.splice(0);
     }
     for await (const { blob, neededBy } of accounts.needs.all()) {
@@ -340,49 +340,20 @@ export class CoordinatorStorageRebuilder implements LifecycleService {
     if (batch.length > 0) yield batch;
   }
 
-  private async holdersOf(
-    blobs: readonly string[],
-    signal: AbortSignal,
-  ): Promise<{ holders: Map<string, string[]>; answers: number }> {
-    const holders = new Map<string, string[]>();
-    let answers = 0;
-    const limit = new Semaphore(QUERY_CONCURRENCY);
-    const ask = async (peer: string) => {
-      if (signal.aborted) return;
-      try {
-        for (const blob of await this.deps.sources.held(peer, blobs, signal)) {
-          holders.set(blob, [...(holders.get(blob) ?? []), peer]);
-        }
-        answers += 1;
-      } catch (error) {
-        if (signal.aborted) return;
-        this.deps.log.warn({ peer, reason: describeError(error) }, 'failed to query which files a member holds');
-      }
-    };
-    // Query concurrently, so that slow members do not add up and the fastest becomes a file's first source.
-    await Promise.all(this.members().map((peer) => limit.run(() => ask(peer))));
-    signal.throwIfAborted();
-    return { holders, answers };
+  private countRecovered(bytes: number): void {
+    this.left -= 1;
+    this.recovered.files += 1;
+    this.recovered.bytes += bytes;
   }
 
-  private async fetchFile(blob: string, peers: readonly string[], signal: AbortSignal): Promise<boolean> {
-    const { repository, sources, clock, log } = this.deps;
-    // The home node has already pushed the file.
-    if (repository.blobs.has(blob)) return true;
-    const begun = clock.monotonic();
-    try {
-      const bytes = await sources.fetch(blob, peers, signal);
-      this.recovered.files += 1;
-      this.recovered.bytes += bytes;
-      this.pacedUntilMs = Math.max(this.pacedUntilMs, begun) + (bytes * 1000) / this.options.bytesPerSecond;
-      const pauseMs = this.pacedUntilMs - clock.monotonic();
-      if (pauseMs > 0) await sleep(clock, pauseMs, signal);
-      return true;
-    } catch (error) {
-      signal.throwIfAborted();
-      log.warn({ blob, reason: describeError(error) }, 'failed to recover a file; will retry');
-      return false;
-    }
+  /** Forgets a lost file that was purged, instead of fetching it again for the rest of its grace period. */
+  private async forgetIfPurged(blob: string): Promise<boolean> {
+    const { blobs, accounts } = this.deps.repository;
+    const isPurged = async () => {
+      const { neededBy, endedAt } = await accounts.needs.of(blob);
+      return neededBy.size === 0 && endedAt !== undefined && !blobs.has(blob);
+    };
+    return (await isPurged()) && blobs.remove(blob, isPurged);
   }
 
   private hasHome(account: string): boolean {

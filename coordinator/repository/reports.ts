@@ -3,11 +3,13 @@
  * could reference it have reported. Held only in memory, so after a restart each member counts as late until its first
  * heartbeat.
  */
+import type { DeliveryReport } from '../../protocol/calls/register.js';
 import { type MemberWritesKnownUntil, sortByWritesKnownUntil } from '../../protocol/deletion/decision.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 
 export class NodeToCoordinatorLogWatermarks {
   private readonly written = new Map<string, { until: number; storeId: string }>();
+  private readonly deliveries = new Map<string, DeliveryReport | undefined>();
 
   constructor(
     private readonly deps: {
@@ -31,7 +33,8 @@ export class NodeToCoordinatorLogWatermarks {
     },
   ) {}
 
-  observe(peer: string, written: { until: number; storeId: string } | undefined): void {
+  observe(peer: string, written: { until: number; storeId: string } | undefined, delivery?: DeliveryReport): void {
+    this.deliveries.set(peer, delivery);
     if (written === undefined) this.written.delete(peer);
     else this.written.set(peer, written);
   }
@@ -47,13 +50,31 @@ export class NodeToCoordinatorLogWatermarks {
     const reports: MemberWritesKnownUntil[] = doubts?.isUnheard()
       ? [{ name: 'the coordinator', until: undefined }]
       : [];
-    for (const { peerId, name, state } of this.deps.registry.rows()) {
-      if (state === 'revoked' || state === 'drained') continue;
-      if (state === 'joined' && !doubts?.isFromBefore(peerId)) continue;
+    for (const { peerId, name } of this.listExpected()) {
       const written = instead?.(peerId) ?? this.written.get(peerId);
       const counts = written?.storeId === storeId && !doubts?.awaitsLogsOf(peerId);
       reports.push({ name, until: counts ? written.until : undefined });
     }
     return sortByWritesKnownUntil(reports);
+  }
+
+  /** Lists the same members with their last reports, as far as these count. */
+  listDeliveries(): { peerId: string; name: string; delivery: DeliveryReport | undefined; hasDelivered: boolean }[] {
+    const { doubts, storeId } = this.deps;
+    const strangers = doubts?.isUnheard() ? [{ peerId: '', name: 'the rest of the network' }] : [];
+    return [...this.listExpected(), ...strangers].map(({ peerId, name }) => {
+      const counts = (report: { storeId: string } | undefined) =>
+        report?.storeId === storeId() && !doubts?.awaitsLogsOf(peerId);
+      const delivery = this.deliveries.get(peerId);
+      const hasDelivered = counts(this.written.get(peerId));
+      return { peerId, name, delivery: counts(delivery) ? delivery : undefined, hasDelivered };
+    });
+  }
+
+  private listExpected(): { peerId: string; name: string }[] {
+    return this.deps.registry.rows().filter(({ peerId, state }) => {
+      if (state === 'revoked' || state === 'drained') return false;
+      return state !== 'joined' || this.deps.doubts?.isFromBefore(peerId);
+    });
   }
 }

@@ -44,7 +44,8 @@ export interface DashboardNodeRow {
 export interface DashboardNetworkSummary {
   network: string;
   version: string;
-  repository: { bytes: number; freeBytes: number };
+  /** `missing` is null while it is unknown. */
+  repository: { bytes: number; freeBytes: number; missing?: { files: number; bytes: number } | null };
   /** Notices about the coordinator itself, to show to the operator. */
   notices: string[];
   /** The standby and its lag, as a sentence. Absent in a network without a standby. */

@@ -71,11 +71,19 @@ async function start(overrides: Partial<CoordinatorStorageRebuildSources> = {}):
     repository: {
       blobs: {
         has: (blob: string) => storedBlobs.has(blob),
+        remove: async (blob: string) => {
+          damaged = damaged.filter((one) => one !== blob);
+          return true;
+        },
         comparison: () => comparison,
         damaged: () => damaged.map((id) => ({ id, size: 1, reason: '' })),
       },
       accounts: {
         needs: {
+          of: async (blob: string) => ({
+            neededBy: new Set(needed.get(blob)),
+            endedAt: blob === 'purged' ? 1 : undefined,
+          }),
           all: async function* () {
             scans += 1;
             for (const [blob, accounts] of needed) yield { blob, neededBy: new Set(accounts) };
@@ -127,6 +135,15 @@ async function pass(seconds: number): Promise<void> {
 }
 
 describe('the repository', () => {
+  it('forgets a lost file that was purged, and fetches the others', async () => {
+    damaged = ['purged', 'kept'];
+    members.set('a', { alive: true, logs: [], files: ['purged', 'kept'] });
+    const rebuild = await start();
+    await until(() => rebuild.status() === null);
+    expect([[...storedBlobs], damaged]).toEqual([['kept'], []]);
+    await rebuild.stop();
+  });
+
   it('requests nothing while it has lost nothing', async () => {
     members.set('a', { alive: true, logs: ['x'], files: [] });
     const rebuild = await start();

@@ -65,7 +65,7 @@ const headline = computed(() => {
 
 const figures = computed(() => {
   const { members, serving, running, slots, queued, accounts, atRisk } = totals.value;
-  const { bytes = 0, freeBytes = 0 } = summary.value?.repository ?? {};
+  const { bytes = 0, freeBytes = 0, missing } = summary.value?.repository ?? {};
   return [
     { name: 'Nodes serving', value: formatCount(serving), more: `of ${formatCount(members)}` },
     { name: 'Jobs running', value: formatCount(running), more: `in ${formatCount(slots)} slots` },
@@ -73,6 +73,11 @@ const figures = computed(() => {
     { name: 'Accounts', value: formatCount(accounts), more: 'in the network' },
     { name: 'At risk', value: formatBytes(atRisk), more: 'not fully replicated' },
     { name: 'Repository', value: formatBytes(bytes), more: `${formatBytes(freeBytes)} free` },
+    {
+      name: 'Not in repository',
+      value: missing ? formatBytes(missing.bytes) : 'Unknown',
+      more: missing ? `${formatCount(missing.files)} ${missing.files === 1 ? 'file' : 'files'}` : 'awaiting reports',
+    },
   ];
 });
 </script>
