@@ -2,6 +2,7 @@
  * Runs a random simulation, determined entirely by its seed. In each round users work while faults occur; then all
  * faults are repaired, the network settles, and all invariants are checked.
  */
+
 import { DAY_MS } from '../../protocol/deletion/decision.js';
 import { SIM_MASTER_API_KEY } from './activities/rights.js';
 import { checkAllDataSafe, checkCorruptionRepaired, checkTasksResumed, InvariantViolation } from './checks.js';
@@ -10,6 +11,7 @@ import { RandomInstitutions } from './institutions.js';
 import type { SimMachine } from './machine.js';
 import type { NodeMachine, NodeSetup } from './node-machine.js';
 import { SimRandom } from './random.js';
+import { checkRepositoryComplete } from './repository-check.js';
 import type { SimResearcher } from './researcher.js';
 import { SimUserPopulation } from './user-population.js';
 import { getSimNodeName, SimCluster, type SimClusterOptions } from './world.js';
@@ -115,6 +117,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
       await runRound(world, community, faults, time.now + (options.roundMs ?? ROUND_MS));
       await settleAndCheck(world, community, faults, offUntil);
     }
+    await checkRepositoryComplete(world);
     const [first] = watch.findings;
     if (first !== undefined) throw watch.broken ?? new InvariantViolation(...first);
     return report();

@@ -110,6 +110,18 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
     ],
   },
   {
+    name: 'missed-file',
+    breaks: 'the repository is complete',
+    edits: [
+      [
+        'node/network/replication/blob-replicator.ts',
+        'const refills = this.isOpen && !this.isDeparting;',
+        'const refills = false;',
+      ],
+      ['coordinator/repository/gap-filler.ts', 'if (due.length === 0)', 'if (due.length >= 0)'],
+    ],
+  },
+  {
     name: 'restored-revocation',
     breaks: 'a revoked node stays out',
     edits: [['coordinator/peers/registration.ts', 'fetchMemberList(this.deps, peer, limit)', 'Promise.resolve()']],

@@ -1,6 +1,8 @@
 /** Minimal scenarios that reproduce past bugs. They contain no assertions; the invariant checks detect the bugs. */
+
 import { SMALL_BLOB_BYTES_MAX } from '../../../protocol/blobs/blob-index.js';
 import type { NodeMachine } from '../node-machine.js';
+import { checkRepositoryComplete } from '../repository-check.js';
 import { getFirstHistoryId, type SimScenario, type SimScenarioDriver } from './scenario.js';
 
 /** Builds a scenario with three nodes and the user Anna, whose home is the first. */
@@ -217,6 +219,15 @@ export const MUTATION_SCENARIOS = {
     scene.putBack(world.coordinator, backup);
     await scene.restart(world.coordinator);
     await world.pass(60_000);
+  }),
+
+  'missed-file': withAnna(async (scene, { world, anna, home }) => {
+    anna.staysAt = home;
+    world.coordinator.kill();
+    await scene.upload(anna);
+    await world.pass(30_000);
+    await scene.restart(world.coordinator);
+    await checkRepositoryComplete(world);
   }),
 
   'restored-revocation': withAnna(async (scene, { world, third }) => {

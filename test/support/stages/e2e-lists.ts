@@ -80,6 +80,7 @@ export const NETWORK_E2E_FILES = [
   'bundles',
   'client-published',
   'cleanup',
+  'complete-repository',
   'coordinator-lost',
   'dashboard',
   'entrances',
