@@ -14,10 +14,12 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import type { BlobTrackedForReplication, ReplicationLedger } from '../replication/ledger.js';
 import { getReferencedBlobs } from '../replication/replication.js';
 import type { LocalOnlyTally } from './local-tally.js';
+import { BLOB_STORE_DEFAULTS, PRUNER_DEFAULTS } from './released-defaults.js';
 
 const RETRY_MS = 5000;
 const REVIEW_BATCH_SIZE = 500;
@@ -26,16 +28,14 @@ export interface LocalOnlyFileConfirmationPrunerDeps {
   blobRules: BlobPlacementRules;
   store: KeyValueStore;
   log: Pick<AccountLog, 'onApplied' | 'needs'>;
-  blobs: { has(blob: string): boolean } & Partial<Pick<BlobStore, 'onAdded' | 'checkFiles'>>;
-  /** Programs written against 0.3.0 may omit it. */
+  blobs: Pick<BlobStore, 'has' | 'onAdded' | 'checkFiles'>;
   leases: Pick<HeldAccountLeases, 'current' | 'onChange'>;
   ledger: Pick<ReplicationLedger, 'find' | 'lapse' | 'onChange'>;
-  /** Programs written against 0.4.0 may omit it. */
   isPaused(): boolean;
   /** Called with the blobs whose local-only status was rechecked, since their allowed holders may have changed. */
   onReviewed(blobs: string[]): void;
   /** Is told which of the reviewed files are local-only, for the status. */
-  tally?: Pick<LocalOnlyTally, 'set' | 'listFiles'>;
+  tally: Pick<LocalOnlyTally, 'set' | 'listFiles'>;
   clock: Clock;
   logger: Logger;
 }
@@ -49,10 +49,14 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   private readonly releases: (() => void)[] = [];
+  private readonly deps: LocalOnlyFileConfirmationPrunerDeps;
+  private readonly blobs: LocalOnlyFileConfirmationPrunerDeps['blobs'];
 
-  constructor(private readonly deps: LocalOnlyFileConfirmationPrunerDeps) {
-    this.background = new BackgroundTasks({ log: deps.logger });
-    this.wakeup = new WakeupSignal(deps.clock);
+  constructor(deps: LocalOnlyFileConfirmationPrunerDeps) {
+    this.deps = withDefaults(deps, PRUNER_DEFAULTS);
+    this.blobs = withDefaults(this.deps.blobs, BLOB_STORE_DEFAULTS);
+    this.background = new BackgroundTasks({ log: this.deps.logger });
+    this.wakeup = new WakeupSignal(this.deps.clock);
   }
 
   async start(): Promise<void> {
@@ -62,21 +66,19 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
       policy.rules.onChange(() => this.wakeup.wake()),
       ledger.onChange(({ blobs, holder }) => {
         if (blobs.length > 0 && policy.hasLocalOnly) this.add(blobs);
-        if (holder !== undefined && tally) this.add(tally.listFiles());
+        if (holder !== undefined) this.add(tally.listFiles());
       }),
       log.onApplied(({ entries }) => {
         if (policy.hasLocalOnly)
           this.add(entries.flatMap((entry) => getReferencedBlobs(entry).map(({ blob }) => blob)));
       }),
+      leases.onChange((account) => {
+        if (!policy.hasLocalOnly) return;
+        this.moved.add(account);
+        this.wakeup.wake();
+      }),
+      this.blobs.onAdded(({ blob }) => policy.hasLocalOnly && this.add([blob])),
     );
-    const release = leases?.onChange((account) => {
-      if (!policy.hasLocalOnly) return;
-      this.moved.add(account);
-      this.wakeup.wake();
-    });
-    if (release) this.releases.push(release);
-    const releaseAdded = tally && this.deps.blobs.onAdded?.(({ blob }) => policy.hasLocalOnly && this.add([blob]));
-    if (releaseAdded) this.releases.push(releaseAdded);
     this.background.repeat('review the copies of local-only files', {
       clock,
       wakeup: this.wakeup,
@@ -92,7 +94,7 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
   }
 
   /** Returns which of the blobs are needed by accounts whose logs the repository may lack. */
-  async findNeeds(some: readonly string[], isPaused = this.deps.isPaused?.()): Promise<LocalOnlyBlobNeeds> {
+  async findNeeds(some: readonly string[], isPaused = this.deps.isPaused()): Promise<LocalOnlyBlobNeeds> {
     const { blobRules, log, leases, blobs } = this.deps;
     const { policy } = blobRules;
     // The log of an account that is no longer local-only may be stale on this node, unless this is its home.
@@ -121,7 +123,7 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
     const own = policy.institutionOfPeer(policy.self);
     const tracked = await this.deps.ledger.find([...needs.awaited, ...needs.held]);
     await this.keepOnly(tracked, (_blob, institution) => institution === own);
-    return this.deps.isPaused?.() ? this.findNeeds(some) : needs;
+    return this.deps.isPaused() ? this.findNeeds(some) : needs;
   }
 
   private add(blobs: Iterable<string>): void {
@@ -148,7 +150,7 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
         throw error;
       }
     }
-    if (!policy.hasLocalOnly) for (const blob of this.deps.tally?.listFiles() ?? []) this.waiting.add(blob);
+    if (!policy.hasLocalOnly) for (const blob of this.deps.tally.listFiles()) this.waiting.add(blob);
     await this.reviewWaiting(signal);
   }
 
@@ -175,8 +177,8 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
       const one = tracked.get(blob);
       // An import stays at risk until the institution has fetched it.
       const isInside = () =>
-        this.deps.blobs.has(blob) || one?.confirmations.some(({ peer }) => policy.institutionOfPeer(peer) === own);
-      tally?.set(blob, isLocal && isInside() ? one : undefined);
+        this.blobs.has(blob) || one?.confirmations.some(({ peer }) => policy.institutionOfPeer(peer) === own);
+      tally.set(blob, isLocal && isInside() ? one : undefined);
     }
     await this.keepOnly(tracked, (blob, institution) => {
       const localTo = rules.get(blob)?.localTo;

@@ -20,6 +20,7 @@ import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import type { AccountLogTransport } from '../homes/log-collector.js';
 import {
   type BlobTransferChannel,
@@ -27,6 +28,7 @@ import {
   isHolderReachable,
   type ReplicaHolderList,
 } from '../replication/holders.js';
+import { ACCOUNT_LOG_DEFAULTS } from './released-defaults.js';
 
 const NS = 'placement.outside';
 const RETRY = { firstMs: 2000, mostMs: 60_000 };
@@ -56,7 +58,9 @@ export interface OutsideInstitutionErasureStatus {
 export interface OutsideInstitutionCopyEraserDeps {
   policy: DataPlacementPolicy;
   store: KeyValueStore;
-  log: Pick<AccountLog, 'vector'> & Partial<Pick<AccountLog, 'needs'>>;
+  log: Pick<AccountLog, 'vector'> & {
+    needs: { of(blob: string): Promise<{ neededBy: { has(account: string): boolean } }> };
+  };
   holders: ReplicaHolderList;
   /** Returns the PeerIds of all current and former members, and of the repository. */
   everybody(): string[];
@@ -78,8 +82,10 @@ export class OutsideInstitutionCopyEraser implements LifecycleService {
   private readonly releases: (() => void)[] = [];
   private rounds = 0;
   private isIdle = false;
+  private readonly needs: OutsideInstitutionCopyEraserDeps['log']['needs'];
 
   constructor(private readonly deps: OutsideInstitutionCopyEraserDeps) {
+    this.needs = withDefaults(deps.log, ACCOUNT_LOG_DEFAULTS).needs;
     this.background = new BackgroundTasks({ log: deps.logger });
     this.wakeup = new WakeupSignal(deps.clock);
   }
@@ -197,14 +203,14 @@ export class OutsideInstitutionCopyEraser implements LifecycleService {
    * purged files that another owner's rules keep from this institution, which stay where they are.
    */
   private async fetchAll(account: string, peer: string, blobs: string[], signal: AbortSignal): Promise<Set<string>> {
-    const { log, fetchFrom } = this.deps;
+    const { fetchFrom } = this.deps;
     const withheld = new Set<string>();
     const files = blobs.map((blob) => ({ blob }));
     await fetchBlobsConcurrently(files, signal, ({ blob }, stop) =>
       fetchFrom(peer, blob, stop).catch(async (error: unknown) => {
         const isRefused =
           isDomainError(error, 'placement/forbidden') || getErrorMessage(error).includes('blobs/not-allowed');
-        if (!isRefused || ((await log.needs?.of(blob))?.neededBy.has(account) ?? true)) throw error;
+        if (!isRefused || (await this.needs.of(blob)).neededBy.has(account)) throw error;
         withheld.add(blob);
       }),
     );

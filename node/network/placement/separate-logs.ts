@@ -14,6 +14,7 @@ import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
+import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import type { AccountLogTransport } from '../homes/log-collector.js';
 import type { FailureDomainLookup } from '../replication/holder-sets.js';
@@ -27,6 +28,7 @@ import {
 import { chooseHolders } from '../replication/placement.js';
 import type { AccountLogReplicaPeer } from '../replication/second-holder.js';
 import { HolderFetches, type UnfetchedChanges } from './holder-fetches.js';
+import { SEPARATE_LOGS_DEFAULTS } from './released-defaults.js';
 
 const SEPARATE_NAMESPACE = 'placement.separate';
 const TRANSFER_MS = 10 * 60_000;
@@ -43,7 +45,6 @@ export interface RestrictedAccountLogReplicatorDeps {
   /** Returns the peer's current store id. Confirmations from an earlier store are invalid. */
   storeOf(peer: string): string | undefined;
   isPaused(): boolean;
-  /** Programs written against 0.3.0 omit it. */
   gate: { readonly frozen: boolean; onChange(listener: () => void): () => void };
   clock: Clock;
   logger: Logger;
@@ -75,12 +76,14 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
   private readonly progressed = new Listeners();
   private readonly background: BackgroundTasks;
   private readonly releases: (() => void)[] = [];
+  private readonly deps: RestrictedAccountLogReplicatorDeps;
 
   constructor(
-    private readonly deps: RestrictedAccountLogReplicatorDeps,
+    deps: RestrictedAccountLogReplicatorDeps,
     private readonly options: { partners: number; maySendTo: readonly string[] | null },
   ) {
-    this.background = new BackgroundTasks({ log: deps.logger });
+    this.deps = withDefaults(deps, SEPARATE_LOGS_DEFAULTS);
+    this.background = new BackgroundTasks({ log: this.deps.logger });
   }
 
   async start(): Promise<void> {
@@ -91,8 +94,8 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
       leases.onChange((account) => this.review(account, true)),
       holders.onChange(() => this.reviewAll()),
       policy.rules.onChange(() => this.reviewAll()),
+      gate.onChange(() => this.reviewAll()),
     );
-    if (gate) this.releases.push(gate.onChange(() => this.reviewAll()));
     this.reviewAll();
   }
 
@@ -303,7 +306,7 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
       findObstacle: (peer) => {
         if (this.served.get(account)?.fetches !== fetches) return 'The account has moved.';
         // New entries would be missing from the inventory of the drain.
-        if (this.deps.gate?.frozen) return 'This node is leaving the network.';
+        if (this.deps.gate.frozen) return 'This node is leaving the network.';
         if (this.deps.isPaused()) return 'Replication is paused.';
         return this.holdersFor(account).includes(peer) ? undefined : 'The holder is not available.';
       },

@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import { MissingToolAccountMover } from '../../../../node/network/fit/urgent-moves.js';
 import { LocalOnlyFileConfirmationPruner } from '../../../../node/network/placement/local-files.js';
 import { ReplicationLedger } from '../../../../node/network/replication/ledger.js';
@@ -7,9 +7,9 @@ import { errorFromCode, throwIfUnexpected } from '../../../../protocol/runtime/e
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { p2pHostErrors } from '../../../../protocol/runtime/p2p/host-errors.js';
 import { keyValueStoreErrors } from '../../../../protocol/runtime/store/store-errors.js';
+import { openTestLog, removeTestLogs } from '../../../fixtures/protocol/log/fixture.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { MemoryStore } from '../../../support/memory-store.js';
-import { omitGuards } from '../../../support/omitted-guards.js';
 
 it("bugs and failures of the store are unexpected, unlike a peer's absence, silence or full disk", () => {
   const normal = [
@@ -79,9 +79,13 @@ describe('an unexpected error in the middle of a pass', () => {
         return new Map(blobs.map((blob) => [blob, { localTo: 'Freiburg' }]));
       },
     } as unknown as BlobPlacementRules;
-    const log = { onApplied: () => () => {}, ...omitGuards('needs') };
+    const { log } = await openTestLog();
+    onTestFinished(removeTestLogs);
     const deps = {
-      ...omitGuards('blobs', 'leases', 'isPaused'),
+      blobs: { has: () => true, onAdded: () => () => {} },
+      leases: { current: () => undefined, onChange: () => () => {} },
+      isPaused: () => false,
+      tally: { set: () => {}, listFiles: () => [] },
       blobRules,
       store,
       log,
