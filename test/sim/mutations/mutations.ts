@@ -24,7 +24,7 @@ interface IncidentMutation {
   breaks: string;
 }
 
-/** A mutation in a component that the simulator replaces with a test double, so a unit test must detect it. */
+/** A mutation that an ordinary test must detect: in a single decision, or in a component that the simulator replaces. */
 export interface UnitTestedMutation {
   name: string;
   test: { file: string; title: string };
@@ -292,5 +292,29 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
       title: 'is not reachable through a copy of the data folder',
     },
     edits: [['protocol/runtime/process-lock.ts', 'return number === getFolderInode(folder);', 'return true;']],
+  },
+  {
+    name: 'same-institution',
+    test: {
+      file: 'test/unit/coordinator/drain-changes.test.ts',
+      title: 'counts two nodes of one institution as one copy',
+    },
+    edits: [['coordinator/drains/holder-verifier.ts', 'add(holder.domain)', 'add(holder.peerId)']],
+  },
+  {
+    name: 'away-holder',
+    test: {
+      file: 'test/integration/node/network/drain/drain.test.ts',
+      title: 'does not count the copies of a holder that is away',
+    },
+    edits: [['node/network/drain/procedure.ts', 'excludeOfflineHolders(deps.holders)', 'deps.holders']],
+  },
+  {
+    name: 'half-shared-run',
+    test: {
+      file: 'test/unit/node/api/shared-runs.test.ts',
+      title: 'needs access to both its history and its workflow',
+    },
+    edits: [['node/data/sharing/access.ts', '[run.history, run.workflow].every(', '[run.history, run.workflow].some(']],
   },
 ];

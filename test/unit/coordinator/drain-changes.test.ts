@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { AccountMoveRateLimiter } from '../../../coordinator/http/move-rate-limiter.js';
 import {
   CoordinatorDrainFixture,
@@ -6,6 +6,7 @@ import {
   createBlobItem,
   DRAINING_NODE,
   FREIBURG,
+  FREIBURG_SIBLING,
   MELBOURNE,
 } from '../../fixtures/coordinator/drain-fixture.js';
 import { ManualClock } from '../../support/manual-clock.js';
@@ -28,6 +29,17 @@ async function startBlockedComparison() {
   await world.until(() => world.asked.length === 1);
   return { world, answer };
 }
+
+it('a comparison counts two nodes of one institution as one copy', async () => {
+  const world = await CoordinatorDrainFixture.create();
+  onTestFinished(() => world.drains.stop());
+  for (const peer of [FREIBURG, FREIBURG_SIBLING]) world.addHolder(peer, ['b'], 'Freiburg');
+  await world.drains.announce(DRAINING_NODE, 2);
+  await world.send(ITEMS, 10);
+  expect(await world.compared(ITEMS, 1)).toMatchObject({ state: 'unsafe', missing: { objects: 1 } });
+  world.addHolder(MELBOURNE, ['b'], 'Melbourne');
+  expect(await world.compared(ITEMS, 2)).toMatchObject({ state: 'safe' });
+});
 
 describe('a drain announcement while too few other nodes serve', () => {
   const tryAnnounce = (world: CoordinatorDrainFixture, copies?: number) =>

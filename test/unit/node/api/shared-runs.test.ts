@@ -1,5 +1,7 @@
 /** Tests access to a workflow run that its owner shares by link (docs/design/decisions/105-shared-runs.md). */
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { getSharingLinkKey, mayReadItem } from '../../../../node/data/sharing/access.js';
+import { findShareableRun, getRunLinkKey } from '../../../../node/data/sharing/invocation-links.js';
 import { toSharedInvocation } from '../../../../node/data/sharing/withheld.js';
 import type { InvocationRecord } from '../../../../protocol/account/records.js';
 import { redactSecrets } from '../../../../protocol/runtime/logging/redaction.js';
@@ -65,6 +67,32 @@ it('sharing a history and a workflow shares none of their runs', async () => {
     expect(await statusOf(`/u/anna/${letter}/${(await anna.get(`/api/${path}`)).body.slug}`)).toBe(302);
   }
   expect(await statusOf(`/api/invocations/${run}`)).toBe(404);
+});
+
+it('a reader of a run needs access to both its history and its workflow', async () => {
+  const { run } = await createRuns();
+  await share(run);
+  const view = await api.core.log.view(anna.account);
+  const parts = findShareableRun(view, run);
+  if (parts === undefined) throw new Error('the run cannot be shared');
+  const { root, history, workflow } = parts;
+  const readerView = await api.core.log.view(bert.account);
+  const policy = {
+    rolesOf: () => new Set<string>(),
+    isUnconfirmed: () => false,
+    admitsVisitors: false,
+    isReadById: () => false,
+    isLocalOnly: () => false,
+    isForeign: () => false,
+    findUnsharedPageIds: vi.fn(),
+    onRead: undefined,
+  };
+  // Opening a run's link opens all three links, so requests alone cannot separate them.
+  const mayReadWith = (...opened: (typeof history | typeof workflow)[]) => {
+    const links = new Set([getRunLinkKey(root), ...opened.map(getSharingLinkKey)]);
+    return mayReadItem({ view: readerView, admin: false, links }, view, 'invocation', run, policy);
+  };
+  expect([mayReadWith(history, workflow), mayReadWith(history), mayReadWith(workflow)]).toEqual([true, false, false]);
 });
 
 it('a reader can neither change a run nor read its restricted datasets', async () => {

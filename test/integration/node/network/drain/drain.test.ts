@@ -71,6 +71,27 @@ describe('a drain', () => {
     expect(await isUrgentAfter(second, {})).toBe(false);
   });
 
+  it('does not count the copies of a holder that is away', async () => {
+    const fixture = await createSmallDrainFixture();
+    fixture.holder('c').freeBytes = 0;
+    const node = await start(fixture);
+    await node.ledger.track(Array.from(fixture.blobs, ([blob, size]) => ({ blob, size })));
+    const countLacking = async () => (await node.leaving.plan(undefined)).lacking.blobs;
+    await advanceClockUntil(fixture.clock, async () => (await countLacking()) === 0);
+    fixture.holder('b').absence = 'away';
+    fixture.holder('b').connected = false;
+    fixture.holdersChanged();
+    expect(await countLacking()).toBe(12);
+    await node.drain.begin();
+    const isCopying = () => node.drain.status().text.join().includes('12 objects to copy');
+    await advanceClockUntil(fixture.clock, () => isCopying() || node.drain.state === 'drained');
+    expect(fixture.coordinator.receipts).toEqual([]);
+    fixture.holder('c').freeBytes = 1e12;
+    fixture.holdersChanged();
+    expect(await advanceUntilSettled(fixture.clock, node.drain.done)).toEqual({ safe: true });
+    expect(fixture.holder('c').blobs.size).toBe(12);
+  });
+
   it('hands over accounts and data in order, saves the receipt, and finishes', async () => {
     const fixture = await createSmallDrainFixture();
     const node = await start(fixture);
