@@ -40,6 +40,7 @@ async function open(
       clock: systemClock,
       random: systemRandom,
       leases: { current: () => undefined },
+      secrets: undefined,
       isErased: (account) => erased.has(account),
       trust: createLogSegmentAuthenticator({
         signer: { peerId: coordinator, sign },

@@ -112,6 +112,7 @@ export class CoordinatorDataRepository implements LifecycleService {
         log,
         // The repository holds no leases, because it never writes entries itself.
         leases: { current: () => undefined },
+        secrets: undefined,
         // Also drop standalone logs: only a node downgraded to 0.2.0 sends one, and no other node needs it.
         isErased: (account) => isStandaloneRoleGroupQuotaLogId(account) || this.deps.isErased?.(account) === true,
         trust: createLogSegmentAuthenticator({ signer, coordinator: () => signer.peerId, origin: undefined }),

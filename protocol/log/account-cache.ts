@@ -12,6 +12,7 @@ import { isDomainError } from '../runtime/errors.js';
 import { BackgroundTasks } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { KeyValueStore } from '../runtime/store/store.js';
+import { withDefaults } from '../runtime/with-defaults.js';
 import { readAccountExcerpt } from './account-excerpt.js';
 import { loadAccountFromDisk, verifyAccountLog } from './account-loader.js';
 import {
@@ -20,6 +21,7 @@ import {
   type InMemoryAccountLogState,
 } from './account-state.js';
 import { MonotonicUpdateTimeClock } from './change-times.js';
+import { ERASURE_DEFAULTS } from './released-defaults.js';
 import { AccountCacheEvictionPolicy } from './residents.js';
 import type { AccountLogRowParser } from './rows.js';
 import type { AccountSecretSealer } from './secret-sealer.js';
@@ -49,9 +51,8 @@ export interface AccountViewCacheDeps {
   /** Whether the last write failed. Stored data may then be read, but must not be the basis of new writes. */
   isInDoubt: () => boolean;
   onRewind?: (now: number) => void;
-  secrets?: AccountSecretSealer | undefined;
+  secrets: AccountSecretSealer | undefined;
   findCopyGuard: (() => CopyGuard | undefined) | undefined;
-  // Programs written against 0.2.0 omit `isErased`, so its absence is tolerated.
   isErased: (account: string) => boolean;
 }
 
@@ -82,15 +83,17 @@ export class AccountViewCache {
   /** The last queued background verification. They run one at a time, since each may read a gigabyte. */
   private checking: Promise<void> = Promise.resolve();
   readonly times: MonotonicUpdateTimeClock;
+  private readonly deps: AccountViewCacheDeps;
 
   constructor(
-    private readonly deps: AccountViewCacheDeps,
+    deps: AccountViewCacheDeps,
     private readonly options: { viewRecordsMax: number },
   ) {
-    this.background = new BackgroundTasks({ log: deps.log });
-    this.times = new MonotonicUpdateTimeClock(deps);
+    this.deps = withDefaults(deps, ERASURE_DEFAULTS);
+    this.background = new BackgroundTasks({ log: this.deps.log });
+    this.times = new MonotonicUpdateTimeClock(this.deps);
     this.residents = new AccountCacheEvictionPolicy(
-      { clock: deps.clock, onEvicted: (state) => this.retainWeakly(state) },
+      { clock: this.deps.clock, onEvicted: (state) => this.retainWeakly(state) },
       options,
     );
   }
@@ -106,9 +109,9 @@ export class AccountViewCache {
   async acquire(account: string, purpose: AccountCacheLoadReason): Promise<InMemoryAccountLogState> {
     for (;;) {
       if (purpose === 'write' || purpose === 'pass-write') await this.deps.ready();
-      if (this.damaged.has(account) && !this.deps.isErased?.(account)) throw this.damaged.get(account);
+      if (this.damaged.has(account) && !this.deps.isErased(account)) throw this.damaged.get(account);
       const state = this.residents.get(account) ?? this.revive(account);
-      if (state && state.segments.size > 0 && this.deps.isErased?.(account)) this.drop(account);
+      if (state && state.segments.size > 0 && this.deps.isErased(account)) this.drop(account);
       else if (state && purpose !== 'pass-write' && this.deferredChecks.has(state)) {
         await this.deferredChecks.get(state)?.();
         continue;
@@ -181,7 +184,7 @@ export class AccountViewCache {
   private async load(account: string, purpose: AccountCacheLoadReason): Promise<void> {
     const { generation } = this;
     try {
-      const deps = this.deps.isErased?.(account) ? { ...this.deps, store: EMPTY_STORE } : this.deps;
+      const deps = this.deps.isErased(account) ? { ...this.deps, store: EMPTY_STORE } : this.deps;
       const loaded = await loadAccountFromDisk(deps, {
         account,
         generation,
@@ -239,7 +242,7 @@ export class AccountViewCache {
   /** Whether the stored rows are all that is known about an account. */
   private isOnlyOnDisk(account: string): boolean {
     if (this.residents.get(account) || this.evicted.get(account)?.deref() || this.loading.has(account)) return false;
-    return !this.damaged.has(account) && !this.deps.isErased?.(account);
+    return !this.damaged.has(account) && !this.deps.isErased(account);
   }
 
   /** Concurrent callers share one verification. Like a load, it is repeated after a failure. */
@@ -252,7 +255,7 @@ export class AccountViewCache {
         if (this.isCurrent(state)) this.noteChecked(state.account);
       } catch (error) {
         running = undefined;
-        if (this.isCurrent(state) && !this.deps.isErased?.(state.account)) throw error;
+        if (this.isCurrent(state) && !this.deps.isErased(state.account)) throw error;
       }
     };
     this.deferredChecks.set(state, () => (running ??= run()));
@@ -277,7 +280,7 @@ export class AccountViewCache {
     try {
       await verification;
     } catch (error) {
-      if (signal.aborted || generation !== this.generation || this.deps.isErased?.(account)) return;
+      if (signal.aborted || generation !== this.generation || this.deps.isErased(account)) return;
       if (!isDomainError(error, 'log/corrupt')) {
         this.checked.delete(account);
         throw error;

@@ -3,26 +3,30 @@
  * module to wait until each such account has been loaded, which rebuilds it.
  */
 import type { KeyValueStore } from '../runtime/store/store.js';
+import { withDefaults } from '../runtime/with-defaults.js';
 import { accountLogErrors } from './errors.js';
 import { ACCOUNT_LOG_DB_NAMESPACES } from './namespaces.js';
 import { ACCOUNT_LOG_REDUCER_VERSION } from './reduce.js';
+import { ERASURE_DEFAULTS } from './released-defaults.js';
 import { type AccountLogRowParser, accountLogSummaryRowSchema } from './rows.js';
+
+export interface OutdatedAccountViewRebuilderDeps {
+  store: Pick<KeyValueStore, 'iterate'>;
+  rows: AccountLogRowParser;
+  /** Loads an account, which rebuilds it if it is from another reducer version. */
+  load: (account: string) => Promise<unknown>;
+  /** Whether an account is erased. Erased accounts are never rebuilt, so they are skipped. */
+  isErased: (account: string) => boolean;
+}
 
 export class OutdatedAccountViewRebuilder {
   private done: Promise<void> | undefined;
   private isSaved = false;
+  private readonly deps: OutdatedAccountViewRebuilderDeps;
 
-  constructor(
-    private readonly deps: {
-      store: Pick<KeyValueStore, 'iterate'>;
-      rows: AccountLogRowParser;
-      /** Loads an account, which rebuilds it if it is from another reducer version. */
-      load: (account: string) => Promise<unknown>;
-      // Programs written against 0.2.0 omit `isErased`, so its absence is tolerated.
-      /** Whether an account is erased. Erased accounts are never rebuilt, so they are skipped. */
-      isErased: (account: string) => boolean;
-    },
-  ) {}
+  constructor(deps: OutdatedAccountViewRebuilderDeps) {
+    this.deps = withDefaults(deps, ERASURE_DEFAULTS);
+  }
 
   whenDone(): Promise<void> {
     this.done ??= this.loadOld().catch((error: unknown) => {
@@ -61,7 +65,7 @@ export class OutdatedAccountViewRebuilder {
     const { store, rows } = this.deps;
     const old: string[] = [];
     for await (const [account, bytes] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.account)) {
-      if (this.deps.isErased?.(account)) continue;
+      if (this.deps.isErased(account)) continue;
       if (
         rows.json(accountLogSummaryRowSchema, ACCOUNT_LOG_DB_NAMESPACES.account, account, bytes).reducer !==
         ACCOUNT_LOG_REDUCER_VERSION

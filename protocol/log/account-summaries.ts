@@ -5,11 +5,13 @@
 import type { AccountRecord, AccountView } from '../account/records.js';
 import { isDomainError } from '../runtime/errors.js';
 import type { KeyValueStore } from '../runtime/store/store.js';
+import { withDefaults } from '../runtime/with-defaults.js';
 import type { OutdatedAccountViewRebuilder } from './account-rebuilder.js';
 import type { AccountTotals } from './account-totals.js';
 import { toPlainRecord } from './merge.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, getAccountRecordDbKey } from './namespaces.js';
 import { ACCOUNT_LOG_REDUCER_VERSION } from './reduce.js';
+import { ERASURE_DEFAULTS } from './released-defaults.js';
 import { type AccountLogRowParser, type AccountLogSummaryRow, accountLogSummaryRowSchema } from './rows.js';
 
 export interface StoredAccountSummary {
@@ -30,12 +32,15 @@ export interface AccountSummaryReaderDeps {
   refolding: Pick<OutdatedAccountViewRebuilder, 'noneIsOld'>;
   /** Loads an account without evicting active ones. */
   view: (account: string) => Promise<AccountView>;
-  // Programs written against 0.4.0 omit `isErased`, so its absence is tolerated.
   isErased: (account: string) => boolean;
 }
 
 export class AccountSummaryReader {
-  constructor(private readonly deps: AccountSummaryReaderDeps) {}
+  private readonly deps: AccountSummaryReaderDeps;
+
+  constructor(deps: AccountSummaryReaderDeps) {
+    this.deps = withDefaults(deps, ERASURE_DEFAULTS);
+  }
 
   /** Lists the summary of every account, in id order. */
   async *all(): AsyncIterable<StoredAccountSummary> {
@@ -44,7 +49,7 @@ export class AccountSummaryReader {
       const row = this.parseCurrentRow(account, bytes);
       if (row === undefined) isAnyOld = true;
       const summary = toSummary(account, row);
-      yield this.deps.isErased?.(account) ? { ...summary, isErased: true } : summary;
+      yield this.deps.isErased(account) ? { ...summary, isErased: true } : summary;
     }
     if (!isAnyOld) this.deps.refolding.noneIsOld();
   }

@@ -6,6 +6,7 @@ import type { Logger } from '../runtime/logging/logger.js';
 import type { P2pHost } from '../runtime/p2p/host.js';
 import type { KeyValueStore } from '../runtime/store/store.js';
 import { KeyedMutex } from '../runtime/waiting/keyed-mutex.js';
+import { withDefaults } from '../runtime/with-defaults.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../wire/limits.js';
 import { defineRpcHandler, serveCalls } from '../wire/rpc.js';
 import type { AccountLog } from './account-log.js';
@@ -21,6 +22,7 @@ import {
 } from './exchange-calls.js';
 import { FollowedJournals } from './followed-journals.js';
 import { getVectorUpTo } from './forks.js';
+import { PERMISSION_DEFAULTS } from './released-defaults.js';
 import { collectShortBatches } from './short-runs.js';
 
 /**
@@ -39,7 +41,6 @@ export interface AccountLogExchangePermissions {
    * denied.
    */
   mayCompare?(peer: string, account: string): string | undefined;
-  // Programs written against 0.2.0 omit `requirePlace` and `mayStore`, so their absence is tolerated.
   /** Rejects if placement rules forbid sending the account's data to the peer. */
   requirePlace: (peer: string, account: string) => Promise<void>;
   /** Whether to omit the account when a peer lists the account logs stored on this node. */
@@ -68,7 +69,8 @@ export async function serveAccountLogProtocol(deps: {
   storeId: string;
   policy: AccountLogExchangePermissions;
 }): Promise<void> {
-  const { log, policy } = deps;
+  const { log } = deps;
+  const policy = withDefaults(deps.policy, PERMISSION_DEFAULTS);
   const pushing = new KeyedMutex();
   const followed = new FollowedJournals(deps);
   const receiveRuns = async (peer: string, runs: WireEntryBatch[], offered?: readonly string[]) => {
@@ -78,7 +80,7 @@ export async function serveAccountLogProtocol(deps: {
     for (let first = 0; first < origins.length; first += ORIGIN_CHECK_CONCURRENCY) {
       const batch = origins.slice(first, first + ORIGIN_CHECK_CONCURRENCY);
       await Promise.all(
-        batch.map((run) => checkSegmentOrigin(log, run, async (segment) => policy.mayStore?.(peer, segment))),
+        batch.map((run) => checkSegmentOrigin(log, run, async (segment) => policy.mayStore(peer, segment))),
       );
     }
     // Receive concurrently, so that small segments share fsyncs, and yield between batches, so that heartbeats
@@ -122,7 +124,7 @@ export async function serveAccountLogProtocol(deps: {
       return { vector: await getVectorUpTo(log, account, upTo), storeId: deps.storeId };
     }),
     defineRpcHandler(accountLogRpcCalls.read, async ({ key, from, short }, { peer }) => {
-      await policy.requirePlace?.(peer, key.account);
+      await policy.requirePlace(peer, key.account);
       assertAllowed(policy.mayRead(peer, key.account));
       const [first, ...more] = short
         ? await collectShortBatches(log, key, from, ACCOUNT_LOG_READ_BYTES_MAX)

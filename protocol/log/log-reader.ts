@@ -11,9 +11,11 @@ import {
 } from '../account/entry.js';
 import { sanitiseForDisplay } from '../runtime/errors.js';
 import type { KeyValueStore, StoreKeyRange } from '../runtime/store/store.js';
+import { withDefaults } from '../runtime/with-defaults.js';
 import type { AccountLogJournalItem } from './account-log.js';
 import type { JournalTailCache } from './journal-tail.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, getAccountLogEntryDbKey, keyRangeUnder, toSortableKey } from './namespaces.js';
+import { LOG_READER_DEFAULTS } from './released-defaults.js';
 import {
   type AccountLogRowParser,
   type AccountLogSegmentEndRow,
@@ -47,26 +49,28 @@ export interface AccountLogReplicationReaderDeps {
   rows: AccountLogRowParser;
   trust: Pick<AccountLogSegmentAuthenticator, 'self' | 'signHead'>;
   /** Returns the cache of this process's latest entries, unless the disk may have entries that it lacks. */
-  tail?: () => JournalTailCache | undefined;
-  // Programs written against 0.2.0 omit `isErased`, so its absence is tolerated.
+  tail: () => JournalTailCache | undefined;
   isErased: (account: string) => boolean;
 }
 
 export class AccountLogReplicationReader {
   /** The journals as last read from disk. Only that of the writer `current` can have grown since. */
   private listed: { current: AccountLogWriterProcessId; writers: JournalEnd[] } | undefined;
+  private readonly deps: AccountLogReplicationReaderDeps;
 
-  constructor(private readonly deps: AccountLogReplicationReaderDeps) {}
+  constructor(deps: AccountLogReplicationReaderDeps) {
+    this.deps = withDefaults(deps, LOG_READER_DEFAULTS);
+  }
 
   async *accounts(after = ''): AsyncIterable<string> {
     for await (const [account] of this.deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.account, { gt: after })) {
-      if (!this.deps.isErased?.(account)) yield account;
+      if (!this.deps.isErased(account)) yield account;
     }
   }
 
   async vector(account: string): Promise<VersionVector> {
     const vector: VersionVector = {};
-    if (this.deps.isErased?.(account)) return vector;
+    if (this.deps.isErased(account)) return vector;
     for await (const [text, bytes] of this.deps.store.iterate(
       ACCOUNT_LOG_DB_NAMESPACES.position,
       keyRangeUnder(account),
@@ -88,7 +92,7 @@ export class AccountLogReplicationReader {
   }
 
   async entry(key: AccountLogSegmentKey, seq: number): Promise<AccountLogEntry | undefined> {
-    return this.deps.tail?.()?.entry(key, seq) ?? (await this.chained(key, seq))?.entry;
+    return this.deps.tail()?.entry(key, seq) ?? (await this.chained(key, seq))?.entry;
   }
 
   /**
@@ -135,11 +139,11 @@ export class AccountLogReplicationReader {
   ): Promise<LogSegmentEntryBatch | undefined> {
     const { store, rows, trust } = this.deps;
     const limit = Math.min(maxBytes, ACCOUNT_LOG_BATCH_BYTES_MAX);
-    const cached = this.deps.tail?.()?.run(key, from, through, limit);
-    if (cached !== undefined && !this.deps.isErased?.(key.account)) return cached;
+    const cached = this.deps.tail()?.run(key, from, through, limit);
+    if (cached !== undefined && !this.deps.isErased(key.account)) return cached;
     const text = formatSegmentKey(key);
     const headerBytes = await store.get(ACCOUNT_LOG_DB_NAMESPACES.segment, text);
-    if (headerBytes === undefined || this.deps.isErased?.(key.account)) return undefined;
+    if (headerBytes === undefined || this.deps.isErased(key.account)) return undefined;
     const { node, lease, base } = rows.json(
       accountLogSegmentRowSchema,
       ACCOUNT_LOG_DB_NAMESPACES.segment,
@@ -211,8 +215,8 @@ export class AccountLogReplicationReader {
       limit: Math.min(Math.max(0, limit), ACCOUNT_LOG_JOURNAL_READ_ITEMS_MAX),
     };
     const markErased = (item: AccountLogJournalItem): AccountLogJournalItem =>
-      this.deps.isErased?.(item.key.account) ? { ...item, isErased: true } : item;
-    const cached = this.deps.tail?.()?.journal(writer, first, range.limit);
+      this.deps.isErased(item.key.account) ? { ...item, isErased: true } : item;
+    const cached = this.deps.tail()?.journal(writer, first, range.limit);
     if (cached !== undefined) return cached.map(markErased);
     for await (const [name, bytes] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.journal, range)) {
       const expected = `${writer}/${toSortableKey(first + items.length)}`;
@@ -229,7 +233,7 @@ export class AccountLogReplicationReader {
   }
 
   async writers(): Promise<JournalEnd[]> {
-    const end = this.deps.tail?.()?.end;
+    const end = this.deps.tail()?.end;
     if (end === undefined) return this.readWriters();
     if (this.listed?.current !== end.writer) this.listed = { current: end.writer, writers: await this.readWriters() };
     return this.listed.writers.map(({ writer, last }) => ({

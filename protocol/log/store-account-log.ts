@@ -26,6 +26,7 @@ import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
 import { createDeferred } from '../runtime/waiting/deferred.js';
 import { KeyedMutex } from '../runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
+import { withDefaults } from '../runtime/with-defaults.js';
 import type {
   AccountAppendOptions,
   AccountLog,
@@ -55,6 +56,7 @@ import { AccountLogReplicationReader } from './log-reader.js';
 import { ACCOUNT_CACHE_BYTES_DEFAULT, bytesToCachedRecordCount } from './memory-bound.js';
 import { ACCOUNT_LOG_DB_NAMESPACE_SET } from './namespaces.js';
 import { CrossAccountWriteOrderJournal } from './own-journal.js';
+import { ERASURE_DEFAULTS } from './released-defaults.js';
 import { AccountLogRowParser } from './rows.js';
 import { type AuthenticatedAccountLogBatch, authenticateLogEntryBatch, verifyChainContinuity } from './run-check.js';
 import type { AccountSecretSealer } from './secret-sealer.js';
@@ -81,11 +83,10 @@ export interface AccountLogDeps {
   log: Logger;
   leases: AccountLogWriteLeaseSource;
   trust: AccountLogSegmentAuthenticator;
-  // Programs written against 0.2.0 omit `isErased`, so its absence is tolerated.
   /** An erased account reads as empty, and entries that peers send for it are acknowledged and dropped. */
   isErased: (account: string) => boolean;
   /** Seals and opens the secrets of URLs. The coordinator has none, because it writes no entries. */
-  secrets?: AccountSecretSealer | undefined;
+  secrets: AccountSecretSealer | undefined;
   /** Returns extra operations to commit together with received entries that `node` wrote. */
   withReceived?: (key: AccountLogSegmentKey, node: string, entries: readonly AccountLogEntry[]) => KeyValueWriteOp[];
 }
@@ -126,31 +127,33 @@ export class StoreAccountLog implements AccountLog {
   private readonly segmentLocks = new KeyedMutex();
   private readonly listeners = new Listeners<AccountLogEntriesAppliedEvent>();
   private copyGuard: CopyGuard | undefined;
+  private readonly deps: AccountLogDeps;
 
   constructor(
-    private readonly deps: AccountLogDeps,
+    deps: AccountLogDeps,
     options: AccountLogOptions,
     private readonly ownJournal: CrossAccountWriteOrderJournal,
   ) {
-    const { isErased } = deps;
+    this.deps = withDefaults(deps, ERASURE_DEFAULTS);
+    const { isErased } = this.deps;
     this.omitsPeeks = options.omitsPeeks ?? (() => false);
-    this.futureDates = new FutureTimestampWarner(deps);
+    this.futureDates = new FutureTimestampWarner(this.deps);
     this.rows = new AccountLogRowParser({ folder: options.folder });
-    this.tail = new JournalTailCache(deps.trust);
+    this.tail = new JournalTailCache(this.deps.trust);
     // A write that was reported as failed may have reached the disk.
     const tail = () => (this.memory.isInDoubt || this.tail.end?.writer !== this.writer ? undefined : this.tail);
     this.reader = new AccountLogReplicationReader({
-      store: deps.store,
+      store: this.deps.store,
       rows: this.rows,
-      trust: deps.trust,
+      trust: this.deps.trust,
       tail,
       isErased,
     });
     this.memory = new CachedAccountOperationRunner(
-      { ...deps, rows: this.rows, journal: ownJournal, findCopyGuard: () => this.copyGuard },
+      { ...this.deps, rows: this.rows, journal: ownJournal, findCopyGuard: () => this.copyGuard },
       { viewRecordsMax: options.viewRecordsMax ?? bytesToCachedRecordCount(ACCOUNT_CACHE_BYTES_DEFAULT) },
     );
-    const { store } = deps;
+    const { store } = this.deps;
     const view = (account: string) => this.view(account, { inPassing: true, kinds: ['account'] });
     const refolding = new OutdatedAccountViewRebuilder({ store, rows: this.rows, load: view, isErased });
     this.census = new AccountSummaryReader({ store, rows: this.rows, refolding, view, isErased });
@@ -293,7 +296,7 @@ export class StoreAccountLog implements AccountLog {
   async receive(run: LogSegmentEntryBatch): Promise<AccountLogSegmentPosition> {
     const offered = authenticateLogEntryBatch(this.deps.trust, run);
     // Acknowledge and drop the entries. A rejection would block the sender's journal for all other accounts.
-    if (this.deps.isErased?.(run.key.account)) return { seq: offered.head.seq, hash: offered.head.hash };
+    if (this.deps.isErased(run.key.account)) return { seq: offered.head.seq, hash: offered.head.hash };
     // The lock is released before the fsync, so that the segment's next batch is applied while this one is written.
     const { stored } = await this.segmentLocks.take(offered.text, async () => {
       const staged = createDeferred();
@@ -431,7 +434,7 @@ export class StoreAccountLog implements AccountLog {
     segment =
       state.segments.get(run.text) ??
       createAccountLogSegmentState(run.key, { lease: run.lease, node: run.node, base: run.base });
-    const fresh = this.deps.isErased?.(account) ? [] : decision.fresh;
+    const fresh = this.deps.isErased(account) ? [] : decision.fresh;
     if (fresh.length > 0) {
       const target = segment;
       const ahead = Math.max(...fresh.map(({ entry }) => state.clock.observe(entry.time)));

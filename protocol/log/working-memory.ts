@@ -34,8 +34,7 @@ export interface CachedAccountOperationRunnerDeps {
   log: Logger;
   rows: AccountLogRowParser;
   journal: CrossAccountWriteOrderJournal;
-  secrets?: AccountSecretSealer | undefined;
-  // Programs written against 0.2.0 omit `isErased`, so its absence is tolerated.
+  secrets: AccountSecretSealer | undefined;
   isErased: (account: string) => boolean;
 }
 

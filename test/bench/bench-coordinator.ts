@@ -141,6 +141,7 @@ async function measureCacheBytes(data: string, expectedJobs: number): Promise<nu
     const deps = {
       store,
       trust,
+      secrets: undefined,
       isErased: isNeverErased,
       leases,
       clock: systemClock,

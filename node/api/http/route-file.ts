@@ -30,8 +30,8 @@ export interface ApiServerOptions extends AuthOptions {
   opening?: Promise<void>;
   /** Answers /healthz, /readyz and /metrics. */
   monitor?: HealthAndMetricsHttpHooks | undefined;
-  /** Delays responses until their writes are replicated to a second holder. If omitted, responses do not wait. */
-  secondHolder?: Pick<WriteReplicationWaiter, 'mark' | 'wait' | 'noteUpload'> | undefined;
+  /** Delays responses until their writes are replicated to a second holder. If undefined, responses do not wait. */
+  secondHolder: Pick<WriteReplicationWaiter, 'mark' | 'wait' | 'noteUpload'> | undefined;
   /** Explains errors for ids whose data is still only on an unreachable node. Undefined on a standalone node. */
   waitingIds?: () => Pick<UnreachableNodeItemDetector, 'explain'> | undefined;
   /** Additional route modules to register besides `API_ROUTE_MODULES`. */

@@ -52,7 +52,10 @@ async function writer(name: string): Promise<{ peer: TestPeer; push: () => Promi
     coordinator: () => coordinator.key.peerId,
     origin: undefined,
   });
-  const log = await openAccountLog({ ...shared, leases, trust, isErased: isNeverErased }, { folder });
+  const log = await openAccountLog(
+    { ...shared, leases, trust, secrets: undefined, isErased: isNeverErased },
+    { folder },
+  );
   await log.append(ACCOUNT, () => [historyCreated()]);
   const exchange = new AccountLogExchangeClient({ host: peer.host, log, mayStore: undefined });
   const push = async () => {

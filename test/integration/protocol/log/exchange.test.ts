@@ -37,6 +37,7 @@ import {
 } from '../../../fixtures/protocol/log/fixture.js';
 import { HANG_MS } from '../../../support/deadlines.js';
 import { MemoryNetwork } from '../../../support/memory-streams.js';
+import { OPEN_LOG_GUARDS } from '../../../support/open-guards.js';
 
 afterEach(removeTestLogs);
 
@@ -58,8 +59,7 @@ async function pair(
     clock: systemClock,
     logger: silentLogger,
     storeId: STORE_ID,
-    // Like a program written against 0.2.0, this omits `requirePlace` and `mayStore`.
-    policy: { mayRead: () => undefined, mayPush: () => undefined, ...options.policy } as AccountLogExchangePermissions,
+    policy: { ...OPEN_LOG_GUARDS, mayRead: () => undefined, mayPush: () => undefined, ...options.policy },
   });
   return {
     network,

@@ -48,7 +48,10 @@ describe('the account log with real signatures', () => {
     const path = join(folder, systemRandom.float().toString(36));
     const store = await openStore(path);
     const deps = { store, clock, random: systemRandom, log: silentLogger, leases, trust: trustOf(signer) };
-    return { store, log: await openAccountLog({ ...deps, isErased: isNeverErased }, { folder: path }) };
+    return {
+      store,
+      log: await openAccountLog({ ...deps, secrets: undefined, isErased: isNeverErased }, { folder: path }),
+    };
   }
 
   it('transfers entries between nodes', async () => {

@@ -763,6 +763,7 @@ describe('an account sealed for handover', () => {
         log: silentLogger,
         leases,
         trust: createFakeAuthenticator('node'),
+        secrets: undefined,
         isErased: isNeverErased,
       },
       { folder: '' },

@@ -40,7 +40,16 @@ function openLog(signer: NodeKey, token = '') {
   const trust = createLogSegmentAuthenticator({ signer, coordinator: () => coordinator.peerId, origin: undefined });
   const leases = { current: (account: string) => ({ account, epoch: 7, token }) };
   return openAccountLog(
-    { store: new MemoryStore(), clock, random, log: silentLogger, leases, trust, isErased: isNeverErased },
+    {
+      store: new MemoryStore(),
+      clock,
+      random,
+      log: silentLogger,
+      leases,
+      trust,
+      secrets: undefined,
+      isErased: isNeverErased,
+    },
     { folder: '' },
   );
 }
