@@ -27,6 +27,7 @@ import { Uploads } from '../data/uploads/uploads.js';
 import { createThreadedFileInspector } from '../formats/datatypes/inspection-thread.js';
 import type { DeletedOutputsJobCanceller } from '../jobs/dispatch/unwanted.js';
 import type { JobManager } from '../jobs/manager.js';
+import { keepOnlyCopies } from '../network/away/only-copies.js';
 import { NodeBlobDeletionPolicy } from '../network/deletion/deletion-policy.js';
 import type { ReplicationLedger } from '../network/replication/ledger.js';
 import { findUnsharedPageIds } from '../workflows/invocations/report-ids.js';
@@ -56,7 +57,7 @@ export function createBlobMaintenance(core: NodeCore, { ledger, jobs, isDeletion
     {
       log,
       leases,
-      ledger,
+      ledger: keepOnlyCopies({ ledger, accountLog: log, blobs }),
       jobs,
       clock: new JumpResistantClock(clock),
       isLocalOnly: (account) => core.placement.isLocalHere(account),

@@ -1,0 +1,33 @@
+/**
+ * Keeps a node responsible for the only copy of a file after the file's account has moved. The deletion scan otherwise
+ * releases all files of such an account from the ledger, so that the node neither sends nor reports them when it stops.
+ */
+import type { BlobId, BlobStore } from '../../../protocol/blobs/blob.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { ReplicationLedger } from '../replication/ledger.js';
+
+export interface OnlyCopyDeps {
+  ledger: Pick<ReplicationLedger, 'tracked' | 'release' | 'blob'>;
+  accountLog: Pick<AccountLog, 'needs'>;
+  blobs: Pick<BlobStore, 'has'>;
+}
+
+/**
+ * Returns a view of the ledger that does not release a stored file which some account needs and no holder has
+ * confirmed. Deletion elsewhere is unaffected, because this node relies on no other copy of such a file.
+ */
+export function keepOnlyCopies({
+  ledger,
+  accountLog,
+  blobs,
+}: OnlyCopyDeps): Pick<ReplicationLedger, 'tracked' | 'release'> {
+  const isOnlyCopy = async (blob: BlobId) =>
+    blobs.has(blob) &&
+    (await ledger.blob(blob))?.confirmations.length === 0 &&
+    (await accountLog.needs.of(blob)).neededBy.size > 0;
+  return {
+    tracked: (...range) => ledger.tracked(...range),
+    release: (candidates, isNeeded) =>
+      ledger.release(candidates, async (blob) => (await isNeeded(blob)) || isOnlyCopy(blob)),
+  };
+}
