@@ -60,6 +60,8 @@ export interface GalaxyNode extends LifecycleService {
   stop(): Promise<void>;
   /** Handles SIGTERM. A member either leaves temporarily or drains first, depending on `network.onTerminate`. */
   terminate(): Promise<void>;
+  /** Precedes `stop` on Ctrl+C in a terminal. A serving member acts as on `away`, and returns that command's text. */
+  handOver: NodeShutdownController['handOver'];
   /** Handles SIGHUP: reloads the configuration, the tools and the other files that the options refer to. */
   reload(): Promise<ConfigReloadResult>;
   describe(): NodeStatusDetails;
@@ -170,16 +172,21 @@ async function assemble(
     url: () => site.listenUrl,
     siteUrl: site.siteUrl,
     end: () => shutdown.exitAfterResponse(),
-    stop: () => shutdown.stopAfterResponse(),
+    stop: async () => {
+      await monitor.running.stop?.();
+      await shutdown.stopAfterFlush();
+    },
   });
+  // `stop` has its own wait for the holders, with its own time limit.
   for (const [name, handler] of Object.entries(commands))
-    commands[name] = shutdown.track(name, secondHolder.wrap(handler));
+    if (name !== 'stop') commands[name] = shutdown.track(name, secondHolder.wrap(handler));
   lifecycle.add('control', adapters.createControl(core, withAudit(core, commands)));
 
   return {
     start: () => lifecycle.start(),
     stop: () => shutdown.stop(),
     terminate: () => shutdown.terminate(),
+    handOver: (report) => shutdown.handOver(report),
     reload: () => live.reload(),
     describe,
     done: shutdown.done,

@@ -579,7 +579,7 @@ export const NODE_OPTIONS = {
   'replication.busyBytesPerSecond': defineLiveOption(
     z.number().int().min(100_000).nullable(),
     40_000_000,
-    'Bandwidth limit for sending file copies and bundles during the second after each user request, in bytes per second, to keep responses fast. It is ignored while the node is leaving. null: no limit.',
+    'Bandwidth limit for sending file copies and bundles during the second after each user request, in bytes per second, to keep responses fast. It does not apply to a drain, and applies to a node that is stopping only if you have set it. null: no limit.',
   ),
   'replication.hours': defineLiveOption(
     z.string().regex(TIME_WINDOW_PATTERN, 'must be like "22:00-06:00"').nullable(),
@@ -599,7 +599,7 @@ export const NODE_OPTIONS = {
   'replication.repairBytesPerSecond': defineLiveOption(
     z.number().int().min(100_000).nullable(),
     25_000_000,
-    'Bandwidth limit for replacing lost copies, in bytes per second, within replication.maxBytesPerSecond. Files with no other copy are exempt. null: no separate limit.',
+    'Bandwidth limit for replacing lost copies, in bytes per second, within replication.maxBytesPerSecond. Files with no other copy are exempt. It applies to a node that is stopping only if you have set it. null: no separate limit.',
   ),
   'replication.prefetchBytes': defineLiveOption(
     z.number().int().min(0),

@@ -4,6 +4,7 @@
  * shutdown. A repeated signal forces an exit, and SIGHUP reloads the options.
  */
 
+import { isatty } from 'node:tty';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { createTerminalClosedCheck } from '../../protocol/runtime/hang-up.js';
@@ -12,10 +13,14 @@ import { disableV8Pretenuring, setV8HeapGrowth } from './garbage.js';
 
 /** Delay before re-checking the terminal after SIGHUP, because some terminals send the signal before they close. */
 const TERMINAL_CLOSE_DELAY_MS = 1000;
+/** Time within which a second SIGINT is taken to be npm's copy of the first. */
+const FORWARDED_SIGNAL_MS = 500;
 
 export interface RunningServerControls {
   /** Shuts down gracefully. Called on SIGINT and by the `stop` command. */
   stop(): Promise<void>;
+  /** Handles SIGINT if standard input and output are a terminal, where it means Ctrl+C. Defaults to `stop`. */
+  interrupt?(): Promise<void>;
   /** Handles SIGTERM. Defaults to `stop`. */
   terminate?(): Promise<void>;
   /** Handles a repeated signal by shortening the shutdown. The next repetition exits. Defaults to exiting at once. */
@@ -62,6 +67,8 @@ export async function runUntilStopped(
     started = resolve;
   });
   const receivedSignals = new Set<string>();
+  const isInTerminal = isatty(0) && isatty(1);
+  const isForwarded = createForwardedSignalCheck();
   let hurry: RunningServerControls['hurry'];
   void running.then((server) => {
     hurry = server.hurry;
@@ -71,6 +78,7 @@ export async function runUntilStopped(
     // Install the handlers before starting: a script may send a signal as soon as it reads the ready line.
     for (const signal of ['SIGINT', 'SIGTERM'] as const) {
       process.on(signal, () => {
+        if (signal === 'SIGINT' && isForwarded()) return;
         if (receivedSignals.has(signal) && hurry !== undefined) {
           void finish(hurry());
           hurry = undefined;
@@ -81,9 +89,10 @@ export async function runUntilStopped(
           process.exit(130);
         }
         receivedSignals.add(signal);
-        void running.then((server) =>
-          finish(signal === 'SIGTERM' && server.terminate ? server.terminate() : server.stop()),
-        );
+        void running.then((server) => {
+          if (signal === 'SIGTERM' && server.terminate) return finish(server.terminate());
+          return finish(signal === 'SIGINT' && isInTerminal && server.interrupt ? server.interrupt() : server.stop());
+        });
       });
     }
     onHangUp({
@@ -102,6 +111,21 @@ export async function runUntilStopped(
   setV8HeapGrowth();
   const error = await ended;
   return error ? fail(error, options.json ?? false) : flushAndExit(0);
+}
+
+/**
+ * Returns a function to call on each SIGINT, which says whether it only repeats the previous one. A terminal sends
+ * Ctrl+C to both npm and the program that it runs, and npm then forwards its own signal.
+ */
+function createForwardedSignalCheck(): () => boolean {
+  if (process.env.npm_lifecycle_event === undefined || !isatty(0)) return () => false;
+  let expectedUntilMs = Number.NEGATIVE_INFINITY;
+  return () => {
+    const now = systemClock.monotonic();
+    const isForwarded = now < expectedUntilMs;
+    expectedUntilMs = isForwarded ? now : now + FORWARDED_SIGNAL_MS;
+    return isForwarded;
+  };
 }
 
 /**

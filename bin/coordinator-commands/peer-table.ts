@@ -13,7 +13,7 @@ export function formatPeerTable(listing: PublicPeersPageData): string[] {
   const rows = listing.peers.map((peer) => [
     peer.name,
     peer.receipt === null ? peer.state : `${peer.state} (receipt ${peer.receipt})`,
-    peer.presence,
+    peer.stop && !peer.awayUntilMs ? 'stopped' : peer.presence,
     peer.location ? `${peer.location.lat.toFixed(1)},${peer.location.lon.toFixed(1)}` : '-',
     `${peer.running}/${peer.slots}${peer.queued > 0 ? ` +${peer.queued}` : ''}`,
     String(peer.accounts),
@@ -47,6 +47,11 @@ export function formatPeerTable(listing: PublicPeersPageData): string[] {
       ? [`${sanitiseForDisplay(name)} is temporarily away, expected back by ${formatUtcDateTime(awayUntilMs)}.`]
       : [],
   );
+  const stopped = listing.peers.flatMap(({ name, stop }) => {
+    if (stop === undefined) return [];
+    const data = stop.waitingText ? `Only this node has ${stop.waitingText}.` : 'All its data had a copy elsewhere.';
+    return [`${sanitiseForDisplay(name)} was stopped at ${formatUtcDateTime(stop.atMs)}. ${data}`];
+  });
   const problems = listing.peers.flatMap(({ name, problem }) =>
     problem === null ? [] : [`Problem at ${sanitiseForDisplay(name)}: ${sanitiseForDisplay(problem)}`],
   );
@@ -65,6 +70,7 @@ export function formatPeerTable(listing: PublicPeersPageData): string[] {
     ...formatColumns([header, ...rows]),
     ...(behind.length > 0 ? ['', ...behind] : []),
     ...(localOnly.length > 0 ? ['', ...localOnly] : []),
+    ...(stopped.length > 0 ? ['', ...stopped] : []),
     ...(away.length > 0 ? ['', ...away] : []),
     ...(problems.length > 0 ? ['', ...problems] : []),
     ...more,

@@ -93,8 +93,14 @@ function assessNodes(members: PeerListing['peers']): DoctorCheckResult {
   const gone = members.filter(({ presence, awayUntilMs }) => presence !== 'alive' && awayUntilMs === null);
   if (gone.length === 0)
     return createDoctorOkResult(`No node is unexpectedly down (${pluralise(members.length, 'node')} checked).`);
+  const lost = gone.filter(({ stop }) => stop === undefined);
+  if (lost.length === 0)
+    return createDoctorWarning(
+      `${gone.length} of ${pluralise(members.length, 'node')} stopped in order and did not return yet, among them ${gone[0]?.name}.`,
+      'Ask their administrators to start them. `galaxy-coordinator peers` lists the data that only they have.',
+    );
   return createDoctorWarning(
-    `${gone.length} of ${pluralise(members.length, 'node')} cannot be reached, among them ${gone[0]?.name}.`,
+    `${lost.length} of ${pluralise(members.length, 'node')} cannot be reached, among them ${lost[0]?.name}.`,
     'Ask their administrators to run `galaxy-node doctor`.',
   );
 }

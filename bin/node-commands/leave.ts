@@ -1,12 +1,17 @@
-/** `galaxy-node drain`, `away`, `can-stop` and `stop`: the ways to shut down a running node. */
+/** `galaxy-node drain`, `away`, `can-stop`, `stop` and Ctrl+C: the ways to shut down a running node. */
+
 import type { Command } from 'commander';
+import type { GalaxyNode } from '../../node/node.js';
 import type { NodeOptions } from '../../node/options.js';
-import { sendControlCommand } from '../../protocol/runtime/control.js';
+import { type ControlCommandProgressCallback, sendControlCommand } from '../../protocol/runtime/control.js';
 import { formatBytes } from '../../protocol/runtime/text/amounts.js';
 import { parseDurationFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
-import { createProgressBar } from '../cli/progress.js';
+import { createProgressBar, type ProgressOutput } from '../cli/progress.js';
 import { runCommandAndExit } from '../cli/run.js';
+
+/** The countdown changes in steps of this size, because each change prints a line. */
+const COUNTDOWN_STEP_SECONDS = 5;
 
 interface DrainFlags extends CommonCliFlags {
   dryRun?: boolean;
@@ -73,16 +78,11 @@ export function addNodeShutdownCommands(program: Command, optionsOf: OptionsReso
     .action((flags: CommonCliFlags & { for?: number }) =>
       runCommandAndExit(async () => {
         const { folder } = optionsOf(flags);
-        let lastMessage = '';
         const response = (await sendControlCommand(
           folder,
           'away',
           flags.for === undefined ? {} : { forMs: flags.for },
-          (progress) => {
-            const message = progressText(progress);
-            if (message !== lastMessage && !flags.json) process.stderr.write(`${message}\n`);
-            lastMessage = message;
-          },
+          flags.json ? undefined : createProgressPrinter(process.stderr),
         )) as { text: string[] };
         printResult(flags, response, () => response.text);
         return 0;
@@ -104,19 +104,43 @@ export function addNodeShutdownCommands(program: Command, optionsOf: OptionsReso
     );
 
   addCommonFlags(program.command('stop'))
-    .description('Stop the node without draining. It keeps its data and resumes at the next start.')
+    .description(
+      'Stop the node without moving its users. A member sends unreplicated data for up to 10 s, and lists what remains.',
+    )
     .addHelpText('after', '\nExample:\n  $ galaxy-node stop\n')
     .action((flags: CommonCliFlags) =>
       runCommandAndExit(async () => {
         const { folder } = optionsOf(flags);
-        await sendControlCommand(folder, 'stop', {});
-        printResult(flags, { stopped: true }, () => ['The node is stopping.']);
+        const response = (await sendControlCommand(folder, 'stop', {})) as { text?: string[] };
+        printResult(flags, { stopped: true, ...response }, () => [...(response.text ?? []), 'The node is stopping.']);
         return 0;
       }, flags),
     );
 }
 
-function progressText({ say, objectsLeft, bytesLeft }: Record<string, unknown>): string {
+/** Handles the first Ctrl+C in the node's own terminal. */
+export async function stopFromTerminal(node: GalaxyNode, flags: CommonCliFlags): Promise<void> {
+  const output = flags.json ? process.stderr : process.stdout;
+  // The handover must continue if the terminal is closed.
+  output.on('error', () => {});
+  output.write('\nStopping. Press Ctrl+C again to stop at once.\n');
+  for (const line of await node.handOver(createProgressPrinter(output))) output.write(`${line}\n`);
+  await node.stop();
+}
+
+function createProgressPrinter(output: ProgressOutput): ControlCommandProgressCallback {
+  let lastMessage = '';
+  return (progress) => {
+    const message = progressText(progress);
+    if (message !== lastMessage) output.write(`${message}\n`);
+    lastMessage = message;
+  };
+}
+
+function progressText({ say, objectsLeft, bytesLeft, msLeft }: Record<string, unknown>): string {
   if (typeof objectsLeft !== 'number' || objectsLeft === 0) return String(say);
-  return `${String(say)}: ${objectsLeft} left, ${formatBytes(Number(bytesLeft ?? 0))}`;
+  const text = `${String(say)}: ${objectsLeft} left, ${formatBytes(Number(bytesLeft ?? 0))}`;
+  // A running node up to 0.5.0 omits the time.
+  if (typeof msLeft !== 'number') return text;
+  return `${text}, for at most ${Math.ceil(msLeft / 1000 / COUNTDOWN_STEP_SECONDS) * COUNTDOWN_STEP_SECONDS} s`;
 }

@@ -1,4 +1,5 @@
 /** `galaxy-node init` and `start`: create and run a node. */
+
 import { type Command, Option } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
@@ -15,6 +16,7 @@ import {
   renderConfigFile,
 } from '../cli/options.js';
 import { runCommandAndExit, runUntilStopped } from '../cli/run.js';
+import { stopFromTerminal } from './leave.js';
 import { importNodeServerLazily } from './load-node.js';
 import { NODE_CONFIG_SPEC } from './node-source.js';
 
@@ -46,8 +48,9 @@ export function addNodeInitAndStartCommands(program: Command, optionsOf: Options
     .addHelpText(
       'after',
       `
-Ctrl+C stops the node; it keeps its data and resumes at the next start. In a network, SIGTERM acts like \`galaxy-node away\`
-(active users move to other nodes, and the node is expected back). SIGTERM drains the node instead if
+Ctrl+C stops the node; it keeps its data and resumes at the next start. In a network, Ctrl+C and SIGTERM act like
+\`galaxy-node away\` (active users move to other nodes, and the node is expected back). A second Ctrl+C stops at once.
+Without a terminal, SIGINT acts like \`galaxy-node stop\`. SIGTERM drains the node instead if
 network.onTerminate is "drain", or is unset and the data folder predates that option. SIGHUP acts like
 \`galaxy-node config reload\`.
 
@@ -107,7 +110,7 @@ Example:
               );
             process.stdout.write(`${lines.join('\n')}\n`);
           }
-          return node;
+          return { ...node, interrupt: () => stopFromTerminal(node, flags) };
         }, flags),
     );
 }

@@ -77,6 +77,11 @@ export function declareNetworkNodeMetrics(metrics: Metrics, { registry, director
     'When a node that announced its absence is expected back.',
     (peer) => msToSeconds(peer.awayUntil),
   );
+  perNodeGauge(
+    'galaxy_network_node_stopped_timestamp_seconds',
+    'When a node reported an orderly stop. Absent after a crash, and once the node is back.',
+    ({ record }) => msToSeconds(record.stop?.at),
+  );
   perNodeGauge('galaxy_network_node_accounts', 'Accounts whose home is the node.', ({ record }) =>
     directory.homes(record.peerId),
   );

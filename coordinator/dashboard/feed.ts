@@ -139,6 +139,8 @@ function roundVolatileFields(row: DashboardNodeRow): DashboardNodeRow {
     ...row,
     reason: humaniseDurationInText(row.reason),
     lastHeardMs: isHeard ? null : Math.round((row.lastHeardMs ?? 0) / 1000) * 1000,
+    // A page keeps the value of a field that an update omits.
+    stop: row.stop ?? null,
     freeBytes: Number(row.freeBytes.toPrecision(4)),
   };
 }

@@ -8,7 +8,9 @@
  * - drained: has its receipt (drains.ts); drains again if its inventory no longer matches the receipt
  * - revoked: permanently removed
  */
+
 import { z } from 'zod';
+import { describeUnreplicatedWork, type StopReport, stopReportSchema } from '../../protocol/calls/stop-report.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { compareVersions } from '../../protocol/wire/versions.js';
 import type { LatLon } from './location.js';
@@ -83,6 +85,8 @@ export const peerRecordSchema = z.object({
   leftAt: z.number().optional(),
   /** Announced end of a temporary absence, in Unix milliseconds. Cleared when the node restarts. */
   awayUntil: z.number().optional(),
+  /** When the node reported an orderly stop, and what only it had then. Cleared when the node restarts. */
+  stop: z.object({ at: z.number(), waiting: stopReportSchema }).optional(),
 });
 export type PeerRecord = z.output<typeof peerRecordSchema>;
 
@@ -134,6 +138,8 @@ export interface OperatorNodeListEntry {
   leftAtMs: number | null;
   /** When a temporarily absent node is expected back. */
   awayUntilMs: number | null;
+  /** The node's orderly stop, until its next start. `waitingText` is empty if it left nothing behind. */
+  stop?: { atMs: number; waiting: StopReport; waitingText: string };
   slots: number;
   queued: number;
   running: number;
@@ -193,7 +199,7 @@ export function applyRegistrationToRecord(
   const { boot, bootNonce, storeId, mark, version, publicUrl, capacityBytes } = hello;
   const keepsState = resumed && before.state !== 'joined';
   return {
-    ...(keepsState ? before : { ...withPeerState(before, 'joining'), awayUntil: undefined }),
+    ...(keepsState ? before : { ...withPeerState(before, 'joining'), awayUntil: undefined, stop: undefined }),
     last: { boot, bootNonce, storeId, ...(mark === undefined ? {} : { mark }) },
     version,
     oldest: hello.oldest,
@@ -224,6 +230,7 @@ export function createInitialPublicUrlCheck(publicUrl: string | null): PublicUrl
 }
 
 export function toOperatorNodeListEntry(peer: CoordinatorPeerView): OperatorNodeListEntry {
+  const stop = peer.record.state === 'revoked' || peer.record.state === 'drained' ? undefined : peer.record.stop;
   return {
     peerId: peer.record.peerId,
     name: peer.record.name,
@@ -235,15 +242,18 @@ export function toOperatorNodeListEntry(peer: CoordinatorPeerView): OperatorNode
     publicUrl: peer.record.publicUrl,
     urlVerified: peer.url.verified,
     urlReason: peer.url.reason,
-    lastHeardMs: peer.lastHeardAt ?? null,
+    lastHeardMs: peer.lastHeardAt ?? stop?.at ?? null,
     receipt: peer.record.receipt ?? null,
     leftAtMs: peer.record.leftAt ?? null,
     awayUntilMs: peer.awayUntil ?? null,
+    ...(stop && {
+      stop: { atMs: stop.at, waiting: stop.waiting, waitingText: describeUnreplicatedWork(stop.waiting) },
+    }),
     slots: peer.load?.slots ?? 0,
     queued: peer.load?.queued ?? 0,
     running: peer.load?.running ?? 0,
     freeBytes: peer.load?.freeBytes ?? 0,
-    atRiskBytes: peer.load?.atRiskBytes ?? 0,
+    atRiskBytes: peer.load?.atRiskBytes ?? stop?.waiting.bytes ?? 0,
     ...(peer.load?.localOnlyBytes ? { localOnlyBytes: peer.load.localOnlyBytes } : {}),
     version: peer.record.version,
     isBehind: isBehind(peer),

@@ -6,6 +6,7 @@
  * - unroutable: silent, or its stream broke and the redial failed. It gets no requests until it recovers.
  * - dead: unroutable for `deadMs`. Its users may be failed over (rehome.ts).
  * - left: drained, and its process has exited.
+ * An orderly stop changes only the reason, because the node's users must fail over as after any other loss.
  */
 import { formatUtcDateTime } from '../../protocol/runtime/text/amounts.js';
 
@@ -16,6 +17,8 @@ export interface PeerContactState {
   receipt?: string;
   /** Announced end of a temporary absence, in Unix milliseconds. Undefined once that time has passed. */
   awayUntil?: number;
+  /** When the peer reported an orderly stop, in Unix milliseconds. */
+  stoppedAt?: number | undefined;
   /** Whether a registration stream is open. */
   open: boolean;
   lastHeardMs?: number;
@@ -49,6 +52,8 @@ export function computePeerPresence(
   rules: PeerPresenceTimingRules,
 ): PeerPresenceResult {
   const { silentMs, loopLateMs } = rules;
+  const stopReason =
+    contact.stoppedAt === undefined ? undefined : `it was stopped at ${formatUtcDateTime(contact.stoppedAt)}`;
   if (contact.receipt !== undefined && !contact.open) {
     const lostAtMs = contact.closedAtMs ?? rules.startedAtMs;
     return { presence: 'left', lostAtMs, reason: `it was drained (receipt ${contact.receipt}) and has left` };
@@ -63,7 +68,7 @@ export function computePeerPresence(
   }
   if (contact.lastHeardMs === undefined) {
     const lostAtMs = rules.startedAtMs;
-    return { presence: 'away', lostAtMs, reason: 'it has not registered since the coordinator started' };
+    return { presence: 'away', lostAtMs, reason: stopReason ?? 'it has not registered since the coordinator started' };
   }
   const quietMs = nowMs - contact.lastHeardMs;
   // The coordinator itself closes the stream of a silent node. That must not restart the `deadMs` timer.
@@ -86,6 +91,6 @@ export function computePeerPresence(
 
   function lost(lostAtMs: number, reason: string): PeerPresenceResult {
     const dead = nowMs - lostAtMs >= rules.deadMs + loopLateMs;
-    return { presence: dead ? 'dead' : 'unroutable', lostAtMs, reason };
+    return { presence: dead ? 'dead' : 'unroutable', lostAtMs, reason: stopReason ?? reason };
   }
 }

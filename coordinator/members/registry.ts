@@ -4,6 +4,7 @@
  * persisted. Heartbeats and presence are held only in memory, so they are unknown after a restart until nodes register.
  */
 
+import type { StopReport } from '../../protocol/calls/stop-report.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../protocol/runtime/store/store.js';
@@ -306,6 +307,16 @@ export class MemberNodeRegistry {
     this.emit(entry);
   }
 
+  /** Durably records an orderly stop, unless the report is from another start than the registered one. */
+  async stopped(peerId: string, boot: number, waiting: StopReport): Promise<void> {
+    const entry = this.requireEntry(peerId);
+    if (entry.record.last?.boot !== boot) return;
+    entry.record = { ...entry.record, stop: { at: this.deps.clock.now(), waiting } };
+    await this.deps.store.commit([this.writer.op(entry.record)]);
+    this.deps.log.info({ peer: peerId, name: entry.record.name, waiting }, 'peer reported that it is stopping');
+    this.emit(entry);
+  }
+
   /**
    * Returns the operation that marks a peer drained, to commit at once with its receipt. Call `done` after the commit,
    * or `abandon` if it failed. `done` returns false if the peer restarted or stopped draining meanwhile.
@@ -387,7 +398,8 @@ export class MemberNodeRegistry {
     const left = state === 'drained' && receipt !== undefined ? { receipt } : {};
     const awayUntil = this.awayUntil(entry);
     const away = awayUntil === undefined ? {} : { awayUntil };
-    const result = computePeerPresence({ ...entry.heard, ...left, ...away }, this.deps.clock.monotonic(), {
+    const contact = { ...entry.heard, ...left, ...away, stoppedAt: entry.record.stop?.at };
+    const result = computePeerPresence(contact, this.deps.clock.monotonic(), {
       ...this.options,
       startedAtMs,
       loopLateMs: this.loopLateMs,

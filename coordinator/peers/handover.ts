@@ -60,6 +60,10 @@ export async function serveCoordinatorNodeDrainRpc(deps: CoordinatorNodeDrainRpc
       await registry.goesAway(peer, until);
       return { until };
     }),
+    defineRpcHandler(nodeDrainCalls.stopped, async ({ boot, waiting }, { peer }) => {
+      await registry.stopped(peer, boot, waiting);
+      return {};
+    }),
     defineRpcHandler(nodeDrainCalls.prepare, async ({ account: id }, { peer }) => {
       drains.assertDraining(peer);
       const account = await directory.byId(id);

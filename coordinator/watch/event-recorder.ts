@@ -1,5 +1,6 @@
 /** Records changes to nodes, account homes and invitations as dashboard events. No event names a user. */
 
+import { describeUnreplicatedWork } from '../../protocol/calls/stop-report.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
@@ -27,7 +28,7 @@ export function describePeerChanges(
   after: CoordinatorPeerView,
   revokedBecause?: string,
 ): EventText[] {
-  const { name, state, version, receipt, last } = after.record;
+  const { name, state, version, receipt, last, stop } = after.record;
   if (before === undefined) return [{ tone: 'good', text: `${name} joined the network` }];
   const described: EventText[] = [];
   const add = (tone: EventText['tone'], text: string, reason?: string) =>
@@ -47,6 +48,17 @@ export function describePeerChanges(
   if (state === 'revoked') return described;
   if (after.awayUntil !== undefined && before.awayUntil === undefined) {
     add('warn', 'is going away temporarily', `it expects to be back by ${formatUtcDateTime(after.awayUntil)}`);
+  }
+  if (stop !== undefined && state !== 'drained') {
+    if (was.stop === undefined) {
+      const left = describeUnreplicatedWork(stop.waiting);
+      if (left === '') add('plain', 'was stopped', 'all its data has a copy elsewhere');
+      else add('warn', 'was stopped', `only this node has ${left}`);
+    }
+    if (before.awayUntil !== undefined && after.awayUntil === undefined)
+      add('warn', 'is not back at the announced time');
+    // A stopped node is not expected to respond.
+    return described;
   }
   if (after.presence !== before.presence) {
     const reason = humaniseDurationInText(after.presenceReason);
@@ -138,6 +150,7 @@ function whyMoved(home: CoordinatorPeerView | undefined): string {
   if (home === undefined) return 'the previous home node is no longer a member';
   if (home.record.state !== 'serving') return `the previous home node is ${home.record.state}`;
   if (home.awayUntil !== undefined) return 'the previous home node is temporarily away';
+  if (home.record.stop !== undefined) return 'the previous home node was stopped';
   return home.routable
     ? 'the user or an operator prefers the new home node'
     : 'the previous home node is not responding';

@@ -23,6 +23,8 @@ export interface DashboardNodeRow {
   lastHeardMs: number | null;
   receipt: string | null;
   awayUntilMs: number | null;
+  /** The node's orderly stop, until its next start. `waitingText` names the data that only this node has, if any. */
+  stop?: { atMs: number; waitingText: string } | null;
   slots: number;
   queued: number;
   running: number;

@@ -16,7 +16,7 @@ import { checkWorkflowOnNode } from '../commands/workflow-check.js';
 import { createWorkflowCliSocketHandlers, listMissingWorkflowTools } from '../commands/workflows.js';
 import { describeOpenImport, listImportStates } from '../import/state.js';
 import { formatIsolationWarning } from '../jobs/isolation/job-isolation.js';
-import { createTemporaryShutdownCommand } from '../network/away/command.js';
+import { createTemporaryShutdownCommand, formatStopRemainder } from '../network/away/command.js';
 import { createDrainCommandHandler } from '../network/drain/command.js';
 import type { NodeDrainService } from '../network/drain/drain.js';
 import { DRAIN_RECEIPT_FILE } from '../network/drain/receipt-file.js';
@@ -50,8 +50,11 @@ export interface NodeControlCommandDeps {
   awayMs: () => number;
   /** Exits the process after the command's response has been sent. */
   end: () => void;
-  /** Exits the process after the response has been sent, and treats a drain in progress as interrupted. */
-  stop: () => void;
+  /**
+   * Hands over data, which the command awaits, and exits the process after the response has been sent. It treats a drain
+   * in progress as interrupted.
+   */
+  stop: () => unknown;
 }
 
 export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<string, ControlCommandHandler> {
@@ -136,22 +139,27 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
       if (membership.record && drain.state !== 'draining' && !args.cancel) await imports?.assertFinished('drain');
       return drainCommand(args, ...rest);
     },
-    away: createTemporaryShutdownCommand({
-      absence: () => neighbours.now.absence,
-      drainState: () => drain.state,
-      get usualMs() {
-        return deps.awayMs();
+    away: createTemporaryShutdownCommand(
+      {
+        absence: () => neighbours.now.absence,
+        drainState: () => drain.state,
+        get usualMs() {
+          return deps.awayMs();
+        },
+        end: deps.end,
       },
-      end: deps.end,
-    }),
+      () => neighbours.now.findRemainder?.(),
+    ),
     'can-stop': deps.canStop,
     join: async (...given) => {
       if (membership.record === undefined) await imports?.assertFinished('join a network');
       return joinCommand(...given);
     },
     stop: async () => {
-      deps.stop();
-      return {};
+      await deps.stop();
+      const remainder = neighbours.now.findRemainder?.();
+      const text = remainder ? formatStopRemainder(remainder) : [];
+      return text.length > 0 ? { ...remainder, text } : {};
     },
     'usage-refresh': () => domain.usage.refresh(),
     'reload-tools': async () => {

@@ -53,11 +53,12 @@ export function createBlobMaintenance(core: NodeCore, { ledger, jobs, isDeletion
   const { options, live, lifecycle, store, log, blobs, neighbours, guests: leases } = core;
   const { clock, logger } = core.runtime;
   const grace = live.follow(() => ({ graceMs: options['storage.graceDays'] * DAY_MS }));
+  const isWithdrawn = (account: string) => core.tombstones.has(account) || core.placement.isLocalOnly(account);
   const judges = new NodeBlobDeletionPolicy(
     {
       log,
       leases,
-      ledger: keepOnlyCopies({ ledger, accountLog: log, blobs }),
+      ledger: keepOnlyCopies({ ledger, accountLog: log, blobs, isWithdrawn }),
       jobs,
       clock: new JumpResistantClock(clock),
       isLocalOnly: (account) => core.placement.isLocalHere(account),

@@ -8,8 +8,9 @@ import { type LifecycleService, ServiceLifecycleManager } from '../../protocol/r
 import { checkLease } from '../../protocol/trust/lease.js';
 import { MovedRunFollower } from '../jobs/handover/moved-runs.js';
 import { RemoteJobMonitor } from '../jobs/handover/remote-runs.js';
-import { TemporaryNodeShutdown } from '../network/away/absence.js';
+import { countUnreplicatedWork, TemporaryNodeShutdown } from '../network/away/absence.js';
 import { ActiveUserTracker } from '../network/away/active-users.js';
+import { StopHandover } from '../network/away/stop-handover.js';
 import { CoordinatorSync } from '../network/coordinator-sync.js';
 import { lookUpHome } from '../network/failover/home-lookup.js';
 import { HomeAssignmentSync } from '../network/homes/assignments.js';
@@ -49,7 +50,7 @@ import { createRemoteSharingServices } from './member-sharing.js';
 function createHomeServices(
   deps: JoinedNodeServicesDeps,
   network: NodePeerNetwork,
-  { institutions, replicators }: MemberReplicationServices,
+  { institutions, replicators, blobReplicator }: MemberReplicationServices,
   atWork: ActiveUserTracker,
 ) {
   const { core, domain, record } = deps;
@@ -82,15 +83,27 @@ function createHomeServices(
     beforeMove: (signal) => fit.reporter.flush(signal),
   });
   const moving = { leases, homes, uploads, coordinator: handover, clock, logger };
+  const onlyHere = () => deps.replication.onlyHere();
+  const stopHandover = new StopHandover({
+    blobReplicator,
+    replicators,
+    countWaiting: () => countUnreplicatedWork({ onlyHere, jobs, uploads }),
+    reportStop: (waiting, signal) => handover.stopped(core.info.boot, waiting, signal),
+    clock,
+    logger,
+  });
   const absence = new TemporaryNodeShutdown({
     ...moving,
     gate: deps.gate,
     jobs,
     guests: core.guests,
-    endPause: () => replicators.setPaused(false),
+    endPause: () => {
+      stopHandover.begin();
+      replicators.setPaused(false);
+    },
     atWork: () => atWork.accounts(),
-    onlyHere: () => deps.replication.onlyHere(),
-    bringAway: (waitMs, onLeft, signal) => replicators.flush({ waitMs, onLeft, signal }),
+    onlyHere,
+    bringAway: (waitMs, onLeft, signal) => stopHandover.send({ waitMs, onLeft, signal }),
   });
   const isLeaving = () => deps.digest().state !== 'serving' || absence.isGoing;
   const isAsking = (account: string) => atWork.isAsking(account);
@@ -112,7 +125,7 @@ function createHomeServices(
     clock,
     logger,
   });
-  return { homes, fit, handover, absence, isLeaving, homecoming, mover, assignments, waiting };
+  return { homes, fit, handover, stopHandover, absence, isLeaving, homecoming, mover, assignments, waiting };
 }
 
 type HomeServices = ReturnType<typeof createHomeServices>;
@@ -336,6 +349,7 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
   readonly bundles: Services['bundles'];
   readonly leaving: Services['leaving'];
   readonly absence: Services['absence'];
+  readonly stopHandover: Services['stopHandover'];
   readonly jobCalls: Services['jobCalls'];
   readonly accountCalls: Services['accountCalls'];
   readonly courseCalls: Services['courseCalls'];
@@ -368,6 +382,7 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
     this.bundles = services.bundles;
     this.leaving = services.leaving;
     this.absence = services.absence;
+    this.stopHandover = services.stopHandover;
     this.jobCalls = services.jobCalls;
     this.accountCalls = services.accountCalls;
     this.courseCalls = services.courseCalls;
@@ -394,6 +409,7 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
     return this.lifecycle.stop();
   }
 
+  /** @deprecated Use `stopHandover.send`. */
   bring(options: FlushOptions): Promise<boolean> {
     return this.services.replicators.flush(options);
   }

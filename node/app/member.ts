@@ -20,6 +20,7 @@ import type { UserDirectory } from '../accounts/directory.js';
 import type { SignInSite } from '../accounts/vouching/password-rules.js';
 import type { RemotePeekSource } from '../data/datasets/peeks.js';
 import type { TemporaryNodeShutdown } from '../network/away/absence.js';
+import type { StopRemainder } from '../network/away/stop-handover.js';
 import type { ToolAndDataBundleService } from '../network/bundles/bundles.js';
 import type { NetworkBlobDeletionCheck } from '../network/deletion/deletion-policy.js';
 import type { DrainProcedure } from '../network/drain/procedure.js';
@@ -53,11 +54,6 @@ import { getSignInUrl } from './account-services.js';
 import type { ProxyAndFallbackRoutingServices } from './member-failover.js';
 import { createNodePeerNetwork, type JoinedNodeServicesDeps } from './member-peers.js';
 import { MemberNodeServices } from './member-services.js';
-
-/** Time limit for flushing data to peers at shutdown. Short, because an operator or a supervisor is waiting. */
-const FLUSH_TIMEOUT_MS = 10_000;
-/** Time limit for the final flush of log entries, during which no node serves this node's users. */
-const FINAL_FLUSH_TIMEOUT_MS = 3000;
 
 export class MemberNetworkClient implements JoinedNetworkClient, LifecycleService {
   readonly network: NodePeerNetwork;
@@ -116,10 +112,14 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
    * because files take time, and with `last changes` once all writers have stopped.
    */
   async bringAway(what: 'all' | 'last changes'): Promise<void> {
-    const isAll = what === 'all';
+    if (what === 'last changes') return this.services.stopHandover.finish();
     // Skip the flush to peers during `galaxy-node away`: that command has either done it already or is being aborted.
-    if (isAll && this.absence.isGoing) return this.absence.stop();
-    await this.services.bring({ waitMs: isAll ? FLUSH_TIMEOUT_MS : FINAL_FLUSH_TIMEOUT_MS, onlyChanges: !isAll });
+    if (this.absence.isGoing) return this.absence.stop();
+    await this.services.stopHandover.sendBriefly();
+  }
+
+  findRemainder(): StopRemainder {
+    return this.services.stopHandover.remainder();
   }
 
   stop(): Promise<void> {

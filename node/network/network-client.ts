@@ -30,6 +30,7 @@ import type { LibraryDatasetCopyRestrictor } from '../data/sharing/copy-restrict
 import type { OtherNodeSharedItemAccess } from '../data/sharing/owners.js';
 import { alwaysFailingJobReportClient, type HomeNodeJobReportClient } from '../jobs/handover/outbox.js';
 import type { TemporaryNodeShutdown } from './away/absence.js';
+import type { StopRemainder } from './away/stop-handover.js';
 import type { ToolAndDataBundleService } from './bundles/bundles.js';
 import type { NetworkBlobDeletionCheck } from './deletion/deletion-policy.js';
 import type { DrainProcedure } from './drain/procedure.js';
@@ -216,6 +217,8 @@ export interface NodeDepartureControl {
   readonly absence: TemporaryNodeShutdown | undefined;
   /** Flushes to peers the data that only this node has. */
   bringAway(what: 'all' | 'last changes'): Promise<void>;
+  /** Returns what a stop would leave only on this node, and why. Absent on a standalone node. */
+  findRemainder?(): StopRemainder;
   stop(): Promise<void>;
 }
 

@@ -1,12 +1,15 @@
 /**
- * Shuts a node down on SIGINT, on SIGTERM, on the `stop` command, or after a drain. An unfinished drain always exits
- * with a failure, because an operator may take success to mean that the data folder can be deleted.
+ * Shuts a node down on Ctrl+C, on a signal, on the `stop` command, or after a drain. A member first hands over its data
+ * (away/stop-handover.ts). An unfinished drain always exits with a failure, because an operator may take success to
+ * mean that the data folder can be deleted.
  */
 
 import { type Clock, yieldToEventLoop } from '../../protocol/runtime/clock.js';
 import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
 import type { ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
+import type { TemporaryShutdownProgress } from './away/absence.js';
+import { formatTemporaryShutdownResult } from './away/command.js';
 import type { DrainState, NodeDrainService } from './drain/drain.js';
 import { drainErrors } from './drain/errors.js';
 import type { NetworkClientRef, NodeDepartureControl } from './network-client.js';
@@ -56,6 +59,8 @@ export class NodeShutdownController {
    */
   readonly done: Promise<void>;
   private readonly responses = new Set<Promise<unknown>>();
+  /** The flush of the `stop` command. A signal waits for it, so that the command still gets its response. */
+  private commandFlush: Promise<void> | undefined;
   private resolve: () => void = () => {};
   private reject: (error: Error) => void = () => {};
 
@@ -85,13 +90,23 @@ export class NodeShutdownController {
     };
   }
 
+  /** Goes away as Ctrl+C in a terminal does before `stop`, and returns the lines that describe the result. */
+  async handOver(report: (progress: TemporaryShutdownProgress) => void): Promise<string[]> {
+    const { drain, neighbours } = this.deps;
+    if (drain.state !== 'serving' || this.commandFlush) return [];
+    const result = await neighbours.now.absence?.go(this.options.awayMs(), report).catch(() => undefined);
+    return result ? formatTemporaryShutdownResult({ ...result, ...neighbours.now.findRemainder?.() }) : [];
+  }
+
   /** Handles SIGINT. */
-  stop(): Promise<void> {
+  async stop(): Promise<void> {
+    if (this.commandFlush) await this.commandFlush;
     return this.deps.drain.state === 'draining' ? this.interrupt() : this.deps.lifecycle.stop();
   }
 
   /** Handles SIGTERM. */
   async terminate(): Promise<void> {
+    if (this.commandFlush) return this.stop();
     const { drain, neighbours, lifecycle } = this.deps;
     const { absence } = neighbours.now;
     const action = chooseSigtermAction({
@@ -107,7 +122,15 @@ export class NodeShutdownController {
     return lifecycle.stop();
   }
 
-  /** Handles the `stop` command. */
+  /** Handles the `stop` command. It flushes while the control socket is open, so that it can report what remains. */
+  async stopAfterFlush(): Promise<void> {
+    // The shutdown calls `flush` again, and logs a failure then.
+    this.commandFlush ??= this.flush().catch(() => {});
+    await this.commandFlush;
+    this.stopAfterResponse();
+  }
+
+  /** Asks the process to exit, with an error if that interrupts a drain. */
   stopAfterResponse(): void {
     const { drain } = this.deps;
     void yieldToEventLoop().then(() =>

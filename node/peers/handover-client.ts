@@ -2,6 +2,7 @@
  * The client of `/galaxy/handover/1`, for drains and account moves. An unreachable coordinator is always reported as
  * `drain/away`.
  */
+
 import type { z } from 'zod';
 import {
   type DrainInventoryComparisonResponse,
@@ -9,6 +10,7 @@ import {
   type DrainTerms,
   nodeDrainCalls,
 } from '../../protocol/calls/handover.js';
+import type { StopReport } from '../../protocol/calls/stop-report.js';
 import { DomainError } from '../../protocol/runtime/errors.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { RpcMethodDefinition } from '../../protocol/wire/rpc.js';
@@ -48,6 +50,10 @@ export class DrainAndAccountMoveClient implements CoordinatorDrainApi {
 
   async away(forMs: number, signal: AbortSignal): Promise<number> {
     return (await this.callCoordinator(nodeDrainCalls.away, { forMs }, signal)).until;
+  }
+
+  async stopped(boot: number, waiting: StopReport, signal: AbortSignal): Promise<void> {
+    await this.callCoordinator(nodeDrainCalls.stopped, { boot, waiting }, signal);
   }
 
   async prepare(account: string, signal: AbortSignal): Promise<boolean> {

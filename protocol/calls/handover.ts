@@ -4,9 +4,11 @@
  * so the coordinator runs it in the background and the node polls. All calls are idempotent. See
  * docs/design/protocol/handover.md.
  */
+
 import { z } from 'zod';
 import { defineCall } from '../wire/rpc.js';
 import { entityId, peerId, sha256HexSchema, shortTextSchema, signedTokenSchema, unixMillisSchema } from './shapes.js';
+import { stopReportSchema } from './stop-report.js';
 // Registers the error definitions, so that callers can rebuild remote errors from their codes.
 import './handover-errors.js';
 
@@ -124,6 +126,13 @@ export const nodeDrainCalls = {
     name: 'away',
     request: z.object({ forMs: z.number().int().positive().max(NODE_ABSENCE_MS_MAX) }),
     response: z.object({ until: unixMillisSchema }),
+  }),
+  /** Reports that the caller's process ends in order, and what exists only on its disk. Since 0.6.0. */
+  stopped: defineCall({
+    protocol,
+    name: 'stopped',
+    request: z.object({ boot: z.number().int().positive(), waiting: stopReportSchema }),
+    response: z.object({}),
   }),
   /**
    * Has the likely next home copy the log of an account that the caller still serves. Repeat it until `isReady`.

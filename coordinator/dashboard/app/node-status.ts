@@ -20,6 +20,7 @@ export const STATUS_ICON_PATHS = {
   cross: 'M-6-3.5-3.5-6 0-2.5 3.5-6 6-3.5 2.5 0 6 3.5 3.5 6 0 2.5-3.5 6-6 3.5-2.5 0z',
   diamond: 'M0-6.5 6.5 0 0 6.5-6.5 0z',
   dash: 'M-5.5-1.75h11v3.5h-11z',
+  frame: 'M-5.5-5.5h11v11h-11zM-3-3v6h6v-6z',
   square: 'M-4.5-4.5h9v9h-9z',
   tick: 'M-6.5 0.5-4.5-1.5-2 1 4.5-5.5 6.5-3.5-2 5z',
 };
@@ -29,6 +30,7 @@ export const NODE_STATUS_STYLES = {
   dead: { label: 'Dead', tone: 'bad', shape: STATUS_ICON_PATHS.cross },
   silent: { label: 'Not responding', tone: 'warn', shape: STATUS_ICON_PATHS.up },
   troubled: { label: 'Has a problem', tone: 'warn', shape: STATUS_ICON_PATHS.diamond },
+  stopped: { label: 'Stopped', tone: 'warn', shape: STATUS_ICON_PATHS.frame },
   draining: { label: 'Draining', tone: 'warn', shape: STATUS_ICON_PATHS.down },
   away: { label: 'Away', tone: 'plain', shape: STATUS_ICON_PATHS.pause },
   starting: { label: 'Starting', tone: 'plain', shape: STATUS_ICON_PATHS.ring },
@@ -39,9 +41,10 @@ export const NODE_STATUS_STYLES = {
 export type NodeDisplayStatus = keyof typeof NODE_STATUS_STYLES;
 export const STATUSES_BY_SEVERITY = Object.keys(NODE_STATUS_STYLES) as NodeDisplayStatus[];
 
-export function getNodeStatus({ state, presence, awayUntilMs, problem }: DashboardNodeRow): NodeDisplayStatus {
+export function getNodeStatus({ state, presence, awayUntilMs, stop, problem }: DashboardNodeRow): NodeDisplayStatus {
   if (state === 'revoked' || state === 'drained') return state;
   if (awayUntilMs !== null) return 'away';
+  if (stop) return 'stopped';
   if (state === 'joined') return 'starting';
   if (presence === 'dead') return 'dead';
   if (presence !== 'alive') return 'silent';
@@ -52,6 +55,8 @@ export function getNodeStatus({ state, presence, awayUntilMs, problem }: Dashboa
 /** Returns the reason why the node is not serving normally, or an empty string. */
 export function getStatusReason(node: DashboardNodeRow): string {
   if (node.state === 'revoked') return '';
+  if (node.stop && node.presence !== 'alive')
+    return node.stop.waitingText ? `${node.reason}, and only this node has ${node.stop.waitingText}` : node.reason;
   return node.problem ?? (node.presence === 'alive' ? '' : node.reason);
 }
 

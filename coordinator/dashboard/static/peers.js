@@ -30,6 +30,12 @@ function cell(text, tone, title) {
   return td;
 }
 
+function presenceCell({ presence, awayUntilMs, stop, reason }) {
+  if (awayUntilMs && presence === 'away')
+    return cell(`away, back by ${new Date(awayUntilMs).toLocaleTimeString()}`, 'wait', reason);
+  return stop ? cell('stopped', 'wait', reason) : cell(presence, PRESENCE_TONE[presence], reason);
+}
+
 function row(peer, now) {
   const tr = document.createElement('tr');
   tr.append(
@@ -40,9 +46,7 @@ function row(peer, now) {
           peer.receipt ? `${peer.state}, receipt ${peer.receipt}` : peer.state,
           peer.presence === 'left' ? '' : TONE[peer.state],
         ),
-    peer.awayUntilMs && peer.presence === 'away'
-      ? cell(`away, back by ${new Date(peer.awayUntilMs).toLocaleTimeString()}`, 'wait', peer.reason)
-      : cell(peer.presence, PRESENCE_TONE[peer.presence], peer.reason),
+    presenceCell(peer),
     cell(peer.location ? `${peer.location.lat.toFixed(1)}, ${peer.location.lon.toFixed(1)}` : 'unknown'),
     cell(`${peer.running} of ${peer.slots} running, ${peer.queued} queued`),
     cell(String(peer.accounts)),

@@ -14,6 +14,7 @@ import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { runWithTimeout, startDeadline, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
+import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type { DrainIncomingDataGate } from '../drain/gate.js';
 import type { DrainJobControl } from '../drain/uploads.js';
@@ -67,7 +68,7 @@ export interface TemporaryNodeShutdownDeps extends AccountHandoverDeps {
     running(): { account: string; job: string; isUpload: boolean }[];
   };
   onlyHere: () => UnreplicatedChangeAndBlobCounts;
-  /** Lifts `replication.paused` until the next start. */
+  /** Lifts `replication.paused` and the default bandwidth limits until the next start. */
   endPause: () => void;
   /** Flushes data to peers, and waits until they have all of it or cannot accept more. */
   bringAway: (
@@ -103,6 +104,8 @@ export interface TemporaryShutdownProgress extends Record<string, unknown> {
   say: string;
   objectsLeft?: number;
   bytesLeft?: number;
+  /** Time until the node gives up sending. */
+  msLeft?: number;
 }
 
 /** Monotonic deadlines: `soonMs` for running jobs to finish, and `endMs` for the whole procedure. */
@@ -129,6 +132,7 @@ export class TemporaryNodeShutdown {
   private readonly controller = new AbortController();
   /** Whether the handover succeeded, for each account for which one was attempted. */
   private readonly handoverResults = new Map<string, boolean>();
+  private readonly reporters = new Listeners<TemporaryShutdownProgress>();
   private lingerUntilMs = 0;
 
   constructor(private readonly deps: TemporaryNodeShutdownDeps) {}
@@ -139,7 +143,8 @@ export class TemporaryNodeShutdown {
 
   /** Starts the temporary shutdown, or joins the one in progress. Rejects only if `stop` is called. */
   go(forMs: number, report: (progress: TemporaryShutdownProgress) => void): Promise<TemporaryShutdownResult> {
-    this.going ??= this.leave(forMs, report);
+    this.reporters.add(report);
+    this.going ??= this.leave(forMs, (progress) => this.reporters.tell(progress));
     return this.going;
   }
 
@@ -213,9 +218,10 @@ export class TemporaryNodeShutdown {
     const { signal } = this.controller;
     const say = 'replicating data that exists only on this node';
     report({ step: 'data', say });
+    const msLeft = () => Math.max(0, times.endMs - clock.monotonic());
     const onLeft = ({ changes, objects, bytes }: UnreplicatedChangeAndBlobCounts) =>
-      report({ step: 'data', say, objectsLeft: changes + objects, bytesLeft: bytes });
-    const flush = () => bringAway(Math.max(0, times.endMs - clock.monotonic()), onLeft, signal);
+      report({ step: 'data', say, objectsLeft: changes + objects, bytesLeft: bytes, msLeft: msLeft() });
+    const flush = () => bringAway(msLeft(), onLeft, signal);
     await Promise.all([this.waitForJobs(times, signal), flush()]);
     // Flush again, because jobs that have just finished wrote their outcomes to the log.
     await flush();

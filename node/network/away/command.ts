@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { NODE_ABSENCE_MS_MAX } from '../../../protocol/calls/handover.js';
+import { describeUnreplicatedWork } from '../../../protocol/calls/stop-report.js';
 import type { ControlCommandHandler } from '../../../protocol/runtime/control.js';
 import { formatBytes, formatDuration, formatUtcDateTime, pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
@@ -20,6 +21,9 @@ import {
   type UnreplicatedWorkCounts,
 } from './absence.js';
 import { plannedNodeDowntimeErrors } from './errors.js';
+import type { StopRemainder } from './stop-handover.js';
+
+export { describeUnreplicatedWork };
 
 const argumentsSchema = z.object({ forMs: z.number().int().positive().max(NODE_ABSENCE_MS_MAX).optional() });
 
@@ -32,7 +36,10 @@ export interface TemporaryShutdownCommandDeps {
   end: () => void;
 }
 
-export function createTemporaryShutdownCommand(deps: TemporaryShutdownCommandDeps): ControlCommandHandler {
+export function createTemporaryShutdownCommand(
+  deps: TemporaryShutdownCommandDeps,
+  findRemainder: () => StopRemainder | undefined = () => undefined,
+): ControlCommandHandler {
   const { absence, drainState, end } = deps;
   return async (args, progress) => {
     const { data, problem } = validateWithSchema(argumentsSchema, args);
@@ -43,7 +50,8 @@ export function createTemporaryShutdownCommand(deps: TemporaryShutdownCommandDep
     end();
     if (ended === undefined)
       return { text: ['This node is not in a network. It is stopping, and its data stays on its disk.'] };
-    return { text: formatTemporaryShutdownResult(ended), ...ended };
+    const result = { ...ended, ...findRemainder() };
+    return { text: formatTemporaryShutdownResult(result), ...result };
   };
 }
 
@@ -54,7 +62,8 @@ export function formatTemporaryShutdownResult({
   stayed,
   runs,
   waiting,
-}: TemporaryShutdownResult): string[] {
+  cause,
+}: TemporaryShutdownResult & StopRemainder): string[] {
   const lines: string[] = [];
   if (moved > 0) lines.push(`Moved ${pluralise(moved, 'active user')} to other nodes.`);
   if (stayed > 0)
@@ -62,16 +71,31 @@ export function formatTemporaryShutdownResult({
       `Could not move ${pluralise(stayed, 'active account')} yet. The network will look for another home node.`,
     );
   if (runs.elsewhere + runs.here > 0) lines.push(describeRunningJobs(runs.elsewhere + runs.here));
-  const left = describeUnreplicatedWork(waiting);
+  const left = formatStopRemainder({ waiting, cause });
   lines.push(
-    left === ''
-      ? 'All data on this node has a copy elsewhere in the network.'
-      : `Stored only on this node until it is back: ${left}. Keep the data folder.`,
+    ...(left.length > 0 ? left : ['All data on this node has a copy elsewhere in the network.']),
     until === undefined
       ? `The node is stopping. The network could not be notified that it will return: ${problem}`
       : `The node is stopping. It is expected back by ${formatUtcDateTime(until)}; start it before then.`,
   );
   return lines;
+}
+
+const CAUSE_TEXTS: Record<NonNullable<StopRemainder['cause']>, string> = {
+  paused: 'Replication is paused. To send this data, start the node and run `galaxy-node away`.',
+  unreachable: 'No holder could be reached. To send this data, start the node once the network is reachable.',
+  rejected: 'No holder accepts this data. Check the free space of the holders, and the placement rules.',
+  timeout: 'The time ran out. To send the rest, start the node and wait until `galaxy-node can-stop` says yes.',
+};
+
+/** Says what a stop leaves only on this node, and why. Returns no line if nothing remains. */
+export function formatStopRemainder({ waiting, cause }: StopRemainder): string[] {
+  const left = describeUnreplicatedWork(waiting);
+  if (left === '') return [];
+  return [
+    `Stored only on this node until it is back: ${left}. Keep the data folder.`,
+    ...(cause ? [CAUSE_TEXTS[cause]] : []),
+  ];
 }
 
 export interface CanStopCommandDeps {
@@ -141,17 +165,10 @@ async function describeUploadOwners({ uploadOwners: owners }: CanStopCommandDeps
 /** Minimum estimate for `galaxy-node away`: the time to notify the coordinator and hand over active users. */
 const AWAY_ESTIMATE_MS_MIN = 5000;
 
-function awayMs(
-  { bytes }: UnreplicatedChangeAndBlobCounts,
-  { bytesPerSecond, copies }: DrainDryRunReport,
-): number | null {
+function awayMs({ bytes }: UnreplicatedChangeAndBlobCounts, { bytesPerSecond }: DrainDryRunReport): number | null {
   if (bytes === 0) return AWAY_ESTIMATE_MS_MIN;
-  // All copies of a new file are sent in parallel and share the bandwidth.
   return bytesPerSecond
-    ? Math.min(
-        TEMPORARY_SHUTDOWN_TIMEOUT_MS,
-        AWAY_ESTIMATE_MS_MIN + Math.ceil((bytes * copies * 1000) / bytesPerSecond),
-      )
+    ? Math.min(TEMPORARY_SHUTDOWN_TIMEOUT_MS, AWAY_ESTIMATE_MS_MIN + Math.ceil((bytes * 1000) / bytesPerSecond))
     : null;
 }
 
@@ -200,22 +217,4 @@ function describeDrainTime({ estimateMs, lacking, jobs }: DrainDryRunReport): st
   const and = jobs.running > 0 ? ', and it also waits for running jobs' : '';
   if (estimateMs === null) return `has ${formatBytes(lacking.bytes)} to copy (duration unknown)${and}`;
   return `takes about ${formatDuration(Math.max(AWAY_ESTIMATE_MS_MIN, estimateMs))}${and}`;
-}
-
-/** Describes the data that exists only on this node. Returns an empty string if there is none. */
-export function describeUnreplicatedWork(left: UnreplicatedWorkCounts): string {
-  const { uploads, unusedUploads, outcomes } = left;
-  const parts: string[] = [];
-  if (left.changes + left.objects > 0) parts.push(describeUnreplicatedData(left));
-  if (uploads > 0) parts.push(`${pluralise(uploads, 'upload')} being processed`);
-  if (unusedUploads > 0) parts.push(`${pluralise(unusedUploads, 'upload')} not finished or not used yet`);
-  if (outcomes > 0) parts.push(`${pluralise(outcomes, 'job result')} not yet delivered to other nodes`);
-  return parts.join(', ');
-}
-
-function describeUnreplicatedData({ changes, objects, bytes }: UnreplicatedChangeAndBlobCounts): string {
-  const parts: string[] = [];
-  if (changes > 0) parts.push(pluralise(changes, 'change'));
-  if (objects > 0) parts.push(`${pluralise(objects, 'file')}, ${formatBytes(bytes)}`);
-  return parts.join(' and ');
 }

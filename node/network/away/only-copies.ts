@@ -10,6 +10,8 @@ export interface OnlyCopyDeps {
   ledger: Pick<ReplicationLedger, 'tracked' | 'release' | 'blob'>;
   accountLog: Pick<AccountLog, 'needs'>;
   blobs: Pick<BlobStore, 'has'>;
+  /** Whether the account is erased or local-only. Its files are then released before its log is deleted. */
+  isWithdrawn: (account: string) => boolean;
 }
 
 /**
@@ -20,11 +22,12 @@ export function keepOnlyCopies({
   ledger,
   accountLog,
   blobs,
+  isWithdrawn,
 }: OnlyCopyDeps): Pick<ReplicationLedger, 'tracked' | 'release'> {
   const isOnlyCopy = async (blob: BlobId) =>
     blobs.has(blob) &&
     (await ledger.blob(blob))?.confirmations.length === 0 &&
-    (await accountLog.needs.of(blob)).neededBy.size > 0;
+    [...(await accountLog.needs.of(blob)).neededBy].some((account) => !isWithdrawn(account));
   return {
     tracked: (...range) => ledger.tracked(...range),
     release: (candidates, isNeeded) =>

@@ -26,7 +26,31 @@ export interface WaitUntilPeersHoldAllDataDeps {
   logger: Logger;
 }
 
+export type FlushObstacle = 'paused' | 'unreachable' | 'rejected';
+
 const POLL_MS = 100;
+/** How long to wait for a holder that disconnects during the flush. It covers a redial or a restart. */
+const RECONNECT_MS = 15_000;
+/** How long replication must stay stuck, because it also appears so while it chooses a file's next holder. */
+const STUCK_MS = 1000;
+
+/** Returns what prevents the remaining data from being sent at this moment, if anything. */
+export function findFlushObstacle(deps: WaitUntilPeersHoldAllDataDeps, changes: number): FlushObstacle | undefined {
+  if (deps.isPaused()) return 'paused';
+  if (countReachable(deps.holders) === 0) return 'unreachable';
+  return changes <= deps.unplaceable() && deps.isStuck() ? 'rejected' : undefined;
+}
+
+function countReachable(holders: ReplicaHolderList): number {
+  return holders.list().filter((holder) => holder.serving && isHolderReachable(holder)).length;
+}
+
+/** Returns how long an obstacle may last before the flush gives up. */
+function getPatienceMs(obstacle: FlushObstacle, hasLostHolder: boolean): number {
+  if (obstacle === 'paused') return 0;
+  if (hasLostHolder) return RECONNECT_MS;
+  return obstacle === 'rejected' ? STUCK_MS : 0;
+}
 
 /** Waits up to `waitMs` until peers have all data that exists only on this node. Returns whether they do. */
 export async function waitUntilPeersHoldAllData(
@@ -35,20 +59,33 @@ export async function waitUntilPeersHoldAllData(
     waitMs,
     onLeft,
     signal,
+    isPatient = false,
   }: {
     waitMs: number;
+    /** Whether to wait out an obstacle that may be momentary. */
+    isPatient?: boolean;
     signal?: AbortSignal;
     onLeft?: (left: ReturnType<ReplicationDurabilityTracker['onlyHere']>) => void;
   },
 ): Promise<boolean> {
-  const { replication, ledger, holders, unplaceable, clock, logger } = withDefaults(deps, FLUSH_DEFAULTS);
+  const completeDeps = withDefaults(deps, FLUSH_DEFAULTS);
+  const { replication, ledger, holders, clock, logger } = completeDeps;
   const limit = startDeadline(clock, waitMs, signal);
   const wakeup = new WakeupSignal(clock);
   const releases = [ledger.onChange(() => wakeup.wake()), holders.onChange(() => wakeup.wake())];
-  const canProgress = ({ changes }: { changes: number }) =>
-    !deps.isPaused() &&
-    (changes > unplaceable() || !deps.isStuck()) &&
-    holders.list().some((holder) => holder.serving && isHolderReachable(holder));
+  let reachable = 0;
+  let hasLostHolder = false;
+  let hopefulAtMs = clock.monotonic();
+  const canProgress = ({ changes }: { changes: number }) => {
+    const obstacle = findFlushObstacle(completeDeps, changes);
+    const before = reachable;
+    reachable = countReachable(holders);
+    hasLostHolder ||= reachable < before;
+    if (obstacle === undefined) hopefulAtMs = clock.monotonic();
+    return (
+      obstacle === undefined || (isPatient && clock.monotonic() - hopefulAtMs < getPatienceMs(obstacle, hasLostHolder))
+    );
+  };
   try {
     let left = replication.onlyHere();
     while (left.changes + left.objects > 0 && canProgress(left) && !limit.signal.aborted) {

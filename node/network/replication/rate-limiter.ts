@@ -1,4 +1,7 @@
-/** Applies the operator's bandwidth limits and hours to replication, unless `drain --now` overrides them. */
+/**
+ * Applies the bandwidth limits and hours to replication. A node that is stopping ignores the default limits, and
+ * `drain --now` also ignores those that the administrator has set.
+ */
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { ThroughputLimiter } from '../../../protocol/runtime/waiting/throttle.js';
 import type { TransferRateLimiter } from './holders.js';
@@ -16,12 +19,14 @@ export interface ReplicationBandwidthLimits {
    * the gateway.
    */
   busyBytesPerSecond?: number | null;
+  /** Which limits are defaults that the administrator has not set. `maxBytesPerSecond` has no default. */
+  isDefault?: { repair: boolean; busy: boolean };
 }
 
 export class ReplicationRateLimiter {
   /** Whether `drain --now` overrides all bandwidth limits and hours. */
   isUrgent = false;
-  /** Whether the node is handing its data over before it stops. */
+  /** Whether the node is handing its data over before it stops, which lifts the default limits on sending. */
   isStopping = false;
   private all: ThroughputLimiter | undefined;
   private repairsOut: ThroughputLimiter | undefined;
@@ -66,17 +71,22 @@ export class ReplicationRateLimiter {
 
   /**
    * Returns a rate limiter for a push to a peer, or undefined if no limit is set. Limits are checked per chunk, so
-   * `drain --now` also speeds up a push in progress.
+   * a stop or `drain --now` also speeds up a push in progress.
    */
   pacer(isRepair: boolean): TransferRateLimiter | undefined {
-    const always = [isRepair ? this.repairsOut : undefined, this.all].filter((one) => one !== undefined);
-    const { busy } = this;
-    if (always.length === 0 && busy === undefined) return undefined;
+    const { all, busy } = this;
+    const repair = isRepair ? this.repairsOut : undefined;
+    if (all === undefined && busy === undefined && repair === undefined) return undefined;
     const take = async (throttles: readonly ThroughputLimiter[], bytes: number, signal?: AbortSignal) => {
       for (const throttle of throttles) await throttle.take(bytes, signal);
     };
     return (bytes, signal) => {
-      const throttles = busy !== undefined && this.isBusy() ? [busy, ...always] : always;
+      const isLifted = this.isStopping ? this.limits.isDefault : undefined;
+      const throttles = [
+        isLifted?.busy || !this.isBusy() ? undefined : busy,
+        isLifted?.repair ? undefined : repair,
+        all,
+      ].filter((one) => one !== undefined);
       return this.isUrgent || throttles.length === 0 ? undefined : take(throttles, bytes, signal);
     };
   }

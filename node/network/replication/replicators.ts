@@ -3,7 +3,12 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { RestrictedAccountLogReplicator } from '../placement/separate-logs.js';
 import type { BlobReplicator } from './blob-replicator.js';
-import { waitUntilPeersHoldAllData } from './flush-to-peers.js';
+import {
+  type FlushObstacle,
+  findFlushObstacle,
+  type WaitUntilPeersHoldAllDataDeps,
+  waitUntilPeersHoldAllData,
+} from './flush-to-peers.js';
 import { createServingFailureDomainLookup, type ReplicaHolderList } from './holders.js';
 import type { ReplicationLedger } from './ledger.js';
 import type { AccountLogReplicator } from './log-replicator.js';
@@ -50,20 +55,25 @@ export class Replicators {
 
   /** Flushes data that exists only on this node to peers. With `onlyChanges`, waits only for log entries. */
   flush({ onlyChanges = false, ...options }: FlushOptions): Promise<boolean> {
+    return waitUntilPeersHoldAllData(this.flushDeps(onlyChanges), options);
+  }
+
+  findObstacle(): FlushObstacle | undefined {
+    return findFlushObstacle(this.flushDeps(false), this.deps.replication.onlyHere().changes);
+  }
+
+  private flushDeps(onlyChanges: boolean): WaitUntilPeersHoldAllDataDeps {
     const { replication, blobReplicator, separate, ledger, holders, clock, logger } = this.deps;
-    return waitUntilPeersHoldAllData(
-      {
-        replication: { onlyHere: () => ({ ...replication.onlyHere(), ...(onlyChanges ? { objects: 0 } : {}) }) },
-        isPaused: () => this.isPaused(),
-        isStuck: () => blobReplicator.isStuck(),
-        unplaceable: () => separate.unplaceable(createServingFailureDomainLookup(holders)),
-        ledger,
-        holders,
-        clock,
-        logger,
-      },
-      options,
-    );
+    return {
+      replication: { onlyHere: () => ({ ...replication.onlyHere(), ...(onlyChanges ? { objects: 0 } : {}) }) },
+      isPaused: () => this.isPaused(),
+      isStuck: () => blobReplicator.isStuck(),
+      unplaceable: () => separate.unplaceable(createServingFailureDomainLookup(holders)),
+      ledger,
+      holders,
+      clock,
+      logger,
+    };
   }
 }
 

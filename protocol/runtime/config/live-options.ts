@@ -181,6 +181,12 @@ export class ReloadableConfig<T extends OptionSpecs> implements LifecycleService
     });
   }
 
+  /** Whether nobody has set the option. One that is set to its default value counts as set. */
+  isDefault(name: keyof T & string): boolean {
+    // A value that a program passed in code has no origin.
+    return this.origins[name] === 'default' && isDeepStrictEqual(this.configured[name], this.specs[name]?.default);
+  }
+
   inForce(): EffectiveConfig {
     const { file = null } = this.sources;
     const { values, overruled, problems } = readConfig(this.specs, this.sources);

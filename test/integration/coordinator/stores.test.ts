@@ -1,6 +1,7 @@
 import { hash } from '@node-rs/argon2';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { rehomeUsers } from '../../../coordinator/app/operator.js';
+import { getNodeStatus, getStatusReason } from '../../../coordinator/dashboard/app/node-status.js';
 import { CoordinatorSerialNumberCounters } from '../../../coordinator/directory/counters.js';
 import { CoordinatorAccountDirectory } from '../../../coordinator/directory/directory.js';
 import { NodeInvitationService } from '../../../coordinator/directory/invitations.js';
@@ -11,6 +12,7 @@ import { HomeNodeAssigner } from '../../../coordinator/homes/homes.js';
 import { Locks } from '../../../coordinator/legacy.js';
 import { hasLeftLongAgo, type OperatorNodeListEntry } from '../../../coordinator/members/peer.js';
 import { MemberNodeRegistry } from '../../../coordinator/members/registry.js';
+import { describePeerChanges } from '../../../coordinator/watch/event-recorder.js';
 import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
@@ -718,6 +720,37 @@ describe('the registry', () => {
     // A node that does not return in time counts as dead.
     clock.advance(20 * 60_000);
     expect(registry.rows()[0]).toMatchObject({ presence: 'dead', awayUntilMs: null });
+  });
+
+  it('shows an orderly stop as such, and a crash of the next start as a crash', async () => {
+    const { registry, peerId } = await withPeer();
+    const waiting = { changes: 0, objects: 1, bytes: 70_000, uploads: 0, unusedUploads: 0, outcomes: 0 };
+    const endStart = async (boot: number) => {
+      await registry.admitted(peerId, hello(boot), false);
+      registry.heard(peerId, load(1), more);
+      const events: string[] = [];
+      let before = registry.get(peerId);
+      const release = registry.onChange((after) => {
+        events.push(...describePeerChanges(before, after).map(({ text, reason }) => `${text}: ${reason}`));
+        before = after;
+      });
+      await registry.stopped(peerId, 1, waiting);
+      registry.closed(peerId);
+      registry.redialed(peerId, 'refused');
+      clock.advance(60_000);
+      release();
+      return { events, row: { ...(registry.rows()[0] as OperatorNodeListEntry), accounts: 0, problem: null } };
+    };
+    const stop = await endStart(1);
+    expect(stop.events).toEqual([expect.stringContaining('was stopped: only this node has 1 file, 70.0 kB')]);
+    // Failover depends on the presence.
+    expect([getNodeStatus(stop.row), stop.row.presence]).toEqual(['stopped', 'dead']);
+    expect(getStatusReason(stop.row)).toMatch(/^it was stopped at .*, and only this node has 1 file, 70.0 kB$/);
+    const crash = await endStart(2);
+    expect([getNodeStatus(crash.row), crash.events.at(-1)]).toEqual([
+      'dead',
+      expect.stringContaining('considered dead'),
+    ]);
   });
 
   it('returns a node to serving after it cancels its drain', async () => {

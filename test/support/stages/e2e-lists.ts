@@ -106,6 +106,7 @@ export const NETWORK_E2E_FILES = [
   'storage-owner',
   'reload-and-logs',
   'second-client',
+  'terminal-stop',
   'tool-credentials',
   'tutorial',
   'upgrade-derived',

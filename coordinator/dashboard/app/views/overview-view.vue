@@ -17,6 +17,7 @@ const totals = computed(() => {
     serving: 0,
     lost: 0,
     troubled: 0,
+    stopped: 0,
     running: 0,
     slots: 0,
     queued: 0,
@@ -35,6 +36,7 @@ const totals = computed(() => {
     sums.localOnly += node.localOnlyBytes ?? 0;
     if (standing === 'dead' || standing === 'silent') sums.lost += 1;
     if (standing === 'troubled') sums.troubled += 1;
+    if (standing === 'stopped') sums.stopped += 1;
     if (node.presence !== 'alive') continue;
     if (node.state === 'serving') sums.serving += 1;
     sums.running += node.running;
@@ -53,13 +55,14 @@ const hasOneInstitution = computed(() => {
 });
 
 const headline = computed(() => {
-  const { members, serving, lost, troubled } = totals.value;
+  const { members, serving, lost, troubled, stopped } = totals.value;
   if (connectionError.value) return 'The state of the network is not known';
   if (members === 0) return 'The network has no nodes yet';
   if (serving === 0) return 'No node is serving users';
   if (lost > 0) return `${pluralise(lost, 'node is', 'nodes are')} not responding`;
   if (troubled > 0) return `${pluralise(troubled, 'node has', 'nodes have')} a problem`;
   if (summary.value?.notices.length) return 'The coordinator needs attention';
+  if (stopped > 0) return `${pluralise(stopped, 'node is', 'nodes are')} stopped`;
   return hasOneInstitution.value ? 'A second institution is needed' : 'All is well';
 });
 

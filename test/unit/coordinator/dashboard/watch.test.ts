@@ -64,6 +64,15 @@ describe('the feed', () => {
   const last = (stream: PassThrough): DashboardFeedUpdate =>
     JSON.parse(String(stream.read()).trim().split('data: ').at(-1) ?? '');
 
+  it('clears the stop of a node that is back', () => {
+    const { clock, state, row, open } = createFixture();
+    state.nodes = [{ ...row('a'), stop: { atMs: 1, waitingText: '' } }];
+    const stream = open();
+    state.nodes = [row('a')];
+    clock.advance(DASHBOARD_UPDATE_INTERVAL_MS);
+    expect(last(stream).nodes).toEqual([{ peerId: 'a', stop: null }]);
+  });
+
   it('sends everything first, and then only the fields that changed', () => {
     const { clock, state, row, open } = createFixture();
     const stream = open();

@@ -65,6 +65,18 @@ describe('setting an option', () => {
     expect(JSON.parse(lines[0] ?? '')).toMatchObject({ option: 'slots', from: 2, to: 5, by: 'ada' });
   });
 
+  it('counts as set even with its default value, until it is removed from the file', async () => {
+    for (const { live } of [running('slots: 2\n'), running('', { T_SLOTS: '2' }), running('', {}, { slots: 2 })])
+      expect(live.isDefault('slots')).toBe(false);
+    const { live, file } = running('');
+    const settings = live.follow(() => ({ isDefault: live.isDefault('slots') }));
+    await live.set('slots', 2);
+    expect(settings.isDefault).toBe(false);
+    writeFileSync(file, '');
+    await live.reload();
+    expect(settings.isDefault).toBe(true);
+  });
+
   it('only writes the file when the option needs a restart', async () => {
     const { live, values, file } = running('');
     expect(await live.set('name', 'Grace')).toMatchObject({ taken: false });

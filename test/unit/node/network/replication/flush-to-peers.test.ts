@@ -9,7 +9,7 @@ import { FakeHolder, FakeHolders } from './fake-transport.js';
 
 const NOTHING = { changes: 0, objects: 0, bytes: 0 };
 
-function createFixture() {
+function createFixture(options = {}) {
   const clock = new ManualClock();
   const holders = new FakeHolders([new FakeHolder('repo', 'repository', 'repository')]);
   const only = { changes: 2, objects: 1, bytes: 10 };
@@ -31,7 +31,7 @@ function createFixture() {
         clock,
         logger,
       },
-      { waitMs: 5000, signal },
+      { waitMs: 5000, signal, ...options },
     );
   return { clock, holders, ledger, only, state, warnings, leave, spent: () => clock.now() - begun };
 }
@@ -88,3 +88,34 @@ it.each(['no holder is reachable', 'copying is paused', 'the last holder disconn
     expect([await left, warnings, spent()]).toEqual([false, [only], 0]);
   },
 );
+
+const PATIENT = { isPatient: true, waitMs: 90_000 };
+
+it('a patient flush outlasts a moment in which replication is stuck, and a holder that reconnects', async () => {
+  const { clock, holders, state, leave } = createFixture(PATIENT);
+  const [repo] = holders.all as [FakeHolder];
+  Object.assign(state, { left: { ...state.left, changes: 0 }, isStuck: true });
+  clock.after(500, () => Object.assign(state, { isStuck: false }));
+  clock.after(20_000, () => Object.assign(repo, { connected: false }));
+  clock.after(30_000, () => Object.assign(repo, { connected: true }));
+  clock.after(40_000, () => Object.assign(state, { left: NOTHING }));
+  expect(await advanceUntilSettled(clock, leave())).toBe(true);
+});
+
+it.each([
+  ['copying is paused', 0],
+  ['no holder was reachable', 0],
+  ['no holder accepts the files', 2000],
+  ['the last holder stays away', 16_000],
+])('a patient flush gives up when %s, within %d ms', async (when, limitMs) => {
+  const { clock, holders, state, leave, spent } = createFixture(PATIENT);
+  const [repo] = holders.all as [FakeHolder];
+  state.left = { ...state.left, changes: 0 };
+  state.isPaused = when === 'copying is paused';
+  state.isStuck = when === 'no holder accepts the files';
+  repo.connected = when !== 'no holder was reachable';
+  const left = leave();
+  repo.connected &&= when !== 'the last holder stays away';
+  expect(await advanceUntilSettled(clock, left)).toBe(false);
+  expect(spent()).toBeLessThanOrEqual(limitMs);
+});
