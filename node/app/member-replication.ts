@@ -1,6 +1,7 @@
 /** Builds a member node's replication and placement services, each from earlier ones. Part of the composition root. */
 
 import { BlobUseReader } from '../../protocol/log/blob-uses.js';
+import { isRoleGroupQuotaLogId } from '../../protocol/trust/institution.js';
 import type { ActiveUserTracker } from '../network/away/active-users.js';
 import { AccountLogSyncWatermarkTracker } from '../network/deletion/log-watermark.js';
 import { trackAdoptedBlobs } from '../network/replication/adopted-blobs.js';
@@ -54,7 +55,11 @@ export function createMemberReplication(
   const isAsked = () => atWork.isAskedNow();
   const onMissed = (blob: string) => deps.domain.missingFiles.suspect(blob);
   const uses = new BlobUseReader(core.store);
-  const fileWorth = new FileWorthTracker({ uses, accountLog: log, isServed: isServedBy(core), logger });
+  const hasMoved = (account: string) =>
+    core.guests.current(account) === undefined &&
+    !isRoleGroupQuotaLogId(account) &&
+    !core.placement.isLocalOnly(account);
+  const fileWorth = new FileWorthTracker({ uses, accountLog: log, isServed: isServedBy(core), hasMoved, logger });
   const speedTo = (peer: string) => network.lanes.speeds.bytesPerSecond(peer);
   const blobReplicator = new BlobReplicator(
     {
@@ -86,7 +91,7 @@ export function createMemberReplication(
       paused: options['replication.paused'],
     })),
   );
-  network.lanes.watchLogPushes((peer, push) => blobReplicator.yieldToLog(peer, push));
+  network.lanes.watchLogPushes((peer, push, bytes) => blobReplicator.yieldToLog(peer, push, bytes));
   const institutions = createRoleGroupQuotaSyncServices(deps, network, holders, (_id, needed) =>
     trackAdoptedBlobs({ replication, blobReplicator }, needed),
   );

@@ -57,7 +57,7 @@ export const blobHolderLookupErrors = defineErrors('lane', {
   },
 });
 
-type LogPushWatcher = <T>(peer: string, push: Promise<T>) => Promise<T>;
+type LogPushWatcher = <T>(peer: string, push: Promise<T>, bytes?: number) => Promise<T>;
 
 const DHT_MS = 3000;
 /**
@@ -151,7 +151,8 @@ export class ReplicationTransport
         push.runs.map(({ key }) => key.account),
         signal,
       );
-    return this.watchLogPush(peer, this.exchange.push(peer, push, signal));
+    const bytes = push.runs.flatMap(({ entries }) => entries).reduce((sum, { length }) => sum + length, 0);
+    return this.watchLogPush(peer, this.exchange.push(peer, push, signal), bytes);
   }
 
   position(peer: string, writer: string, signal: AbortSignal): Promise<{ position: number; storeId: string }> {

@@ -125,7 +125,8 @@ function repairText({ awaited, due, missing, queuedForRepository }: ReplicaRepai
       `Repair: starts in ${formatDuration(inMs)} for ${files(awaited)}; waiting until then for ${names} to return`,
     );
   }
-  if (queuedForRepository) lines.push(`Repair: ${pluralise(queuedForRepository, 'file')} queued for the repository`);
+  if (queuedForRepository)
+    lines.push(`Repair: at least ${pluralise(queuedForRepository, 'file')} to send to the repository`);
   return lines.length > 0 ? lines : ['Repair: nothing to do'];
 }
 

@@ -53,6 +53,8 @@ export interface ReplicationSendStats {
 
 /** Number of blobs to assign to holders before yielding to the event loop. */
 const BLOBS_PER_ROUND = 1000;
+/** Enough to keep one holder busy. A full repository rejects them all, every minute. */
+const QUEUED_REFILLS_MAX = 1000;
 /** Length of the blob finder's queue at which no more repairs are added, to leave capacity for other blobs. */
 const REPAIR_LOOKUPS_MAX = 5000;
 /** Delay before retrying after the ledger could not be read. */
@@ -68,7 +70,7 @@ export interface BlobReplicatorDeps {
       rules: Pick<SignedDataPlacementRules, 'onChange'>;
     };
   };
-  fileWorth: Pick<FileWorthTracker, 'of' | 'isServed' | 'isNeeded' | 'onChange'>;
+  fileWorth: Pick<FileWorthTracker, 'of' | 'isServed' | 'hasMoved' | 'isNeeded' | 'onChange'>;
   /** Returns the measured speed of the link to a holder, in bytes per second. */
   speedTo: (peer: string) => number | undefined;
   /** Whether users are currently sending requests to this node. */
@@ -221,8 +223,8 @@ export class BlobReplicator implements LifecycleService {
   }
 
   /** Makes the copies of files wait while this push of log entries is slow. */
-  yieldToLog<T>(peer: string, push: Promise<T>): Promise<T> {
-    return this.pushes.yieldToLog(peer, push);
+  yieldToLog<T>(peer: string, push: Promise<T>, bytes?: number): Promise<T> {
+    return this.pushes.yieldToLog(peer, push, bytes);
   }
 
   /** Overrides the target number of copies for a drain. `isUrgent` ignores the bandwidth limits and hours. */
@@ -304,7 +306,10 @@ export class BlobReplicator implements LifecycleService {
   }
 
   private restart(): void {
-    for (const backlog of Object.values(this.backlogs)) backlog.restart();
+    const { refill, ...others } = this.backlogs;
+    for (const backlog of Object.values(others)) backlog.restart();
+    // This scan goes on where it is, so that files which cannot be sent do not hide the others.
+    refill.rescan();
   }
 
   /** Queues these blobs for another replication check. */
@@ -383,7 +388,8 @@ export class BlobReplicator implements LifecycleService {
 
   private canScan(kind: CopyKind): boolean {
     const backlog = this.backlogs[kind];
-    if (backlog.isEmpty || this.placer.countQueued(kind) >= QUEUED_COPIES_MAX) return false;
+    const queuedMax = kind === 'refill' ? QUEUED_REFILLS_MAX : QUEUED_COPIES_MAX;
+    if (backlog.isEmpty || this.placer.countQueued(kind) >= queuedMax) return false;
     if (kind === 'refill') return !this.placer.rejected.refills.rejectsAll(this.round().repository ?? '');
     return kind === 'repair' ? this.finder.waiting < REPAIR_LOOKUPS_MAX : backlog.hasNamed || !this.finder.isFull;
   }
@@ -407,21 +413,26 @@ export class BlobReplicator implements LifecycleService {
     const appraisals = await fileWorth.of(due.map(({ blob }) => blob));
     const copies: AppraisedCopy[] = [];
     const purged: BlobId[] = [];
+    const moved: BlobId[] = [];
     for (const [index, appraisal] of appraisals.entries()) {
       const copy = due[index] as DueCopy<UnderReplicatedBlob>;
       // A drain's receipt covers every stored file, because another account may have just copied it.
       if (appraisal.worth === 'purged' && !this.isLeaving) purged.push(copy.blob);
+      // Only the home repairs, because a former home may not know of a purge.
+      else if (copy.kind === 'repair' && fileWorth.hasMoved(appraisal)) moved.push(copy.blob);
       else if (copy.kind !== 'refill' || fileWorth.isServed(appraisal))
         copies.push({ ...copy, worth: toFileWorth(appraisal) });
     }
-    if (purged.length > 0) this.release(purged);
+    this.release(purged, 'anywhere');
+    this.release(moved, 'here');
     return copies;
   }
 
-  private release(blobs: readonly BlobId[]): void {
+  private release(blobs: readonly BlobId[], unneeded: 'anywhere' | 'here'): void {
+    if (blobs.length === 0) return;
     const { ledger, fileWorth } = this.deps;
-    this.background.run('release purged blobs', async () => {
-      await ledger.release(blobs, async (blob) => (await fileWorth.isNeeded(blob)) || this.isLeaving);
+    this.background.run('release unneeded blobs', async () => {
+      await ledger.release(blobs, async (blob) => (await fileWorth.isNeeded(blob, unneeded)) || this.isLeaving);
     });
   }
 

@@ -16,12 +16,15 @@ export interface FileAppraisal {
   worth: FileWorth | 'purged' | 'unknown';
   /** The accounts that need the file, or the first few of them. */
   accounts: readonly string[];
+  hasMoreAccounts?: boolean;
 }
 
 export interface FileWorthTrackerDeps {
   uses: BlobUseReader;
   accountLog: Pick<AccountLog, 'onApplied' | 'needs' | 'view'>;
   isServed: (account: string) => boolean;
+  /** Whether another node answers for the account's files. */
+  hasMoved: (account: string) => boolean;
   logger: Logger;
 }
 
@@ -46,6 +49,8 @@ export class FileWorthTracker implements LifecycleService {
   /** The datasets that were purged before their job ended, by job. Their files never get a reference. */
   private readonly purgedOutputs = new LruCache<string, string[]>(CACHED_MAX);
   private readonly purgedFiles = new LruCache<BlobId, true>(CACHED_MAX);
+  /** The files of pending uploads and genome builds, by record. Such a record forgets its files when it ends. */
+  private readonly otherFiles = new LruCache<string, Set<BlobId>>(CACHED_MAX);
   /** Appraised blobs with a new reference that is not saved yet. */
   private referenced: BlobId[] = [];
 
@@ -61,6 +66,7 @@ export class FileWorthTracker implements LifecycleService {
       }),
       accountLog.onApplied(({ account, entries }) => {
         this.forget(this.referenced.splice(0));
+        for (const { payload } of entries) this.forget([...(this.otherFiles.get(String(payload.id)) ?? [])]);
         const relevant = entries.filter((entry) => this.changesWorth(entry));
         if (relevant.length === 0) return;
         this.background.run('review deleted files', (signal) => this.review(account, relevant, signal));
@@ -91,9 +97,15 @@ export class FileWorthTracker implements LifecycleService {
     return accounts.some((account) => this.deps.isServed(account));
   }
 
-  /** Whether any account needs the file. Unlike an appraisal, this is certain. */
-  async isNeeded(blob: BlobId): Promise<boolean> {
-    const isNeeded = (await this.deps.accountLog.needs.of(blob)).neededBy.size > 0;
+  /** Whether all accounts that need the file have other homes. */
+  hasMoved({ accounts, hasMoreAccounts }: FileAppraisal): boolean {
+    return accounts.length > 0 && !hasMoreAccounts && accounts.every((account) => this.deps.hasMoved(account));
+  }
+
+  /** Whether any account needs the file, or any that has not moved. Unlike an appraisal, this is certain. */
+  async isNeeded(blob: BlobId, where: 'anywhere' | 'here'): Promise<boolean> {
+    const { neededBy } = await this.deps.accountLog.needs.of(blob);
+    const isNeeded = [...neededBy].some((account) => where === 'anywhere' || !this.deps.hasMoved(account));
     if (isNeeded) this.forget([blob]);
     return isNeeded;
   }
@@ -109,17 +121,22 @@ export class FileWorthTracker implements LifecycleService {
 
   private async appraise(blob: BlobId): Promise<FileAppraisal> {
     const { current, hasEnded, hasMore } = await this.deps.uses.of(blob);
-    const worths = current.map((use) => this.appraiseUse(use));
+    const worths = current.map((use) => this.appraiseUse(blob, use));
     if (hasMore) worths.push('result');
     const unused = hasEnded || this.purgedFiles.get(blob) ? 'purged' : 'unknown';
     return {
       worth: WORTH_ORDER.find((worth) => worths.includes(worth)) ?? unused,
       accounts: current.map(({ account }) => account),
+      hasMoreAccounts: hasMore,
     };
   }
 
-  private appraiseUse({ account, kind, id }: BlobUse): FileWorth {
-    if (kind !== 'dataset') return kind === 'job' ? 'result' : 'upload';
+  private appraiseUse(blob: BlobId, { account, kind, id }: BlobUse): FileWorth {
+    if (kind === 'job') return 'result';
+    if (kind !== 'dataset') {
+      this.otherFiles.getOrMake(id, () => new Set()).add(blob);
+      return 'upload';
+    }
     return this.datasetWorths.getOrMake(`${account}/${id}`, () => {
       const { uses } = this.deps;
       const { deleted, history, job } = uses.readRecord(account, 'dataset', id) ?? {};

@@ -1,7 +1,7 @@
 /**
  * Shares the node's link among its transfers, in the order of copy-order.ts. The most urgent transfer leads, and less
- * urgent ones pause between two packets, whichever holder they go to. A brief or stalled transfer does not lead. So
- * that nothing starves, small files may pass the leader, and whatever has waited longest gets a turn.
+ * urgent ones pause, whichever holder they go to. A brief or stalled transfer does not lead. So that nothing starves,
+ * small files may pass the leader, and the queue that has waited longest gets a turn.
  */
 import { SMALL_BLOB_BYTES_MAX } from '../../../protocol/blobs/blob-index.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -16,10 +16,14 @@ const BRIEF_BYTES_MAX = 4 * 2 ** 20;
 const STALL_MS = 3000;
 const SLOW_BYTES_PER_MS = 100;
 const BUFFERED_MS_MAX = 30_000;
-/** A paused transfer sends one piece after this time, so that neither side closes its stream as idle. */
-const KEEP_ALIVE_MS = 20_000;
-const TURN_INTERVAL_MS = 20_000;
-const TURN_MS = 2500;
+/** A turn lasts this long, and at least for a whole chunk, which the holder keeps. */
+const TURN = { ms: 2500, bytes: 1.25 * 2 ** 20 };
+/** The leaders get this much between two turns, unless that takes longer than `msMax`. */
+const TURN_INTERVAL = { ms: 20_000, bytes: 10 * 2 ** 20, msMax: 120_000 };
+/** A turn at this multiple of the leader's speed shows that the link is not what slows the leader, and goes on. */
+const RENEWING_SPEED_FACTOR = 2;
+/** A departing node tries another holder if its leader needs longer than this, because a stop would not wait. */
+const HOPELESS_MS = 60_000;
 /** The share of the leaders' bytes that smaller files may use to pass them. */
 const PASSING_SHARE = 1 / 8;
 const PASSING_BYTES_MAX = 64 * 2 ** 20;
@@ -30,7 +34,14 @@ export interface LinkClaim extends CopyClass {
   waitingSince?: number | undefined;
 }
 
-export interface LinkTransfer extends LinkClaim {
+/** The bytes that were sent since a monotonic time. */
+interface Progress {
+  since: number;
+  sentBytes: number;
+}
+
+export interface LinkTransfer extends LinkClaim, Progress {
+  readonly bytes: number;
   readonly isPassing: boolean;
   readonly leadsFrom: number;
   /** The time by which the bytes written so far should have arrived. */
@@ -40,11 +51,16 @@ export interface LinkTransfer extends LinkClaim {
   readonly resumed: WakeupSignal;
 }
 
+type Turn = LinkClaim & Progress;
+
 export class LinkArbiter {
   private readonly transfers = new Set<LinkTransfer>();
+  private readonly turns = new Set<Turn>();
   private leader: LinkTransfer | undefined;
-  private turn: (LinkClaim & { until: number }) | undefined;
-  private nextTurnAt = 0;
+  /** What the leaders have sent since the last turn, or since uploads took the lead. */
+  private led: Progress = { since: 0, sentBytes: 0 };
+  private lastTurnAt = 0;
+  private pressedAt = Number.NEGATIVE_INFINITY;
   private passingBytes = 0;
 
   constructor(
@@ -63,23 +79,20 @@ export class LinkArbiter {
   }
 
   begin(claim: LinkClaim, bytes: number): LinkTransfer {
-    const { clock, isDeparting } = this.deps;
+    const { clock } = this.deps;
     const { peer, rank, sizeClass } = claim;
     const now = clock.monotonic();
     const isPassing = !this.maySend(claim);
-    const isPressing = rank === 'first-upload' || (isDeparting() && isFirstCopy(rank));
-    const isBrief = bytes <= (isPressing ? SMALL_BLOB_BYTES_MAX : BRIEF_BYTES_MAX);
+    const isBrief = bytes <= (this.isPressing(claim) ? SMALL_BLOB_BYTES_MAX : BRIEF_BYTES_MAX);
     if (isPassing) this.passingBytes -= bytes;
-    else if (isPressing && !isBrief) {
-      // What others have earned behind an earlier leader is not spent at this one's expense.
-      this.passingBytes = 0;
-      if (this.leader?.rank !== rank) this.turn = undefined;
-    }
     const transfer: LinkTransfer = {
       peer,
       rank,
       sizeClass,
+      bytes,
       isPassing,
+      since: now,
+      sentBytes: 0,
       leadsFrom: isBrief ? now + BRIEF_MS : now,
       arrivesBy: now,
       isPaced: false,
@@ -97,12 +110,12 @@ export class LinkArbiter {
   }
 
   /** Returns the transfer's rate limiter, which waits for its place in the order, and then for `limit`. */
-  pace(transfer: LinkTransfer, limit: TransferRateLimiter): TransferRateLimiter {
-    return (bytes, signal, packetBytes = bytes) => {
+  pace(transfer: LinkTransfer, limit: TransferRateLimiter, signal: AbortSignal): TransferRateLimiter {
+    return (bytes, _signal, packetBytes = bytes) => {
       const isFree = (transfer.isPassing && !this.isStrict) || this.maySend(transfer);
       const permit = isFree ? limit(bytes, signal) : this.pause(transfer, signal).then(() => limit(bytes, signal));
       // During a turn, packets go in pieces, because a whole one would outlast the turn on a slow link.
-      if (permit === undefined && !this.hasTurn(transfer)) return void this.noteSent(transfer, packetBytes);
+      if (permit === undefined && !this.findTurn(transfer)) return void this.noteSent(transfer, packetBytes);
       transfer.isPaced = true;
       return Promise.resolve(permit).finally(() => {
         transfer.isPaced = false;
@@ -111,29 +124,45 @@ export class LinkArbiter {
     };
   }
 
+  noteSent(transfer: LinkTransfer, bytes: number): void {
+    const now = this.deps.clock.monotonic();
+    transfer.arrivesBy = Math.min(Math.max(transfer.arrivesBy, now) + bytes / SLOW_BYTES_PER_MS, now + BUFFERED_MS_MAX);
+    transfer.sentBytes += bytes;
+    const turn = this.findTurn(transfer);
+    if (turn !== undefined) turn.sentBytes += bytes;
+    if (transfer !== this.leader) return;
+    this.led.sentBytes += bytes;
+    this.passingBytes = Math.min(PASSING_BYTES_MAX, this.passingBytes + bytes * PASSING_SHARE);
+  }
+
   isStalled({ isPaced, arrivesBy }: LinkTransfer): boolean {
     return !isPaced && this.deps.clock.monotonic() > arrivesBy + STALL_MS;
   }
 
-  /** Chooses the leader again, and gives a turn if one is due. `queues` are those that could start a transfer. */
+  /** Chooses the leader again, and ends and gives turns. `queues` are those that could start a transfer. */
   review(queues: readonly LinkClaim[]): void {
     const now = this.deps.clock.monotonic();
     this.chooseLeader();
-    if (this.turn !== undefined && this.turn.until <= now) this.turn = undefined;
-    if (now < this.nextTurnAt) return;
-    const sinceOf = (claim: LinkClaim) => claim.waitingSince ?? now;
-    const [longest] = [...this.transfers, ...queues]
-      .filter((claim) => now - sinceOf(claim) >= TURN_INTERVAL_MS)
-      .sort((a, b) => sinceOf(a) - sinceOf(b));
+    for (const turn of this.turns) this.reviewTurn(turn, now);
+    const waitedMs = (queue: LinkClaim) => now - (queue.waitingSince ?? now);
+    const [longest] = queues
+      .filter((queue) => waitedMs(queue) >= TURN_INTERVAL.ms && (!this.isStrict || this.isWorthTrying(queue, now)))
+      .sort((a, b) => waitedMs(b) - waitedMs(a));
     if (longest === undefined) return;
-    this.turn = { peer: longest.peer, rank: longest.rank, sizeClass: longest.sizeClass, until: now + TURN_MS };
-    this.nextTurnAt = now + TURN_INTERVAL_MS;
+    const isEarned = now - this.led.since >= TURN_INTERVAL.ms && this.led.sentBytes >= TURN_INTERVAL.bytes;
+    if (!isEarned && Math.min(waitedMs(longest), now - this.lastTurnAt) < TURN_INTERVAL.msMax) return;
+    const { peer, rank, sizeClass } = longest;
+    this.turns.add({ peer, rank, sizeClass, since: now, sentBytes: 0 });
+    this.led = { since: now, sentBytes: 0 };
+    this.lastTurnAt = now;
   }
 
   /** Resumes the paused transfers that may send again. */
   resume(): void {
     for (const transfer of this.transfers) {
       if (transfer.waitingSince === undefined || !this.maySend(transfer)) continue;
+      // The pause says nothing about its speed.
+      transfer.since += this.deps.clock.monotonic() - transfer.waitingSince;
       transfer.waitingSince = undefined;
       transfer.resumed.wake();
     }
@@ -143,11 +172,8 @@ export class LinkArbiter {
     return this.leader !== undefined && isFirstCopy(this.leader.rank) && this.deps.isDeparting();
   }
 
-  private noteSent(transfer: LinkTransfer, bytes: number): void {
-    const now = this.deps.clock.monotonic();
-    transfer.arrivesBy = Math.min(Math.max(transfer.arrivesBy, now) + bytes / SLOW_BYTES_PER_MS, now + BUFFERED_MS_MAX);
-    if (transfer !== this.leader) return;
-    this.passingBytes = Math.min(PASSING_BYTES_MAX, this.passingBytes + bytes * PASSING_SHARE);
+  private isPressing({ rank }: LinkClaim): boolean {
+    return rank === 'first-upload' || (isFirstCopy(rank) && this.deps.isDeparting());
   }
 
   private chooseLeader(): void {
@@ -155,27 +181,53 @@ export class LinkArbiter {
     [this.leader] = [...this.transfers]
       .filter((transfer) => transfer.leadsFrom <= now && !this.isStalled(transfer))
       .sort((a, b) => compareCopies(a, b, this.deps.isDeparting()));
+    if (this.leader === undefined || !this.isPressing(this.leader)) return;
+    // What others have earned behind less urgent leaders is not spent at this one's expense.
+    if (now - this.pressedAt > BRIEF_MS) {
+      this.passingBytes = 0;
+      this.turns.clear();
+      this.led = { since: now, sentBytes: 0 };
+    }
+    this.pressedAt = now;
+  }
+
+  private reviewTurn(turn: Turn, now: number): void {
+    const isInUse = [...this.transfers].some((transfer) => this.findTurn(transfer) === turn);
+    if (now - turn.since < TURN.ms || (isInUse && turn.sentBytes < TURN.bytes)) return;
+    const isFaster = this.leader && speedOf(turn, now) > RENEWING_SPEED_FACTOR * speedOf(this.leader, now);
+    if (isFaster) Object.assign(turn, { since: now, sentBytes: 0 });
+    else this.turns.delete(turn);
+  }
+
+  /** Whether the leader's holder, rather than a bandwidth limit, is too slow, and the queue is for another one. */
+  private isWorthTrying({ peer }: LinkClaim, now: number): boolean {
+    const { leader } = this;
+    if (leader === undefined || leader.isPaced || leader.peer === peer || now - leader.since < TURN.ms) return false;
+    return (leader.bytes - leader.sentBytes) / speedOf(leader, now) > HOPELESS_MS;
   }
 
   private maySend(claim: LinkClaim): boolean {
     const { leader } = this;
-    if (leader === undefined || leader === claim) return true;
+    if (leader === undefined || leader === claim || this.findTurn(claim) !== undefined) return true;
     const order = compareCopies(claim, leader, this.deps.isDeparting());
     // Two large files that share the link would both be unfinished when the time is up.
     if (this.isStrict) return order < 0 || (order === 0 && claim.sizeClass === 0);
     // A response may be waiting for a small first copy, just as for the log.
-    if (order <= 0 || (leader.rank === 'log' && isFirstCopy(claim.rank) && claim.sizeClass === 0)) return true;
-    return this.hasTurn(claim);
+    return order <= 0 || (leader.rank === 'log' && isFirstCopy(claim.rank) && claim.sizeClass === 0);
   }
 
-  private hasTurn({ peer, rank, sizeClass }: LinkClaim): boolean {
-    const { turn } = this;
-    return turn?.peer === peer && turn.rank === rank && turn.sizeClass === sizeClass;
+  private findTurn({ peer, rank, sizeClass }: LinkClaim): Turn | undefined {
+    return [...this.turns].find((turn) => turn.peer === peer && turn.rank === rank && turn.sizeClass === sizeClass);
   }
 
-  private async pause(transfer: LinkTransfer, signal = new AbortController().signal): Promise<void> {
-    transfer.waitingSince ??= this.deps.clock.monotonic();
-    await transfer.resumed.wait(signal, KEEP_ALIVE_MS);
+  private async pause(transfer: LinkTransfer, signal: AbortSignal): Promise<void> {
+    transfer.waitingSince = this.deps.clock.monotonic();
+    await transfer.resumed.wait(signal);
     signal.throwIfAborted();
   }
+}
+
+/** Returns bytes per millisecond. */
+function speedOf({ since, sentBytes }: Progress, now: number): number {
+  return sentBytes / Math.max(1, now - since);
 }

@@ -8,13 +8,14 @@ export interface BlobPushBatchSizeLimits {
 }
 
 export class BlobPushQueue {
+  private readonly begun = new Set<BlobId>();
   private readonly first = new Set<BlobId>();
   private readonly later = new Set<BlobId>();
   /** Whether a blob has been added that must not wait for others to share its push. */
   isUrgent = false;
 
   get size(): number {
-    return this.first.size + this.later.size;
+    return this.begun.size + this.first.size + this.later.size;
   }
 
   add(blob: BlobId, isFirst: boolean): void {
@@ -22,16 +23,24 @@ export class BlobPushQueue {
     (isFirst ? this.first : this.later).add(blob);
   }
 
+  /** Adds a blob of which the holder has a part, so that it is finished before another one is begun. */
+  putBack(blob: BlobId): void {
+    this.begun.add(blob);
+    this.isUrgent = true;
+  }
+
   delete(blob: BlobId): boolean {
-    return this.first.delete(blob) || this.later.delete(blob);
+    return this.begun.delete(blob) || this.first.delete(blob) || this.later.delete(blob);
   }
 
   clear(): void {
+    this.begun.clear();
     this.first.clear();
     this.later.clear();
   }
 
   *[Symbol.iterator](): Iterator<BlobId> {
+    yield* this.begun;
     yield* this.first;
     yield* this.later;
   }

@@ -30,7 +30,7 @@ import { PUSH_SCHEDULER_DEFAULTS } from './released-defaults.js';
 export const BLOBS_PER_PUSH = BLOB_OFFER_ITEMS_MAX;
 export const BLOB_BYTES_PER_PUSH = 64 * 2 ** 20;
 /**
- * Maximum number of nodes that get copies of one rank concurrently. Each may need a dial, and enough bandwidth under a
+ * Maximum number of nodes that get copies of one class concurrently. Each may need a dial, and enough bandwidth under a
  * limit not to appear stalled.
  */
 const CONCURRENT_NODES_MAX = 7;
@@ -47,6 +47,8 @@ const MEASURED_BYTES_MIN = 2 ** 20;
 const BATCHED_BLOBS_MAX = 32;
 /** Maximum number of pushes to one holder, paused ones included. First copies may add as many again. */
 const PUSHES_PER_HOLDER_MAX = 6;
+/** A push that is paused for longer returns to its queue, because its holder cannot fetch a blob that it is receiving. */
+const PAUSE_MS_MAX = 10_000;
 /** How often the order is reviewed while a push is under way or waits for the link. */
 const REVIEW_MS = 250;
 
@@ -80,6 +82,7 @@ interface RunningPush {
   transfer: LinkTransfer;
   controller: AbortController;
   isStalled: boolean;
+  isSuspended: boolean;
   /** Whether one of its blobs has changed its rank. A push has the rank of its most urgent blob. */
   isReranked: boolean;
 }
@@ -211,9 +214,12 @@ export class BlobPushScheduler {
     }
   }
 
-  /** Makes the copies of files wait while this push of log entries is slow. */
-  async yieldToLog<T>(peer: string, push: Promise<T>): Promise<T> {
+  /** Makes the copies of files wait while this push of log entries is slow. `bytes` is undefined if it is not known. */
+  async yieldToLog<T>(peer: string, push: Promise<T>, bytes: number | undefined): Promise<T> {
+    // A small push is slow because of its holder, which pausing the files does not change.
+    if (bytes !== undefined && bytes <= SMALL_BLOB_BYTES_MAX) return push;
     const transfer = this.arbiter.begin({ peer, rank: 'log', sizeClass: 0 }, 0);
+    this.arbiter.noteSent(transfer, bytes ?? 0);
     try {
       return await push;
     } finally {
@@ -224,7 +230,7 @@ export class BlobPushScheduler {
   /** Resumes the pushes that are due, and starts new ones unless paused. Returns the delay in ms until the next step. */
   step(isPaused = false): number {
     const now = this.deps.clock.monotonic();
-    for (const push of this.running) this.reviewPush(push);
+    for (const push of this.running) this.reviewPush(push, now);
     let next = Number.POSITIVE_INFINITY;
     const ready: ClassQueue[] = [];
     for (const queue of isPaused ? [] : this.queues.values()) {
@@ -240,13 +246,17 @@ export class BlobPushScheduler {
     return this.running.size > 0 ? Math.min(next, REVIEW_MS) : next;
   }
 
-  private reviewPush(push: RunningPush): void {
+  private reviewPush(push: RunningPush, now: number): void {
     const { transfer, blobs } = push;
     const { peer } = transfer;
     if (push.isReranked) {
       const classes = Array.from(blobs, (blob) => ({ rank: this.rankAt(peer, blob) ?? transfer.rank, sizeClass: 0 }));
       transfer.rank = classes.reduce((a, b) => (compareCopies(a, b, this.deps.isDeparting()) <= 0 ? a : b)).rank;
       push.isReranked = false;
+    }
+    if (now - (transfer.waitingSince ?? now) >= PAUSE_MS_MAX && !push.controller.signal.aborted) {
+      push.isSuspended = true;
+      push.controller.abort();
     }
     const wasStalled = push.isStalled;
     push.isStalled = this.arbiter.isStalled(transfer);
@@ -264,9 +274,9 @@ export class BlobPushScheduler {
     let toPeer = 0;
     for (const { transfer } of this.running) {
       if (transfer.peer === peer) toPeer += 1;
-      if (transfer.rank !== rank) continue;
-      if (transfer.peer === peer && transfer.sizeClass === sizeClass) return false;
-      if (transfer.peer !== peer && transfer.peer !== this.repository) nodes.add(transfer.peer);
+      if (transfer.rank !== rank || transfer.sizeClass !== sizeClass) continue;
+      if (transfer.peer === peer) return false;
+      if (transfer.peer !== this.repository) nodes.add(transfer.peer);
     }
     if (toPeer >= PUSHES_PER_HOLDER_MAX * (isFirstCopy(rank) ? 2 : 1)) return false;
     return peer === this.repository || nodes.size < CONCURRENT_NODES_MAX;
@@ -292,6 +302,7 @@ export class BlobPushScheduler {
       transfer: this.arbiter.begin(queue, bytes),
       controller: new AbortController(),
       isStalled: false,
+      isSuspended: false,
       isReranked: false,
     };
     this.running.add(push);
@@ -305,7 +316,11 @@ export class BlobPushScheduler {
     const begun = clock.monotonic();
     const limit = startDeadline(clock, this.options.pushDeadlineMs, ...signals);
     // The limit is looked up for each packet, because the push may change its rank.
-    const pace = this.arbiter.pace(transfer, (...packet) => this.deps.pacer(isRepairCopy(transfer.rank))?.(...packet));
+    const pace = this.arbiter.pace(
+      transfer,
+      (...packet) => this.deps.pacer(isRepairCopy(transfer.rank))?.(...packet),
+      limit.signal,
+    );
     try {
       const wanted = await this.deps.stillWanted(blobs, peer);
       if (wanted.length === 0) return;
@@ -335,7 +350,11 @@ export class BlobPushScheduler {
       limit.cancel();
       this.running.delete(push);
       this.arbiter.end(transfer);
-      for (const blob of blobs) this.unplace(blob, peer);
+      for (const blob of blobs) {
+        const rank = this.rankAt(peer, blob) ?? transfer.rank;
+        if (push.isSuspended) this.openQueue({ peer, rank, sizeClass: transfer.sizeClass }).putBack(blob);
+        else this.unplace(blob, peer);
+      }
       this.deps.onEnded(blobs);
     }
   }

@@ -16,6 +16,7 @@ export const BLOB_REPLICATOR_DEFAULTS = {
   fileWorth: {
     of: async (blobs: readonly string[]) => blobs.map(() => ({ worth: 'unknown' as const, accounts: [] })),
     isServed: () => false,
+    hasMoved: () => false,
     isNeeded: async () => true,
     onChange: ignoreListener,
   },

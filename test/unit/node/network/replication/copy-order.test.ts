@@ -48,7 +48,9 @@ async function createFixture(options: Partial<BlobReplicatorOptions> = {}) {
   const state = { sentBytes: 0, isServed: true, refusesRefills: false, speeds: new Map<string, number>() };
   /** The bytes on the link by the time of each arrival, by file and holder. */
   const arrivals = new Map<string, number>();
+  const [received, receiving] = [new Map<string, number>(), new Map<string, AbortSignal>()];
   const link = new ThroughputLimiter(clock, MB);
+  const ownLinks = new Map<string, ThroughputLimiter>();
   const lane = new FakeReplicationTransport(holders);
   const confirm = lane.send.bind(lane);
   lane.send = async (peer, blobs, signal, pace, isRefill?: boolean) => {
@@ -56,17 +58,26 @@ async function createFixture(options: Partial<BlobReplicatorOptions> = {}) {
     if (isRefill && state.refusesRefills)
       return { storeId, confirmed: [], refused: blobs.map((blob) => ({ blob, code: 'blobs/no-space', reason: '' })) };
     for (const { name, size } of blobs.flatMap((blob) => files.get(blob) ?? [])) {
-      for (let sent = 0; sent < size; sent += PACKET_BYTES) {
+      const copy = `${name} at ${peer}`;
+      receiving.set(copy, signal);
+      for (let sent = received.get(copy) ?? 0; sent < size; sent += PACKET_BYTES) {
         await pace?.(PACKET_BYTES, signal);
-        await link.take(PACKET_BYTES, signal);
+        await (ownLinks.get(peer) ?? link).take(PACKET_BYTES, signal);
+        received.set(copy, sent + PACKET_BYTES);
         state.sentBytes += PACKET_BYTES;
       }
-      arrivals.set(`${name} at ${peer}`, state.sentBytes);
+      if (!arrivals.has(copy)) arrivals.set(copy, state.sentBytes);
     }
     return confirm(peer, blobs, signal);
   };
   const uses = new BlobUseReader(store);
-  const fileWorth = new FileWorthTracker({ uses, accountLog: log, isServed: () => state.isServed, logger });
+  const fileWorth = new FileWorthTracker({
+    uses,
+    accountLog: log,
+    isServed: () => state.isServed,
+    hasMoved: () => !state.isServed,
+    logger,
+  });
   const speedTo = (peer: string) => state.speeds.get(peer);
   const replicator = new BlobReplicator(
     { ...(await openBlobGuards()), fileWorth, speedTo, blobs: files, ledger, lane, holders, clock, random, logger },
@@ -92,7 +103,18 @@ async function createFixture(options: Partial<BlobReplicatorOptions> = {}) {
     return advanceClockUntil(clock, condition, 100);
   };
   return {
-    ...{ clock, ledger, holders, replicator, state, arrivals, append, add, until },
+    clock,
+    ledger,
+    holders,
+    replicator,
+    state,
+    files,
+    arrivals,
+    receiving,
+    ownLinks,
+    append,
+    add,
+    until,
     pass: (ms: number, end = clock.monotonic() + ms) => until(() => clock.monotonic() >= end),
     purge: (id: string) => append({ type: 'dataset.purged', payload: { id } }),
     remove: (id: string) => append({ type: 'dataset.updated', payload: { id, deleted: true } }),
@@ -173,10 +195,61 @@ describe('a node with a backlog', () => {
     expect(await costOf('upload at b')).toBe(9);
   });
 
+  it.each([false, true])('finds out that only its first holder is slow (stopping: %s)', async (isStopping) => {
+    const { add, clock, ownLinks, replicator, costOf } = await createFixture();
+    ownLinks.set('repo', new ThroughputLimiter(clock, 0.3 * MB));
+    replicator.allowance.isStopping = isStopping;
+    await add('upload', 40 * MB);
+    const begun = clock.monotonic();
+    await costOf('upload at b');
+    expect(clock.monotonic() - begun).toBeLessThan(90_000);
+  });
+
+  it('ends a push that stays paused, so that its holder can fetch the file, and resumes it later', async () => {
+    const { add, pass, receiving, costOf } = await createFixture({ copies: 1 });
+    await add('result', 50 * MB);
+    await pass(5000);
+    await add('later result', 50 * MB);
+    await add('upload', 15 * MB);
+    await pass(12_000);
+    expect(receiving.get('result at repo')?.aborted).toBe(true);
+    expect(await costOf('result at repo', 0)).toBe(65);
+  });
+
+  it('sends the first copy for an account that has moved, but leaves its repairs to the new home', async () => {
+    const { add, ledger, heldAtNode, state, pass, arrivals } = await createFixture();
+    await add('new', MB);
+    await add('old', MB);
+    await heldAtNode('old');
+    await ledger.confirmBlobs('repo', 'lost store', [blobOf('old')]);
+    await ledger.lapse('repo');
+    state.isServed = false;
+    await pass(10_000);
+    expect([[...arrivals.keys()].sort(), await ledger.blob(blobOf('old'))]).toEqual([
+      ['new at b', 'new at repo'],
+      undefined,
+    ]);
+  });
+
+  it('stops sending a file whose reference was not a dataset', async () => {
+    const { append, files, ledger, state, pass } = await createFixture();
+    const [id, lengths] = [toHexEntityId(9), { blob: blobOf('lengths'), size: 9 * MB }];
+    files.set(lengths.blob, { name: 'lengths', size: lengths.size });
+    await append({
+      type: 'genome_build.created',
+      payload: { id, key: 'own', name: 'Own', lengths, chromosomes: 1, createdAt: 1 },
+    });
+    await ledger.track([lengths]);
+    await pass(2000);
+    await append({ type: 'genome_build.deleted', payload: { id } });
+    await pass(10_000);
+    expect(state.sentBytes / MB).toBeCloseTo(2, 0);
+  });
+
   it('pauses files for a slow push of log entries, but not for a stalled one', async () => {
     const { add, pass, replicator, state } = await createFixture();
     await add('upload', 50 * MB);
-    void replicator.yieldToLog('b', new Promise(() => {}));
+    void replicator.yieldToLog('b', new Promise(() => {}), 50_000);
     await pass(1700);
     const before = state.sentBytes;
     await pass(1000);
