@@ -272,7 +272,7 @@ export function createGapFiller(
         directory,
         registry,
         memberFiles: rebuild.memberFiles,
-        isRebuilding: () => rebuild.isBusy,
+        isRebuilding: () => rebuild.isRecoveringLogs,
         clock,
         log,
       },

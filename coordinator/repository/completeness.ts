@@ -24,6 +24,9 @@ export interface MemberDeliveryInputs {
   hasDelivered: boolean;
   atRiskBytes: number | undefined;
   isAlive: boolean;
+  /** How long it has been serving without interruption. */
+  servingMs: number;
+  /** Whether it has accounts, or had some when it became unreachable. */
   isHome: boolean;
 }
 
@@ -35,6 +38,8 @@ export interface MemberDelivery {
 }
 
 const ARRIVING_MS_MAX = 10_000;
+/** The time that a member of an earlier release gets to send the logs that it wrote while it was disconnected. */
+const CATCH_UP_MS = 60_000;
 const NAMED_MAX = 5;
 const UNREPORTED: MemberDelivery = { logs: 'unreported', isDone: false };
 const DELIVERED: MemberDelivery = { logs: 'delivered', isDone: true };
@@ -43,7 +48,10 @@ export function judgeDelivery(member: MemberDeliveryInputs): MemberDelivery {
   const { delivery, isAlive } = member;
   // A home that is cut off from the coordinator still accepts uploads.
   if (!isAlive && member.isHome) return UNREPORTED;
-  if (delivery === undefined) return member.hasDelivered && member.atRiskBytes === 0 ? DELIVERED : UNREPORTED;
+  if (delivery === undefined) {
+    const isSettled = member.hasDelivered && member.atRiskBytes === 0 && member.servingMs >= CATCH_UP_MS;
+    return isSettled ? DELIVERED : UNREPORTED;
+  }
   const { lagMs, isSending } = delivery;
   if (lagMs === null || lagMs > (isAlive ? ARRIVING_MS_MAX : 0)) return UNREPORTED;
   return { logs: lagMs === 0 ? 'delivered' : 'arriving', isDone: !isSending };

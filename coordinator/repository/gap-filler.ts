@@ -47,6 +47,8 @@ export class RepositoryGapFiller implements LifecycleService {
     { count: number; retryAt: number; sources: string; isUnavailable: boolean }
   >();
   private unavailableFiles = 0;
+  /** An unreachable member stays in here after a failover, because it may still be serving those accounts. */
+  private readonly homes = new Set<string>();
 
   constructor(
     private readonly deps: RepositoryGapFillerDeps,
@@ -83,22 +85,26 @@ export class RepositoryGapFiller implements LifecycleService {
   }
 
   private listMembers(): (MemberDelivery & { peerId: string; name: string })[] {
-    const { reports, registry, directory } = this.deps;
+    const { reports, registry, directory, clock } = this.deps;
+    const now = clock.monotonic();
     return reports.listDeliveries().map(({ peerId, name, ...reported }) => {
       const peer = registry.get(peerId);
-      const state = { isAlive: peer?.presence === 'alive', isHome: directory.homes(peerId) > 0 };
+      const isAlive = peer?.presence === 'alive';
+      if (directory.homes(peerId) > 0) this.homes.add(peerId);
+      else if (isAlive) this.homes.delete(peerId);
+      const state = { isAlive, isHome: this.homes.has(peerId), servingMs: now - (peer?.wellSinceMs ?? now) };
       return { peerId, name, ...judgeDelivery({ ...reported, ...state, atRiskBytes: peer?.load?.atRiskBytes }) };
     });
   }
 
   private async fill(signal: AbortSignal): Promise<void> {
     const { gapIndex, registry, memberFiles, clock } = this.deps;
+    const members = this.listMembers();
     if (gapIndex.count().files === 0) {
       this.unavailableFiles = 0;
       return;
     }
     if (this.deps.isRebuilding() || clock.monotonic() - registry.startedAtMs < this.options.startGraceMs) return;
-    const members = this.listMembers();
     const sources = members.flatMap(({ peerId }) => (this.isSource(peerId) ? peerId : [])).join();
     const awaited = members.flatMap(({ peerId, isDone }) => (!isDone && this.isExpected(peerId) ? peerId : []));
     const due = await this.chooseGaps(sources, new Set(awaited));
@@ -111,7 +117,10 @@ export class RepositoryGapFiller implements LifecycleService {
       const count = (this.attempts.get(gap)?.count ?? 0) + 1;
       const retryAt = clock.monotonic() + getExponentialDelayMs(count, RETRY);
       this.attempts.set(gap, { count, retryAt, sources, isUnavailable: !holders.has(gap.blob) });
-      await this.fetch(gap, holders.get(gap.blob)?.filter((peer) => this.isSource(peer)) ?? [], stop);
+      const peers = holders.get(gap.blob)?.filter((peer) => this.isSource(peer)) ?? [];
+      // The others have copies of their own to send, or are paused or outside their hours.
+      const idle = count === 1 ? peers.filter((peer) => !awaited.includes(peer)) : [];
+      await this.fetch(gap, idle.length > 0 ? idle : peers, stop);
     });
   }
 

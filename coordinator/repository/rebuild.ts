@@ -156,6 +156,11 @@ export class CoordinatorStorageRebuilder implements LifecycleService {
     return (!state.isOver || state.asked.length > 0) && !state.asked.includes(peer);
   }
 
+  /** Whether a reachable member may have logs that the repository lost. */
+  get isRecoveringLogs(): boolean {
+    return this.members().some((peer) => this.awaitsLogsOf(peer));
+  }
+
   /** Whether a rebuild is actively running, rather than only waiting for absent members. */
   get isBusy(): boolean {
     return this.state?.isOver === false && (this.search === undefined || this.search.againAtMs !== undefined);
@@ -196,7 +201,7 @@ export class CoordinatorStorageRebuilder implements LifecycleService {
       this.search = await this.fetchFiles(signal);
     }
     const { absent, againAtMs } = this.search;
-    const isAsked = state.asked.length > 0 && !this.members().some((peer) => this.awaitsLogsOf(peer));
+    const isAsked = state.asked.length > 0 && !this.isRecoveringLogs;
     if (!isAsked || isComparing || (this.left > 0 && (againAtMs !== undefined || absent.length > 0))) return;
     await this.save({ ...state, damaged: this.deps.repository.blobs.damaged().length, isOver: true });
     if (this.left > 0) log.error({ files: this.left }, 'some lost repository files were not found on any member');

@@ -47,8 +47,20 @@ async function createFixture(count = 1, listedMax = 100) {
     ]);
   };
   for (let n = 1; n <= count; n++) await refer(n);
-  const state = { storeId: 'first', isStored: true, isRebuilding: false, spareBytes: 1e9, onFetch: () => {} };
-  const createPeer = () => ({ presence: 'alive', record: { state: 'serving' }, load: { atRiskBytes: 0 } });
+  const state = {
+    home: 'Uppsala',
+    storeId: 'first',
+    isStored: true,
+    isRebuilding: false,
+    spareBytes: 1e9,
+    onFetch: () => {},
+  };
+  const createPeer = () => ({
+    presence: 'alive',
+    wellSinceMs: -60_000,
+    record: { state: 'serving' },
+    load: { atRiskBytes: 0 },
+  });
   const peers = { Uppsala: createPeer(), Lyon: createPeer() };
   const registry = {
     startedAtMs: 0,
@@ -87,7 +99,7 @@ async function createFixture(count = 1, listedMax = 100) {
       gapIndex,
       reports,
       registry,
-      directory: { homeOf: () => 'Uppsala', homes: (peer) => Number(peer === 'Uppsala') },
+      directory: { homeOf: () => state.home, homes: (peer) => Number(peer === state.home) },
       memberFiles: new MemberFileFetcher({ sources, members: () => ['Lyon'], clock, log }, { bytesPerSecond: 1e9 }),
       spareBytes: () => state.spareBytes,
       isRebuilding: () => state.isRebuilding,
@@ -103,7 +115,7 @@ async function createFixture(count = 1, listedMax = 100) {
   await pass();
   const purge = (n: number) =>
     accounts.append(ACCOUNT, () => [{ type: 'dataset.purged', payload: { id: toHexEntityId(n) } }]);
-  return { gapFiller, state, peers, reports, stored, held, refer, purge, report, missing, pass };
+  return { clock, gapFiller, state, peers, reports, stored, held, refer, purge, report, missing, pass };
 }
 
 type Fixture = Awaited<ReturnType<typeof createFixture>>;
@@ -128,6 +140,20 @@ describe('the amount that the repository lacks', () => {
     ['is still sending old logs', ({ report }) => report({ lagMs: null })],
     ['has stopped sending its logs', ({ report }) => report({ lagMs: 60_000 })],
     ['is unreachable', ({ peers }) => Object.assign(peers.Uppsala, { presence: 'dead' })],
+    [
+      'is unreachable, and has lost its accounts to another node',
+      ({ peers, state }) => {
+        peers.Uppsala.presence = 'dead';
+        state.home = 'Lyon';
+      },
+    ],
+    [
+      'of an earlier release has just reconnected',
+      ({ peers, reports, clock }) => {
+        peers.Uppsala.wellSinceMs = clock.monotonic();
+        reports.observe('Uppsala', { until: 1, storeId: 'first' });
+      },
+    ],
   ])('is unknown while a home %s', async (_case, cause) => {
     const fixture = await createFixture(0);
     cause(fixture);
