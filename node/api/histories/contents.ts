@@ -256,7 +256,9 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     if (ambiguous.length > 0 && body.operation === 'purge') {
       throw apiErrors('ambiguous-purge', { tags: ambiguous.join('", "') });
     }
-    const result = await datasets.bulk(caller.account, history.id, items, bulkOperation(body));
+    // A script can still read a deleted collection's hidden datasets by their ids.
+    const keepsElements = !isWebClient(request);
+    const result = await datasets.bulk(caller.account, history.id, items, bulkOperation(body), { keepsElements });
     return {
       success_count: result.successes,
       ...(ambiguous.length > 0 && { warning: AMBIGUOUS_TAGS_WARNING }),

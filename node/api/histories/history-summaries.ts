@@ -120,9 +120,10 @@ export const historyJobSummaryAndCitationRoutes: ApiRouteRegistrar<Uses> = (app,
         id,
       }),
     );
+    const keepsElements = !isWebClient(request);
     let changed = refs;
     const apply = async (operation: HistoryItemBulkOperation, to = changed) => {
-      const { errors } = await datasets.bulk(caller.account, history, to, operation);
+      const { errors } = await datasets.bulk(caller.account, history, to, operation, { keepsElements });
       const failed = new Set(errors.map(({ item }) => item.id));
       changed = changed.filter(({ id }) => !failed.has(id));
     };

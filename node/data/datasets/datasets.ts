@@ -299,13 +299,14 @@ export class Datasets {
 
   /**
    * Applies an operation to many items. Each succeeds or fails independently, and the node resumes the operation after
-   * a crash (decision 051).
+   * a crash (decision 051). With `keepsElements`, a deleted collection's jobs continue if they still have a hidden output.
    */
   async bulk(
     account: string,
     history: string,
     items: readonly HistoryItemRef[],
     action: HistoryItemBulkOperation,
+    { keepsElements = false } = {},
   ): Promise<HistoryItemBulkOperationResult> {
     if (items.length > BULK_CHANGE_HISTORY_ITEMS_MAX)
       throw datasetErrors('bulk-too-large', { max: BULK_CHANGE_HISTORY_ITEMS_MAX });
@@ -326,7 +327,10 @@ export class Datasets {
     });
     const deletes =
       action.operation === 'update' ? action.change.deleted : ['delete', 'purge'].includes(action.operation);
-    if (deletes) this.deps.unwanted.deleted(account, items);
+    if (deletes) {
+      const deleted = items.map((item) => (item.kind === 'collection' ? { ...item, keepsElements } : item));
+      this.deps.unwanted.deleted(account, deleted);
+    }
     if (inspected.size > 0)
       await this.deps.refresher?.indexAfterEdit(await this.deps.log.view(account), inspected.keys());
     return { successes: items.length - errors.length, errors };

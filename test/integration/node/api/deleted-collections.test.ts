@@ -30,9 +30,12 @@ async function openScene() {
     const list = { history_id: history, name: 'list', collection_type: 'list', element_identifiers };
     return (await ana.post('/api/dataset_collections', list)).body.id;
   };
+  const page = api.browser();
+  page.cookies.set('galaxysession', api.core.accounts.sessions.issue(ana.account).token);
   const deleteSelected = (...ids: string[]) => {
     const items = ids.map((id) => ({ id, history_content_type: 'dataset_collection' }));
-    return ana.put(`/api/histories/${history}/contents/bulk`, { operation: 'delete', items });
+    const headers = { 'sec-fetch-site': 'same-origin' };
+    return page.request('PUT', `/api/histories/${history}/contents/bulk`, { operation: 'delete', items }, headers);
   };
   /** Returns the cancelled jobs, once a further deletion has shown that the earlier ones were handled. */
   const getCancelled = async () => {
@@ -62,6 +65,17 @@ it('stops a job once all collections with its hidden outputs are deleted', async
   expect(await getCancelled()).toEqual([one.job]);
   await deleteSelected(reports, other);
   expect(await getCancelled()).toEqual([two.job, shared.job]);
+});
+
+it.each([
+  ['/bulk', { operation: 'delete' }],
+  ['', { deleted: true }],
+])('keeps the jobs of a collection that a script deletes with PUT contents%s, as 0.4.0 did', async (path, change) => {
+  const { ana, contents, start, collect, getCancelled } = await openScene();
+  const id = await collect((await start('out')).outputs[0]);
+  await ana.put(`${contents}${path}`, { ...change, items: [{ id, history_content_type: 'dataset_collection' }] });
+  expect((await ana.get(`${contents}/dataset_collections/${id}`)).body.deleted).toBe(true);
+  expect(await getCancelled()).toEqual([]);
 });
 
 it('keeps a job with a visible output, or a visible copy of one', async () => {
