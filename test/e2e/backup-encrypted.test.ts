@@ -180,3 +180,34 @@ it('a running node of 0.4.0 is backed up, encrypted, before its upgrade', async 
   await node('restore', target, '--identity', KEY, '--data', restored);
   expect(await findTextsInDataFolder(restored, ['oncologist'])).not.toEqual([]);
 });
+
+it("0.5.0's encrypted, incremental backup is restored, and continued with its stored key", async () => {
+  const [folder, target] = [at('050'), at('of-050')];
+  const old = { packageFolder: ensureReleaseBuilt('0.5.0') };
+  const oldNode = (...args: string[]) => run('galaxy-node', [...args, '--data', folder], old);
+  await oldNode('init');
+  await addRows(folder);
+  const program = spawnProgram('galaxy-node', buildNodeStartArguments({ folder, listen: '127.0.0.1' }), old);
+  const { visitor, history } = await signUpTestUser((await program.ready).url, 'ada');
+  const upload = async (text: string) => {
+    const { id } = await visitor.paste(history, text);
+    await eventually('the upload is done', async () => (await visitor.dataset(id)).state === 'ok');
+    return { id, text };
+  };
+  await oldNode('backup', 'encrypt', '--identity', KEY);
+  await oldNode('backup', target);
+  const saved = await upload('in the second snapshot\n');
+  expect((await oldNode('backup', target)).snapshot.isFull).toBe(false);
+  const pending = await upload('changed since the last backup of 0.5.0\n');
+  await program.stop();
+
+  expect((await node('backup', target, '--data', folder)).snapshot.isFull).toBe(false);
+  for (const [snapshot, datasets] of Object.entries({ 2: [saved], 3: [saved, pending] })) {
+    const restored = at(`050-${snapshot}`);
+    await node('restore', target, '--snapshot', snapshot, '--identity', KEY, '--data', restored);
+    const reader = new SimulatedUser((await startStandaloneTestNode({ folder: restored, listen: '127.0.0.1' })).url);
+    await reader.signIn('ada', getTestPassword('ada'));
+    for (const { id, text } of datasets)
+      expect(String((await reader.fetch(`/api/datasets/${id}/display`)).body)).toBe(text);
+  }
+});

@@ -4,7 +4,16 @@
  * them. Type checks, bundling and the dashboard's pages are left out, to save time.
  */
 import { execFile } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
@@ -73,7 +82,8 @@ async function buildRelease(release: EarlierReleaseVersion): Promise<void> {
   await run(partial, 'tar', '-xf', archive);
   rmSync(archive);
   for (const name of SHARED_DOWNLOADS) symlinkSync(`../../../${name}`, join(partial, '.cache', name));
-  await installPackages(partial);
+  // `npm ci` rejects the lock file if its prefix passes through a symbolic link, as with a shared cache.
+  await installPackages(realpathSync(partial));
   await compileSources(partial);
   renameSync(partial, folder);
   process.stdout.write(`Built version ${release} in ${Math.round((performance.now() - started) / 1000)} s.\n`);
