@@ -108,21 +108,10 @@ export class RequestReplayer {
     });
   }
 
-  private send(caller: string, { method, path, body, headers }: ReplayStep): Promise<GalaxyApiResponse> {
+  private send(caller: string, step: ReplayStep): Promise<GalaxyApiResponse> {
     const client = this.clients.get(caller)?.();
     if (client === undefined) throw new Error(`There is no caller "${caller}".`);
-    const fill = (text: string) => text.replaceAll(VARIABLE, (_, name: string) => this.variables.get(name) ?? '');
-    const hasBody = body !== undefined && method !== 'GET';
-    return client.fetch(fill(path), {
-      method,
-      redirects: 0,
-      headers: {
-        origin: new URL(client.base).origin,
-        ...(hasBody ? { 'content-type': 'application/json' } : {}),
-        ...Object.fromEntries(headers.map(([name, value]) => [name, fill(value)])),
-      },
-      ...(hasBody ? { body: Buffer.from(fill(body)) } : {}),
-    });
+    return sendReplayStep(client, step, this.variables);
   }
 
   private async startShed(): Promise<void> {
@@ -186,6 +175,25 @@ export class RequestReplayer {
     const link = (await sendControlCommand(network.folderOf('coordinator'), 'dashboard-link', {})) as { url: string };
     this.variables.set('secret', link.url.replace(/.*[#=/]/, ''));
   }
+}
+
+export function sendReplayStep(
+  client: GalaxyApiClient,
+  { method, path, body, headers }: ReplayStep,
+  variables: ReadonlyMap<string, string | undefined>,
+): Promise<GalaxyApiResponse> {
+  const fill = (text: string) => text.replaceAll(VARIABLE, (_, name: string) => variables.get(name) ?? '');
+  const hasBody = body !== undefined && method !== 'GET';
+  return client.fetch(fill(path), {
+    method,
+    redirects: 0,
+    headers: {
+      origin: new URL(client.base).origin,
+      ...(hasBody ? { 'content-type': 'application/json' } : {}),
+      ...Object.fromEntries(headers.map(([name, value]) => [name, fill(value)])),
+    },
+    ...(hasBody ? { body: Buffer.from(fill(body)) } : {}),
+  });
 }
 
 /** Returns the `--set` arguments for those of a node's settings that the release has. */

@@ -1,18 +1,23 @@
 /**
- * `node dist/test/support/replay/record.js [PACKAGE]`: sends the request scenario and the tool cases to a built release
- * (this checkout by default), and records the outcomes in test/data/releases. The release's route table must be
- * recorded already.
+ * `node dist/test/support/replay/record.js [PACKAGE]`: sends the request scenario, the tool cases and the job cases to a
+ * built release (this checkout by default), and writes the records that it lacks in test/data/releases. The release's
+ * route table must be recorded already.
  */
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import { killAllPrograms, scratchFolder } from '../processes.js';
+import { parseJobCases } from './job-cases.js';
+import { playJobCases } from './job-player.js';
 import { ResponseNormaliser } from './normaliser.js';
 import { RequestReplayer } from './player.js';
 import {
+  hasRecord,
   type RecordedHttpExchange,
   type RecordedToolRun,
+  readRecordedExchanges,
   writeRecordedExchanges,
+  writeRecordedJobs,
   writeRecordedToolRuns,
 } from './records.js';
 import { computeRouteCoverage, findRouteForStep, readReleaseRoutes } from './routes.js';
@@ -71,11 +76,12 @@ async function recordTools(): Promise<RecordedToolRun[]> {
   });
 }
 
-try {
-  const toolRuns = await recordTools();
-  const exchanges = await recordRequests();
-  writeRecordedToolRuns(release, toolRuns);
-  writeRecordedExchanges(release, exchanges);
+function recordJobs() {
+  const cases = parseJobCases(readTestData('job-cases.txt')).filter(({ step }) => isServed(step));
+  return playJobCases(cases, { folder: join(scratch.path, 'jobs'), release, packageFolder });
+}
+
+function printCoverage(exchanges: readonly RecordedHttpExchange[]): void {
   const { served, onlyRefused, notRequested } = computeRouteCoverage(release, exchanges);
   for (const route of onlyRefused) console.log(`always rejected: ${route}`);
   for (const route of notRequested) console.log(`not requested: ${route}`);
@@ -83,6 +89,13 @@ try {
   console.log(
     `Version ${release} has ${routes.length} routes: ${requested} were requested, ${served.length} with success.`,
   );
+}
+
+try {
+  if (!hasRecord(release, 'tools.tsv')) writeRecordedToolRuns(release, await recordTools());
+  if (!hasRecord(release, 'jobs.tsv')) writeRecordedJobs(release, await recordJobs());
+  if (!hasRecord(release, 'requests.tsv')) writeRecordedExchanges(release, await recordRequests());
+  printCoverage(readRecordedExchanges(release));
 } finally {
   await killAllPrograms();
   scratch.remove();

@@ -1,13 +1,13 @@
 /**
- * Reads and writes a release's `requests.tsv`, `responses.tsv` and `tools.tsv`. A response's larger objects are stored
- * once each, under a label that is derived from their content.
+ * Reads and writes a release's `requests.tsv`, `responses.tsv`, `tools.tsv` and `jobs.tsv`. A response's larger objects
+ * are stored once each, under a label that is derived from their content.
  */
 import { createHash } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { RELEASE_RECORDS_FOLDER } from '../releases/interface.js';
 import type { ResponseSummary } from './outcomes.js';
-import type { JsonValue } from './paths.js';
+import type { JsonObject, JsonValue } from './paths.js';
 import { parseReplayStep, type ReplayStep } from './steps.js';
 import { parseToolCase, type ToolCase } from './tool-cases.js';
 
@@ -80,6 +80,20 @@ export function readRecordedToolRuns(release: string): RecordedToolRun[] {
     toolCase: parseToolCase(text),
     result: JSON.parse(json),
   }));
+}
+
+/** Takes each job case's result by its text. */
+export function writeRecordedJobs(release: string, results: ReadonlyMap<string, JsonObject>): void {
+  const rows = Array.from(results, ([text, result]) => [text, JSON.stringify(result)]);
+  writeTable(release, 'jobs.tsv', rows);
+}
+
+export function readRecordedJobs(release: string): Map<string, JsonObject> {
+  return new Map(readTable(release, 'jobs.tsv').map(([text = '', json = '']) => [text, JSON.parse(json)]));
+}
+
+export function hasRecord(release: string, file: string): boolean {
+  return existsSync(join(RELEASE_RECORDS_FOLDER, release, file));
 }
 
 function writeTable(release: string, file: string, rows: string[][]): void {

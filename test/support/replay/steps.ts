@@ -76,7 +76,7 @@ export function joinContinuedLines(text: string): string[] {
   return lines.filter((line) => line !== '' && !line.startsWith('#'));
 }
 
-function expandAlternatives(line: string): string[] {
+export function expandAlternatives(line: string): string[] {
   const [group, choices] = /<([^<>]*)>/.exec(line) ?? [];
   if (group === undefined || choices === undefined) return [line];
   return choices.split('|').flatMap((choice) => expandAlternatives(line.replace(group, () => choice.trim())));

@@ -56,6 +56,7 @@ export const NODE_E2E_FILES = [
   'process',
   'proxies',
   'replay-early',
+  'replay-jobs',
   'shared-runs',
   'tool-requests',
   'tool-sets',
