@@ -83,10 +83,6 @@ export function createMemberReplication(
       maxBytesPerSecond: options['replication.maxBytesPerSecond'],
       repairBytesPerSecond: options['replication.repairBytesPerSecond'],
       busyBytesPerSecond: options['replication.busyBytesPerSecond'],
-      isDefault: {
-        repair: live.isDefault('replication.repairBytesPerSecond'),
-        busy: live.isDefault('replication.busyBytesPerSecond'),
-      },
       pushDeadlineMs: BLOB_PUSH_TIMEOUT_MS,
       paused: options['replication.paused'],
     })),

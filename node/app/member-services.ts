@@ -87,6 +87,10 @@ function createHomeServices(
   const stopHandover = new StopHandover({
     blobReplicator,
     replicators,
+    defaultLimits: live.follow(() => ({
+      repair: live.isDefault('replication.repairBytesPerSecond'),
+      busy: live.isDefault('replication.busyBytesPerSecond'),
+    })),
     countWaiting: () => countUnreplicatedWork({ onlyHere, jobs, uploads }),
     reportStop: (waiting, signal) => handover.stopped(core.info.boot, waiting, signal),
     clock,

@@ -4,12 +4,14 @@
  * 2. `send` waits for those copies while the node still serves. Only its time limit depends on the way to stop.
  * 3. `finish` sends the last log entries once all writers have stopped, and reports what remains to the coordinator.
  */
+
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import type { BlobReplicator } from '../replication/blob-replicator.js';
 import type { FlushObstacle } from '../replication/flush-to-peers.js';
+import type { DefaultLimits } from '../replication/rate-limiter.js';
 import type { FlushOptions, Replicators } from '../replication/replicators.js';
 import type { UnreplicatedWorkCounts } from './absence.js';
 
@@ -29,6 +31,7 @@ export interface StopRemainder {
 export interface StopHandoverDeps {
   blobReplicator: Pick<BlobReplicator, 'allowance' | 'recount'>;
   replicators: Pick<Replicators, 'flush' | 'findObstacle'>;
+  defaultLimits: DefaultLimits;
   countWaiting: () => UnreplicatedWorkCounts;
   reportStop: (waiting: UnreplicatedWorkCounts, signal: AbortSignal) => Promise<void>;
   clock: Clock;
@@ -41,14 +44,14 @@ export class StopHandover {
   constructor(private readonly deps: StopHandoverDeps) {}
 
   begin(): void {
-    const { blobReplicator } = this.deps;
+    const { blobReplicator, defaultLimits } = this.deps;
     if (blobReplicator.allowance.isStopping) return;
-    blobReplicator.allowance.isStopping = true;
+    blobReplicator.allowance.beginStop(defaultLimits);
     blobReplicator.recount();
   }
 
   /** Returns whether all changes and files have a copy elsewhere. */
-  send(options: FlushOptions): Promise<boolean> {
+  send(options: Omit<FlushOptions, 'isPatient'>): Promise<boolean> {
     this.begin();
     return this.deps.replicators.flush({ ...options, isPatient: true });
   }
@@ -67,7 +70,7 @@ export class StopHandover {
 
   async finish(): Promise<void> {
     const { replicators, reportStop, clock, logger } = this.deps;
-    await replicators.flush({ waitMs: FINAL_FLUSH_TIMEOUT_MS, onlyChanges: true });
+    await replicators.flush({ waitMs: FINAL_FLUSH_TIMEOUT_MS, onlyChanges: true, isPatient: false });
     const { waiting, cause } = this.remainder();
     if (Object.values(waiting).some((count) => count > 0))
       logger.warn({ ...waiting, cause }, 'stopping with data that no other node has; keep the data folder');

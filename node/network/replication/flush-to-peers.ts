@@ -62,8 +62,8 @@ export async function waitUntilPeersHoldAllData(
     isPatient = false,
   }: {
     waitMs: number;
-    /** Whether to wait out an obstacle that may be momentary. */
-    isPatient?: boolean;
+    /** Whether to wait out an obstacle that may be momentary. Programs written against 0.5.0 may omit it. */
+    isPatient: boolean;
     signal?: AbortSignal;
     onLeft?: (left: ReturnType<ReplicationDurabilityTracker['onlyHere']>) => void;
   },

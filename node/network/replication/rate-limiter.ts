@@ -19,15 +19,17 @@ export interface ReplicationBandwidthLimits {
    * the gateway.
    */
   busyBytesPerSecond?: number | null;
-  /** Which limits are defaults that the administrator has not set. `maxBytesPerSecond` has no default. */
-  isDefault?: { repair: boolean; busy: boolean };
 }
+
+/** Which limits are defaults that the administrator has not set. `maxBytesPerSecond` has no default. */
+export type DefaultLimits = Readonly<Record<'repair' | 'busy', boolean>>;
 
 export class ReplicationRateLimiter {
   /** Whether `drain --now` overrides all bandwidth limits and hours. */
   isUrgent = false;
   /** Whether the node is handing its data over before it stops, which lifts the default limits on sending. */
   isStopping = false;
+  private lifted: DefaultLimits = { repair: false, busy: false };
   private all: ThroughputLimiter | undefined;
   private repairsOut: ThroughputLimiter | undefined;
   private busy: ThroughputLimiter | undefined;
@@ -56,6 +58,11 @@ export class ReplicationRateLimiter {
     this.busy = throttle(limits.busyBytesPerSecond);
   }
 
+  beginStop(defaultLimits: DefaultLimits): void {
+    this.isStopping = true;
+    this.lifted = defaultLimits;
+  }
+
   isOpen(): boolean {
     const { hours } = this.limits;
     return this.isUrgent || !hours || isWithinTimeWindow(hours, new Date(this.clock.now()));
@@ -81,10 +88,9 @@ export class ReplicationRateLimiter {
       for (const throttle of throttles) await throttle.take(bytes, signal);
     };
     return (bytes, signal) => {
-      const isLifted = this.isStopping ? this.limits.isDefault : undefined;
       const throttles = [
-        isLifted?.busy || !this.isBusy() ? undefined : busy,
-        isLifted?.repair ? undefined : repair,
+        this.lifted.busy || !this.isBusy() ? undefined : busy,
+        this.lifted.repair ? undefined : repair,
         all,
       ].filter((one) => one !== undefined);
       return this.isUrgent || throttles.length === 0 ? undefined : take(throttles, bytes, signal);

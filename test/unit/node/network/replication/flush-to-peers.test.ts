@@ -31,7 +31,7 @@ function createFixture(options = {}) {
         clock,
         logger,
       },
-      { waitMs: 5000, signal, ...options },
+      { waitMs: 5000, signal, isPatient: false, ...options },
     );
   return { clock, holders, ledger, only, state, warnings, leave, spent: () => clock.now() - begun };
 }

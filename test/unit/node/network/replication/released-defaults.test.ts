@@ -86,7 +86,7 @@ it('replicates a dataset, waits for its copies and reports it as safe', async ()
   ]);
   const flushed = waitUntilPeersHoldAllData(
     { ...omitGuards('unplaceable'), ...common, replication, isPaused: () => false, isStuck: () => false },
-    { waitMs: 60_000 },
+    { ...omitGuards('isPatient'), waitMs: 60_000 },
   );
   await start(logs);
   await start(blobs);
