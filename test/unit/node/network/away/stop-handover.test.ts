@@ -1,0 +1,29 @@
+import { expect, it, vi } from 'vitest';
+import { StopHandover } from '../../../../../node/network/away/stop-handover.js';
+import { ReplicationRateLimiter } from '../../../../../node/network/replication/rate-limiter.js';
+import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
+import { ManualClock } from '../../../../support/manual-clock.js';
+
+it('a stop reorders the copies, waits once and patiently, and ends even if its report is rejected', async () => {
+  const clock = new ManualClock();
+  const allowance = new ReplicationRateLimiter(clock, {});
+  const recount = vi.fn(() => allowance.isStopping);
+  const flush = vi.fn(async () => true);
+  const stopHandover = new StopHandover({
+    blobReplicator: { allowance, recount },
+    replicators: { flush, findObstacle: () => undefined },
+    defaultLimits: { repair: true, busy: true },
+    countWaiting: () => ({ changes: 0, objects: 0, bytes: 0, uploads: 0, unusedUploads: 0, outcomes: 0 }),
+    reportStop: () => Promise.reject(new Error('unknown call')),
+    clock,
+    logger: silentLogger,
+  });
+  await stopHandover.sendBriefly();
+  await stopHandover.sendBriefly();
+  await stopHandover.finish();
+  expect(recount).toHaveReturnedWith(true);
+  expect(flush.mock.calls).toEqual([
+    [{ waitMs: 10_000, isPatient: true }],
+    [{ waitMs: 3000, onlyChanges: true, isPatient: false }],
+  ]);
+});
