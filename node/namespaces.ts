@@ -5,6 +5,8 @@
 export const NODE_DATABASE_NAMESPACES = {
   ids: 'ids',
   members: 'members',
+  /** PeerId → the announcement with which a drained node has resumed. */
+  resumptions: 'resumptions',
   /**
    * Store namespace of the signed coordinator list and its election term. The `deposits` namespace holds coordinator
    * changes that this node stores while the standby is unreachable.

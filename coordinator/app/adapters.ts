@@ -87,7 +87,7 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
     options.publicUrl?.replace(/\/$/, '') ?? httpServer.address ?? `http://${options.listen}`;
   const statusSource: NetworkUrlAndPeerProblemSource = {
     networkUrl,
-    problemOf: (peer, audience) => registrations.problemOf(peer, audience),
+    problemOf: (peer, audience) => core.departures.describeDoubt(peer) ?? registrations.problemOf(peer, audience),
   };
   const page = createOperatorDashboard({ core, facts: statusSource, lifecycle, reports: deps.reports });
   const proxies = new AccountProxyNodePolicy(core);
@@ -142,6 +142,7 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
     {
       host,
       terms,
+      departures: core.departures,
       rosters: createFailoverRegistrationHooks(core),
       registry,
       members,
@@ -244,6 +245,7 @@ async function serveCalls(
     authority,
     secondMachine,
     drains,
+    departures: core.departures,
     homes,
     moves: core.moves,
     directory,

@@ -29,6 +29,7 @@ import type { HomeNodeAssigner } from '../homes/homes.js';
 import type { AccountMoveDecider } from '../homes/moves.js';
 import type { ToolAndReferenceCatalogsByNode } from '../members/catalogs.js';
 import type { GeoDatabaseStatus } from '../members/default-geo.js';
+import type { DepartureTracker } from '../members/departures.js';
 import type { GeolocationResult } from '../members/location.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import type { IndirectNodeProber } from '../members/witnesses.js';
@@ -84,6 +85,7 @@ export interface CoordinatorCore
   members: NodeMembershipList;
   directory: CoordinatorAccountDirectory;
   registry: MemberNodeRegistry;
+  departures: DepartureTracker;
   heads: NodeAccountLogPositionTracker;
   /** Asks other nodes whether they can reach a lost node. */
   witnesses: IndirectNodeProber;

@@ -28,6 +28,7 @@ import { LostNodeFailover } from '../homes/lost-homes.js';
 import { MisplacedAccountMover } from '../homes/misplaced.js';
 import { AccountMoveDecider } from '../homes/moves.js';
 import { ToolAndReferenceCatalogsByNode } from '../members/catalogs.js';
+import { DepartureTracker } from '../members/departures.js';
 import { locateNode } from '../members/location.js';
 import { MemberNodeRegistry } from '../members/registry.js';
 import { IndirectNodeProber } from '../members/witnesses.js';
@@ -182,7 +183,7 @@ export function createHomeAssignmentServices(
   return { heads, witnesses, homes, catalogs, demands, moves };
 }
 
-/** Creates the services for user sign-in, node invitations and coordinator terms. */
+/** Creates the services for user sign-in, node invitations, coordinator terms and departures. */
 export function createSignInAndInvitationServices(
   base: CoordinatorSharedResources,
   { counters, members, directory, registry, authority }: NodeAndAccountRegistries,
@@ -218,7 +219,23 @@ export function createSignInAndInvitationServices(
       { network, storeId: folder.info.storeId, isRestored: readBackupStatus(folder.path).restoredFrom !== null },
     ),
   );
-  return { sessions, signIn, invitations, terms };
+  const departures = lifecycle.add(
+    'departures',
+    new DepartureTracker(
+      {
+        registry,
+        members,
+        noteReceipt: (receipt) => counters.noteGiven('receipt', receipt),
+        hasAccounts: (peer) => directory.homes(peer) > 0,
+        isBeforeRestore: (at) => terms.isBeforeRestore(at),
+        signer: key,
+        clock,
+        log,
+      },
+      { startGraceMs: options['liveness.startGraceMs'] },
+    ),
+  );
+  return { sessions, signIn, invitations, terms, departures };
 }
 
 /**

@@ -211,7 +211,7 @@ export function createBlobCleanupAndRepair(
     doubts: {
       isUnheard: () => counters.isUnheard || !authority.isHeld,
       isFromBefore: (peer) => terms.isBeforeRestore(members.get(peer)?.credential.issuedAt ?? 0),
-      awaitsLogsOf: (peer) => rebuild.awaitsLogsOf(peer),
+      awaitsLogsOf: (peer) => rebuild.awaitsLogsOf(peer) || services.departures.isAwaited(peer),
     },
   });
   const grace = live.follow(() => ({ graceMs: options['repository.graceDays'] * DAY_MS }));

@@ -81,6 +81,10 @@ export const peerRecordSchema = z.object({
   receipt: z.string().optional(),
   /** The latest receipt that was withheld, or whose drain was reopened. It is stored, but proves no departure. */
   voidReceipt: z.string().optional(),
+  /** The boot number in a receipt that was issued elsewhere or before a restore, which `last` may be older than. */
+  receiptBoot: z.number().optional(),
+  /** The latest receipt that the node's credential has carried; see departure-rules.ts. */
+  sharedReceipt: z.string().optional(),
   /** When the node received its drain receipt. */
   leftAt: z.number().optional(),
   /** Announced end of a temporary absence, in Unix milliseconds. Cleared when the node restarts. */

@@ -10,11 +10,13 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { startSupervisedTimer } from '../../protocol/runtime/waiting/supervised-loop.js';
+import type { MemberDeparture } from '../../protocol/trust/credential.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
 import { coordinatorErrors } from '../errors.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { RegisteringNodeKnownStatus } from './admission.js';
+import { reconcileDrainedRecord, withRecoveredDeparture } from './departure-rules.js';
 import { RoutedUsersNotYetArrived } from './expected-users.js';
 import type { LatLon } from './location.js';
 import { EventLoopLagTracker } from './loop-lateness.js';
@@ -207,7 +209,8 @@ export class MemberNodeRegistry {
     const entry = this.peers.get(record.peerId);
     if (entry?.record.state !== 'joined') return;
     this.setRecord(entry, record);
-    await this.deps.store.commit([this.writer.op(record)]);
+    this.reconcileReceipt(entry);
+    await this.deps.store.commit([this.writer.op(entry.record)]);
     this.emit(entry);
   }
 
@@ -320,21 +323,36 @@ export class MemberNodeRegistry {
   /**
    * Returns the operation that marks a peer drained, to commit at once with its receipt. Call `done` after the commit,
    * or `abandon` if it failed. `done` returns false if the peer restarted or stopped draining meanwhile.
+   * `receiptBoot` is the boot number in a receipt that the coordinator's other machine has issued.
    */
-  drainedOp(peerId: string, receipt: string): { op: KeyValueWriteOp; done: () => boolean; abandon: () => void } {
+  drainedOp(
+    peerId: string,
+    receipt: string,
+    receiptBoot?: number,
+  ): { op: KeyValueWriteOp; done: () => boolean; abandon: () => void } {
     const entry = this.requireEntry(peerId);
     assertPeerTransition(entry.record.state, 'drained');
     const issued = { receipt, leftAt: this.deps.clock.now(), boot: entry.record.last?.boot };
-    const change: PeerRecordChange = (record) => applyReceiptToRecord(record, issued);
+    const change: PeerRecordChange = (record) => applyReceiptToRecord({ ...record, receiptBoot }, issued);
     const abandon = this.writer.stage(peerId, change);
     const done = () => {
       abandon();
       this.setRecord(entry, change(entry.record));
+      this.reconcileReceipt(entry);
       this.updatePresence(entry);
       this.emit(entry);
       return entry.record.receipt === receipt;
     };
     return { op: this.writer.op(entry.record), done, abandon };
+  }
+
+  /** Marks a peer as drained on the evidence of its credential. After a crash, the departure is recovered again. */
+  recoverDeparture(peerId: string, departure: MemberDeparture): void {
+    const entry = this.requireEntry(peerId);
+    this.setRecord(entry, withRecoveredDeparture(entry.record, departure));
+    this.writer.persist(entry.record);
+    this.updatePresence(entry);
+    this.emit(entry);
   }
 
   /**
@@ -436,9 +454,19 @@ export class MemberNodeRegistry {
         entry.location = location ?? undefined;
       }
       if (revoked && entry.record.state !== 'revoked') this.transition(entry, 'revoked');
+      this.reconcileReceipt(entry);
       this.updatePresence(entry);
       this.emit(entry);
     }
+  }
+
+  private reconcileReceipt(entry: Entry): void {
+    const departure = this.deps.members.get(entry.record.peerId)?.credential.departure;
+    const record = reconcileDrainedRecord(entry.record, departure);
+    if (record === entry.record) return;
+    if (record.state !== 'drained') entry.drainAnnounced = false;
+    this.setRecord(entry, record);
+    this.writer.persist(record);
   }
 
   private put(peerId: string, record: PeerRecord): Entry {

@@ -13,6 +13,7 @@ import type { AccountDirectoryEntry, CoordinatorAccountDirectory } from '../dire
 import type { CoordinatorDrainManager } from '../drains/drains.js';
 import type { HomeNodeAssigner } from '../homes/homes.js';
 import type { AccountMoveDecider } from '../homes/moves.js';
+import type { DepartureTracker } from '../members/departures.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { CoordinatorWriteQuorumGuard } from '../standby/authority.js';
@@ -29,6 +30,8 @@ export interface CoordinatorNodeDrainRpcDeps {
   // Programs written against 0.2.0 omit `authority`, `secondMachine` and `moves`, so their absence is tolerated.
   authority: Pick<CoordinatorWriteQuorumGuard, 'require'>;
   secondMachine: Pick<AccountDirectoryChangeReplicator, 'secure'>;
+  /** Programs written against 0.5.0 omit it. */
+  departures: Pick<DepartureTracker, 'publish'> | undefined;
   homes: HomeNodeAssigner;
   /** Checks tool requirements before failback. */
   moves: Pick<AccountMoveDecider, 'decide' | 'carryOut'>;
@@ -104,6 +107,7 @@ export async function serveCoordinatorNodeDrainRpc(deps: CoordinatorNodeDrainRpc
       if (registry.get(peer)?.record.state !== 'drained') await deps.authority?.require();
       const receipt = await drains.receipt(peer, root);
       const key = registry.get(peer)?.record.receipt ?? '';
+      await deps.departures?.publish(peer);
       await deps.secondMachine?.secure([{ ns: COORDINATOR_STORE_NAMESPACES.receipts, key }], 'mergeable');
       return { receipt };
     }),

@@ -5,7 +5,7 @@
  * broke, and the node registers again by itself.
  */
 
-import { fetchMemberList } from '../../protocol/calls/fetch-members.js';
+import { tryFetchMemberList } from '../../protocol/calls/fetch-members.js';
 import {
   type CoordinatorAccountCommand,
   type CoordinatorToNodeMessage,
@@ -32,6 +32,7 @@ import { LIBP2P_PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
 import { type CoordinatorAccountDirectory, getFailbackTarget } from '../directory/directory.js';
 import type { CoordinatorRestoreDetector } from '../directory/terms.js';
 import { decideNodeRegistration, type NodeRegistrationDecision } from '../members/admission.js';
+import type { DepartureTracker } from '../members/departures.js';
 import type { CoordinatorPeerView } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { getOtherNodeVersions } from '../members/versions.js';
@@ -58,6 +59,8 @@ interface Session {
   digests: Listeners;
   /** Wall-clock time minus monotonic time at registration, used to detect a jump of the system clock. */
   dateOffsetMs: number;
+  /** Monotonic time at which to fetch the node's member list again. Undefined once the list has been merged. */
+  listDueAtMs?: number | undefined;
   /** The failing background tasks that the node's last heartbeat named. */
   failingTasks?: readonly string[] | undefined;
 }
@@ -76,6 +79,8 @@ export interface NodeRegistrationServerDeps {
   };
   registry: MemberNodeRegistry;
   members: NodeMembershipList;
+  /** Programs written against 0.5.0 omit it. */
+  departures: Pick<DepartureTracker, 'publish' | 'hear'> | undefined;
   directory: CoordinatorAccountDirectory;
   reachability: NodeReachabilityChecker;
   heads: Pick<NodeAccountLogPositionTracker, 'observe'>;
@@ -106,6 +111,7 @@ const RIVAL_MS = 2500;
 const IDLE_TIMEOUT_MS = 60_000;
 /** Timeout for fetching a node's member list. Registration continues without it. */
 const MEMBERS_MS = 5000;
+const MEMBERS_RETRY_MS = 10_000;
 /** If the system clock has jumped forward by more than this since a node registered, its credential is not renewed. */
 const DATE_JUMP_MS = 5000;
 const TOKENS_PER_MESSAGE = 200;
@@ -221,11 +227,13 @@ export class NodeRegistrationServer {
   private async handleStream(channel: Channel): Promise<void> {
     const hello = await this.receive(channel, LIBP2P_PROTOCOL_LIMITS.register.deadlineMs);
     if (hello?.kind !== 'hello') throw nodeRegistrationErrors('not-a-member');
-    await this.recoverState(channel.peer, hello);
+    const hasList = await this.recoverState(channel.peer, hello);
     // Serialise by PeerId, so that two clones registering together are not both checked against the same earlier state.
     const session = await this.locks.take(channel.peer, () => this.enter(channel, hello));
     if (session === undefined) return;
+    if (!hasList) session.listDueAtMs = this.deps.clock.monotonic();
     try {
+      await this.deps.departures?.publish(session.peer);
       await this.welcome(session, hello);
       this.urls.check(session.peer);
       await this.listen(session);
@@ -243,9 +251,9 @@ export class NodeRegistrationServer {
 
   /**
    * Recovers any coordinator state (terms, member list) that the node has and this coordinator lost. Runs before
-   * admission.
+   * admission. Returns whether the node's member list was merged.
    */
-  private async recoverState(peer: string, hello: NodeRegistrationHelloMessage): Promise<void> {
+  private async recoverState(peer: string, hello: NodeRegistrationHelloMessage): Promise<boolean> {
     const { terms, registry, rosters, clock } = this.deps;
     const { witness, members } = hello;
     const name = registry.get(peer)?.record.name ?? peer;
@@ -254,9 +262,12 @@ export class NodeRegistrationServer {
         rosters.hear(peer, name, hello, limit),
       );
     } else if (witness !== undefined) await terms.hear(witness, name);
-    if (members.digest === this.deps.members.version().digest) return;
-    await runWithTimeout(this.deps.clock, MEMBERS_MS, this.background.signal, (limit) =>
-      fetchMemberList(this.deps, peer, limit),
+    return members.digest === this.deps.members.version().digest || this.fetchList(peer);
+  }
+
+  private fetchList(peer: string): Promise<boolean> {
+    return runWithTimeout(this.deps.clock, MEMBERS_MS, this.background.signal, (limit) =>
+      tryFetchMemberList(this.deps, peer, limit),
     );
   }
 
@@ -391,11 +402,24 @@ export class NodeRegistrationServer {
         const before = this.deps.registry.get(session.peer)?.record.publicUrl;
         this.deps.registry.heard(session.peer, message, message);
         this.deps.heads.observe(session.peer, message.heads);
+        this.hearResumptions(session, message.resumptions ?? []);
         this.deps.reports?.observe(session.peer, message.written, message.delivery);
         session.failingTasks = message.failingTasks;
         session.digests.tell();
         if (before !== message.publicUrl) this.urls.check(session.peer);
       } else if (message.kind === 'done') this.commands.done(session.peer, message.command, message.code);
+    }
+  }
+
+  /** Passes on what a node knows of resumptions. Its member list is part of that, so a failed fetch is repeated. */
+  private hearResumptions(session: Session, resumptions: readonly string[]): void {
+    const { departures, clock } = this.deps;
+    if (session.listDueAtMs === undefined) departures?.hear(session.peer, resumptions);
+    else if (clock.monotonic() >= session.listDueAtMs) {
+      session.listDueAtMs = clock.monotonic() + MEMBERS_RETRY_MS;
+      this.background.run("fetch a node's member list", async () => {
+        if (await this.fetchList(session.peer)) session.listDueAtMs = undefined;
+      });
     }
   }
 

@@ -163,7 +163,7 @@ async function mergeReceipt(
     (!peer.routable || isLeaving) &&
     (peer.record.last?.boot ?? 0) <= boot;
   if (hasLeft) registry.draining(node);
-  const drained = hasLeft ? registry.drainedOp(node, key) : undefined;
+  const drained = hasLeft ? registry.drainedOp(node, key, boot) : undefined;
   const ops = [counters.sameTerm(), { ns: COORDINATOR_STORE_NAMESPACES.receipts, key, value }];
   await store.commit(drained ? [...ops, drained.op] : ops).catch((error: unknown) => {
     drained?.abandon();

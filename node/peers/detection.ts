@@ -165,6 +165,10 @@ export class FailureDetectionService implements LifecycleService {
     return known && { liveness: known.liveness, reason: known.reason, announcement: this.standings.get(peer) };
   }
 
+  getSignedAnnouncement(peer: string): { announcement: MemberNodeAnnouncement; token: string } | undefined {
+    return this.standings.getSigned(peer);
+  }
+
   /** Records a heartbeat from a peer of an older version, which sends no announcements. */
   heard(heartbeat: Pick<NodeLivenessAnnouncement, 'peer' | 'boot' | 'sequence'> & { silenceMs: number }): void {
     if (this.standings.get(heartbeat.peer)?.boot === heartbeat.boot) return;

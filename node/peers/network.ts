@@ -65,6 +65,7 @@ import {
 import { AccountDirectoryClient } from './remote-directory.js';
 import type { TransferDataPlacementRules } from './replication-channels.js';
 import { ReplicationTransport } from './replication-channels.js';
+import { ResumptionStore } from './resumptions.js';
 import { CoordinatorFailoverRequestRetrier } from './takeover-wait.js';
 import { UnreportedAccountLogHeads } from './written-heads.js';
 
@@ -157,6 +158,7 @@ export class NodePeerNetwork implements LifecycleService {
   readonly host: P2pHost;
   readonly fastLane: FastTransferChannel;
   private readonly origins: EpochZeroLogWriterValidator;
+  private readonly resumptions: ResumptionStore;
   private readonly lifecycle: ServiceLifecycleManager;
   private readonly heads: UnreportedAccountLogHeads;
   private readonly background: BackgroundTasks;
@@ -264,6 +266,7 @@ export class NodePeerNetwork implements LifecycleService {
       },
       { network: record.network },
     );
+    this.resumptions = new ResumptionStore({ store: deps.store, members, detection: this.detection, clock, log });
     this.fastLane = new FastTransferChannel({ host, clock, random, log });
     this.lanes = new ReplicationTransport({
       host,
@@ -369,6 +372,7 @@ export class NodePeerNetwork implements LifecycleService {
             .take(HEARTBEAT_ACCOUNT_LOG_HEADS_MAX)
             .filter(({ account }) => !deps.placement?.()?.policy.isLocalOnly(account)),
           mark: lineage.now.mark,
+          resumptions: this.resumptions.listUnreported(),
         }),
         onWelcome: (welcome) => this.onWelcome(welcome),
         onAway: () => {
@@ -411,6 +415,7 @@ export class NodePeerNetwork implements LifecycleService {
   async start(): Promise<void> {
     this.lifecycle.add('heads', this.heads);
     this.lifecycle.add('members', this.members);
+    this.lifecycle.add('resumptions', this.resumptions);
     this.lifecycle.add('coordinators', this.coordinators);
     this.lifecycle.add('protocols', { start: () => this.serve() });
     this.lifecycle.add('comparing members', this.background);

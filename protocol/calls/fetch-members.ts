@@ -1,5 +1,5 @@
 /** Fetches a peer's member list and merges it into the local one. Each item is verified by its own signature. */
-import { describeError } from '../runtime/errors.js';
+import { describeError, isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { P2pHost } from '../runtime/p2p/host.js';
 import type { NodeMembershipList } from '../trust/members.js';
@@ -9,11 +9,16 @@ import { fetchMemberListCall } from './members.js';
 /** Maximum number of pages to fetch. A full member list has about fifteen. */
 const PAGES_MAX = 100;
 
-export async function fetchMemberList(
+export async function fetchMemberList(...request: Parameters<typeof tryFetchMemberList>): Promise<void> {
+  await tryFetchMemberList(...request);
+}
+
+/** Returns false if the peer may have items that were not merged. */
+export async function tryFetchMemberList(
   deps: { host: Pick<P2pHost, 'openStream'>; members: NodeMembershipList; log: Logger },
   peer: string,
   signal?: AbortSignal,
-): Promise<void> {
+): Promise<boolean> {
   const { host, members, log } = deps;
   try {
     // Send the local member list's initial version with every request. An updated one could make the two lists look
@@ -30,10 +35,13 @@ export async function fetchMemberList(
       );
       await members.merge(page.tokens);
       // Stop at the last page, or if the peer's cursor does not advance.
-      if (page.next === undefined || (after !== undefined && page.next <= after)) return;
+      if (page.next === undefined || (after !== undefined && page.next <= after)) return true;
       after = page.next;
     }
   } catch (error) {
     log.debug({ peer, reason: describeError(error) }, 'failed to sync the member list with a peer');
+    // A client that does not serve the protocol has no list to offer.
+    return isDomainError(error, 'host/not-supported');
   }
+  return false;
 }

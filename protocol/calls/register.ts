@@ -120,6 +120,7 @@ export const accountLogHeadSchema = z.object({
 export type AccountLogHead = z.output<typeof accountLogHeadSchema>;
 
 export const HEARTBEAT_FAILING_TASKS_MAX = 5;
+export const HEARTBEAT_RESUMPTIONS_MAX = 4;
 
 /** What a node has yet to send to the repository's store `storeId`. */
 const deliveryReportSchema = z.object({
@@ -156,6 +157,8 @@ export const nodeToCoordinatorHeartbeatSchema = peerLoadSchema.extend({
    * name its files and users. Absent if there are none, and in older versions.
    */
   failingTasks: z.array(shortTextSchema).max(HEARTBEAT_FAILING_TASKS_MAX).optional(),
+  /** Announcements of nodes that have started since the departure in their credentials. Since 0.6.0. */
+  resumptions: z.array(signedTokenSchema).max(HEARTBEAT_RESUMPTIONS_MAX).optional(),
 });
 
 /** Reports that a command has finished. `code` is the error code if it failed. */

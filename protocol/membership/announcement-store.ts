@@ -65,6 +65,10 @@ export class SignedNodeAnnouncementStore {
     return this.heard.get(peer)?.announcement;
   }
 
+  getSigned(peer: string): SignedAnnouncement | undefined {
+    return this.heard.get(peer);
+  }
+
   /** Whether this exact token is stored, in which case its signature need not be verified again. */
   has(token: string): boolean {
     return this.tokens.has(token);

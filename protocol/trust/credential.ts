@@ -30,6 +30,19 @@ export const nodeOrInstitutionNameSchema = z.string().min(1).max(200);
  */
 export const COORDINATOR_STORAGE_FAILURE_DOMAIN = 'the main repository';
 
+const memberDepartureSchema = z.object({
+  /** The number of the drain receipt. */
+  receipt: z.number().int().positive(),
+  /** The start of the node that the receipt describes, and the last write counter that it had reported. */
+  boot: z.number().int().nonnegative(),
+  mark: z.number().int().nonnegative().optional(),
+  /** For display only. */
+  leftAt: timestampMsSchema,
+  /** Set once the node has resumed. */
+  isVoid: z.literal(true).optional(),
+});
+export type MemberDeparture = z.output<typeof memberDepartureSchema>;
+
 export const memberCredentialSchema = z.object({
   network: networkNameSchema,
   peerId: peerIdSchema,
@@ -41,11 +54,18 @@ export const memberCredentialSchema = z.object({
    * 0.3.0 ignore the field.
    */
   entrance: z.literal(true).optional(),
+  /** The node's latest completed drain. Versions before 0.6.0 ignore the field, but store and pass on the token. */
+  departure: memberDepartureSchema.optional(),
   /** Issue time in Unix milliseconds. */
   issuedAt: timestampMsSchema,
   expiresAt: timestampMsSchema,
 });
 export type MemberCredential = z.output<typeof memberCredentialSchema>;
+
+/** Returns the credential's departure, unless it is void. */
+export function getValidDeparture(credential: MemberCredential | undefined): MemberDeparture | undefined {
+  return credential?.departure?.isVoid ? undefined : credential?.departure;
+}
 
 export function issueMemberCredential(
   signer: Signer,

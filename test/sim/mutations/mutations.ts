@@ -124,7 +124,9 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
   {
     name: 'restored-revocation',
     breaks: 'a revoked node stays out',
-    edits: [['coordinator/peers/registration.ts', 'fetchMemberList(this.deps, peer, limit)', 'Promise.resolve()']],
+    edits: [
+      ['coordinator/peers/registration.ts', 'tryFetchMemberList(this.deps, peer, limit)', 'Promise.resolve(true)'],
+    ],
   },
   {
     name: 'folder-fsync',
