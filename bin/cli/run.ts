@@ -19,7 +19,7 @@ const FORWARDED_SIGNAL_MS = 500;
 export interface RunningServerControls {
   /** Shuts down gracefully. Called on SIGINT and by the `stop` command. */
   stop(): Promise<void>;
-  /** Handles SIGINT if standard input and output are a terminal, where it means Ctrl+C. Defaults to `stop`. */
+  /** Handles SIGINT if the server is a terminal's command, so that it means Ctrl+C. Defaults to `stop`. */
   interrupt?(): Promise<void>;
   /** Handles SIGTERM. Defaults to `stop`. */
   terminate?(): Promise<void>;
@@ -67,7 +67,7 @@ export async function runUntilStopped(
     started = resolve;
   });
   const receivedSignals = new Set<string>();
-  const isInTerminal = isatty(0) && isatty(1);
+  const isInTerminal = isTerminalCommand();
   const isForwarded = createForwardedSignalCheck();
   let hurry: RunningServerControls['hurry'];
   void running.then((server) => {
@@ -111,6 +111,18 @@ export async function runUntilStopped(
   setV8HeapGrowth();
   const error = await ended;
   return error ? fail(error, options.json ?? false) : flushAndExit(0);
+}
+
+/** Whether a person started this process in a terminal. A script's child may inherit the terminal too. */
+function isTerminalCommand(): boolean {
+  if (!isatty(0) || !isatty(1)) return false;
+  if (['start', 'npx'].includes(process.env.npm_lifecycle_event ?? '')) return true;
+  try {
+    // An interactive shell makes each command the leader of a process group. Signal 0 only tests that it exists.
+    return process.kill(-process.pid, 0);
+  } catch {
+    return false;
+  }
 }
 
 /**

@@ -50,7 +50,7 @@ export function addNodeInitAndStartCommands(program: Command, optionsOf: Options
       `
 Ctrl+C stops the node; it keeps its data and resumes at the next start. In a network, Ctrl+C and SIGTERM act like
 \`galaxy-node away\` (active users move to other nodes, and the node is expected back). A second Ctrl+C stops at once.
-Without a terminal, SIGINT acts like \`galaxy-node stop\`. SIGTERM drains the node instead if
+If a script started the node, SIGINT acts like \`galaxy-node stop\`. SIGTERM drains the node instead if
 network.onTerminate is "drain", or is unset and the data folder predates that option. SIGHUP acts like
 \`galaxy-node config reload\`.
 

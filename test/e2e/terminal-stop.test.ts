@@ -127,3 +127,12 @@ for (const command of [DIRECT, NPM_WITH_BASH]) {
     expect(terminal.read()).toContain('stopping immediately');
   });
 }
+
+itWithPrograms('script')("SIGINT acts as `stop` at a script's node that has inherited the terminal", async () => {
+  const { url, exited } = await startInTerminal(`sh -c '"$@"; exit $?' sh ${DIRECT}`);
+  await uploadAsNewUser(url, 1000);
+  process.kill(DataFolder.running(folder)?.pid ?? expect.fail('the node does not run'), 'SIGINT');
+  expect(await exited).toBe(0);
+  expect(await listPeers()).toMatch(/Leaver +serving +stopped/);
+  expect((await network.peers()).find(({ name }) => name === LEAVER.name)).toMatchObject({ awayUntilMs: null });
+});
