@@ -58,7 +58,7 @@ export function createBlobMaintenance(core: NodeCore, { ledger, jobs, isDeletion
     {
       log,
       leases,
-      ledger: keepOnlyCopies({ ledger, accountLog: log, blobs, isWithdrawn }),
+      ledger: keepOnlyCopies({ ledger, holders: neighbours.holders, accountLog: log, blobs, isWithdrawn }),
       jobs,
       clock: new JumpResistantClock(clock),
       isLocalOnly: (account) => core.placement.isLocalHere(account),

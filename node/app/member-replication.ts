@@ -124,7 +124,7 @@ export function createMemberReplication(
     separate,
     replication,
     ledger,
-    holders: network.peers,
+    holders,
     clock,
     logger,
   });

@@ -10,6 +10,7 @@ import type { ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.j
 import { waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
 import type { TemporaryShutdownProgress } from './away/absence.js';
 import { formatTemporaryShutdownResult } from './away/command.js';
+import { plannedNodeDowntimeErrors } from './away/errors.js';
 import type { DrainState, NodeDrainService } from './drain/drain.js';
 import { drainErrors } from './drain/errors.js';
 import type { NetworkClientRef, NodeDepartureControl } from './network-client.js';
@@ -84,6 +85,7 @@ export class NodeShutdownController {
   track(name: string, handler: ControlCommandHandler): ControlCommandHandler {
     if (!EXITING_COMMANDS.has(name)) return handler;
     return (...args) => {
+      if (this.commandFlush) return Promise.reject(plannedNodeDowntimeErrors('stopping', { command: name }));
       const response = handler(...args);
       this.responses.add(response);
       return response.finally(() => this.responses.delete(response));

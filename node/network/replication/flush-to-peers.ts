@@ -74,7 +74,9 @@ export async function waitUntilPeersHoldAllData(
   const wakeup = new WakeupSignal(clock);
   const releases = [ledger.onChange(() => wakeup.wake()), holders.onChange(() => wakeup.wake())];
   let reachable = 0;
-  let hasLostHolder = false;
+  // A long wait also allows for a holder that disconnected just before, and does not count as absent yet.
+  let hasLostHolder =
+    waitMs > RECONNECT_MS && holders.list().some((one) => one.serving && !isHolderReachable(one) && !one.absence);
   let hopefulAtMs = clock.monotonic();
   const canProgress = ({ changes }: { changes: number }) => {
     const obstacle = findFlushObstacle(completeDeps, changes);

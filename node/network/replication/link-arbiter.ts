@@ -6,7 +6,7 @@
 import { SMALL_BLOB_BYTES_MAX } from '../../../protocol/blobs/blob-index.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import { type CopyClass, compareCopies, isFirstCopy } from './copy-order.js';
+import { type CopyClass, compareCopies, isFirstCopy, isRepairCopy } from './copy-order.js';
 import type { TransferRateLimiter } from './holders.js';
 
 /** A small transfer that ends within this time waits for round trips, and leaves the link mostly free. */
@@ -23,7 +23,7 @@ const TURN_INTERVAL = { ms: 20_000, bytes: 10 * 2 ** 20, msMax: 120_000 };
 /** A turn at this multiple of the leader's speed shows that the link is not what slows the leader, and goes on. */
 const RENEWING_SPEED_FACTOR = 2;
 /** A departing node tries another holder if its leader needs longer than this, because a stop would not wait. */
-const HOPELESS_MS = 60_000;
+const HOPELESS_MS = 70_000;
 /** The share of the leaders' bytes that smaller files may use to pass them. */
 const PASSING_SHARE = 1 / 8;
 const PASSING_BYTES_MAX = 64 * 2 ** 20;
@@ -56,6 +56,8 @@ type Turn = LinkClaim & Progress;
 export class LinkArbiter {
   private readonly transfers = new Set<LinkTransfer>();
   private readonly turns = new Set<Turn>();
+  /** The holders that a departing node has tried, and found no faster than its leader's. */
+  private readonly triedPeers = new Set<string>();
   private leader: LinkTransfer | undefined;
   /** What the leaders have sent since the last turn, or since uploads took the lead. */
   private led: Progress = { since: 0, sentBytes: 0 };
@@ -149,7 +151,8 @@ export class LinkArbiter {
       .filter((queue) => waitedMs(queue) >= TURN_INTERVAL.ms && (!this.isStrict || this.isWorthTrying(queue, now)))
       .sort((a, b) => waitedMs(b) - waitedMs(a));
     if (longest === undefined) return;
-    const isEarned = now - this.led.since >= TURN_INTERVAL.ms && this.led.sentBytes >= TURN_INTERVAL.bytes;
+    const hasSentEnough = this.isStrict || this.led.sentBytes >= TURN_INTERVAL.bytes;
+    const isEarned = hasSentEnough && now - this.led.since >= TURN_INTERVAL.ms;
     if (!isEarned && Math.min(waitedMs(longest), now - this.lastTurnAt) < TURN_INTERVAL.msMax) return;
     const { peer, rank, sizeClass } = longest;
     this.turns.add({ peer, rank, sizeClass, since: now, sentBytes: 0 });
@@ -197,12 +200,14 @@ export class LinkArbiter {
     const isFaster = this.leader && speedOf(turn, now) > RENEWING_SPEED_FACTOR * speedOf(this.leader, now);
     if (isFaster) Object.assign(turn, { since: now, sentBytes: 0 });
     else this.turns.delete(turn);
+    if (!isFaster && isInUse && this.isStrict) this.triedPeers.add(turn.peer);
   }
 
-  /** Whether the leader's holder, rather than a bandwidth limit, is too slow, and the queue is for another one. */
-  private isWorthTrying({ peer }: LinkClaim, now: number): boolean {
+  /** Whether the leader's holder, rather than a bandwidth limit, is too slow, and the queue may take its files to another. */
+  private isWorthTrying({ peer, rank, sizeClass }: LinkClaim, now: number): boolean {
     const { leader } = this;
     if (leader === undefined || leader.isPaced || leader.peer === peer || now - leader.since < TURN.ms) return false;
+    if (isRepairCopy(rank) || sizeClass !== leader.sizeClass || this.triedPeers.has(peer)) return false;
     return (leader.bytes - leader.sentBytes) / speedOf(leader, now) > HOPELESS_MS;
   }
 

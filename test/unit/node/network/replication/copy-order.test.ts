@@ -197,7 +197,7 @@ describe('a node with a backlog', () => {
 
   it.each([false, true])('finds out that only its first holder is slow (stopping: %s)', async (isStopping) => {
     const { add, clock, ownLinks, replicator, costOf } = await createFixture();
-    ownLinks.set('repo', new ThroughputLimiter(clock, 0.3 * MB));
+    ownLinks.set('repo', new ThroughputLimiter(clock, (isStopping ? 0.1 : 0.3) * MB));
     replicator.allowance.isStopping = isStopping;
     await add('upload', 40 * MB);
     const begun = clock.monotonic();

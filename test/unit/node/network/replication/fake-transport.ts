@@ -21,6 +21,7 @@ export class FakeHolder {
   boot = 1;
   isUnregistered: boolean | undefined;
   lostAt: number | undefined;
+  absence: ReplicaHolder['absence'];
   /** Whether every call to this holder fails. */
   failing = false;
   /** If set, calls to this holder block until the promise resolves. */
@@ -37,8 +38,20 @@ export class FakeHolder {
   }
 
   get holder(): ReplicaHolder {
-    const { peer, domain, kind, freeBytes, serving, connected, boot, isUnregistered, lostAt } = this;
-    return { peer, domain, kind, capacityBytes: 1e12, freeBytes, serving, connected, boot, isUnregistered, lostAt };
+    const { peer, domain, kind, freeBytes, serving, connected, boot, isUnregistered, lostAt, absence } = this;
+    return {
+      peer,
+      domain,
+      kind,
+      capacityBytes: 1e12,
+      freeBytes,
+      serving,
+      connected,
+      boot,
+      isUnregistered,
+      lostAt,
+      absence,
+    };
   }
 }
 

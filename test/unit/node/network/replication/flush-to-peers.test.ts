@@ -104,7 +104,7 @@ it('a patient flush outlasts a moment in which replication is stuck, and a holde
 
 it.each([
   ['copying is paused', 0],
-  ['no holder was reachable', 0],
+  ['the only holder was already missing', 0],
   ['no holder accepts the files', 2000],
   ['the last holder stays away', 16_000],
 ])('a patient flush gives up when %s, within %d ms', async (when, limitMs) => {
@@ -113,9 +113,17 @@ it.each([
   state.left = { ...state.left, changes: 0 };
   state.isPaused = when === 'copying is paused';
   state.isStuck = when === 'no holder accepts the files';
-  repo.connected = when !== 'no holder was reachable';
+  repo.connected = when !== 'the only holder was already missing';
+  if (!repo.connected) repo.absence = 'missing';
   const left = leave();
   repo.connected &&= when !== 'the last holder stays away';
   expect(await advanceUntilSettled(clock, left)).toBe(false);
   expect(spent()).toBeLessThanOrEqual(limitMs);
+});
+
+it('a patient flush waits for a holder that disconnected just before it', async () => {
+  const { clock, holders, state, leave } = createFixture(PATIENT);
+  holders.of('repo').connected = false;
+  clock.after(10_000, () => Object.assign(state, { left: NOTHING }));
+  expect(await advanceUntilSettled(clock, leave())).toBe(true);
 });
