@@ -18,7 +18,7 @@ const REVIEW_INTERVAL_MS = 1000;
 const NAMED_MEMBERS_MAX = 3;
 
 export interface DepartureTrackerDeps {
-  registry: Pick<MemberNodeRegistry, 'get' | 'list' | 'recoverDeparture' | 'startedAtMs'>;
+  registry: Pick<MemberNodeRegistry, 'get' | 'list' | 'recoverDeparture' | 'forgetStop' | 'startedAtMs'>;
   members: NodeMembershipList;
   /** Keeps a receipt number from being issued again. */
   noteReceipt(receipt: number): void;
@@ -112,6 +112,7 @@ export class DepartureTracker implements LifecycleService {
   private async review(): Promise<void> {
     const { registry, clock } = this.deps;
     for (const { record } of registry.list()) {
+      if (record.stop && this.deps.isBeforeRestore(record.stop.at)) registry.forgetStop(record.peerId);
       if (record.state === 'drained' || this.departed.has(record.peerId)) await this.publish(record.peerId);
     }
     const isStarting = clock.monotonic() - registry.startedAtMs < this.options.startGraceMs;

@@ -346,6 +346,15 @@ export class MemberNodeRegistry {
     return { op: this.writer.op(entry.record), done, abandon };
   }
 
+  /** Forgets an orderly stop, after which the peer may have run again without this record showing it. */
+  forgetStop(peerId: string): void {
+    const entry = this.requireEntry(peerId);
+    entry.record = { ...entry.record, stop: undefined };
+    this.writer.persist(entry.record);
+    this.updatePresence(entry);
+    this.emit(entry);
+  }
+
   /** Marks a peer as drained on the evidence of its credential. After a crash, the departure is recovered again. */
   recoverDeparture(peerId: string, departure: MemberDeparture): void {
     const entry = this.requireEntry(peerId);

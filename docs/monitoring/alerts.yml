@@ -368,18 +368,33 @@ groups:
   - name: galaxy-network
     rules:
       - alert: GalaxyNodeDown
-        expr: galaxy_network_node_up == 0 unless galaxy_network_node_away_until_timestamp_seconds
+        expr: |
+          galaxy_network_node_up == 0
+          unless (galaxy_network_node_away_until_timestamp_seconds or galaxy_network_node_stopped_timestamp_seconds)
         for: 2m
         labels:
           severity: warning
         annotations:
           summary: "The node {{ $labels.node }} is down"
           description: >-
-            The coordinator cannot reach the node, which announced no absence or is overdue. Its users move to other
-            nodes, and its copies are replaced after the grace period.
+            The coordinator cannot reach the node, which reported no stop and announced no absence, or is overdue. Its
+            users move to other nodes, and its copies are replaced after the grace period.
           action: >-
             Run "galaxy-coordinator peers" for the reason, and contact the node's operator. Revoke the node if it will
             never return.
+
+      - alert: GalaxyNodeStopped
+        expr: galaxy_network_node_stopped_timestamp_seconds unless galaxy_network_node_away_until_timestamp_seconds
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The node {{ $labels.node }} was stopped and is not back"
+          description: >-
+            The node stopped in order, but announced no absence or is overdue. Its users move to other nodes, and its
+            copies are replaced after the grace period.
+          action: >-
+            Run "galaxy-coordinator peers" to see what only that node has, and ask its operator to start or drain it.
 
       - alert: GalaxyManyNodesDown
         expr: |

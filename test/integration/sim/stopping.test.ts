@@ -91,6 +91,36 @@ it('`stop` with time for one copy sends one whole copy', () =>
     await restore();
   }));
 
+it('`stop` admits no drain while it sends', () =>
+  play(async (scene) => {
+    const { world, home, resume, restore } = await setUp(scene, 8);
+    await resume();
+    const stopping = home.command('stop');
+    await world.pass(1000);
+    await expect(world.until(home.command('drain'))).rejects.toMatchObject({ code: 'away/stopping' });
+    await world.until(stopping.then(() => home.stop()));
+    await restore();
+  }));
+
+it('a restored coordinator does not show the stop in its backup, because the node may have crashed since', () =>
+  play(async (scene) => {
+    const { world, home, findRow, restore } = await setUp(scene, 1);
+    await world.until(home.terminate());
+    expect(findRow()?.stop).toBeDefined();
+    const backup = world.coordinator.backUp();
+    await scene.restart(home);
+    await world.pass(10_000);
+    // The members notice a folder that was put back only if it lacks a write.
+    await scene.user('bob', home);
+    await world.pass(20_000);
+    home.kill();
+    scene.putBack(world.coordinator, backup);
+    await scene.restart(world.coordinator);
+    await world.pass(30_000);
+    expect(findRow()?.stop).toBeUndefined();
+    await restore();
+  }));
+
 it('`stop` respects a pause, and names it', () =>
   play(async (scene) => {
     const { world, home, countCopies, restore } = await setUp(scene, 1);
