@@ -31,6 +31,7 @@ import {
 import { isWithinTimeWindow } from '../replication/hours.js';
 import { getConfirmedFailureDomains, type ReplicationLedger } from '../replication/ledger.js';
 import type { ReplicationBandwidthLimits } from '../replication/rate-limiter.js';
+import { withOwnDomain } from '../replication/released-defaults.js';
 import { type CheckedBlobSource, listCheckedBlobs } from './checked-blobs.js';
 import { CopyBacklog } from './copy-backlog.js';
 import { createCopyDemandLookup } from './copy-demand.js';
@@ -102,7 +103,7 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
   private readonly listings: BlobListings;
 
   constructor(deps: ReplicateAllDataDrainStepDeps, options: ReplicateAllDataDrainStepOptions) {
-    this.deps = withDefaults(deps, PLACEMENT_DEFAULTS);
+    this.deps = withDefaults(withOwnDomain(deps, options), PLACEMENT_DEFAULTS);
     this.options = withDefaults(options, OPTION_DEFAULTS);
     this.listings = completeBlobListings(deps.blobs);
     this.wakeup = new WakeupSignal(this.deps.clock);

@@ -3,6 +3,7 @@
  * awaited, because outcomes go to the new homes; all writers finish before the freeze; and the inventory is taken after
  * the freeze.
  */
+
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -14,6 +15,7 @@ import type { AccountLogSealControl } from '../homes/hand-over.js';
 import { type BlobTransferChannel, excludeOfflineHolders, type ReplicaHolderList } from '../replication/holders.js';
 import type { ReplicationLedger } from '../replication/ledger.js';
 import type { ReplicationBandwidthLimits } from '../replication/rate-limiter.js';
+import { withOwnDomain } from '../replication/released-defaults.js';
 import { AccountsDrainStep, type AccountsDrainStepDeps } from './accounts.js';
 import { NotifyCoordinatorDrainStep } from './announce.js';
 import { type ToolAndDataBundleDrainDeps, ToolAndDataBundleDrainStep } from './bundles.js';
@@ -97,7 +99,10 @@ const JOBS_MS = 60 * 60_000;
 const REQUIREMENTS_TIMEOUT_MS = 10_000;
 
 export function createDrainProcedure(deps: DrainProcedureDeps, options: DrainProcedureOptions): DrainProcedure {
-  const procedure = buildProcedure(withDefaults(deps, PROCEDURE_DEFAULTS), withDefaults(options, OPTION_DEFAULTS));
+  const procedure = buildProcedure(
+    withDefaults(withOwnDomain(deps, options), PROCEDURE_DEFAULTS),
+    withDefaults(options, OPTION_DEFAULTS),
+  );
   if (deps.bundles !== undefined) return procedure;
   // A program that predates bundles sees the steps of its release.
   return { ...procedure, steps: procedure.steps.filter(({ name }) => name !== 'bundles') };

@@ -22,6 +22,17 @@ export const OPTION_DEFAULTS = { limits: {} };
 
 export const UPLOADS_STEP_DEFAULTS = { references: { digestsLeft: 0 } };
 
+/** The uploads of 0.1.0 have one count, `inProgress`. */
+export function createUploadCountDefaults(uploads: object) {
+  return {
+    underWay: () => ({
+      get left() {
+        return Number(Reflect.get(uploads, 'inProgress'));
+      },
+    }),
+  };
+}
+
 export const JOBS_STEP_DEFAULTS = { uploads: { close: () => {} } };
 
 export const HANDOVER_DEFAULTS = { prepare: async () => true };

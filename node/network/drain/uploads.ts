@@ -9,7 +9,7 @@
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import type { AccountHandoverUploadHooks } from '../homes/hand-over.js';
-import { UPLOADS_STEP_DEFAULTS } from './released-defaults.js';
+import { createUploadCountDefaults, UPLOADS_STEP_DEFAULTS } from './released-defaults.js';
 import {
   getDrainStepDeadline,
   type NodeDrainStep,
@@ -64,7 +64,10 @@ export class AwaitUserUploadsDrainStep implements NodeDrainStep {
     deps: AwaitUserUploadsDrainStepDeps,
     private readonly options: { uploadsMs: number },
   ) {
-    this.deps = withDefaults(deps, UPLOADS_STEP_DEFAULTS);
+    this.deps = {
+      ...withDefaults(deps, UPLOADS_STEP_DEFAULTS),
+      uploads: withDefaults(deps.uploads, createUploadCountDefaults(deps.uploads)),
+    };
   }
 
   async begin(): Promise<void> {

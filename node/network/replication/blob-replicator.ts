@@ -31,7 +31,7 @@ import { chooseHolders } from './placement.js';
 import { createPlacementRound, type DueCopy, findDueCopy, type PlacementRound } from './placement-round.js';
 import { BlobPushScheduler } from './pushes.js';
 import { type ReplicationBandwidthLimits, ReplicationRateLimiter } from './rate-limiter.js';
-import { BLOB_REPLICATOR_DEFAULTS } from './released-defaults.js';
+import { BLOB_REPLICATOR_DEFAULTS, withOwnDomain } from './released-defaults.js';
 import { getBlobReplicationNeed } from './repair.js';
 
 export interface BlobReplicatorOptions extends ReplicationBandwidthLimits {
@@ -107,7 +107,7 @@ export class BlobReplicator implements LifecycleService {
     deps: BlobReplicatorDeps,
     private readonly options: BlobReplicatorOptions & { paused: boolean },
   ) {
-    this.deps = withDefaults(deps, BLOB_REPLICATOR_DEFAULTS);
+    this.deps = withDefaults(withOwnDomain(deps, options), BLOB_REPLICATOR_DEFAULTS);
     this.paused = options.paused;
     this.copies = options.copies;
     this.background = new BackgroundTasks({ log: this.deps.logger });

@@ -36,7 +36,7 @@ import type { ReplicationLedger } from './ledger.js';
 import { LogPartnerPacer } from './log-pacing.js';
 import { AccountLogReplicaPeerProgress } from './partner-progress.js';
 import { chooseHolders, chooseSameInstitutionHolders } from './placement.js';
-import { createLogReplicatorDefaults, LOG_LANE_DEFAULTS } from './released-defaults.js';
+import { createLogReplicatorDefaults, LOG_LANE_DEFAULTS, withOwnDomain } from './released-defaults.js';
 import { RollbackRecovery } from './rollback-recovery.js';
 import type { AccountLogReplicaPeer, LogReplicationProgressSource } from './second-holder.js';
 
@@ -123,7 +123,7 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
     deps: AccountLogReplicatorDeps,
     private readonly options: AccountLogReplicatorOptions,
   ) {
-    this.deps = withDefaults(deps, createLogReplicatorDefaults(deps.log));
+    this.deps = withDefaults(withOwnDomain(deps, options), createLogReplicatorDefaults(deps.log));
     this.background = new BackgroundTasks({ log: this.deps.logger });
     this.paused = options.paused;
     const { separate, leases } = this.deps;

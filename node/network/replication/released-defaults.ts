@@ -2,10 +2,19 @@
  * Neutral values for the dependencies that programs written against earlier releases omit. Each released export applies
  * them once, with `withDefaults`. A node's own wiring never uses them.
  */
+
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
+import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
+import type { ReplicaHolderList } from './holders.js';
 
 const ignoreListener = () => () => {};
+
+/** A program written against 0.1.0 names its institution in the option `domain`, and not in its list of holders. */
+export function withOwnDomain<Deps extends { holders: ReplicaHolderList }>(deps: Deps, options: object): Deps {
+  if (!('domain' in options) || typeof options.domain !== 'string' || deps.holders.domain !== undefined) return deps;
+  return { ...deps, holders: withDefaults(deps.holders, { domain: options.domain }) };
+}
 
 export const BLOB_REPLICATOR_DEFAULTS = {
   blobRules: {
@@ -53,6 +62,7 @@ export const LEDGER_DEFAULTS = { isRestored: () => false };
 export const DURABILITY_DEFAULTS = {
   placement: { hasLocalOnly: false, isLocalOnly: () => false },
   sharesFolder: () => false,
+  isForeignSafe: () => true,
   uploadsLeft: () => 0,
   missingFiles: () => ({ isLost: () => false, countLost: () => ({ objects: 0, bytes: 0 }) }),
   separateLocalOnly: <Status>(status: Status) => status,

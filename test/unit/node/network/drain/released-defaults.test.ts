@@ -1,4 +1,5 @@
 /** Uses the folder's released exports with only the arguments of earlier releases. Never add an argument here. */
+
 import { expect, it, onTestFinished } from 'vitest';
 import { AccountsDrainStep } from '../../../../../node/network/drain/accounts.js';
 import { createDrainCommandHandler } from '../../../../../node/network/drain/command.js';
@@ -19,6 +20,7 @@ import {
   DRAINING_NODE_ID,
   HOUR_MS,
 } from '../../../../fixtures/node/network/drain/fixture.js';
+import { ManualClock } from '../../../../support/manual-clock.js';
 import { omitGuards, pickReleased } from '../../../../support/omitted-guards.js';
 
 const { signal } = new AbortController();
@@ -151,4 +153,17 @@ it('lists each damaged blob once and in order, from a store that lists them apar
   for (const blob of ['e', 'c', 'b', 'a']) fixture.damaged.set(blob, 1);
   const items = await collectAsyncItems(listDrainInventory(deps));
   expect(items.map(({ id }) => id)).toEqual(['a', 'b', 'c', 'd', 'e']);
+});
+
+it('waits for the uploads that a program written against 0.1.0 counts in `inProgress`', async () => {
+  const clock = new ManualClock();
+  const uploads = { inProgress: 1 };
+  const step = new AwaitUserUploadsDrainStep({ uploads, jobs: { uploadsLeft: 0 }, clock } as never, {
+    uploadsMs: HOUR_MS,
+  });
+  clock.after(1000, () => Object.assign(uploads, { inProgress: 0 }));
+  const counts = new Set<number | undefined>();
+  const report = ({ objects }: { objects?: number }) => counts.add(objects);
+  await advanceUntilSettled(clock, step.run({ since: clock.now(), signal, report } as never));
+  expect([...counts]).toEqual([1, 0]);
 });

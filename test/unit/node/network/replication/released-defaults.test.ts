@@ -129,3 +129,17 @@ it("invalidates a restored holder's confirmations", async () => {
   holders.changed();
   await advanceClockUntil(clock, () => ledger.logConfirmation('writer', 'b') === undefined);
 });
+
+it("counts no copy in the institution that 0.1.0's option `domain` names", async () => {
+  const { clock, ledger, holders, lane } = await createFixture();
+  Object.assign(holders, { domain: undefined });
+  await ledger.track([{ blob: 'x', size: 1 }]);
+  await ledger.confirmBlobs('b', 'store of b', ['x']);
+  const options = { domain: 'b', copies: 1, maySendTo: null, pushDeadlineMs: 60_000, paused: false };
+  const omitted = omitGuards('blobRules', 'isAsked', 'fileWorth', 'speedTo');
+  await start(
+    new BlobReplicator({ ...omitted, blobs: new Set(['x']), ledger, holders, lane, clock, random, logger }, options),
+  );
+  await advanceClockUntil(clock, () => lane.sent.length > 0);
+  expect(lane.sent).toEqual([{ peer: 'repo', blobs: ['x'] }]);
+});
