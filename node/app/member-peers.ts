@@ -49,7 +49,7 @@ export interface PeerNetworkCallbacks {
   /** Programs written against 0.2.0 may omit it. */
   readonly placement: TransferDataPlacementRules;
   /** Programs written against 0.2.0 may omit it. */
-  readonly blobReplicator: { pace: BandwidthThrottle };
+  readonly blobReplicator: { pace: BandwidthThrottle; paceRefill: BandwidthThrottle };
   logPartners(): string[];
   followers?(): string[];
   onWelcome(welcome: RegistrationWelcome): Promise<void>;
@@ -92,6 +92,7 @@ export function createNodePeerNetwork(
       blobs,
       published: deps.domain.heldBundles,
       pacePublished: (bytes) => listener()?.blobReplicator?.pace(bytes),
+      paceRefill: (bytes) => listener()?.blobReplicator?.paceRefill(bytes),
       leases,
       originOf: (account) => core.origins.of(account),
       gate: deps.gate,

@@ -87,6 +87,8 @@ export interface NodePeerNetworkDeps {
   published?: ServableExternalBlobs | undefined;
   /** Programs written against 0.2.0 may omit it. */
   pacePublished: BandwidthThrottle;
+  /** Limits what the repository fetches. Programs written against 0.5.0 omit it. */
+  paceRefill: BandwidthThrottle | undefined;
   leases: HeldAccountLeases;
   /** Returns the node that created an account, according to the leases known to this node. */
   originOf: (account: string) => string | undefined;
@@ -493,6 +495,7 @@ export class NodePeerNetwork implements LifecycleService {
     await servePeerProtocols({
       published: this.deps.published,
       pacePublished: this.deps.pacePublished,
+      paceRefill: this.deps.paceRefill,
       placement,
       host,
       fastLane,

@@ -51,6 +51,8 @@ export interface PeerProtocolServersDeps {
   storeId: string;
   /** Serves the HTTP requests that arrive on a tunnel stream from the coordinator or a member. */
   acceptTunnel: (stream: P2pByteStream) => Promise<void>;
+  /** Limits what the repository fetches. Programs written against 0.5.0 omit it. */
+  paceRefill: BandwidthThrottle | undefined;
   /** Whether HTTP tunnels are accepted from members as well as from the coordinator. */
   takesDetours?: (() => boolean) | undefined;
   clock: Clock;
@@ -99,7 +101,8 @@ export async function servePeerProtocols(deps: PeerProtocolServersDeps): Promise
   };
   const whyNotGiven = async (peer: string, blob: string) => placement?.blobRules.whyNotGiven(blob, peer);
   const access = { ...rights.toBlobs(), whyNotGiven };
-  await serveBlobs({ host, fastLane, blobs, published, access, clock, log }, { storeId });
+  const paceTo = (peer: string) => (peer === deps.coordinator ? deps.paceRefill : undefined);
+  await serveBlobs({ host, fastLane, blobs, published, access, clock, log }, { storeId }, paceTo);
   const fastTunnels = createFastTunnels({ ...deps, random: deps.random ?? systemRandom });
   await fastTunnels.serve();
   await host.handle(LIBP2P_PROTOCOLS.http, LIBP2P_PROTOCOL_LIMITS.http, async (stream) => {

@@ -71,11 +71,18 @@ export interface BlobServerOptions {
   storeId: string;
 }
 
-export async function serveBlobs(deps: BlobServerDeps, options: BlobServerOptions): Promise<void> {
+/** Returns the bandwidth limit for what a peer fetches from the store, if it has one. */
+export type PeerThrottleLookup = (peer: string) => BandwidthThrottle | undefined;
+
+export async function serveBlobs(
+  deps: BlobServerDeps,
+  options: BlobServerOptions,
+  paceTo: PeerThrottleLookup = () => undefined,
+): Promise<void> {
   const quota = new PeerRateLimiter({ perMinute: LIBP2P_PROTOCOL_LIMITS.blob.callsPerMinuteMax });
   const handleStream = async (inner: P2pByteStream) => {
     const stream = new IdleTimeoutStream(inner, deps.clock, LIBP2P_PROTOCOL_LIMITS.blob.deadlineMs);
-    const session = new BlobSession(deps, options, stream);
+    const session = new BlobSession(deps, options, stream, paceTo(stream.remotePeer));
     await session.run(() => quota.take(stream.remotePeer, deps.clock.monotonic()));
   };
   await deps.host.handle(LIBP2P_PROTOCOLS.blob, LIBP2P_PROTOCOL_LIMITS.blob, handleStream);
@@ -94,6 +101,7 @@ class BlobSession {
     private readonly deps: BlobServerDeps,
     private readonly options: BlobServerOptions,
     private readonly stream: P2pByteStream,
+    private readonly pace: BandwidthThrottle | undefined,
   ) {
     this.reader = new FrameReader(stream);
     this.chunks = new VerifyingBlobChunkReader(deps.blobs);
@@ -162,7 +170,7 @@ class BlobSession {
       skipAbortedBlobs,
       chunks.reusing(this.stream),
       batchIntoPackets,
-      throttlePackets(files && published?.pace),
+      throttlePackets(files ? published?.pace : this.pace),
       toStreamSink(this.stream, { end: false }),
     );
   }

@@ -12,7 +12,7 @@ import type { BlobId, BlobStore } from '../../../protocol/blobs/blob.js';
 import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
 import type { DataPlacementPolicy } from '../../../protocol/placement/policy.js';
 import type { SignedDataPlacementRules } from '../../../protocol/placement/rules.js';
-import { type Clock, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
+import { type Clock, sleep, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
@@ -55,6 +55,8 @@ export interface ReplicationSendStats {
 const BLOBS_PER_ROUND = 1000;
 /** Enough to keep one holder busy. A full repository rejects them all, every minute. */
 const QUEUED_REFILLS_MAX = 1000;
+/** The pause before each piece that the repository fetches while first copies need the link. */
+const REFILL_YIELD_MS = 2000;
 /** Length of the blob finder's queue at which no more repairs are added, to leave capacity for other blobs. */
 const REPAIR_LOOKUPS_MAX = 5000;
 /** Delay before retrying after the ledger could not be read. */
@@ -193,6 +195,13 @@ export class BlobReplicator implements LifecycleService {
   /** Counts bytes that another service sends, such as bundle files, against the replication bandwidth limits. */
   pace(bytes: number): Promise<void> | undefined {
     return this.allowance.pacer(false)?.(bytes);
+  }
+
+  /** Limits what the repository fetches from this node as a repair, which gives way to first copies. */
+  async paceRefill(bytes: number): Promise<void> {
+    const { signal } = this.background;
+    if (this.pushes.isLedByFirstCopy) await sleep(this.deps.clock, REFILL_YIELD_MS, signal);
+    await this.allowance.pacer(true)?.(bytes, signal);
   }
 
   isPaused(): boolean {

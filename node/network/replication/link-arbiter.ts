@@ -73,6 +73,10 @@ export class LinkArbiter {
     },
   ) {}
 
+  get isLedByFirstCopy(): boolean {
+    return this.leader !== undefined && isFirstCopy(this.leader.rank);
+  }
+
   /** Returns how many bytes a new transfer may have: any number, none, or those with which it may pass the leader. */
   allowBytes(claim: LinkClaim): number {
     if (this.maySend(claim)) return Number.POSITIVE_INFINITY;
@@ -172,7 +176,7 @@ export class LinkArbiter {
   }
 
   private get isStrict(): boolean {
-    return this.leader !== undefined && isFirstCopy(this.leader.rank) && this.deps.isDeparting();
+    return this.isLedByFirstCopy && this.deps.isDeparting();
   }
 
   private isPressing({ rank }: LinkClaim): boolean {

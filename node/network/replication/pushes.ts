@@ -120,6 +120,10 @@ export class BlobPushScheduler {
     return this.placed.size;
   }
 
+  get isLedByFirstCopy(): boolean {
+    return this.arbiter.isLedByFirstCopy;
+  }
+
   peersOf(blob: BlobId): string[] {
     return [...(this.placed.get(blob)?.ranks.keys() ?? [])];
   }

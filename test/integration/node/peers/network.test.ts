@@ -94,6 +94,7 @@ async function startMember(
   };
   const network = await NodePeerNetwork.create(
     {
+      paceRefill: undefined,
       ...omitGuards('placement', 'pacePublished', 'onErasures'),
       key,
       store,

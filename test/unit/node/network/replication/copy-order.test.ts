@@ -317,6 +317,20 @@ describe('a safe file that the repository lacks', () => {
     expect([arrivals.has('safe upload at repo'), replicator.hasFilesFor('repo')]).toEqual([true, false]);
   });
 
+  it('is fetched from a node at the rate of repairs, and more slowly while that sends a first copy', async () => {
+    const { add, pass, replicator } = await createFixture({ repairBytesPerSecond: MB / 2 });
+    let fetchedBytes = 0;
+    const fetch = async () => {
+      for (; fetchedBytes < 100 * MB; fetchedBytes += PACKET_BYTES) await replicator.paceRefill(PACKET_BYTES);
+    };
+    fetch().catch(() => {});
+    await pass(10_000);
+    expect(fetchedBytes / MB).toBeCloseTo(5, 0);
+    await add('upload', 50 * MB);
+    await pass(10_000);
+    expect(fetchedBytes / MB).toBeLessThan(6.5);
+  });
+
   it('is offered again after a rejection, which keeps no new file from the repository', async () => {
     const { add, pass, state, costOf } = await createSafeFile();
     state.refusesRefills = true;
