@@ -292,7 +292,9 @@ export function createBlobDeletionAndScrub(
     'deletion',
     new BlobGarbageCollector(
       {
-        blobs: { list: () => repository.blobs.list(), remove: (...which) => repository.blobs.remove(...which) },
+        get blobs() {
+          return repository.blobs;
+        },
         judges,
         clock,
         log,

@@ -172,6 +172,8 @@ export interface BlobStore extends LifecycleService {
    * a bucket.
    */
   wasDamaged?(ids: Iterable<BlobId>, ranMs: number, signal?: AbortSignal): Promise<boolean>;
+  /** Deletes what abandoned transfers have left, such as the start of a file that was purged meanwhile. Never rejects. */
+  removeStalePartials?(now: number): Promise<void>;
   /** Quarantines a damaged blob, so that it is no longer served and can be fetched again. */
   quarantine(id: BlobId, reason: string): Promise<void>;
   /** Re-verifies a damaged blob's file, and serves the blob again if the file is intact. */

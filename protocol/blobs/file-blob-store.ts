@@ -39,7 +39,7 @@ import { BlobIntegrityChecker } from './integrity.js';
 import { parseManifest } from './manifest.js';
 import type { PendingDeletions } from './pending-deletions.js';
 import { BlobQuarantine } from './quarantine.js';
-import { readFully, restoreBlobIfIntact } from './recover.js';
+import { PARTIAL_AGE_MAX_MS, readFully, restoreBlobIfIntact } from './recover.js';
 import { SharedFolderBlobImporter } from './shared-folder-importer.js';
 import type { SmallFileIo } from './small-files.js';
 import { StorageFolders } from './storage-folders.js';
@@ -216,6 +216,12 @@ export class FileBlobStore implements BlobStore {
   remove(id: BlobId, canDelete: (kept: BlobRefWithLastKeptTime) => Promise<boolean>): Promise<boolean> {
     if (this.stopped) return Promise.resolve(false);
     return this.track(this.deps.keeping.remove(id, canDelete, (size) => this.deleteFile(id, size)));
+  }
+
+  async removeStalePartials(now: number): Promise<void> {
+    await this.track(this.incoming.removeIdle(now - PARTIAL_AGE_MAX_MS)).catch((error: unknown) => {
+      this.deps.log.warn({ err: error }, 'failed to delete abandoned partial blobs; the next sweep will retry');
+    });
   }
 
   async removeRemnants(id: BlobId): Promise<boolean> {

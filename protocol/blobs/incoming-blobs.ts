@@ -1,5 +1,7 @@
 /** Opens the partial blobs that receive files from peers: one for each blob, in a folder that has space for it. */
+
 import { rm } from 'node:fs/promises';
+import { basename } from 'node:path';
 import { isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { Semaphore } from '../runtime/waiting/semaphore.js';
@@ -104,6 +106,19 @@ export class IncomingBlobs {
     }
   }
 
+  /** Deletes the partial blobs that have not changed since the given time. */
+  async removeIdle(changedBefore: number): Promise<void> {
+    for (const folder of this.deps.folders.all.filter(({ takesFiles }) => takesFiles)) {
+      for (const file of await folder.guard(listIdlePartials(folder.root, (id) => this.has(id), changedBefore))) {
+        const id = basename(file, '.data');
+        if (this.has(id)) continue;
+        // The blob is busy meanwhile, so that no transfer resumes into a deleted file.
+        this.partials.set(id, undefined);
+        await folder.guard(removePartial(file)).finally(() => this.partials.delete(id));
+      }
+    }
+  }
+
   /** Returns the folder in which an earlier attempt can resume, or else the best one for a new file. */
   private async chooseForPartial(id: BlobId, manifest: BlobManifest): Promise<StorageFolder> {
     const { folders } = this.deps;
@@ -149,11 +164,15 @@ export class IncomingBlobs {
     } catch (error) {
       if (!isDomainError(error, 'blobs/no-space')) throw error;
       for (const file of await listIdlePartials(root, (id) => this.partials.has(id))) {
-        await rm(file, { force: true });
-        await rm(file.replace(/\.data$/, '.chunks'), { force: true });
+        await removePartial(file);
         if ((kind === 'own' ? space.room() : space.roomForCopies()) >= bytes) break;
       }
       return space.reserve(bytes, kind);
     }
   }
+}
+
+async function removePartial(file: string): Promise<void> {
+  await rm(file, { force: true });
+  await rm(file.replace(/\.data$/, '.chunks'), { force: true });
 }

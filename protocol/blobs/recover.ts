@@ -23,7 +23,7 @@ import { MISSING_FILE_REASON } from './folder-set.js';
 import { computeBlobId, encodeBlobManifest, hashSmallBlob, isBlobId } from './manifest.js';
 
 /** Age after which an abandoned partial fetch is deleted. */
-const PARTIAL_AGE_MAX_MS = 7 * 24 * 3_600_000;
+export const PARTIAL_AGE_MAX_MS = 7 * 24 * 3_600_000;
 
 export interface BlobStoreCrashRecoveryDeps {
   /** The bucket, if any. Blobs without a local file are then assumed to be in the bucket. */
@@ -54,13 +54,17 @@ export async function cleanWorkFolders(deps: CleaningDeps, folder: string): Prom
 }
 
 /** Lists the data files of the partial fetches in a folder that are not in use, oldest first. */
-export async function listIdlePartials(root: string, isInUse: (id: BlobId) => boolean): Promise<string[]> {
+export async function listIdlePartials(
+  root: string,
+  isInUse: (id: BlobId) => boolean,
+  changedBefore = Number.POSITIVE_INFINITY,
+): Promise<string[]> {
   const folder = join(root, 'partial');
   const idle: { file: string; mtimeMs: number }[] = [];
   for (const name of await readdir(folder)) {
     if (!name.endsWith('.data') || isInUse(name.slice(0, -'.data'.length))) continue;
     const { mtimeMs } = await stat(join(folder, name));
-    idle.push({ file: join(folder, name), mtimeMs });
+    if (mtimeMs < changedBefore) idle.push({ file: join(folder, name), mtimeMs });
   }
   return idle.sort((a, b) => a.mtimeMs - b.mtimeMs).map(({ file }) => file);
 }

@@ -59,7 +59,7 @@ export interface BlobGarbageCollectionStatus {
 }
 
 export interface BlobGarbageCollectorDeps {
-  blobs: Pick<BlobStore, 'list' | 'remove'>;
+  blobs: Pick<BlobStore, 'list' | 'remove' | 'removeStalePartials'>;
   judges: BlobDeletionPolicy;
   /** Programs written against 0.4.0 omit it. */
   residue: Pick<StoreResidueRemover, 'noteDeletion' | 'removeIfDue'> | undefined;
@@ -143,6 +143,7 @@ export class BlobGarbageCollector implements LifecycleService {
         }
         await yieldToEventLoop();
       }
+      await blobs.removeStalePartials?.(clock.now());
       found.heldUp.by = [...by].map(([name, amount]) => ({ name, ...amount })).sort((a, b) => b.bytes - a.bytes);
       signal.throwIfAborted();
       // A backup or a full disk can prevent this, which is no reason to judge all blobs again soon.

@@ -2,7 +2,7 @@ import { chmod, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { queryHeldBlobs } from '../../../../protocol/blobs/held.js';
-import { encodeBlobManifest } from '../../../../protocol/blobs/manifest.js';
+import { encodeBlobManifest, manifestToBytes } from '../../../../protocol/blobs/manifest.js';
 import { IdlePushStreams, PUSH_STREAM_REUSE_MS } from '../../../../protocol/blobs/push-streams.js';
 import { blake3 } from '../../../../protocol/runtime/blake3.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
@@ -43,6 +43,20 @@ const listed = async (node: TransferNode) => {
 const storeAtHome = async (bytes: Uint8Array) => (await putTestBlob(home.blobs, bytes, MiB)).blob;
 
 describe('a push', () => {
+  it.each([
+    [6, [1]],
+    [8, [0, 1]],
+  ])('that was abandoned %i days ago lacks the chunks %j after a sweep', async (days, missing) => {
+    const bytes = generateTestBytes(2 * MiB);
+    const id = await storeAtHome(bytes);
+    const manifest = manifestToBytes(await home.blobs.manifest(id));
+    const partial = await holder.blobs.partial(id, manifest);
+    await partial.write(0, [bytes.subarray(0, MiB)]);
+    await partial.release();
+    await holder.blobs.removeStalePartials?.(Date.now() + days * 86_400_000);
+    expect([...(await holder.blobs.partial(id, manifest)).missing()]).toEqual(missing);
+  });
+
   it('that refills the repository leaves the last twentieth of its space to other copies', async () => {
     await net.node('repository', 1_000_000);
     const ids = [await storeAtHome(generateTestBytes(900_000)), await storeAtHome(generateTestBytes(70_000))];
