@@ -1,8 +1,10 @@
 /** The checks of `galaxy-coordinator doctor`. Information about the nodes comes from the running coordinator. */
+
 import type { Coordinator, CoordinatorStatus } from '../../coordinator/coordinator.js';
 import type { GeoDatabaseStatus } from '../../coordinator/members/default-geo.js';
 import { findNodesUnusableByBrowsers } from '../../coordinator/members/redirects.js';
 import type { CoordinatorOptions } from '../../coordinator/options.js';
+import { describeCompleteness } from '../../coordinator/repository/completeness.js';
 import type { StandbyStatus } from '../../coordinator/standby/status.js';
 import { formatStandbyStatus, getStandbyWarnings } from '../../coordinator/standby/status.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
@@ -65,8 +67,7 @@ export async function createCoordinatorDoctorChecks(
     key: () => checkIdentityKey(folder),
     'backup encryption': () => checkBackupEncryption(folder),
     'backup damage': () => checkBackupDamage(folder.path),
-    repository: () =>
-      status && (problem ? createDoctorFailure(problem, remedy) : createDoctorOkResult('The repository accepts data.')),
+    repository: () => status && (problem ? createDoctorFailure(problem, remedy) : assessCompleteness(status)),
     nodes: () =>
       isRunning
         ? members && assessNodes(members)
@@ -129,5 +130,14 @@ function assessGeolocation({ state, problem }: GeoDatabaseStatus): DoctorCheckRe
     return createDoctorUnknownResult('The location database is being fetched.', 'Run this command again in a minute.');
   return createDoctorOkResult(
     'The location database is not installed yet. It is downloaded when the first public address has to be located.',
+  );
+}
+
+function assessCompleteness({ completeness }: Pick<CoordinatorStatus, 'completeness'>) {
+  if (!completeness?.lacksSpace && !completeness?.unavailableFiles)
+    return createDoctorOkResult('The repository accepts data.');
+  return createDoctorWarning(
+    `Missing from the repository: ${describeCompleteness(completeness)}.`,
+    'Its backups lack these files too. Back up again once `galaxy-coordinator status` says that nothing is missing.',
   );
 }

@@ -62,7 +62,8 @@ export function describeCompleteness(completeness: RepositoryCompleteness): stri
   const { isComplete, missing, known, unavailableFiles, unreported, lacksSpace } = completeness;
   if (isComplete) return 'nothing';
   if (missing?.files === 0) return 'only the changes of the last seconds';
-  const amount = `${pluralise(known.files, 'file')}, ${formatBytes(known.bytes)}`;
+  // The size of a new gap is read a moment later.
+  const amount = pluralise(known.files, 'file') + (known.bytes > 0 ? `, ${formatBytes(known.bytes)}` : '');
   const parts = [missing === null ? describeUnknown(unreported) : amount];
   if (missing === null && known.files > 0) parts.push(`at least ${amount}`);
   if (unavailableFiles > 0) parts.push(`no reachable node has ${unavailableFiles} of them, so start any offline nodes`);

@@ -128,7 +128,8 @@ export class RepositoryGapFiller implements LifecycleService {
   private async chooseGaps(sources: string, awaited: ReadonlySet<string>): Promise<RepositoryGap[]> {
     const now = this.deps.clock.monotonic();
     const gaps = [...this.deps.gapIndex.list()];
-    this.unavailableFiles = gaps.filter((gap) => this.attempts.get(gap)?.isUnavailable).length;
+    const attempts = gaps.map((gap) => this.attempts.get(gap));
+    this.unavailableFiles = attempts.filter((attempt) => attempt?.isUnavailable && attempt.sources === sources).length;
     const awaitedAccounts = new Set<string>();
     const slices = new EventLoopYielder('choosing missing files');
     for (const account of new Set(gaps.flatMap(({ accounts }) => accounts))) {

@@ -461,6 +461,19 @@ groups:
             Run "galaxy-coordinator status" for the reason. Add space, raise repository.capacityBytes, or check the
             bucket.
 
+      - alert: GalaxyRepositoryIncomplete
+        expr: galaxy_repository_backlog_files > 0 or galaxy_repository_unreported_nodes > 0
+        for: 24h
+        labels:
+          severity: warning
+        annotations:
+          summary: "The repository has not been complete for a day"
+          description: >-
+            The repository lacks files, or a node has not reported its changes. Backups of the coordinator lack that
+            data too.
+          action: >-
+            Run "galaxy-coordinator status", which gives the amount, and says whether space or a node is missing.
+
       - alert: GalaxyRepositoryLacksFiles
         expr: galaxy_repository_unavailable_files > 0
         for: 1h

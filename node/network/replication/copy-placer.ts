@@ -4,7 +4,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { UnderReplicatedBlob } from './backlog.js';
 import { type CopyKind, chooseFirstTarget, type FileWorth, isFirstCopy, listRanks, rankCopy } from './copy-order.js';
-import { isHolderReachable, type ReplicaHolder, type ReplicaHolderList } from './holders.js';
+import { findHolder, isHolderReachable, type ReplicaHolder, type ReplicaHolderList } from './holders.js';
 import { chooseHolders, type ReplicaPlacementRequest } from './placement.js';
 import type { DueCopy } from './placement-round.js';
 import type { BlobPushScheduler } from './pushes.js';
@@ -27,7 +27,7 @@ export type AppraisedCopy = DueCopy<UnderReplicatedBlob> & { worth: FileWorth };
 
 export interface CopyPlacerDeps {
   pushes: BlobPushScheduler;
-  holders: Pick<ReplicaHolderList, 'domain'>;
+  holders: ReplicaHolderList;
   speedTo: (peer: string) => number | undefined;
   clock: Clock;
   logger: Logger;
@@ -147,7 +147,11 @@ export class CopyPlacer {
   refuse(peer: string, blob: BlobId, reason: string, isRefill: boolean): void {
     const rejections = isRefill ? this.rejected.refills : this.rejected.copies;
     // The coordinator's status explains a rejected refill to the one who can help.
-    if (!isRefill && !rejections.hasAny(peer)) this.deps.logger.warn({ peer, blob, reason }, 'a holder rejected blobs');
+    if (!isRefill && !rejections.hasAny(peer))
+      this.deps.logger.warn(
+        { peer, holder: findHolder(this.deps.holders, peer)?.domain, blob, reason },
+        'a holder rejected blobs',
+      );
     rejections.add(peer, blob, reason);
     this.offerAgain(PARKED_MS);
   }

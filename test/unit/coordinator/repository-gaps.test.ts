@@ -189,6 +189,17 @@ describe('the repository', () => {
     expect(fixture.state.spareBytes).toBe(1e9);
   });
 
+  it('says that no node has a file only until its home is back', async () => {
+    const { peers, held, missing, pass } = await createFixture();
+    held.clear();
+    peers.Uppsala.presence = 'dead';
+    await pass();
+    expect(missing()).toContain('no reachable node has 1');
+    peers.Uppsala.presence = 'alive';
+    await pass();
+    expect(missing()).toBe('1 file, 1.0 kB');
+  });
+
   it('deletes a file whose account was erased during the fetch', async () => {
     const { state, stored, report, pass } = await createFixture();
     state.onFetch = () => {
