@@ -92,6 +92,7 @@ function createHomeServices(
       busy: live.isDefault('replication.busyBytesPerSecond'),
     })),
     countWaiting: () => countUnreplicatedWork({ onlyHere, jobs, uploads }),
+    countLocalOnly: () => deps.replication.shownStatus().localOnly,
     reportStop: (waiting, signal) => handover.stopped(core.info.boot, waiting, signal),
     clock,
     logger,

@@ -64,6 +64,7 @@ export function createStatusReports(
       drainState: () => drain.state,
     },
     () => replication.shownStatus().lost?.objects ?? 0,
+    () => replication.shownStatus().localOnly,
   );
   const overview = new NodeAdminOverviewService({
     report: () => status.report({ admin: true }),

@@ -61,8 +61,7 @@ export function formatTemporaryShutdownResult({
   moved,
   stayed,
   runs,
-  waiting,
-  cause,
+  ...remainder
 }: TemporaryShutdownResult & StopRemainder): string[] {
   const lines: string[] = [];
   if (moved > 0) lines.push(`Moved ${pluralise(moved, 'active user')} to other nodes.`);
@@ -71,7 +70,7 @@ export function formatTemporaryShutdownResult({
       `Could not move ${pluralise(stayed, 'active account')} yet. The network will look for another home node.`,
     );
   if (runs.elsewhere + runs.here > 0) lines.push(describeRunningJobs(runs.elsewhere + runs.here));
-  const left = formatStopRemainder({ waiting, cause });
+  const left = formatStopRemainder(remainder);
   lines.push(
     ...(left.length > 0 ? left : ['All data on this node has a copy elsewhere in the network.']),
     until === undefined
@@ -85,16 +84,25 @@ const CAUSE_TEXTS: Record<NonNullable<StopRemainder['cause']>, string> = {
   paused: 'Replication is paused. To send this data, start the node and run `galaxy-node away`.',
   unreachable: 'No holder could be reached. To send this data, start the node once the network is reachable.',
   rejected: 'No holder accepts this data. Check the free space of the holders, and the placement rules.',
-  timeout: 'The time ran out. To send the rest, start the node and wait until `galaxy-node can-stop` says yes.',
+  timeout: 'The time ran out. To send the rest, start the node and follow its progress with `galaxy-node can-stop`.',
 };
 
 /** Says what a stop leaves only on this node, and why. Returns no line if nothing remains. */
-export function formatStopRemainder({ waiting, cause }: StopRemainder): string[] {
+export function formatStopRemainder({ waiting, cause, localOnly }: StopRemainder): string[] {
   const left = describeUnreplicatedWork(waiting);
   if (left === '') return [];
+  const isAllLocal = localOnly && waiting.objects <= localOnly.blobs && waiting.changes <= localOnly.accounts;
   return [
     `Stored only on this node until it is back: ${left}. Keep the data folder.`,
-    ...(cause ? [CAUSE_TEXTS[cause]] : []),
+    ...describeLocalOnly(localOnly),
+    ...(cause && !isAllLocal ? [CAUSE_TEXTS[cause]] : []),
+  ];
+}
+
+function describeLocalOnly(localOnly: StopRemainder['localOnly']): string[] {
+  if (localOnly?.nodes !== 1) return [];
+  return [
+    `The data of local-only accounts (${pluralise(localOnly.blobs, 'file')}, ${formatBytes(localOnly.bytes)}) is counted too. It can get no copy until this institution has a second node.`,
   ];
 }
 
@@ -124,7 +132,11 @@ export interface SafeToStopReport extends Record<string, unknown> {
   text: string[];
 }
 
-export function createCanStopCommand(deps: CanStopCommandDeps, countLostFiles = () => 0): ControlCommandHandler {
+export function createCanStopCommand(
+  deps: CanStopCommandDeps,
+  countLostFiles = () => 0,
+  countLocalOnly = (): StopRemainder['localOnly'] => undefined,
+): ControlCommandHandler {
   return async (_args, _progress, signal): Promise<SafeToStopReport> => {
     const { queued, running } = deps.jobs.counts();
     // The plan comes first, because it waits for the checks of holders that have lost files.
@@ -146,7 +158,11 @@ export function createCanStopCommand(deps: CanStopCommandDeps, countLostFiles = 
     return {
       ...report,
       ...rest,
-      text: [...canStopText(report, plan, countLostFiles()), ...(await describeUploadOwners(deps))],
+      text: [
+        ...canStopText(report, plan, countLostFiles()),
+        ...describeLocalOnly(countLocalOnly()),
+        ...(await describeUploadOwners(deps)),
+      ],
     };
   };
 }

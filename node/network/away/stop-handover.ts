@@ -12,6 +12,7 @@ import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import type { BlobReplicator } from '../replication/blob-replicator.js';
 import type { FlushObstacle } from '../replication/flush-to-peers.js';
 import type { DefaultLimits } from '../replication/rate-limiter.js';
+import type { ReplicationStatus } from '../replication/replication.js';
 import type { FlushOptions, Replicators } from '../replication/replicators.js';
 import type { UnreplicatedWorkCounts } from './absence.js';
 
@@ -26,6 +27,8 @@ export interface StopRemainder {
   waiting: UnreplicatedWorkCounts;
   /** Why changes or files remain, if any do. */
   cause?: FlushObstacle | 'timeout' | undefined;
+  /** The local-only part of that data, if this node is its institution's only one. */
+  localOnly?: ReplicationStatus['localOnly'];
 }
 
 export interface StopHandoverDeps {
@@ -33,6 +36,7 @@ export interface StopHandoverDeps {
   replicators: Pick<Replicators, 'flush' | 'findObstacle'>;
   defaultLimits: DefaultLimits;
   countWaiting: () => UnreplicatedWorkCounts;
+  countLocalOnly: () => ReplicationStatus['localOnly'];
   reportStop: (waiting: UnreplicatedWorkCounts, signal: AbortSignal) => Promise<void>;
   clock: Clock;
   logger: Logger;
@@ -65,7 +69,9 @@ export class StopHandover {
   remainder(): StopRemainder {
     const waiting = this.deps.countWaiting();
     if (waiting.changes + waiting.objects === 0) return { waiting };
-    return { waiting, cause: this.deps.replicators.findObstacle() ?? 'timeout' };
+    const cause = this.deps.replicators.findObstacle() ?? 'timeout';
+    const localOnly = this.deps.countLocalOnly();
+    return localOnly?.nodes === 1 ? { waiting, cause, localOnly } : { waiting, cause };
   }
 
   async finish(): Promise<void> {

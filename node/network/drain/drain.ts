@@ -273,6 +273,7 @@ export class NodeDrainService implements LifecycleService {
     this.deps.receipts.retire();
     if (record.phase === 'drained') {
       await this.deps.onReturn();
+      this.deps.logger.info({}, 'this drained node is a member again; its receipt is no longer valid');
       await this.journal.clear();
     } else this.current = 'draining';
   }

@@ -65,7 +65,9 @@ export class Replicators {
   private flushDeps(onlyChanges: boolean): WaitUntilPeersHoldAllDataDeps {
     const { replication, blobReplicator, separate, ledger, holders, clock, logger } = this.deps;
     return {
-      replication: { onlyHere: () => ({ ...replication.onlyHere(), ...(onlyChanges ? { objects: 0 } : {}) }) },
+      replication: {
+        onlyHere: () => ({ ...replication.onlyHere(), ...(onlyChanges ? { objects: 0, bytes: 0 } : {}) }),
+      },
       isPaused: () => this.isPaused(),
       isStuck: () => blobReplicator.isStuck(),
       unplaceable: () => separate.unplaceable(createServingFailureDomainLookup(holders)),
