@@ -26,6 +26,7 @@ export class DataLossInjector {
   /** Restored or cloned nodes, which the coordinator may legitimately reject for an outdated data folder. */
   private readonly possiblyStale = new Set<NodeMachine>();
   private readonly destroyed: NodeMachine[] = [];
+  private readonly unrevoked = new Set<NodeMachine>();
 
   constructor(
     private readonly world: SimCluster,
@@ -58,6 +59,7 @@ export class DataLossInjector {
       const backup = this.backups.get(node);
       if (backup === undefined || this.chance.is(0.3) || !wasMember(backup)) {
         this.destroyed.push(node);
+        this.unrevoked.add(node);
         operator.replace(node);
         return;
       }
@@ -145,16 +147,23 @@ export class DataLossInjector {
    * deletions.
    */
   async revokeBurnt(): Promise<void> {
+    for (const node of this.destroyed.splice(0).filter(() => this.chance.is(0.8))) await this.revoke(node);
+  }
+
+  /** Revokes the others too. Until then, the repository cannot know whether they have files for it. */
+  async revokeOverlooked(): Promise<void> {
+    for (const node of this.unrevoked) await this.revoke(node);
+  }
+
+  private async revoke(node: NodeMachine): Promise<void> {
     const { coordinator, trace } = this.world;
-    for (const { name, key } of this.destroyed.splice(0).filter(() => this.chance.is(0.8))) {
-      const revoked = coordinator.ask(() => coordinator.running.revoke(key.peerId, 'it has burnt down'));
-      await revoked.then(
-        () => trace.step(`${name} is revoked`),
-        (error: unknown) => {
-          // A rebuilt coordinator may not know the node.
-          if (!isDomainError(error)) throw error;
-        },
-      );
+    try {
+      await coordinator.ask(() => coordinator.running.revoke(node.key.peerId, 'it has burnt down'));
+      this.unrevoked.delete(node);
+      trace.step(`${node.name} is revoked`);
+    } catch (error) {
+      // A rebuilt coordinator may not know the node.
+      if (!isDomainError(error)) throw error;
     }
   }
 

@@ -117,6 +117,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
       await runRound(world, community, faults, time.now + (options.roundMs ?? ROUND_MS));
       await settleAndCheck(world, community, faults, offUntil);
     }
+    await world.until(faults.losses.revokeOverlooked());
     await checkRepositoryComplete(world);
     const [first] = watch.findings;
     if (first !== undefined) throw watch.broken ?? new InvariantViolation(...first);
