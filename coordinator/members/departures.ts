@@ -67,7 +67,7 @@ export class DepartureTracker implements LifecycleService {
 
   /** Durably updates the departure in a member's credential, after its receipt or registration. */
   async publish(peer: string): Promise<void> {
-    const { members, signer } = this.deps;
+    const { members, signer, log } = this.deps;
     const credential = members.get(peer)?.credential;
     const decision = this.decide(peer);
     if (credential === undefined || decision.action !== 'sign') return;
@@ -76,6 +76,11 @@ export class DepartureTracker implements LifecycleService {
     const { token } = issueMemberCredential(signer, { ...credential, departure }, credential.issuedAt + 1);
     const { refused } = await members.merge([token]);
     if (refused[0] !== undefined) throw refused[0];
+    if ((this.announcedBoots.get(peer) ?? 0) > departure.boot && departure.isVoid)
+      log.warn(
+        { peer, name: credential.name, receipt: departure.receipt },
+        'a receipt is void, because members saw a later start of the node or of a copy of its folder; drain it again, or revoke it if it is gone',
+      );
   }
 
   /** Takes the announcements of resumed nodes from the heartbeat of a member whose member list has been merged. */

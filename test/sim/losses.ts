@@ -25,6 +25,7 @@ export class DataLossInjector {
   private readonly backups = new Map<SimMachine, SimMachineBackup>();
   /** Restored or cloned nodes, which the coordinator may legitimately reject for an outdated data folder. */
   private readonly possiblyStale = new Set<NodeMachine>();
+  private readonly cloned = new Set<NodeMachine>();
   private readonly destroyed: NodeMachine[] = [];
   private readonly unrevoked = new Set<NodeMachine>();
 
@@ -99,6 +100,7 @@ export class DataLossInjector {
     // Count the clone as a lost disk, because peers may mistake it for the original.
     const at = world.watch.lost.push(copy) - 1;
     this.possiblyStale.add(node);
+    this.cloned.add(node);
     const throwAway = (why: string) => {
       if (!copy.isRunning) return;
       copy.kill();
@@ -191,6 +193,8 @@ export class DataLossInjector {
     if (problem === undefined && node === this.draining) {
       world.watch.drained(node);
       world.trace.step(`${node.name} has its receipt, and its disk is wiped`);
+      // The clone's start cannot be told from a resumption, so the node may still count as a member (decision 135).
+      if (this.cloned.has(node)) this.unrevoked.add(node);
       this.draining = undefined;
       operator.replace(node);
     } else if (

@@ -140,6 +140,26 @@ describe.each(['a backup', 'its key'])('a coordinator recovered from %s', (sourc
 });
 
 it(
+  'a drained node of whose folder a copy has run counts as a member until it is revoked',
+  withStage(async ({ scene, world, uppsala, listUnreported, start }) => {
+    const copy = world.copyOf(uppsala);
+    world.coordinator.kill();
+    await start(copy);
+    copy.kill();
+    await start(world.coordinator);
+    uppsala.onEnd = () => {};
+    await world.until(uppsala.command('drain'));
+    uppsala.kill();
+    await world.pass(SETTLE_MS);
+    expect(world.trace.lastWords('coordinator').join()).toContain('or revoke it if it is gone');
+    await start(world.coordinator);
+    await scene.until('deletion waits only for Uppsala', () => listUnreported().join() === 'Uppsala');
+    await scene.revoke(uppsala);
+    expect(listUnreported()).toEqual([]);
+  }),
+);
+
+it(
   'a backup of a drained node allows no deletion until the member lists show that it has resumed',
   withStage(async ({ scene, world, uppsala, drain, start, recover, getPeer, listUnreported }) => {
     withholdAnnouncements();
