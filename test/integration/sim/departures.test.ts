@@ -37,6 +37,14 @@ function createStage(scene: SimScenarioDriver) {
         .list()
         .flatMap(({ name, until }) => (until === undefined ? [name] : []))
         .sort(),
+    /** Runs a copy of Uppsala's folder, which only the members see. */
+    async runClone() {
+      const copy = world.copyOf(uppsala);
+      world.coordinator.kill();
+      await start(copy);
+      copy.kill();
+      await start(world.coordinator);
+    },
     async drain() {
       uppsala.onEnd = () => {};
       await world.until(uppsala.command('drain'));
@@ -140,13 +148,9 @@ describe.each(['a backup', 'its key'])('a coordinator recovered from %s', (sourc
 });
 
 it(
-  'a drained node of whose folder a copy has run counts as a member until it is revoked',
-  withStage(async ({ scene, world, uppsala, listUnreported, start }) => {
-    const copy = world.copyOf(uppsala);
-    world.coordinator.kill();
-    await start(copy);
-    copy.kill();
-    await start(world.coordinator);
+  'a node that drains after its clone has run counts as a member until it is revoked',
+  withStage(async ({ scene, world, uppsala, listUnreported, start, runClone }) => {
+    await runClone();
     uppsala.onEnd = () => {};
     await world.until(uppsala.command('drain'));
     uppsala.kill();
@@ -156,6 +160,17 @@ it(
     await scene.until('deletion waits only for Uppsala', () => listUnreported().join() === 'Uppsala');
     await scene.revoke(uppsala);
     expect(listUnreported()).toEqual([]);
+  }),
+);
+
+it(
+  'a node that restarts after its clone has run stays gone after a drain',
+  withStage(async ({ world, uppsala, runClone, start, drain, getPeer }) => {
+    await runClone();
+    await start(uppsala);
+    await drain();
+    await world.pass(SETTLE_MS);
+    expect(getPeer().presence).toBe('left');
   }),
 );
 
