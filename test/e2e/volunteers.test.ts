@@ -222,7 +222,8 @@ test('its folder holds the data of its jobs only, and no address, key or invitat
   const { secret } = JSON.parse(Buffer.from(invitation.split(/[:.]/)[2] ?? '', 'base64url').toString());
   const key = readFileSync(at('node/node.key')).subarray(-32).toString('latin1');
   const texts = [INPUT, OTHER_INPUT, 'amelia', 'bertha', secret, invitation, key];
-  expect(findInFolder(texts)).toEqual([INPUT]);
+  // A scan throws if the last job's folder is removed meanwhile. The first complete scan counts.
+  expect(await eventually('a scan is complete', () => findInFolder(texts))).toEqual([INPUT]);
 });
 
 test('a pause returns its jobs, which it takes again after `resume`', async () => {
