@@ -66,6 +66,7 @@ import { AccountDirectoryClient } from './remote-directory.js';
 import type { TransferDataPlacementRules } from './replication-channels.js';
 import { ReplicationTransport } from './replication-channels.js';
 import { ResumptionStore } from './resumptions.js';
+import { NodeStartGate } from './start-gate.js';
 import { CoordinatorFailoverRequestRetrier } from './takeover-wait.js';
 import { UnreportedAccountLogHeads } from './written-heads.js';
 
@@ -161,6 +162,7 @@ export class NodePeerNetwork implements LifecycleService {
   readonly fastLane: FastTransferChannel;
   private readonly origins: EpochZeroLogWriterValidator;
   private readonly resumptions: ResumptionStore;
+  private readonly startGate: NodeStartGate;
   private readonly lifecycle: ServiceLifecycleManager;
   private readonly heads: UnreportedAccountLogHeads;
   private readonly background: BackgroundTasks;
@@ -213,7 +215,9 @@ export class NodePeerNetwork implements LifecycleService {
       onWritten: (canWait) => this.registration.news(canWait),
     });
     const addressesOf = (peer: string) => this.peers.addressesOf(peer);
-    const host = dialOnDemand(connected, () => this.peers.contacts, addressesOf);
+    this.startGate = new NodeStartGate({ clock });
+    const onDemand = dialOnDemand(connected, () => this.peers.contacts, addressesOf);
+    const host = { ...onDemand, handle: this.startGate.guard(onDemand) };
     this.host = host;
     const counts = () => !this.registration.registered;
     this.peers = new KnownMemberNodes({
@@ -378,6 +382,7 @@ export class NodePeerNetwork implements LifecycleService {
         }),
         onWelcome: (welcome) => this.onWelcome(welcome),
         onAway: () => {
+          this.startGate.stopWaiting();
           this.coordinators.search();
           deps.onAway();
         },
@@ -393,7 +398,10 @@ export class NodePeerNetwork implements LifecycleService {
           this.reached = reachable;
           this.urlChecks.tell(reachable);
         },
-        onClone: deps.onClone,
+        onClone: (refusal) => {
+          this.startGate.reject(refusal);
+          deps.onClone(refusal);
+        },
         askStanding: (signal) =>
           checkOwnRevocation(
             { key: deps.key, members, clock, log, createHost: deps.createHost },
@@ -428,6 +436,7 @@ export class NodePeerNetwork implements LifecycleService {
     this.lifecycle.add('peer book', this.peers);
     this.lifecycle.add('lanes', this.lanes);
     this.lifecycle.add('heartbeats', this.heartbeats);
+    this.lifecycle.add('start gate', this.startGate);
     this.lifecycle.add('registration', this.registration);
     await this.lifecycle.start();
   }
@@ -556,6 +565,7 @@ export class NodePeerNetwork implements LifecycleService {
   }
 
   private async onWelcome(welcome: RegistrationWelcome): Promise<void> {
+    this.startGate.admit();
     const seat = welcome.roster === undefined ? undefined : getActiveCoordinatorEntry(this.coordinators.roster);
     const next: JoinedNetworkRecord = {
       ...this.record,

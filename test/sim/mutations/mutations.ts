@@ -75,6 +75,11 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
     edits: [['coordinator/members/admission.ts', 'if (hasHistory && ', 'if (false && ']],
   },
   {
+    name: 'cloned-holder',
+    breaks: 'safe data is on the named disks',
+    edits: [['node/peers/start-gate.ts', 'if (HELD_PROTOCOLS.has(protocol))', 'if (false)']],
+  },
+  {
     name: 'full-node-read',
     breaks: SERVED,
     edits: [['protocol/log/account-cache.ts', "if (purpose === 'write' || purpose === 'pass-write') await", 'await']],

@@ -174,6 +174,24 @@ export const MUTATION_SCENARIOS = {
     await scene.restart(home);
   }),
 
+  'cloned-holder': {
+    nodes: 2,
+    async play(scene) {
+      const { world } = scene;
+      const [home, holder] = [scene.node('Uppsala'), scene.node('Freiburg')];
+      const anna = await scene.user('anna', home);
+      // The file waits for its second copy, so the home sends it to the first process that has the holder's key.
+      const heal = scene.cutOff(home, [holder]);
+      await world.pass(60_000);
+      await scene.dataset(anna);
+      const copy = world.copyOf(holder);
+      copy.onEnd = () => copy.kill();
+      await world.until(Promise.allSettled([copy.start()]));
+      await scene.until('the copy is rejected', () => !copy.isRunning);
+      heal();
+    },
+  },
+
   'full-node-read': withAnna(async (scene, { world, anna, home }) => {
     await scene.upload(anna);
     await world.pass(5000);
