@@ -38,6 +38,7 @@ import { gatewayErrors } from '../errors.js';
 import type { HomeNodeAssigner, ResolvedHomeNode } from '../homes/homes.js';
 import type { LatLon } from '../members/location.js';
 import type { CoordinatorPeerView } from '../members/peer.js';
+import { getDirectBaseUrl } from '../members/redirects.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import type { GeoTrafficFlowCounter } from '../watch/traffic-flows.js';
 import {
@@ -240,19 +241,21 @@ export class CoordinatorHttpGateway {
 
   /**
    * Tells `follow.js` where to go when its node is down or the account has moved. Returns a network URL, never a
-   * ticket: the browser navigates there with its cookie and gets a ticket that only it can use.
+   * ticket: the browser navigates there with its cookie and gets a ticket that only it can use. `pageNode` is the PeerId
+   * of the node that served the page.
    */
-  whereTo(request: FastifyRequest, to: string, account: string | undefined) {
-    return this.withClientLimit(request, (visit) => this.locateHome(visit, to, account));
+  whereTo(request: FastifyRequest, to: string, account: string | undefined, pageNode?: string) {
+    return this.withClientLimit(request, (visit) => this.locateHome(visit, to, account, pageNode));
   }
 
-  private async locateHome(visit: RequestContext, to: string, account: string | undefined) {
+  private async locateHome(visit: RequestContext, to: string, account: string | undefined, pageNode?: string) {
     const known = visit.account ?? (account === undefined ? undefined : await this.deps.directory.byId(account));
     const url = `${this.options.networkUrl()}/network/go?to=${encodeURIComponent(to)}`;
     if (known === undefined) {
       const route = this.deps.homes.nearest(visit.location, [], visit.timings);
       const ready = route.node !== undefined;
-      return { ready, url, node: null, retryAfterMs: ready ? 0 : 2000, reasons: route.reasons };
+      const here = this.describeUnchangedHome(this.findServingNode(pageNode));
+      return { ready, url, node: null, retryAfterMs: ready ? 0 : 2000, reasons: route.reasons, ...here };
     }
     const { home, reasons, retryAfterMs, hold } = await this.resolve(visit, known);
     return {
@@ -262,7 +265,12 @@ export class CoordinatorHttpGateway {
       retryAfterMs,
       reasons,
       ...(hold ? { hold } : {}),
+      ...this.describeUnchangedHome(home?.record.peerId === pageNode ? home : undefined),
     };
+  }
+
+  private describeUnchangedHome(node: CoordinatorPeerView | undefined) {
+    return node && { isHere: true, origin: new URL(getDirectBaseUrl(node) || this.options.networkUrl()).origin };
   }
 
   refuse(reply: FastifyReply, error: unknown, asPage: boolean, retryAfterMs?: number): void {
@@ -444,7 +452,10 @@ export class CoordinatorHttpGateway {
 
   /** Returns the node that this client was last proxied to, if it is still serving. */
   private affinity(request: FastifyRequest): CoordinatorPeerView | undefined {
-    const peerId = request.cookies[GATEWAY_NODE_AFFINITY_COOKIE];
+    return this.findServingNode(request.cookies[GATEWAY_NODE_AFFINITY_COOKIE]);
+  }
+
+  private findServingNode(peerId: string | undefined): CoordinatorPeerView | undefined {
     const peer = peerId === undefined ? undefined : this.deps.registry.get(peerId);
     return peer?.routable && peer.record.state === 'serving' ? peer : undefined;
   }
@@ -482,8 +493,7 @@ function timingsOf(request: FastifyRequest): BrowserToNodeLatencies {
 
 /** Returns a node's sign-in URL: on its public URL if that is verified, otherwise on the network's address. */
 function enterUrl(node: CoordinatorPeerView, to: string): string {
-  const base = node.url.verified ? (node.record.publicUrl?.replace(/\/$/, '') ?? '') : '';
-  return `${base}${NODE_SIGN_IN_PATH}?node=${node.record.peerId}&to=${encodeURIComponent(validateRedirectTarget(to) ?? '/')}`;
+  return `${getDirectBaseUrl(node)}${NODE_SIGN_IN_PATH}?node=${node.record.peerId}&to=${encodeURIComponent(validateRedirectTarget(to) ?? '/')}`;
 }
 
 /**

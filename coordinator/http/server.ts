@@ -91,6 +91,7 @@ const homeQuery = z.object({
     .string()
     .regex(/^[0-9a-f]{16}$/)
     .optional(),
+  node: z.string().max(128).optional(),
 });
 
 export function buildCoordinatorHttpApp(
@@ -172,9 +173,9 @@ export function buildCoordinatorHttpApp(
     return reply;
   });
   app.get('/api/network/home', async (request, reply) => {
-    const { to, account } = parse(homeQuery, request.query);
+    const { to, account, node } = parse(homeQuery, request.query);
     allowNodes(request, reply, deps.registry);
-    return gateway.whereTo(request, target(to), account);
+    return gateway.whereTo(request, target(to), account, node);
   });
   app.get('/api/network/status', async (request, reply) => {
     allowNodes(request, reply, deps.registry);
@@ -239,7 +240,7 @@ export class CoordinatorHttpServer implements LifecycleService {
   }
 }
 
-/** Sets CORS headers that allow only the verified origins of member nodes. */
+/** Sets CORS headers that allow only the verified origins of member nodes, also while they do not respond. */
 function allowNodes(request: FastifyRequest, reply: FastifyReply, registry: MemberNodeRegistry): void {
   const origin = request.headers.origin;
   reply.header('vary', 'origin').header('cache-control', 'no-store');
@@ -247,7 +248,7 @@ function allowNodes(request: FastifyRequest, reply: FastifyReply, registry: Memb
   const known = registry
     .list()
     .some(
-      ({ url, record }) => url.verified && record.publicUrl !== null && new URL(record.publicUrl).origin === origin,
+      ({ url, record }) => (url.verified || url.hasStopped) && record.publicUrl !== null && new URL(record.publicUrl).origin === origin,
     );
   if (known) reply.header('access-control-allow-origin', origin).header('access-control-allow-credentials', 'true');
 }

@@ -99,6 +99,10 @@ export interface PublicUrlCheckResult {
   reason: string;
   /** Monotonic time at which the node's public URL was checked. */
   atMs: number;
+  /** Set by the registry if the URL fails after it has been verified. */
+  hasStopped?: boolean;
+  /** Set by the registry: the time since which the URL has failed, in Unix milliseconds. */
+  failedAt?: number;
 }
 
 export interface CoordinatorPeerView {

@@ -1,7 +1,7 @@
 /** Explains to the operator which nodes browsers cannot use directly. Pure. */
 import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
 import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
-import type { OperatorNodeListEntry } from './peer.js';
+import type { CoordinatorPeerView, OperatorNodeListEntry } from './peer.js';
 
 /** A problem that affects redirects to a group of nodes, and its fix. */
 export interface BrowserRedirectToNodeProblem {
@@ -15,6 +15,11 @@ const PROBLEMS_MAX = 10;
 /** Whether browsers forbid a page of the network to fetch from this URL. */
 export function isMixedContent(publicUrl: string, networkUrl: string): boolean {
   return networkUrl.startsWith('https:') && /^http:/i.test(publicUrl) && !isLoopbackHost(new URL(publicUrl).hostname);
+}
+
+/** Returns a node's verified URL without a final slash, or '' if browsers reach it at the network's address. */
+export function getDirectBaseUrl({ url, record }: CoordinatorPeerView): string {
+  return url.verified ? (record.publicUrl?.replace(/\/$/, '') ?? '') : '';
 }
 
 type Row = Pick<OperatorNodeListEntry, 'name' | 'state' | 'presence' | 'publicUrl' | 'urlVerified' | 'urlReason'>;

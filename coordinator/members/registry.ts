@@ -282,7 +282,8 @@ export class MemberNodeRegistry {
   urlChecked(peerId: string, publicUrl: string | null, check: PublicUrlCheckResult): void {
     const entry = this.peers.get(peerId);
     if (entry === undefined || entry.record.publicUrl !== publicUrl) return;
-    entry.url = check;
+    const { verified, hasStopped, failedAt = this.deps.clock.now() } = entry.url;
+    entry.url = check.verified ? check : { ...check, failedAt, hasStopped: verified || hasStopped === true };
     this.emit(entry);
   }
 

@@ -27,6 +27,7 @@ export const HTML_PAGES_SCRIPT_PATH = '/static/galaxy-node/html-pages.js';
 export const PICK_VALUE_SCRIPT_PATH = '/static/galaxy-node/pick-value.js';
 export const VISITOR_SCRIPT_PATH = '/static/galaxy-node/visitor.js';
 export const CHARTS_SCRIPT_PATH = '/static/galaxy-node/charts.js';
+export const BANNER_SCRIPT_PATH = '/static/galaxy-node/banner.js';
 export const HOME_NODE_REDIRECT_SCRIPT_PATH = '/static/galaxy-node/follow.js';
 export const UPLOAD_ERRORS_SCRIPT_PATH = '/static/galaxy-node/uploads.js';
 export const SIGN_IN_RELOAD_SCRIPT_PATH = '/static/galaxy-node/signed-in.js';
@@ -103,7 +104,8 @@ export function renderClientPage(page: WebClientPageOptions): string {
     ABSENT_PAGES_SCRIPT_PATH,
     ...(page.network?.signInSites ? [SIGN_IN_SITES_SCRIPT_PATH] : []),
   ];
-  const paths = [...(network === undefined ? [] : [HOME_NODE_REDIRECT_SCRIPT_PATH]), ...own, ...scripts];
+  const following = network === undefined ? [] : [BANNER_SCRIPT_PATH, HOME_NODE_REDIRECT_SCRIPT_PATH];
+  const paths = [...following, ...own, ...scripts];
   const extra = started + paths.map((path) => `<script src="${escapeHtml(path)}"></script>`).join('');
   return `<!DOCTYPE html>
 <html lang="en">

@@ -26,6 +26,7 @@ import {
 import {
   ABSENT_PAGES_SCRIPT_PATH,
   API_KEYS_SCRIPT_PATH,
+  BANNER_SCRIPT_PATH,
   buildInlineScripts,
   CHARTS_SCRIPT_PATH,
   CLIENT_HOOK_SCRIPT_PATH,
@@ -99,6 +100,7 @@ const VERSIONED = {
   [PICK_VALUE_SCRIPT_PATH]: 'pick-value.js',
   [VISITOR_SCRIPT_PATH]: 'visitor.js',
   [CHARTS_SCRIPT_PATH]: 'charts.js',
+  [BANNER_SCRIPT_PATH]: 'banner.js',
   [HOME_NODE_REDIRECT_SCRIPT_PATH]: 'follow.js',
   [UPLOAD_ERRORS_SCRIPT_PATH]: 'uploads.js',
   [SIGN_IN_RELOAD_SCRIPT_PATH]: 'signed-in.js',

@@ -22,6 +22,8 @@ export interface ClientBootstrapData {
   network?: {
     url: string;
     account: string | null;
+    /** The PeerId of the node that served the page. */
+    node: string;
     entrances?: string[] | undefined;
     notice?: string | undefined;
     /** The institutions whose users sign in at another address, for sign-in-sites.js. */
@@ -45,6 +47,7 @@ export function createClientBootstrap(
     const home = account && detour?.standsInFor(account);
     const page = {
       account: via === 'session' ? (account ?? null) : null,
+      node: deps.identity.peerId,
       adminOnly: request.caller.isAway,
       entrances: detour?.entrances(),
       signInSites: listOtherSites(request, deps),

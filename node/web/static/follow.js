@@ -1,11 +1,12 @@
 /**
  * Moves an open page to the user's new home node. After a network error or a 410 (account moved), it looks up the home
- * and opens the same route there. A page at the network's own address stays in place. In-flight and unreplicated
- * changes are reported to the user. They are never resent, as they may have been applied.
+ * and opens the same route there. A page at the network's own address stays in place, as does one whose home is only
+ * slow. In-flight and unreplicated changes are reported to the user. They are never resent, as they may have been applied.
  */
 (() => {
   const network = window.galaxyNetwork;
   if (!network) return;
+  const { show, hide } = window.galaxyBanner;
   const SLOW_MS = 10000;
   const TRIES_MAX = 90;
   const RECHECK_MS = 10000;
@@ -17,36 +18,6 @@
   let following = false;
   let warning = false;
   let servedBy;
-  let banner;
-
-  /** Shows a banner. Screen readers announce a live region only if it exists before its text. */
-  function show(text, link, close) {
-    if (!banner) {
-      banner = document.createElement('div');
-      banner.id = 'galaxy-follow';
-      banner.setAttribute('role', 'status');
-      banner.style.cssText =
-        'position:fixed;z-index:2147483000;left:50%;bottom:1rem;transform:translateX(-50%);width:max-content;max-width:min(44rem,90vw);display:flex;gap:1rem;align-items:center;' +
-        'padding:.6rem 1rem;border-radius:.4rem;background:#1d3f5e;color:#fff;box-shadow:0 2px 12px #0006;font:15px/1.4 system-ui,sans-serif';
-      document.body.append(banner);
-    }
-    if (banner.dataset.text === text) return;
-    banner.dataset.text = text;
-    banner.textContent = text;
-    const add = (tag, label, fields) => {
-      const part = Object.assign(document.createElement(tag), { textContent: label }, fields);
-      part.style.cssText =
-        'flex:none;padding:0;border:0;background:none;color:#ffe14d;font:inherit;text-decoration:underline;cursor:pointer';
-      banner.append(part);
-    };
-    if (link) add('a', 'Open your Galaxy', { href: link });
-    if (close) add('button', 'Close', { type: 'button', onclick: close });
-  }
-
-  function hide() {
-    banner?.remove();
-    banner = undefined;
-  }
 
   const path = () => location.pathname + location.search;
   const goUrl = () => `${network.url}/network/go?to=${encodeURIComponent(path())}`;
@@ -56,7 +27,8 @@
 
   async function askNetwork() {
     const account = network.account ? `&account=${network.account}` : '';
-    const url = `${network.url}/api/network/home?to=${encodeURIComponent(path())}${account}`;
+    const node = network.node ? `&node=${network.node}` : '';
+    const url = `${network.url}/api/network/home?to=${encodeURIComponent(path())}${account}${node}`;
     const response = await reach(url, 8000, { credentials: 'include' });
     return response?.ok ? response.json().catch(() => {}) : undefined;
   }
@@ -81,16 +53,34 @@
     show(`${gone} Retrying…`);
   }
 
+  /** Resolves to `well`, `slow` or `failed`. Later tries wait longer, or a slow link would never seem well again. */
+  const checkNode = (tries) =>
+    rawFetch('/api/version', { cache: 'no-store', signal: AbortSignal.timeout(tries < 5 ? 3000 : SLOW_MS) }).then(
+      ({ ok }) => (ok ? 'well' : 'failed'),
+      (error) => (error?.name === 'TimeoutError' ? 'slow' : 'failed'),
+    );
+
+  /** Whether reloading would discard the user's input without a reason. An address that fails is one. */
+  function shouldStay(state, home) {
+    if (moved) return false;
+    if (!home) return state === 'slow';
+    return home.isHere === true && (state === 'slow' || home.origin === location.origin);
+  }
+
   async function follow() {
     for (let tries = 0; tries < TRIES_MAX; tries++) {
-      if (!moved && (await reach('/api/version', 3000))?.ok) {
+      const state = moved ? 'moved' : await checkNode(tries);
+      if (state === 'well') {
         unsaved.clear();
         return hide();
       }
       const home = await askNetwork();
-      await describe(home, tries);
       const ready = home?.ready || (!home && tries > 1 && (await probe(network.url)));
-      if (ready && (moved || !staysHere)) {
+      const stays = shouldStay(state, home);
+      if (stays && (ready || tries <= 2))
+        show('Your Galaxy is slow to respond. This page stays open.', tries > 2 && goUrl());
+      else await describe(home, tries);
+      if (ready && !stays && (moved || !staysHere)) {
         leave(home?.url);
         await wait(SLOW_MS);
       }

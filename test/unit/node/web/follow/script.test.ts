@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { packageRoot } from '../../../../../protocol/runtime/package.js';
 
 const FILE = join(packageRoot(), 'node/web/static/follow.js');
+const BANNER_FILE = join(packageRoot(), 'node/web/static/banner.js');
 const NODE = 'https://uppsala.example';
 const NETWORK = 'https://net.example';
 
@@ -12,6 +13,7 @@ type FakeResponse =
   | { status: number; headers?: Record<string, string>; body?: object }
   | 'broken'
   | 'aborted'
+  | 'late'
   | 'hangs';
 type Handler = (event?: unknown) => void;
 
@@ -86,7 +88,7 @@ class FakePage {
       },
     };
     this.window.window = this.window;
-    runInNewContext(readFileSync(FILE, 'utf8'), this.window);
+    for (const file of [BANNER_FILE, FILE]) runInNewContext(readFileSync(file, 'utf8'), this.window);
   }
 
   get script(): { fetch: (url: string, options?: object) => Promise<unknown>; XMLHttpRequest: new () => XhrLike } {
@@ -123,6 +125,7 @@ class FakePage {
     const answer = this.answer(url);
     if (answer === 'hangs') return new Promise(() => {});
     if (answer === 'broken') throw new TypeError('Failed to fetch');
+    if (answer === 'late') throw Object.assign(new Error('timed out'), { name: 'TimeoutError' });
     if (answer === 'aborted') throw Object.assign(new Error('aborted'), { name: 'AbortError' });
     const { status, headers = {}, body = {} } = answer;
     return { status, ok: status < 400, headers: new Map(Object.entries(headers)), json: async () => body };
@@ -162,6 +165,7 @@ const GO_URL = `${NETWORK}/network/go?to=%2Fhistories%2Flist%3Fa%3D1`;
 /** The expected navigation target after a move. The fragment is the number of changes that were in progress. */
 const MOVED_URL = `${GO_URL}#galaxy-moved=0`;
 const ready = { status: 200, body: { ready: true, url: GO_URL, retryAfterMs: 0, reasons: [] } };
+const unchanged = (origin: string) => ({ status: 200, body: { ...ready.body, isHere: true, origin } });
 const notYet = { status: 200, body: { ready: false, url: GO_URL, retryAfterMs: 500, reasons: [] } };
 
 /** Simulates a dead node: requests to it fail, and the network returns the given responses in order. */
@@ -251,6 +255,23 @@ describe('follow.js', () => {
     up = true;
     await page.pass(2);
     expect([page.banner, page.wentTo]).toEqual([undefined, []]);
+  });
+
+  it.each<[string, FakeResponse, FakeResponse, string[]]>([
+    ['stays if its unchanged home is slow', 'late', unchanged(NODE), []],
+    ['stays if its unchanged home is slow at another address', 'late', unchanged(NETWORK), []],
+    ['stays if the node and the coordinator are both slow', 'late', 'late', []],
+    ['stays if requests fail at the address to which it would return', 'broken', unchanged(NODE), []],
+    ['leaves a failing address that the network no longer uses', 'broken', unchanged(NETWORK), [MOVED_URL]],
+    ['leaves a silent node that is no longer the home', 'late', ready, [MOVED_URL]],
+  ])('%s', async (_, ofNode, ofNetwork, wentTo) => {
+    const page = new FakePage({ ...network, node: 'P' });
+    const responses: Record<string, FakeResponse> = { [NETWORK]: { status: 200 }, [`${HOME_URL}&node=P`]: ofNetwork };
+    page.answer = (url) => responses[url] ?? (url === '/api/version' ? ofNode : 'broken');
+    page.call('GET', '/x');
+    await page.pass(8);
+    expect([...new Set(page.wentTo)]).toEqual(wentTo);
+    expect(page.banner?.text).toContain(wentTo.length === 0 ? 'slow to respond' : 'moving');
   });
 
   it('counts each change in progress once despite retries, and never resends it', async () => {
