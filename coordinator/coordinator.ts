@@ -26,6 +26,7 @@ import type { KeyValueStore } from '../protocol/runtime/store/store.js';
 import { type KeyValueStoreFactory, levelStoreFactory } from '../protocol/runtime/store/store.js';
 import type { NodeKey } from '../protocol/trust/identity.js';
 import type { CreateCoordinatorHttpServer } from './app/adapters.js';
+import { previewRevocation } from './app/conditions.js';
 import { type EntranceNodeListEntry, listEntrances, setEntranceApproval } from './app/entrances.js';
 import { coordinatorMigrations } from './app/migrations.js';
 import { inviteNode, type RehomeResult, rehomeUsers, revokeNode } from './app/operator.js';
@@ -112,6 +113,11 @@ export interface Coordinator {
    * @throws `coordinator/no-such-peer`, `coordinator/peer-ambiguous`
    */
   revoke(who: string, reason: string): Promise<{ peerId: string; name: string }>;
+  /**
+   * Describes what revoking a node would lose, in whole sentences.
+   * @throws the errors of `revoke`
+   */
+  previewRevocation(who: string): { peerId: string; name: string; losses: string[] };
   /**
    * Grants or withdraws a node's approval as an entrance.
    * @throws `coordinator/no-entrance`, and the errors of `revoke`
@@ -218,6 +224,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
       },
       peers: (all) => buildPeerListing(active().core, active().doors, 'operator', all),
       revoke: async (who, reason) => revokeNode(active().core, who, reason),
+      previewRevocation: (who) => previewRevocation(active().core, who),
       setEntrance: async (who, isApproved) => setEntranceApproval(active().core, who, isApproved),
       entrances: () => listEntrances(active().core),
       rehome: async (who, to) => rehomeUsers(active().core, who, to),

@@ -44,8 +44,8 @@ export const coordinatorErrors = defineErrors('coordinator', {
   },
   'peer-ambiguous': {
     kind: 'bad-request',
-    say: 'Several members are called "{peer}".',
-    mend: 'Specify the member by its PeerId.',
+    say: 'Several members are called "{peer}": {members}.',
+    mend: 'Specify the member by its PeerId. `galaxy-coordinator peers` shows it beside the name.',
   },
   'no-such-user': {
     kind: 'not-found',

@@ -65,8 +65,11 @@ function currentHandlers(coordinator: Coordinator, finish: () => void): Record<s
     'usage-refresh': () => coordinator.parts.usage.refresh(),
     revoke: async (args) => {
       const { who, reason } = parse(revokeArgs, args);
-      return coordinator.revoke(who, reason);
+      const { losses } = coordinator.previewRevocation(who);
+      return { ...(await coordinator.revoke(who, reason)), losses };
     },
+    // A command of its own, because a running coordinator of an earlier release would ignore a flag and revoke.
+    'revoke-preview': async (args) => coordinator.previewRevocation(parse(revokeArgs.pick({ who: true }), args).who),
     rehome: async (args) => {
       const { login, from, to } = parse(rehomeArgs, args);
       return coordinator.rehome(from === null ? { login: login ?? '' } : { from }, to);

@@ -2,25 +2,29 @@
 import type { PublicPeersPageData } from '../../coordinator/dashboard/pages.js';
 import { formatDeletionStatus } from '../../protocol/deletion/deletion-text.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
-import { formatBytes, formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
+import { formatBytes, formatDuration, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { FIRST_RELEASE_VERSION } from '../../protocol/wire/versions.js';
 import { formatColumns } from '../cli/columns.js';
 import { formatPeerVersionSkew } from '../shared-commands/peers-behind.js';
+import { formatConditions } from './condition-text.js';
 import { formatCoordinatorStorageRebuild, formatCoordinatorStorageUsage } from './repository-text.js';
 
 export function formatPeerTable(listing: PublicPeersPageData): string[] {
   const header = ['NAME', 'STATE', 'PRESENCE', 'LOCATION', 'JOBS', 'ACCOUNTS', 'AT RISK', 'FREE', 'SEEN', 'VERSION'];
+  const hasSharedNames = new Set(listing.peers.map(({ name }) => name)).size < listing.peers.length;
+  if (hasSharedNames) header.push('PEER ID');
   const rows = listing.peers.map((peer) => [
     peer.name,
     peer.receipt === null ? peer.state : `${peer.state} (receipt ${peer.receipt})`,
     peer.stop && !peer.awayUntilMs ? 'stopped' : peer.presence,
     peer.location ? `${peer.location.lat.toFixed(1)},${peer.location.lon.toFixed(1)}` : '-',
-    `${peer.running}/${peer.slots}${peer.queued > 0 ? ` +${peer.queued}` : ''}`,
+    peer.presence === 'alive' ? `${peer.running}/${peer.slots}${peer.queued > 0 ? ` +${peer.queued}` : ''}` : '-',
     String(peer.accounts),
-    peer.atRiskBytes > 0 ? formatBytes(peer.atRiskBytes) : '-',
-    formatBytes(peer.freeBytes),
-    peer.lastHeardMs === null ? 'never' : `${Math.max(0, Math.round((listing.now - peer.lastHeardMs) / 1000))} s ago`,
+    formatAtRisk(peer),
+    peer.presence === 'alive' ? formatBytes(peer.freeBytes) : '-',
+    formatLastContact(peer, listing.now),
     peer.version,
+    ...(hasSharedNames ? [peer.peerId] : []),
   ]);
   const { blobs, bytes, freeBytes } = listing.repository;
   const left = listing.peers.filter(({ presence }) => presence === 'left').length;
@@ -42,19 +46,13 @@ export function formatPeerTable(listing: PublicPeersPageData): string[] {
   if (rows.length === 0 && more.length > 0) return [summary, ...notices, ...more];
   if (rows.length === 0)
     return [summary, ...notices, 'No node has joined yet. Invite one: galaxy-coordinator invite --name "…"'];
-  const away = listing.peers.flatMap(({ name, awayUntilMs }) =>
-    awayUntilMs
-      ? [`${sanitiseForDisplay(name)} is temporarily away, expected back by ${formatUtcDateTime(awayUntilMs)}.`]
-      : [],
-  );
-  const stopped = listing.peers.flatMap(({ name, stop }) => {
-    if (stop === undefined) return [];
-    const data = stop.waitingText ? `Only this node has ${stop.waitingText}.` : 'All its data had a copy elsewhere.';
-    return [`${sanitiseForDisplay(name)} was stopped at ${formatUtcDateTime(stop.atMs)}. ${data}`];
-  });
-  const problems = listing.peers.flatMap(({ name, problem }) =>
-    problem === null ? [] : [`Problem at ${sanitiseForDisplay(name)}: ${sanitiseForDisplay(problem)}`],
-  );
+  // A running coordinator of an earlier release has no list of conditions.
+  const problems = listing.conditions
+    ? formatConditions(
+        listing.conditions.filter(({ node }) => node !== null),
+        listing.now,
+      )
+    : listing.peers.flatMap(({ name, problem }) => (problem ? sanitiseForDisplay(`Problem at ${name}: ${problem}`) : []));
   const localOnly = listing.peers.flatMap(({ name, localOnlyBytes }) =>
     localOnlyBytes
       ? [
@@ -70,9 +68,19 @@ export function formatPeerTable(listing: PublicPeersPageData): string[] {
     ...formatColumns([header, ...rows]),
     ...(behind.length > 0 ? ['', ...behind] : []),
     ...(localOnly.length > 0 ? ['', ...localOnly] : []),
-    ...(stopped.length > 0 ? ['', ...stopped] : []),
-    ...(away.length > 0 ? ['', ...away] : []),
     ...(problems.length > 0 ? ['', ...problems] : []),
     ...more,
   ];
+}
+
+type PeerRow = PublicPeersPageData['peers'][number];
+
+function formatAtRisk({ atRiskBytes, isAtRiskKnown = true }: PeerRow): string {
+  if (atRiskBytes === 0) return isAtRiskKnown ? '-' : 'unknown';
+  return formatBytes(atRiskBytes) + (isAtRiskKnown ? '' : '?');
+}
+
+function formatLastContact({ lastHeardMs, state }: PeerRow, now: number): string {
+  if (lastHeardMs === null) return state === 'joined' ? 'never' : 'unknown';
+  return now - lastHeardMs < 500 ? '0 s ago' : `${formatDuration(now - lastHeardMs)} ago`;
 }

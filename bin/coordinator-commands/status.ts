@@ -12,6 +12,7 @@ import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { addCommonFlags, type CommonCliFlags, printResult } from '../cli/options.js';
 import { runCommandAndExit } from '../cli/run.js';
 import { pollAndPrint } from '../cli/watch.js';
+import { formatConditions } from './condition-text.js';
 import { formatPeerTable } from './peer-table.js';
 import {
   formatCoordinatorStorageDamage,
@@ -62,17 +63,13 @@ export function addCoordinatorStatusCommands(program: Command): void {
     );
 }
 
-function statusText({ network, networkUrl, nodes, serving, problems, standby, ...more }: CoordinatorStatus): string[] {
+function statusText(status: CoordinatorStatus): string[] {
+  const { network, networkUrl, nodes, serving, standby, ...more } = status;
   return [
     standby?.role === 'standby'
       ? `${network}: standby`
       : `${network} at ${networkUrl}: ${pluralise(nodes, 'node')}, ${serving} serving`,
-    ...(standby
-      ? [
-          formatStandbyStatus(standby),
-          ...getStandbyWarnings(standby).map(({ problem, remedy }) => `${problem} ${remedy}`),
-        ]
-      : []),
+    ...(standby ? [formatStandbyStatus(standby)] : []),
     formatCoordinatorStorageUsage(more.repository),
     ...(more.completeness ? [`Missing from the repository: ${describeCompleteness(more.completeness)}`] : []),
     ...(more.rebuild === null ? [] : [formatCoordinatorStorageRebuild(more.rebuild, more.now)]),
@@ -80,7 +77,15 @@ function statusText({ network, networkUrl, nodes, serving, problems, standby, ..
     ...formatDeletionStatus(more.deletion),
     ...formatBackupStatus({ lastBackupAt: more.lastBackupAt ?? null, restoredFrom: more.restoredFrom ?? null }),
     ...(more.notice === null ? [] : [more.notice]),
-    ...(more.failingTasks ?? []).map(formatFailingTask),
-    ...problems.map(({ name, problem }) => `Problem at ${name}: ${problem}`),
+    ...(more.conditions ? formatConditions(more.conditions, more.now) : listProblems(status)),
   ].map(sanitiseListForDisplay);
+}
+
+/** A standby has no list of conditions, nor has a running coordinator of an earlier release. */
+function listProblems({ standby, failingTasks = [], problems }: CoordinatorStatus): string[] {
+  return [
+    ...(standby ? getStandbyWarnings(standby) : []).map(({ problem, remedy }) => `${problem} ${remedy}`),
+    ...failingTasks.map(formatFailingTask),
+    ...problems.map(({ name, problem }) => `Problem at ${name}: ${problem}`),
+  ];
 }

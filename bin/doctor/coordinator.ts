@@ -1,6 +1,7 @@
 /** The checks of `galaxy-coordinator doctor`. Information about the nodes comes from the running coordinator. */
 
 import type { Coordinator, CoordinatorStatus } from '../../coordinator/coordinator.js';
+import { describeCondition, type NetworkCondition } from '../../coordinator/members/conditions.js';
 import type { GeoDatabaseStatus } from '../../coordinator/members/default-geo.js';
 import { findNodesUnusableByBrowsers } from '../../coordinator/members/redirects.js';
 import type { CoordinatorOptions } from '../../coordinator/options.js';
@@ -32,6 +33,8 @@ import { assessProxyTrust } from './proxy.js';
 
 type PeerListing = ReturnType<Coordinator['peers']>;
 
+const CONDITIONS_SHOWN_MAX = 5;
+
 export async function createCoordinatorDoctorChecks(
   options: CoordinatorOptions,
   folder: DataFolder,
@@ -52,6 +55,8 @@ export async function createCoordinatorDoctorChecks(
     'metrics.listen': options['metrics.listen'],
     'dashboard.listen': options['dashboard.enabled'] ? options['dashboard.listen'] : null,
   };
+  const assessOwnConditions = (code: NetworkCondition['code']) =>
+    status && assessConditions(status.conditions?.filter((one) => one.code === code) ?? [], status.now);
   return {
     process: () => probe.failure,
     clock: () => checkClock(folder, null),
@@ -65,12 +70,14 @@ export async function createCoordinatorDoctorChecks(
     'trusted proxy': () => assessProxyTrust(options),
     certificate: () => status && checkCertificate(status.networkUrl),
     key: () => checkIdentityKey(folder),
+    backup: () => assessOwnConditions('no-backup'),
+    'background tasks': () => assessOwnConditions('task-failing'),
     'backup encryption': () => checkBackupEncryption(folder),
     'backup damage': () => checkBackupDamage(folder.path),
     repository: () => status && (problem ? createDoctorFailure(problem, remedy) : assessCompleteness(status)),
     nodes: () =>
       isRunning
-        ? members && assessNodes(members)
+        ? listing && members && assessNodes(members, listing)
         : createDoctorUnknownResult(
             'The nodes can be checked only while the coordinator is running.',
             'Start the coordinator, and run this command again.',
@@ -90,19 +97,26 @@ function assessStandby(status: StandbyStatus): DoctorCheckResult {
   );
 }
 
-function assessNodes(members: PeerListing['peers']): DoctorCheckResult {
-  const gone = members.filter(({ presence, awayUntilMs }) => presence !== 'alive' && awayUntilMs === null);
-  if (gone.length === 0)
-    return createDoctorOkResult(`No node is unexpectedly down (${pluralise(members.length, 'node')} checked).`);
-  const lost = gone.filter(({ stop }) => stop === undefined);
-  if (lost.length === 0)
-    return createDoctorWarning(
-      `${gone.length} of ${pluralise(members.length, 'node')} stopped in order and did not return yet, among them ${gone[0]?.name}.`,
-      'Ask their administrators to start them. `galaxy-coordinator peers` lists the data that only they have.',
-    );
+/** Reports the worst conditions. None of them makes the check fail, because the coordinator itself works. */
+function assessConditions(conditions: readonly NetworkCondition[], now: number): DoctorCheckResult | undefined {
+  if (conditions.length === 0) return undefined;
+  const shown = conditions.slice(0, CONDITIONS_SHOWN_MAX);
+  const more = conditions.length - shown.length;
   return createDoctorWarning(
-    `${lost.length} of ${pluralise(members.length, 'node')} cannot be reached, among them ${lost[0]?.name}.`,
-    'Ask their administrators to run `galaxy-node doctor`.',
+    shown.map((condition) => describeCondition(condition, now)).join(' ') +
+      (more > 0 ? ` \`galaxy-coordinator status\` lists ${more} more.` : ''),
+    [...new Set(shown.map(({ remedy }) => remedy))].join(' '),
+  );
+}
+
+function assessNodes(members: PeerListing['peers'], { conditions, now }: PeerListing): DoctorCheckResult {
+  if (conditions === undefined)
+    return createDoctorUnknownResult('The running coordinator has an earlier version.', 'Restart the coordinator.');
+  // The public URLs have a check of their own.
+  const ofNodes = conditions.filter(({ node, code }) => node !== null && code !== 'node-away' && !code.startsWith('url-'));
+  return (
+    assessConditions(ofNodes, now) ??
+    createDoctorOkResult(`No node is unexpectedly down (${pluralise(members.length, 'node')} checked).`)
   );
 }
 

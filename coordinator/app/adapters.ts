@@ -88,6 +88,7 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
   const statusSource: NetworkUrlAndPeerProblemSource = {
     networkUrl,
     problemOf: (peer, audience) => core.departures.describeDoubt(peer) ?? registrations.problemOf(peer, audience),
+    problemSince: (peer) => registrations.problemSince(peer),
   };
   const page = createOperatorDashboard({ core, facts: statusSource, lifecycle, reports: deps.reports });
   const proxies = new AccountProxyNodePolicy(core);

@@ -2,7 +2,8 @@
 import type { Metrics } from '../../protocol/ops/monitor/metrics.js';
 import { countByLabel, msToSeconds } from '../../protocol/ops/monitor/samples.js';
 import type { CoordinatorAccountDirectory } from '../directory/directory.js';
-import { type CoordinatorPeerView, PEER_STATES } from '../members/peer.js';
+import type { NetworkCondition } from '../members/conditions.js';
+import { type CoordinatorPeerView, getShownPresence, PEER_STATES } from '../members/peer.js';
 import type { PeerPresence } from '../members/presence.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 
@@ -44,7 +45,7 @@ export function declareNetworkNodeMetrics(metrics: Metrics, { registry, director
       countByLabel(
         PRESENCES,
         all().filter(({ record }) => record.state !== 'revoked'),
-        ({ presence }) => presence,
+        getShownPresence,
       ),
   );
   metrics.gauge('galaxy_network_accounts', 'Accounts in the network.', () =>
@@ -107,5 +108,20 @@ export function declareNetworkNodeMetrics(metrics: Metrics, { registry, director
     'galaxy_network_node_at_risk_bytes',
     "Size of the node's files that have too few copies.",
     (peer) => loadOf(peer)?.atRiskBytes,
+  );
+}
+
+export function declareConditionMetrics(metrics: Metrics, listConditions: () => NetworkCondition[]): void {
+  metrics.gauges(
+    'galaxy_network_condition',
+    'Always 1, for each condition that `galaxy-coordinator status` lists. The node is empty for those of the coordinator.',
+    ['code', 'severity', ...LABELS],
+    () => {
+      const series = listConditions()
+        .slice(0, NODES_WITH_OWN_METRIC_SERIES_MAX)
+        .map(({ code, severity, node }) => [code, severity, node?.name ?? '', String(node?.nodeNumber ?? '')]);
+      // Several conditions of the coordinator can have one code.
+      return [...new Map(series.map((labels) => [labels.join(), labels])).values()].map((labels) => [labels, 1]);
+    },
   );
 }

@@ -4,7 +4,6 @@ import { injectFaultCall } from '../../protocol/calls/fault.js';
 import type { UsageReportRunner } from '../../protocol/ops/usage/report.js';
 import type { Cancel } from '../../protocol/runtime/clock.js';
 import type { ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
-import { formatFailingTask } from '../../protocol/runtime/logging/task-monitor.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { formatBytes } from '../../protocol/runtime/text/amounts.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
@@ -15,8 +14,7 @@ import type { CoordinatorHttpServerDeps } from '../http/server.js';
 import type { CoordinatorPeerView } from '../members/peer.js';
 import { findNodesUnusableByBrowsers } from '../members/redirects.js';
 import { DrainHolderQueryClient } from '../peers/holders.js';
-import { describeCompleteness } from '../repository/completeness.js';
-import { formatStandbyName, formatStandbyStatus, getStandbyWarnings } from '../standby/status.js';
+import { formatStandbyName, formatStandbyStatus } from '../standby/status.js';
 import { DrainProgressMonitor } from '../watch/drain-watch.js';
 import { dashboardErrors } from '../watch/errors.js';
 import { NetworkEventLog } from '../watch/event-log.js';
@@ -28,6 +26,8 @@ import { DrainReceiptReader } from '../watch/receipt-book.js';
 import { RoleEventRecorder, type StandbySnapshot } from '../watch/role-events.js';
 import { explainUserRouting } from '../watch/routing-view.js';
 import { GeoTrafficFlowCounter } from '../watch/traffic-flows.js';
+import type { DashboardCondition } from '../watch/views.js';
+import { previewRevocation } from './conditions.js';
 import type { CoordinatorCore } from './core.js';
 import { inviteNode, revokeNode } from './operator.js';
 import { getStandbyStatusSeenByActive } from './standby-services.js';
@@ -99,6 +99,7 @@ export function createOperatorDashboard({ core, facts, lifecycle, reports }: Ope
     receipts: new DrainReceiptReader({ store, coordinator: core.key.peerId }),
     invite: (invitation) => inviteNode(core, invitation),
     revoke: (who, reason) => revokeNode(core, who, reason),
+    listLosses: (who) => previewRevocation(core, who).losses,
     explain: (address) => explainUserRouting(core, address),
     isSecure: () => url().startsWith('https:'),
     isOwnOrigin: listen !== null,
@@ -157,26 +158,26 @@ function getDashboardSnapshot(
   facts: NetworkUrlAndPeerProblemSource,
   events: NetworkEventLog,
 ): ReturnType<DashboardFeedDeps['look']> {
-  const { network, peers, repository, notice, rebuild } = buildPeerListing(core, facts, 'operator');
+  const { network, peers, repository, notice, rebuild, conditions = [] } = buildPeerListing(core, facts, 'operator');
   const standby = getStandbyStatusSeenByActive(core);
-  const completeness = core.gapFiller.status();
-  const { missing, lacksSpace, unavailableFiles } = completeness;
+  const { missing } = core.gapFiller.status();
   const notices = [
     notice,
-    core.geoStatus().problem,
-    ...(core.log.tasks?.listFailing() ?? []).map(formatFailingTask),
-    ...(standby === null ? [] : getStandbyWarnings(standby)).map(({ problem, remedy }) => `${problem} ${remedy}`),
-    repository.problem && `The repository is not accepting new data: ${repository.problem}`,
-    repository.ownerProblem,
-    (lacksSpace || unavailableFiles > 0) && `Missing from the repository: ${describeCompleteness(completeness)}.`,
     rebuild &&
       `The repository is fetching ${rebuild.isTakeover ? 'missing' : 'lost'} data from the nodes. It holds ${formatBytes(repository.bytes)}.`,
   ];
+  const conditionsByNode = new Map<string | undefined, DashboardCondition[]>();
+  for (const { node, sinceMs, ...condition } of conditions) {
+    // A time that is derived from the monotonic clock varies by a millisecond, which would cause an update.
+    const rounded = { ...condition, sinceMs: sinceMs && Math.round(sinceMs / 1000) * 1000 };
+    conditionsByNode.set(node?.peerId, [...(conditionsByNode.get(node?.peerId) ?? []), rounded]);
+  }
   return {
     // The feed sends only changed values, so a field that can vanish needs a value that says so.
     nodes: peers.map((row) => ({
       ...row,
       localOnlyBytes: row.localOnlyBytes ?? 0,
+      conditions: conditionsByNode.get(row.peerId) ?? [],
       isEntrance: Boolean(core.members.get(row.peerId)?.credential.entrance),
       ...countVolunteers(core.registry.get(row.peerId)),
     })),
@@ -185,6 +186,7 @@ function getDashboardSnapshot(
       version: packageVersion(),
       repository: { bytes: repository.bytes, freeBytes: Number(repository.freeBytes.toPrecision(4)), missing },
       notices: notices.filter((text) => typeof text === 'string'),
+      conditions: conditionsByNode.get(undefined) ?? [],
       ...(standby && { standby: formatStandbyStatus(standby) }),
       redirects: findNodesUnusableByBrowsers(peers, facts.networkUrl()),
       usesDbIp: core.geoStatus().state === 'ready',

@@ -16,9 +16,11 @@ import type { RunningCoordinatorRole } from '../standby/roles.js';
 import type { CoordinatorServers, CreateCoordinatorHttpServer } from './adapters.js';
 import { createCoordinatorServers } from './adapters.js';
 import type { CoordinatorCoreDeps } from './base.js';
+import { listNetworkConditions } from './conditions.js';
 import type { CoordinatorCore } from './core.js';
 import { createCoordinatorCore } from './core.js';
 import { declareCoordinatorMetrics, declareStandbyMetrics } from './metrics.js';
+import { declareConditionMetrics } from './node-metrics.js';
 import { createStandbyCoordinatorServices } from './standby-role.js';
 import { getStandbyStatusSeenByActive } from './standby-services.js';
 import type { CoordinatorStatus } from './status.js';
@@ -101,6 +103,7 @@ async function createActiveServices(
   if (monitor.metrics) {
     lifecycle.add('metrics', declareCoordinatorMetrics(monitor.metrics, core));
     declareStandbyMetrics(monitor.metrics, () => getStandbyStatusSeenByActive(core));
+    declareConditionMetrics(monitor.metrics, () => listNetworkConditions(core, doors));
   }
   const doors = createCoordinatorServers({ core, lifecycle, createDoor, monitor, reports: core.usage });
   return {

@@ -7,6 +7,7 @@ import type { FailingTask } from '../../protocol/runtime/logging/task-monitor.js
 import { packageVersion } from '../../protocol/runtime/package.js';
 import type { PublicPeersPageData } from '../dashboard/pages.js';
 import { formatCoordinatorRestoreNotice } from '../directory/terms.js';
+import type { NetworkCondition } from '../members/conditions.js';
 import type { GeoDatabaseStatus } from '../members/default-geo.js';
 import { hasLeftLongAgo } from '../members/peer.js';
 import type { StatusAudience } from '../peers/commands.js';
@@ -14,6 +15,7 @@ import type { RepositoryCompleteness } from '../repository/completeness.js';
 import type { CoordinatorStorageRebuildStatus } from '../repository/rebuild.js';
 import type { CoordinatorDataRepository } from '../repository/repository.js';
 import type { StandbyStatus } from '../standby/status.js';
+import { listNetworkConditions, type NodeFailureSource } from './conditions.js';
 import type { CoordinatorCore } from './core.js';
 import { getStandbyStatusSeenByActive } from './standby-services.js';
 
@@ -45,6 +47,8 @@ export interface CoordinatorStatus extends Partial<BackupStatus> {
   geo?: GeoDatabaseStatus;
   /** This machine's background tasks that keep failing. Included only for the operator. */
   failingTasks?: FailingTask[];
+  /** Everything that is wrong, the worst first. Included only for the operator, and not by a standby. */
+  conditions?: NetworkCondition[];
   problems: { name: string; problem: string | null }[];
 }
 
@@ -52,9 +56,8 @@ export interface CoordinatorStatus extends Partial<BackupStatus> {
  * Supplies the network's URL and each node's current problem for the coordinator's status report. Provided by the
  * adapters.
  */
-export interface NetworkUrlAndPeerProblemSource {
+export interface NetworkUrlAndPeerProblemSource extends NodeFailureSource {
   networkUrl(): string;
-  problemOf(peer: string, audience: StatusAudience): string | null;
 }
 
 export function getCoordinatorStatus(
@@ -83,6 +86,7 @@ export function getCoordinatorStatus(
           standby: getStandbyStatusSeenByActive(core),
           geo: core.geoStatus(),
           failingTasks: core.log.tasks?.listFailing() ?? [],
+          conditions: listNetworkConditions(core, adapters),
         }
       : {}),
     notice: getRestoreNotice(core),
@@ -111,6 +115,7 @@ export function buildPeerListing(
     version: packageVersion(),
     notice: getRestoreNotice(core),
     ...getPeerRows(core, adapters, audience, all),
+    ...(audience === 'operator' && { conditions: listNetworkConditions(core, adapters) }),
   };
 }
 

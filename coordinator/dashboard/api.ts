@@ -46,6 +46,8 @@ export interface DashboardApiDeps {
   invitations: Pick<NodeInvitationService, 'list' | 'withdraw'>;
   invite: (invitation: { name: string; at?: string; days?: number }) => Promise<{ line: string; expiresAt: number }>;
   revoke: (who: string, reason: string) => Promise<object>;
+  /** Describes what revoking a node would lose. Programs written against 0.5.0 omit it. */
+  listLosses: ((who: string) => string[]) | undefined;
   explain: (address: string) => UserRoutingExplanation;
   clock: Clock;
   isSecure: () => boolean;
@@ -131,7 +133,7 @@ function addMonitoringRoutes(app: FastifyInstance, deps: DashboardApiDeps): void
   app.get('/nodes/:id', async (request): Promise<DashboardNodeDetails> => {
     const { peerId } = registry.find(parseDashboardInput(idParams, request.params).id).record;
     const { span } = parseDashboardInput(z.object({ span: z.enum(['hour', 'day']).default('hour') }), request.query);
-    return { load: loads.of(peerId, span, clock.now()), drain: drains.of(peerId) };
+    return { load: loads.of(peerId, span, clock.now()), drain: drains.of(peerId), losses: deps.listLosses?.(peerId) ?? [] };
   });
   // Uses POST so that the user's IP address does not appear in proxy access logs.
   app.post('/routing', async (request) =>

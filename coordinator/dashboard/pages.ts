@@ -8,6 +8,7 @@ import type { FastifyInstance } from 'fastify';
 import type { BlobGarbageCollectionStatus } from '../../protocol/deletion/deletion.js';
 import { buildContentSecurityPolicy } from '../../protocol/runtime/http/content-policy.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
+import type { NetworkCondition } from '../members/conditions.js';
 import type { OperatorNodeListEntry } from '../members/peer.js';
 import type { CoordinatorStorageRebuildStatus } from '../repository/rebuild.js';
 
@@ -29,6 +30,8 @@ export interface PublicPeersPageData {
   peers: (OperatorNodeListEntry & { accounts: number; problem: string | null })[];
   /** Number of nodes omitted from `peers` because they left long ago. */
   leftBefore: number;
+  /** Everything that is wrong, the worst first. Included only for the operator, and since 0.6.0. */
+  conditions?: NetworkCondition[];
 }
 
 const FILES = {

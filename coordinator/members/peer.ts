@@ -13,6 +13,7 @@ import { z } from 'zod';
 import { describeUnreplicatedWork, type StopReport, stopReportSchema } from '../../protocol/calls/stop-report.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { compareVersions } from '../../protocol/wire/versions.js';
+import { type LastNodeReport, lastNodeReportSchema } from './last-report.js';
 import type { LatLon } from './location.js';
 import type { PeerPresence } from './presence.js';
 
@@ -91,6 +92,7 @@ export const peerRecordSchema = z.object({
   awayUntil: z.number().optional(),
   /** When the node reported an orderly stop, and what only it had then. Cleared when the node restarts. */
   stop: z.object({ at: z.number(), waiting: stopReportSchema }).optional(),
+  report: lastNodeReportSchema.optional(),
 });
 export type PeerRecord = z.output<typeof peerRecordSchema>;
 
@@ -117,6 +119,10 @@ export interface CoordinatorPeerView {
   /** Wall-clock time of the last heartbeat, for display. */
   readonly lastHeardAt: number | undefined;
   readonly load: PeerLoad | undefined;
+  /** Whether the node has had time to register since the coordinator started, and has not. */
+  readonly isOverdue?: boolean;
+  /** Wall-clock time since which the node has reported a full disk. */
+  readonly fullSince?: number | undefined;
   readonly url: PublicUrlCheckResult;
   /** Announced end of a temporary absence, in Unix milliseconds. Undefined once that time has passed. */
   readonly awayUntil?: number | undefined;
@@ -152,7 +158,10 @@ export interface OperatorNodeListEntry {
   queued: number;
   running: number;
   freeBytes: number;
+  /** The last reported amount, or 0 without a report. */
   atRiskBytes: number;
+  /** False if the node has no current report, so that `atRiskBytes` may be too low. */
+  isAtRiskKnown: boolean;
   /** Local-only bytes that lack copies because the institution has too few nodes. Absent if there are none. */
   localOnlyBytes?: number | undefined;
   /** The version that the node last registered with. Empty before its first registration. */
@@ -237,20 +246,33 @@ export function createInitialPublicUrlCheck(publicUrl: string | null): PublicUrl
   return { verified: false, reason, atMs: Number.NEGATIVE_INFINITY };
 }
 
+/** Returns the presence for operators. Inside the coordinator, an overdue node stays `away`, so that it is not dropped. */
+export function getShownPresence({ presence, isOverdue }: CoordinatorPeerView): PeerPresence {
+  return isOverdue ? 'dead' : presence;
+}
+
+/** Returns the report of the latest heartbeat, which may be from before the coordinator's restart. */
+export function getLastNodeReport({ load, lastHeardAt, record }: CoordinatorPeerView): LastNodeReport | undefined {
+  if (load === undefined || lastHeardAt === undefined) return record.report;
+  return { at: lastHeardAt, atRiskBytes: load.atRiskBytes, localOnlyBytes: load.localOnlyBytes };
+}
+
 export function toOperatorNodeListEntry(peer: CoordinatorPeerView): OperatorNodeListEntry {
+  const isMember = !['joined', 'drained', 'revoked'].includes(peer.record.state);
+  const report = isMember ? getLastNodeReport(peer) : peer.load && getLastNodeReport(peer);
   const stop = peer.record.state === 'revoked' || peer.record.state === 'drained' ? undefined : peer.record.stop;
   return {
     peerId: peer.record.peerId,
     name: peer.record.name,
     nodeNumber: peer.record.nodeNumber,
     state: peer.record.state,
-    presence: peer.presence,
+    presence: getShownPresence(peer),
     reason: peer.presenceReason,
     location: peer.location ?? null,
     publicUrl: peer.record.publicUrl,
     urlVerified: peer.url.verified,
     urlReason: peer.url.reason,
-    lastHeardMs: peer.lastHeardAt ?? stop?.at ?? null,
+    lastHeardMs: peer.lastHeardAt ?? stop?.at ?? peer.record.report?.at ?? null,
     receipt: peer.record.receipt ?? null,
     leftAtMs: peer.record.leftAt ?? null,
     awayUntilMs: peer.awayUntil ?? null,
@@ -261,8 +283,9 @@ export function toOperatorNodeListEntry(peer: CoordinatorPeerView): OperatorNode
     queued: peer.load?.queued ?? 0,
     running: peer.load?.running ?? 0,
     freeBytes: peer.load?.freeBytes ?? 0,
-    atRiskBytes: peer.load?.atRiskBytes ?? stop?.waiting.bytes ?? 0,
-    ...(peer.load?.localOnlyBytes ? { localOnlyBytes: peer.load.localOnlyBytes } : {}),
+    atRiskBytes: Math.max(report?.atRiskBytes ?? 0, stop?.waiting.bytes ?? 0),
+    isAtRiskKnown: !isMember || peer.routable || stop !== undefined,
+    ...(report?.localOnlyBytes ? { localOnlyBytes: report.localOnlyBytes } : {}),
     version: peer.record.version,
     isBehind: isBehind(peer),
   };

@@ -1,7 +1,7 @@
 /**
  * This folder tracks the member nodes: admission, presence, location and routing.
- * This file is the registry of each member's state, reachability and load. The last boot, state and addresses are
- * persisted. Heartbeats and presence are held only in memory, so they are unknown after a restart until nodes register.
+ * This file is the registry of each member's state, reachability and load. The last boot, state, addresses and
+ * report are persisted. Presence is held only in memory, so it is unknown after a restart until nodes register.
  */
 
 import type { StopReport } from '../../protocol/calls/stop-report.js';
@@ -18,6 +18,7 @@ import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { RegisteringNodeKnownStatus } from './admission.js';
 import { reconcileDrainedRecord, withRecoveredDeparture } from './departure-rules.js';
 import { RoutedUsersNotYetArrived } from './expected-users.js';
+import { LAST_REPORT_SAVE_INTERVAL_MS } from './last-report.js';
 import type { LatLon } from './location.js';
 import { EventLoopLagTracker } from './loop-lateness.js';
 import {
@@ -27,6 +28,7 @@ import {
   type CoordinatorPeerView,
   createInitialPublicUrlCheck,
   createPeerRecord,
+  getLastNodeReport,
   type OperatorNodeListEntry,
   PEER_STATE_TRANSITIONS,
   type PeerLoad,
@@ -45,7 +47,7 @@ import {
   type PeerPresenceTimingRules,
 } from './presence.js';
 import { type PeerRecordChange, PeerRecordWriter } from './record-writer.js';
-import { toUserRoutingCandidateNode, type UserRoutingCandidateNode } from './routing.js';
+import { isNodeFull, toUserRoutingCandidateNode, type UserRoutingCandidateNode } from './routing.js';
 
 interface Entry {
   record: PeerRecord;
@@ -59,6 +61,7 @@ interface Entry {
   wellSinceMs: number | undefined;
   awaySinceMs?: number;
   load: PeerLoad | undefined;
+  fullSince?: number | undefined;
   url: PublicUrlCheckResult;
   logPartners: readonly string[];
   /** Whether a drain was announced over `/galaxy/handover/1`, so that a delayed heartbeat cannot cancel it. */
@@ -67,6 +70,8 @@ interface Entry {
 }
 
 const SWEEP_MS = 250;
+/** Time after the coordinator's start by which every running node has normally registered. */
+const REGISTRATION_DUE_MS = 30_000;
 
 export interface MemberNodeRegistryOptions extends Omit<PeerPresenceTimingRules, 'loopLateMs' | 'startedAtMs'> {
   peersMax: number;
@@ -143,7 +148,10 @@ export class MemberNodeRegistry {
     const byId = this.get(nameOrId);
     if (byId) return byId;
     const named = this.list().filter((peer) => peer.record.name === nameOrId && peer.record.state !== 'revoked');
-    if (named.length > 1) throw coordinatorErrors('peer-ambiguous', { peer: nameOrId });
+    if (named.length > 1) {
+      const members = named.map(({ record, presence }) => `${record.peerId} (${presence})`).join(', ');
+      throw coordinatorErrors('peer-ambiguous', { peer: nameOrId, members });
+    }
     const [only] = named;
     if (only === undefined) throw coordinatorErrors('no-such-peer', { peer: nameOrId });
     return only;
@@ -229,6 +237,9 @@ export class MemberNodeRegistry {
     if (entry.load !== undefined && load.sequence <= entry.load.sequence) return;
     entry.heard = { open: true, lastHeardMs: this.deps.clock.monotonic() };
     entry.load = load;
+    const now = this.deps.clock.now();
+    entry.fullSince = isNodeFull(load) ? (entry.fullSince ?? now) : undefined;
+    if (Math.abs(now - (entry.record.report?.at ?? 0)) >= LAST_REPORT_SAVE_INTERVAL_MS) this.saveReport(entry);
     if (entry.location === undefined) entry.estimatedLocation = this.deps.locate?.(entry.record);
     entry.logPartners = more.logPartners;
     if (more.publicUrl !== entry.record.publicUrl) {
@@ -266,6 +277,7 @@ export class MemberNodeRegistry {
     const entry = this.peers.get(peerId);
     if (entry === undefined || !entry.heard.open) return;
     entry.heard = { ...entry.heard, open: false, closedAtMs: this.deps.clock.monotonic(), redialed: undefined };
+    this.saveReport(entry);
     this.updatePresence(entry);
     this.emit(entry);
   }
@@ -407,6 +419,11 @@ export class MemberNodeRegistry {
     return this.listeners.add(listener);
   }
 
+  private saveReport(entry: Entry): void {
+    entry.record = { ...entry.record, report: getLastNodeReport(this.view(entry)) };
+    this.writer.persist(entry.record, this.deps.uncounted);
+  }
+
   private sweep(): void {
     this.lateness.tick();
     // A change of presence is announced only once, so one listener's error must not keep it from the others.
@@ -522,6 +539,8 @@ export class MemberNodeRegistry {
     const { clock } = this.deps;
     const { record, location, presence, presenceReason, lostAtMs, wellSinceMs, load, url, logPartners } = entry;
     const { lastHeardMs } = entry.heard;
+    const awayUntil = this.awayUntil(entry);
+    const isAwaited = presence === 'away' && awayUntil === undefined && record.state !== 'joined';
     return {
       record,
       location: location ?? entry.estimatedLocation,
@@ -531,8 +550,10 @@ export class MemberNodeRegistry {
       wellSinceMs,
       lastHeardAt: lastHeardMs === undefined ? undefined : Math.round(clock.now() - (clock.monotonic() - lastHeardMs)),
       load,
+      isOverdue: isAwaited && record.state !== 'revoked' && clock.monotonic() - this.startedAtMs >= REGISTRATION_DUE_MS,
+      fullSince: entry.fullSince,
       url,
-      awayUntil: this.awayUntil(entry),
+      awayUntil,
       awaySinceMs: entry.awaySinceMs,
       routable: presence === 'alive' && load !== undefined && record.state !== 'revoked',
       logPartners,

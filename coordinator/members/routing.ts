@@ -11,7 +11,7 @@
 
 import { type BrowserToNodeLatencies, getLatencyCookieKey } from '../../protocol/runtime/http/timing-page.js';
 import type { LatLon } from './location.js';
-import type { CoordinatorPeerView, PeerState } from './peer.js';
+import type { CoordinatorPeerView, PeerLoad, PeerState } from './peer.js';
 
 /** How many of an account's required tools and reference data a node lacks. */
 export interface MissingToolAndReferenceDataCounts {
@@ -61,7 +61,7 @@ export function toUserRoutingCandidateNode(
     state,
     routable: peer.routable,
     isAway: peer.awayUntil !== undefined,
-    ...((peer.load?.roomBytes ?? FREE_BYTES_MIN) < FREE_BYTES_MIN ? { isFull: true } : {}),
+    ...(isNodeFull(peer.load) ? { isFull: true } : {}),
     ...(peer.location ? { location: peer.location } : {}),
     slots: peer.load?.slots ?? 1,
     queued: peer.load?.queued ?? 0,
@@ -162,6 +162,10 @@ export function withMeasuredLatencies(
     const rttMs = timed(node) ?? byName.get(node.name) ?? Math.max(slowestMs + 1, roundTrip(client, node).rttMs);
     return { ...node, measuredRttMs: Math.min(rttMs, RTT_NO_ANSWER_MS) };
   });
+}
+
+export function isNodeFull(load: PeerLoad | undefined): boolean {
+  return (load?.roomBytes ?? FREE_BYTES_MIN) < FREE_BYTES_MIN;
 }
 
 export function isOverloaded(node: Pick<UserRoutingCandidateNode, 'slots' | 'queued' | 'assigned'>): boolean {

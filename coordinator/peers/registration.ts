@@ -63,6 +63,8 @@ interface Session {
   listDueAtMs?: number | undefined;
   /** The failing background tasks that the node's last heartbeat named. */
   failingTasks?: readonly string[] | undefined;
+  /** Wall-clock time since which a task or command has been failing at the node. */
+  problemSince?: number | undefined;
 }
 
 export interface NodeRegistrationServerDeps {
@@ -206,6 +208,10 @@ export class NodeRegistrationServer {
     if (audience !== 'operator' || names.length === 0) return commands;
     const tasks = `background tasks keep failing: ${sanitiseForDisplay(names.map((name) => `"${name}"`).join(', '))}`;
     return commands === null ? tasks : `${commands}; ${tasks}`;
+  }
+
+  problemSince(peer: string): number | undefined {
+    return this.sessions.get(peer)?.problemSince;
   }
 
   isRegistered(peer: string): boolean {
@@ -405,6 +411,8 @@ export class NodeRegistrationServer {
         this.hearResumptions(session, message.resumptions ?? []);
         this.deps.reports?.observe(session.peer, message.written, message.delivery);
         session.failingTasks = message.failingTasks;
+        const hasProblem = this.problemOf(session.peer, 'operator') !== null;
+        session.problemSince = hasProblem ? (session.problemSince ?? this.deps.clock.now()) : undefined;
         session.digests.tell();
         if (before !== message.publicUrl) this.urls.check(session.peer);
       } else if (message.kind === 'done') this.commands.done(session.peer, message.command, message.code);

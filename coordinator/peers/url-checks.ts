@@ -6,8 +6,8 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import type { NodeReachabilityChecker } from './reachability.js';
 
-/** Interval between checks of a verified public URL. Failed checks are retried sooner. */
-const URL_AGAIN_MS = 5 * 60_000;
+/** Interval between checks of a verified URL. With two time-outs, redirects to a broken one end within 30 s. */
+const URL_AGAIN_MS = 15_000;
 const URL_RETRY_MS = 30_000;
 
 export interface MemberPublicUrlVerifierDeps {
@@ -21,29 +21,34 @@ export interface MemberPublicUrlVerifierDeps {
 
 export class MemberPublicUrlVerifier {
   private readonly checking = new Set<string>();
+  /** The nodes that get the next result in any case. */
+  private readonly untold = new Set<string>();
 
   constructor(private readonly deps: MemberPublicUrlVerifierDeps) {}
 
   checkIfDue(peer: string, monotonicMs: number): void {
     const url = this.deps.registry.get(peer)?.url;
-    if (url && monotonicMs - url.atMs > (url.verified ? URL_AGAIN_MS : URL_RETRY_MS)) this.check(peer);
+    if (url && monotonicMs - url.atMs > (url.verified ? URL_AGAIN_MS : URL_RETRY_MS)) this.check(peer, false);
   }
 
-  check(peer: string): void {
+  /** With `alwaysTells`, the node also gets an unchanged result, because a restarted node has lost the previous one. */
+  check(peer: string, alwaysTells = true): void {
     const publicUrl = this.deps.registry.get(peer)?.record.publicUrl ?? null;
-    if (publicUrl === null || this.checking.has(peer)) return;
+    if (publicUrl === null) return;
+    if (alwaysTells) this.untold.add(peer);
+    if (this.checking.has(peer)) return;
     this.checking.add(peer);
     this.deps.background.run('fetching a public URL', async (signal) => {
       try {
-        const check = await this.deps.reachability.url(publicUrl, peer, signal);
         const before = this.deps.registry.get(peer)?.url;
+        let check = await this.deps.reachability.url(publicUrl, peer, signal);
+        // One late response of a busy node must not send all its users through the coordinator.
+        if (before?.verified && !check.verified) check = await this.deps.reachability.url(publicUrl, peer, signal);
         this.deps.registry.urlChecked(peer, publicUrl, check);
         const { verified, reason } = check;
         const hasChanged = before?.verified !== verified || before.reason !== reason;
         if (hasChanged) this.deps.log.info({ peer, publicUrl, verified, reason }, 'public URL check result changed');
-        // Send the node the result of its URL check even if it is unchanged, because a restarted node has lost the
-        // previous one.
-        this.deps.tell(peer, { ok: verified, reason: reason.slice(0, 500) });
+        if (this.untold.delete(peer) || hasChanged) this.deps.tell(peer, { ok: verified, reason: reason.slice(0, 500) });
       } finally {
         this.checking.delete(peer);
       }

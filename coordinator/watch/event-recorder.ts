@@ -68,6 +68,10 @@ export function describePeerChanges(
     if (after.presence === 'dead') add('bad', 'is considered dead', reason);
     if (after.presence === 'left') add('plain', 'has left', reason);
   }
+  if (before.fullSince === undefined && after.fullSince !== undefined)
+    add('bad', 'has a full disk', 'its users cannot upload, and it gets no new ones');
+  if (before.fullSince !== undefined && after.fullSince === undefined) add('good', 'has free space again');
+  if (before.url.hasStopped && after.url.verified) add('good', 'is reachable at its public URL again');
   if (before.url.verified && !after.url.verified) add('warn', 'is unreachable at its public URL', after.url.reason);
   return described;
 }

@@ -8,6 +8,15 @@ export interface MapCoordinates {
   lon: number;
 }
 
+/** One entry of the list in members/conditions.ts. */
+export interface DashboardCondition {
+  code: string;
+  severity: 'critical' | 'warning' | 'notice';
+  cause: string;
+  sinceMs: number | null;
+  remedy: string;
+}
+
 export interface DashboardNodeRow {
   peerId: string;
   name: string;
@@ -30,6 +39,9 @@ export interface DashboardNodeRow {
   running: number;
   freeBytes: number;
   atRiskBytes: number;
+  /** False if the node has no current report, so that `atRiskBytes` may be too low. */
+  isAtRiskKnown?: boolean;
+  conditions?: DashboardCondition[];
   /** Local-only bytes that lack copies because the institution has too few nodes. Not part of `atRiskBytes`. */
   localOnlyBytes?: number | undefined;
   isEntrance?: boolean;
@@ -50,6 +62,8 @@ export interface DashboardNetworkSummary {
   repository: { bytes: number; freeBytes: number; missing?: { files: number; bytes: number } | null };
   /** Notices about the coordinator itself, to show to the operator. */
   notices: string[];
+  /** The coordinator's own conditions. Those of the nodes are in their rows. */
+  conditions?: DashboardCondition[];
   /** The standby and its lag, as a sentence. Absent in a network without a standby. */
   standby?: string | undefined;
   /** Which nodes cannot receive redirects, why, and what to do. */
@@ -125,6 +139,8 @@ export interface DashboardDrainProgress {
 export interface DashboardNodeDetails {
   load: NodeLoadTimeSeries;
   drain: DashboardDrainProgress | null;
+  /** What revoking the node would lose, in whole sentences. */
+  losses: string[];
 }
 
 export interface UserRoutingExplanation {

@@ -396,6 +396,31 @@ groups:
           action: >-
             Run "galaxy-coordinator peers" to see what only that node has, and ask its operator to start or drain it.
 
+      - alert: GalaxyNetworkCondition
+        # The other conditions have rules of their own.
+        expr: galaxy_network_condition{code=~"node-full|node-failing|url-stopped|no-backup"} == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The coordinator reports "{{ $labels.code }}" {{ $labels.node }}'
+          description: >-
+            A node is full, keeps failing or has lost its public address, or the coordinator has no recent backup.
+          action: >-
+            Run "galaxy-coordinator status", which gives the cause, the age and the remedy.
+
+      - alert: GalaxyDataStranded
+        expr: galaxy_network_condition{code="data-stranded"} == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The offline node {{ $labels.node }} may have the only copy of some data"
+          description: >-
+            Its users cannot read that data, and it is lost if the node's disk fails.
+          action: >-
+            Run "galaxy-coordinator status" for the amount. Have the node started, and do not revoke it before that.
+
       - alert: GalaxyManyNodesDown
         expr: |
           count by (job, instance) (galaxy_network_node_up == 0 unless galaxy_network_node_away_until_timestamp_seconds)

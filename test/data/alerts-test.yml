@@ -23,6 +23,19 @@ tests:
           - { labels: '{alertname="GalaxyNodeDown",instance="c",node="Away"}', value: 1 }
           - { labels: '{alertname="GalaxyManyNodesDown",instance="c"}', value: 1 }
 
+  - name: a condition without a rule of its own fires, and a notice does not
+    interval: 1m
+    input_series:
+      - { series: 'galaxy_network_condition{instance="c",code="node-full",severity="critical",node="Full"}', values: 1x12 }
+      - { series: 'galaxy_network_condition{instance="c",code="node-away",severity="notice",node="Away"}', values: 1x12 }
+      - { series: 'galaxy_network_condition{instance="c",code="data-stranded",severity="critical",node="Dead"}', values: 1x12 }
+    promql_expr_test:
+      - expr: 'count by (alertname, node, severity) (ALERTS{alertstate="firing"})'
+        eval_time: 12m
+        exp_samples:
+          - { labels: '{alertname="GalaxyNetworkCondition",node="Full",severity="warning"}', value: 1 }
+          - { labels: '{alertname="GalaxyDataStranded",node="Dead",severity="critical"}', value: 1 }
+
   - name: an orderly stop is not reported as a crash
     interval: 1m
     input_series:

@@ -3,6 +3,7 @@
  * colour alone.
  */
 import type { DashboardNetworkEvent, DashboardNodeRow } from '../../watch/views.js';
+import { formatBytes } from './format.js';
 
 export interface StatusBadge {
   label: string;
@@ -41,14 +42,15 @@ export const NODE_STATUS_STYLES = {
 export type NodeDisplayStatus = keyof typeof NODE_STATUS_STYLES;
 export const STATUSES_BY_SEVERITY = Object.keys(NODE_STATUS_STYLES) as NodeDisplayStatus[];
 
-export function getNodeStatus({ state, presence, awayUntilMs, stop, problem }: DashboardNodeRow): NodeDisplayStatus {
+export function getNodeStatus(node: DashboardNodeRow): NodeDisplayStatus {
+  const { state, presence, awayUntilMs, stop, problem, conditions = [] } = node;
   if (state === 'revoked' || state === 'drained') return state;
   if (awayUntilMs !== null) return 'away';
   if (stop) return 'stopped';
   if (state === 'joined') return 'starting';
   if (presence === 'dead') return 'dead';
   if (presence !== 'alive') return 'silent';
-  if (problem !== null) return 'troubled';
+  if (problem !== null || conditions.some(({ severity }) => severity !== 'notice')) return 'troubled';
   return state === 'joining' ? 'starting' : state;
 }
 
@@ -57,7 +59,16 @@ export function getStatusReason(node: DashboardNodeRow): string {
   if (node.state === 'revoked') return '';
   if (node.stop && node.presence !== 'alive')
     return node.stop.waitingText ? `${node.reason}, and only this node has ${node.stop.waitingText}` : node.reason;
-  return node.problem ?? (node.presence === 'alive' ? '' : node.reason);
+  if (node.problem !== null || node.presence !== 'alive') return node.problem ?? node.reason;
+  const has = (wanted: string) => node.conditions?.some(({ code }) => code === wanted);
+  if (has('node-full')) return 'its disk is full';
+  return has('url-stopped') ? 'its public URL has stopped working' : '';
+}
+
+/** Returns the amount at risk. An amount that is not current is marked, and never shown as none. */
+export function formatAtRisk({ atRiskBytes, isAtRiskKnown = true }: DashboardNodeRow): string {
+  if (isAtRiskKnown) return formatBytes(atRiskBytes);
+  return atRiskBytes === 0 ? 'Unknown' : `${formatBytes(atRiskBytes)} when last seen`;
 }
 
 export const STATUS_ICON_PATH_BY_TONE: Record<StatusBadge['tone'], string> = {

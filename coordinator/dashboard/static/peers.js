@@ -36,7 +36,13 @@ function presenceCell({ presence, awayUntilMs, stop, reason }) {
   return stop ? cell('stopped', 'wait', reason) : cell(presence, PRESENCE_TONE[presence], reason);
 }
 
+function atRiskCell({ atRiskBytes, isAtRiskKnown }) {
+  if (isAtRiskKnown) return cell(bytes(atRiskBytes), atRiskBytes > 0 ? 'wait' : '');
+  return cell(atRiskBytes > 0 ? `${bytes(atRiskBytes)} when last seen` : 'unknown', 'wait');
+}
+
 function row(peer, now) {
+  const isResponding = peer.presence === 'alive';
   const tr = document.createElement('tr');
   tr.append(
     cell(peer.name, '', peer.peerId),
@@ -48,12 +54,12 @@ function row(peer, now) {
         ),
     presenceCell(peer),
     cell(peer.location ? `${peer.location.lat.toFixed(1)}, ${peer.location.lon.toFixed(1)}` : 'unknown'),
-    cell(`${peer.running} of ${peer.slots} running, ${peer.queued} queued`),
+    cell(isResponding ? `${peer.running} of ${peer.slots} running, ${peer.queued} queued` : '–'),
     cell(String(peer.accounts)),
-    cell(bytes(peer.atRiskBytes), peer.atRiskBytes > 0 ? 'wait' : ''),
-    cell(bytes(peer.freeBytes)),
+    atRiskCell(peer),
+    cell(isResponding ? bytes(peer.freeBytes) : '–'),
     cell(peer.urlVerified ? peer.publicUrl : 'this address', '', peer.urlReason),
-    cell(ago(peer.lastHeardMs, now)),
+    cell(peer.lastHeardMs === null && peer.state !== 'joined' ? 'unknown' : ago(peer.lastHeardMs, now)),
     cell(peer.version),
   );
   return tr;

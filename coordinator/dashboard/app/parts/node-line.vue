@@ -2,7 +2,7 @@
 import { computed } from 'vue';
 import type { DashboardNodeRow } from '../../../watch/views.js';
 import { capitalise, formatBytes, formatCount } from '../format.js';
-import { getNodeStatus, getStatusReason, NODE_STATUS_STYLES } from '../node-status.js';
+import { formatAtRisk, getNodeStatus, getStatusReason, NODE_STATUS_STYLES } from '../node-status.js';
 import StateMark from './state-mark.vue';
 
 const props = defineProps<{ node: DashboardNodeRow }>();
@@ -22,7 +22,7 @@ const isResponding = computed(() => props.node.presence === 'alive');
     <td class="number wide">{{ isResponding ? formatCount(node.queued) : '–' }}</td>
     <td class="number wide">{{ formatCount(node.accounts) }}</td>
     <td class="number wide">
-      {{ node.atRiskBytes > 0 ? formatBytes(node.atRiskBytes) : '–' }}
+      {{ node.atRiskBytes > 0 || node.isAtRiskKnown === false ? formatAtRisk(node) : '–' }}
       <p v-if="node.localOnlyBytes" class="quiet">{{ formatBytes(node.localOnlyBytes) }} local-only</p>
     </td>
     <td class="number wide">{{ isResponding ? formatBytes(node.freeBytes) : '–' }}</td>

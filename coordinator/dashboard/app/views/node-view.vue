@@ -11,7 +11,8 @@ import {
   formatWithUnit,
 } from '../format.js';
 import { nodes } from '../live.js';
-import { getNodeStatus, getStatusReason, NODE_STATUS_STYLES } from '../node-status.js';
+import { formatAtRisk, getNodeStatus, getStatusReason, NODE_STATUS_STYLES } from '../node-status.js';
+import ConditionNote from '../parts/condition-note.vue';
 import ConfirmDialog from '../parts/confirm-dialog.vue';
 import EventList from '../parts/event-list.vue';
 import LinePlot from '../parts/line-plot.vue';
@@ -55,21 +56,23 @@ const facts = computed(() => {
   if (node.value === undefined) return [];
   const { version, isBehind, location, publicUrl, urlVerified, urlReason, lastHeardMs, awayUntilMs, receipt } =
     node.value;
+  const { presence, running, slots, queued } = node.value;
+  const isResponding = presence === 'alive';
   return [
-    ['Jobs', `${node.value.running} running in ${node.value.slots} slots, ${formatCount(node.value.queued)} waiting`],
+    ['Jobs', isResponding && `${running} running in ${slots} slots, ${formatCount(queued)} waiting`],
     [
       'Volunteers',
       node.value.volunteers &&
         `${node.value.volunteers} connected, with ${node.value.volunteerJobs} running in ${node.value.volunteerCores} cores`,
     ],
     ['Accounts', formatCount(node.value.accounts)],
-    ['At risk', formatBytes(node.value.atRiskBytes)],
+    ['At risk', formatAtRisk(node.value)],
     [
       'Local-only',
       node.value.localOnlyBytes && `${formatBytes(node.value.localOnlyBytes)}, with too few nodes in its institution`,
     ],
     ['Entrance', node.value.isEntrance && 'Approved'],
-    ['Free', formatBytes(node.value.freeBytes)],
+    ['Free', isResponding && formatBytes(node.value.freeBytes)],
     ['Version', version && `${version}${isBehind ? ' (behind)' : ''}`],
     ['Location', location ? formatCoordinates(location) : 'Unknown'],
     ['Access', urlVerified ? `At ${publicUrl}` : `Through the coordinator: ${urlReason}`],
@@ -95,7 +98,12 @@ const revoke = () => requestJson('POST', `nodes/${props.peer}/revoke`, revocatio
       <h1>{{ node.name }}</h1>
       <span class="pill"><StateMark :mark="NODE_STATUS_STYLES[getNodeStatus(node)]" /></span>
     </div>
-    <p v-if="getStatusReason(node)" class="note" :class="NODE_STATUS_STYLES[getNodeStatus(node)].tone">
+    <ConditionNote v-for="condition in node.conditions" :key="condition.code" :condition="condition" />
+    <p
+      v-if="getStatusReason(node) && !node.conditions?.length"
+      class="note"
+      :class="NODE_STATUS_STYLES[getNodeStatus(node)].tone"
+    >
       {{ capitalise(getStatusReason(node)) }}.
     </p>
     <ProblemNote :text="problem" />
@@ -165,6 +173,9 @@ const revoke = () => requestJson('POST', `nodes/${props.peer}/revoke`, revocatio
         The node is removed from the network immediately, and this cannot be undone. Data that only this node has stays
         there. To keep that data, ask its administrator to drain it first.
       </p>
+      <ul v-if="response?.losses.length" class="note bad" data-losses>
+        <li v-for="loss in response.losses" :key="loss">{{ loss }}</li>
+      </ul>
       <label>Reason, which every member sees <input v-model="revocation.reason" required maxlength="500"></label>
       <label
         >Type the node's name to confirm

@@ -5,11 +5,24 @@ import { formatBytes, formatCoordinates, formatCount, pluralise } from '../forma
 import { connectionError, nodes, summary, ways } from '../live.js';
 import { getNodeStatus } from '../node-status.js';
 import CodeText from '../parts/code-text.vue';
+import ConditionNote from '../parts/condition-note.vue';
 import EventList from '../parts/event-list.vue';
 import NodeTable from '../parts/node-table.vue';
 import WorldMap from '../parts/world-map.vue';
 
 const FLOWS_LISTED = 20;
+const CONDITIONS_LISTED = 5;
+
+/** The coordinator's conditions, and the critical ones of nodes. The table shows the others. */
+const conditions = computed(() => {
+  const critical = [...nodes.value.values()]
+    .flatMap((node) => node.conditions ?? [])
+    .filter(({ severity }) => severity === 'critical');
+  return {
+    shown: [...critical.slice(0, CONDITIONS_LISTED), ...(summary.value?.conditions ?? [])],
+    omitted: Math.max(0, critical.length - CONDITIONS_LISTED),
+  };
+});
 
 const totals = computed(() => {
   const sums = {
@@ -23,6 +36,7 @@ const totals = computed(() => {
     queued: 0,
     accounts: 0,
     atRisk: 0,
+    unreported: 0,
     localOnly: 0,
     volunteers: 0,
     volunteerCores: 0,
@@ -33,6 +47,7 @@ const totals = computed(() => {
     if (standing === 'revoked' || standing === 'drained') continue;
     sums.members += 1;
     sums.atRisk += node.atRiskBytes;
+    if (node.isAtRiskKnown === false) sums.unreported += 1;
     sums.localOnly += node.localOnlyBytes ?? 0;
     if (standing === 'dead' || standing === 'silent') sums.lost += 1;
     if (standing === 'troubled') sums.troubled += 1;
@@ -61,20 +76,27 @@ const headline = computed(() => {
   if (serving === 0) return 'No node is serving users';
   if (lost > 0) return `${pluralise(lost, 'node is', 'nodes are')} not responding`;
   if (troubled > 0) return `${pluralise(troubled, 'node has', 'nodes have')} a problem`;
-  if (summary.value?.notices.length) return 'The coordinator needs attention';
+  const own = summary.value?.conditions ?? [];
+  if (summary.value?.notices.length || own.some(({ code }) => code !== 'no-backup'))
+    return 'The coordinator needs attention';
   if (stopped > 0) return `${pluralise(stopped, 'node is', 'nodes are')} stopped`;
-  return hasOneInstitution.value ? 'A second institution is needed' : 'All is well';
+  if (hasOneInstitution.value) return 'A second institution is needed';
+  return own.length > 0 ? 'All is well, but a backup is due' : 'All is well';
 });
 
 const figures = computed(() => {
-  const { members, serving, running, slots, queued, accounts, atRisk } = totals.value;
+  const { members, serving, running, slots, queued, accounts, atRisk, unreported } = totals.value;
   const { bytes = 0, freeBytes = 0, missing } = summary.value?.repository ?? {};
   return [
     { name: 'Nodes serving', value: formatCount(serving), more: `of ${formatCount(members)}` },
     { name: 'Jobs running', value: formatCount(running), more: `in ${formatCount(slots)} slots` },
     { name: 'Jobs waiting', value: formatCount(queued), more: 'for a slot' },
     { name: 'Accounts', value: formatCount(accounts), more: 'in the network' },
-    { name: 'At risk', value: formatBytes(atRisk), more: 'not fully replicated' },
+    {
+      name: 'At risk',
+      value: unreported > 0 && atRisk === 0 ? 'Unknown' : formatBytes(atRisk),
+      more: unreported > 0 ? `no report from ${pluralise(unreported, 'node')}` : 'not fully replicated',
+    },
     { name: 'Repository', value: formatBytes(bytes), more: `${formatBytes(freeBytes)} free` },
     {
       name: 'Not in repository',
@@ -88,6 +110,10 @@ const figures = computed(() => {
 <template>
   <h1 aria-live="polite">{{ headline }}</h1>
   <p v-for="notice in summary?.notices" :key="notice" class="note warn"><CodeText :text="notice" /></p>
+  <ConditionNote v-for="(condition, index) in conditions.shown" :key="index" :condition="condition" />
+  <p v-if="conditions.omitted > 0" class="note bad">
+    <code>galaxy-coordinator status</code> lists {{ conditions.omitted }} more critical conditions.
+  </p>
   <p v-if="hasOneInstitution" class="note warn">
     The network has only one institution. Data becomes safe when a second one holds a copy too, unless the nodes set
     <code>replication.copies</code> to 1. <a href="#/invitations">Invite an institution.</a>

@@ -1,0 +1,90 @@
+/** Assembles the one list of what is wrong in the network (members/conditions.ts) from the coordinator's services. */
+import { readBackupStatus } from '../../protocol/ops/backup/record.js';
+import { formatFailingTask } from '../../protocol/runtime/logging/task-monitor.js';
+import {
+  listNodeConditions,
+  listRevocationLosses,
+  type NetworkCondition,
+  sortConditions,
+} from '../members/conditions.js';
+import { type CoordinatorPeerView, toOperatorNodeListEntry } from '../members/peer.js';
+import type { StatusAudience } from '../peers/commands.js';
+import { describeCompleteness } from '../repository/completeness.js';
+import { getStandbyWarnings } from '../standby/status.js';
+import type { CoordinatorCore } from './core.js';
+import { getStandbyStatusSeenByActive } from './standby-services.js';
+
+/** What fails at each node, which only the adapters know. */
+export interface NodeFailureSource {
+  problemOf(peer: string, audience: StatusAudience): string | null;
+  /** When that failure began, if it is known. Programs written against 0.5.0 omit it. */
+  problemSince: ((peer: string) => number | undefined) | undefined;
+}
+
+/** The same age as in the supplied alert rules. */
+const BACKUP_AGE_MS_MAX = 2 * 86_400_000;
+
+export function listNetworkConditions(core: CoordinatorCore, failures: NodeFailureSource): NetworkCondition[] {
+  const ofNodes = core.registry.list().flatMap((peer) => listPeerConditions(peer, failures));
+  return sortConditions([...ofNodes, ...listCoordinatorConditions(core)]);
+}
+
+/** Describes what revoking a node would lose, without changing anything. */
+export function previewRevocation(
+  { registry, directory }: Pick<CoordinatorCore, 'registry' | 'directory'>,
+  selector: string,
+): { peerId: string; name: string; losses: string[] } {
+  const peer = registry.find(selector);
+  const { peerId, name } = peer.record;
+  const isLastOfInstitution = !registry
+    .list()
+    .some(({ record }) => record.name === name && record.peerId !== peerId && !['drained', 'revoked'].includes(record.state));
+  const facts = { accounts: directory.homes(peerId), isLastOfInstitution };
+  return { peerId, name, losses: listRevocationLosses(toOperatorNodeListEntry(peer), facts) };
+}
+
+function listPeerConditions(peer: CoordinatorPeerView, failures: NodeFailureSource): NetworkCondition[] {
+  const { peerId, joinedAt } = peer.record;
+  const { failedAt, hasStopped = false } = peer.url;
+  const text = failures.problemOf(peerId, 'operator');
+  return listNodeConditions({
+    row: toOperatorNodeListEntry(peer),
+    joinedAt,
+    fullSince: peer.fullSince,
+    urlFailure: failedAt === undefined ? undefined : { since: failedAt, hasStopped },
+    failure: text === null ? undefined : { text, since: failures.problemSince?.(peerId) },
+  });
+}
+
+function listCoordinatorConditions(core: CoordinatorCore): NetworkCondition[] {
+  const found: NetworkCondition[] = [];
+  const add = (code: NetworkCondition['code'], cause: string, remedy: string, sinceMs: number | null = null) =>
+    found.push({ code, severity: 'warning', node: null, cause, sinceMs, remedy });
+
+  const { problem, ownerProblem } = core.repository.usage();
+  if (problem) {
+    const remedy = 'Free up space for the repository, or fix its bucket.';
+    add('repository-refuses', `The repository is not accepting new data: ${problem}`, remedy);
+  }
+  if (ownerProblem)
+    add('repository-refuses', ownerProblem, 'A rehearsal needs no change. After a takeover, restart the coordinator.');
+  const completeness = core.gapFiller.status();
+  if (completeness.lacksSpace || completeness.unavailableFiles > 0) {
+    const remedy =
+      'Its backups lack these files too. Back up again once `galaxy-coordinator status` says that nothing is missing.';
+    add('repository-incomplete', `Missing from the repository: ${describeCompleteness(completeness)}.`, remedy);
+  }
+  const { lastBackupAt } = readBackupStatus(core.folder.path);
+  const backUp = 'Run `galaxy-coordinator backup create FOLDER`, and schedule it daily.';
+  if (lastBackupAt === null) add('no-backup', 'The coordinator has no backup.', backUp);
+  else if (core.clock.now() - lastBackupAt > BACKUP_AGE_MS_MAX)
+    add('no-backup', 'The coordinator has no recent backup.', backUp, lastBackupAt + BACKUP_AGE_MS_MAX);
+  for (const task of core.log.tasks?.listFailing() ?? [])
+    add('task-failing', formatFailingTask(task), "See the coordinator's log.", task.since);
+  const standby = getStandbyStatusSeenByActive(core);
+  for (const warning of standby === null ? [] : getStandbyWarnings(standby))
+    add('standby', warning.problem, warning.remedy);
+  const geoProblem = core.geoStatus().problem;
+  if (geoProblem !== undefined) add('no-geolocation', 'The location database is not available.', geoProblem);
+  return found;
+}

@@ -1,0 +1,182 @@
+/**
+ * What is wrong in a network, each with its cause, age and remedy. Commands, the dashboard and the metrics all show this
+ * one list, which app/conditions.ts assembles. Pure.
+ */
+import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
+import { formatBytes, formatDuration, formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
+import type { OperatorNodeListEntry } from './peer.js';
+
+/** `critical`: users or data are affected now. `notice`: the state is intended, or has always been so. */
+const SEVERITIES = ['critical', 'warning', 'notice'] as const;
+
+export type NetworkConditionCode =
+  | 'node-down'
+  | 'node-stopped'
+  | 'node-away'
+  | 'node-not-started'
+  | 'data-stranded'
+  | 'node-full'
+  | 'node-failing'
+  | 'url-stopped'
+  | 'url-unverified'
+  | 'no-backup'
+  | 'repository-refuses'
+  | 'repository-incomplete'
+  | 'task-failing'
+  | 'standby'
+  | 'no-geolocation';
+
+export interface NetworkCondition {
+  code: NetworkConditionCode;
+  severity: (typeof SEVERITIES)[number];
+  /** The node that it concerns. Null for the coordinator's own conditions. */
+  node: Pick<OperatorNodeListEntry, 'peerId' | 'name' | 'nodeNumber'> | null;
+  /** Whole sentences, like `remedy`. */
+  cause: string;
+  /** When it began, in Unix milliseconds. Null if that is not known. */
+  sinceMs: number | null;
+  remedy: string;
+}
+
+export interface NodeConditionFacts {
+  row: OperatorNodeListEntry;
+  joinedAt: number;
+  fullSince: number | undefined;
+  urlFailure: { since: number; hasStopped: boolean } | undefined;
+  /** The commands and background tasks that fail at the node. */
+  failure: { text: string; since: number | undefined } | undefined;
+}
+
+type NodeCondition = Omit<NetworkCondition, 'node'>;
+
+export function listNodeConditions(facts: NodeConditionFacts): NetworkCondition[] {
+  const { peerId, name, nodeNumber, state, presence } = facts.row;
+  if (state === 'revoked' || presence === 'left') return [];
+  const found =
+    presence === 'alive' ? listRunningConditions(facts) : [describeAbsence(facts), ...listStrandedData(facts.row)];
+  if (facts.failure !== undefined) {
+    found.push({
+      code: 'node-failing',
+      severity: 'warning',
+      cause: `Problem at ${name}: ${facts.failure.text.replace(/\.$/, '')}.`,
+      sinceMs: facts.failure.since ?? null,
+      remedy: 'Ask its administrator to run `galaxy-node status`.',
+    });
+  }
+  return found.map((condition) => ({ ...condition, node: { peerId, name, nodeNumber } }));
+}
+
+function listRunningConditions({ row, fullSince, urlFailure }: NodeConditionFacts): NodeCondition[] {
+  const found: NodeCondition[] = [];
+  if (fullSince !== undefined) {
+    found.push({
+      code: 'node-full',
+      severity: 'critical',
+      cause: `The disk of ${row.name} is full, so its users cannot upload, and it gets no new ones.`,
+      sinceMs: fullSince,
+      remedy: 'Ask its administrator to free space, or to add a disk with `galaxy-node storage add`.',
+    });
+  }
+  if (urlFailure !== undefined && row.publicUrl !== null) {
+    found.push({
+      code: urlFailure.hasStopped ? 'url-stopped' : 'url-unverified',
+      severity: urlFailure.hasStopped ? 'warning' : 'notice',
+      cause: `The users of ${row.name} are served through the coordinator, because ${row.publicUrl} cannot be used: ${row.urlReason}.`,
+      sinceMs: urlFailure.since,
+      remedy: getRejectedPublicUrlHint(row.urlReason),
+    });
+  }
+  return found;
+}
+
+function describeAbsence({ row, joinedAt }: NodeConditionFacts): NodeCondition {
+  const { name, state, presence, stop, awayUntilMs, lastHeardMs, reason } = row;
+  if (state === 'joined') {
+    return {
+      code: 'node-not-started',
+      severity: 'notice',
+      cause: `${name} has joined, but has not registered yet.`,
+      sinceMs: joinedAt,
+      remedy: 'Ask its administrator to start it.',
+    };
+  }
+  if (awayUntilMs !== null) {
+    return {
+      code: 'node-away',
+      severity: 'notice',
+      cause: `${name} is temporarily away, expected back by ${formatUtcDateTime(awayUntilMs)}.`,
+      sinceMs: lastHeardMs,
+      remedy: 'Wait for its return.',
+    };
+  }
+  if (stop !== undefined) {
+    const data = stop.waitingText === '' ? ' All its data had a copy elsewhere.' : '';
+    return {
+      code: 'node-stopped',
+      severity: 'warning',
+      cause: `${name} was stopped at ${formatUtcDateTime(stop.atMs)}.${data}`,
+      sinceMs: stop.atMs,
+      remedy: 'Ask its administrator to start it, and to drain it if it is to leave.',
+    };
+  }
+  const data = row.atRiskBytes > 0 || row.isAtRiskKnown ? '' : ' Whether it has data at risk is unknown.';
+  return {
+    code: 'node-down',
+    severity: 'warning',
+    // A duration in the reason would repeat the age, and change with every look.
+    cause: `${name} cannot be reached: ${reason.replace(/has been silent for \d+ ms/, 'has fallen silent')}.${data}`,
+    sinceMs: lastHeardMs,
+    remedy:
+      presence === 'away'
+        ? 'Wait a moment, because the coordinator has just started.'
+        : 'Ask its administrator to run `galaxy-node doctor`. Revoke it only if it will never return.',
+  };
+}
+
+function listStrandedData({ name, stop, atRiskBytes, lastHeardMs, state }: OperatorNodeListEntry): NodeCondition[] {
+  if (state === 'drained' || (stop === undefined ? atRiskBytes === 0 : stop.waitingText === '')) return [];
+  return [
+    {
+      code: 'data-stranded',
+      severity: 'critical',
+      cause:
+        stop === undefined
+          ? `${name} last reported ${formatBytes(atRiskBytes)} at risk, of which it may have the only copy.`
+          : `Only ${name} has ${stop.waitingText}.`,
+      sinceMs: lastHeardMs,
+      remedy: 'Have the node started with its data folder, and do not revoke it before it has sent that data.',
+    },
+  ];
+}
+
+/** Describes what a revocation would put out of reach, in whole sentences. The list is empty if it is known to be nothing. */
+export function listRevocationLosses(
+  row: OperatorNodeListEntry,
+  { accounts, isLastOfInstitution }: { accounts: number; isLastOfInstitution: boolean },
+): string[] {
+  const { name, state, localOnlyBytes } = row;
+  if (state === 'revoked' || state === 'drained' || state === 'joined') return [];
+  const losses = listStrandedData(row).map(({ cause }) => cause);
+  if (!row.isAtRiskKnown) {
+    const since = row.lastHeardMs === null ? '' : ` since ${formatUtcDateTime(row.lastHeardMs)}`;
+    losses.push(`${name} has not reported${since}, so it is unknown what data only it has now.`);
+  }
+  if (localOnlyBytes)
+    losses.push(`${name} has ${formatBytes(localOnlyBytes)} of local-only data with too few copies.`);
+  if (accounts > 0)
+    losses.push(`It is the home of ${pluralise(accounts, 'account')}, whose work on it would be interrupted.`);
+  if (isLastOfInstitution && accounts > 0)
+    losses.push(`No other node belongs to ${name}, so any local-only accounts would have no home.`);
+  return losses;
+}
+
+/** Orders conditions by severity, and then the oldest first. */
+export function sortConditions(conditions: readonly NetworkCondition[]): NetworkCondition[] {
+  const rank = ({ severity }: NetworkCondition) => SEVERITIES.indexOf(severity);
+  return [...conditions].sort((a, b) => rank(a) - rank(b) || (a.sinceMs ?? 0) - (b.sinceMs ?? 0));
+}
+
+/** Returns the cause with its age. */
+export function describeCondition({ cause, sinceMs }: NetworkCondition, now: number): string {
+  return sinceMs === null ? cause : `${cause} This began ${formatDuration(now - sinceMs)} ago.`;
+}
