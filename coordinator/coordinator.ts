@@ -26,6 +26,7 @@ import type { KeyValueStore } from '../protocol/runtime/store/store.js';
 import { type KeyValueStoreFactory, levelStoreFactory } from '../protocol/runtime/store/store.js';
 import type { NodeKey } from '../protocol/trust/identity.js';
 import type { CreateCoordinatorHttpServer } from './app/adapters.js';
+import { type DoubtfulAffiliations, listDoubtfulAffiliations } from './app/affiliations.js';
 import { previewRevocation } from './app/conditions.js';
 import { type EntranceNodeListEntry, listEntrances, setEntranceApproval } from './app/entrances.js';
 import { coordinatorMigrations } from './app/migrations.js';
@@ -129,6 +130,8 @@ export interface Coordinator {
    * @throws `coordinator/no-such-user`, `…/no-such-peer`, `…/peer-ambiguous`, `…/takes-nobody`
    */
   rehome(who: { login: string } | { from: string }, to: string): Promise<RehomeResult>;
+  /** Lists the accounts whose e-mail domain only another institution names. */
+  affiliations(): Promise<DoubtfulAffiliations>;
   status(): CoordinatorStatus;
   /**
    * Adds a standby and returns the signed coordinator list for its data folder.
@@ -228,6 +231,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
       setEntrance: async (who, isApproved) => setEntranceApproval(active().core, who, isApproved),
       entrances: () => listEntrances(active().core),
       rehome: async (who, to) => rehomeUsers(active().core, who, to),
+      affiliations: async () => listDoubtfulAffiliations(active().core),
       status: () => roles.current.status(),
       addStandby: async (institution) => ({ roster: await addStandbyToCoordinatorList(active().core, institution) }),
       removeStandby: async () => removeStandby(active().core),

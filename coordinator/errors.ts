@@ -96,6 +96,11 @@ export const coordinatorErrors = defineErrors('coordinator', {
 
 /** Errors that the gateway shows to users at the network's address. */
 export const gatewayErrors = defineErrors('gateway', {
+  'institution-away': {
+    kind: 'unavailable',
+    say: '{name} cannot take a registration at the moment.',
+    mend: 'Wait for it, or go back and choose another institution.',
+  },
   'no-node': {
     kind: 'unavailable',
     say: 'No Galaxy node is available at the moment.',

@@ -10,6 +10,7 @@ import { addressRangeSchema } from '../protocol/runtime/addresses.js';
 import { defineLiveOption, defineOption, type OptionValues } from '../protocol/runtime/config/config.js';
 import type { ReloadableConfig } from '../protocol/runtime/config/live-options.js';
 import { PROXY_SECRET_OPTIONS } from '../protocol/runtime/http/proxy-secret.js';
+import { EMAIL_DOMAINS_MAX } from '../protocol/runtime/text/email-domain.js';
 import { emailDomainSchema } from './accounts/admission/policy.js';
 import { AUDIT_EVENTS_MAX } from './accounts/audit-log.js';
 import { historyIdSchema } from './accounts/courses/rules.js';
@@ -102,7 +103,7 @@ export const NODE_OPTIONS = {
     'How often the users of the directories in accounts.authConf are checked. Those who have left lose their sessions and API keys.',
   ),
   'accounts.emailDomains': defineLiveOption(
-    z.array(emailDomainSchema).min(1).max(1000).nullable(),
+    z.array(emailDomainSchema).min(1).max(EMAIL_DOMAINS_MAX).nullable(),
     null,
     'The e-mail domains that users may sign up with or change to, for example [uni.example, "*.uni.example"]. Existing accounts, and\naddresses that an administrator enters, are exempt. null: all domains.',
   ),

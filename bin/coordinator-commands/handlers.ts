@@ -74,6 +74,7 @@ function currentHandlers(coordinator: Coordinator, finish: () => void): Record<s
       const { login, from, to } = parse(rehomeArgs, args);
       return coordinator.rehome(from === null ? { login: login ?? '' } : { from }, to);
     },
+    affiliations: async () => ({ ...(await coordinator.affiliations()) }),
     'entrance-set': async (args) => {
       const { who, isApproved } = parse(entranceArgs, args);
       return coordinator.setEntrance(who, isApproved);

@@ -8,6 +8,7 @@ import { addServiceInstallCommands } from '../install/commands.js';
 import { addDataFolderUpgradeCommand } from '../shared-commands/upgrade-command.js';
 import { addUsageCommands } from '../shared-commands/usage-commands.js';
 import { addVersionCommand } from '../shared-commands/version-command.js';
+import { addAffiliationsCommand } from './affiliations.js';
 import { addCoordinatorBackupCommands } from './backup.js';
 import { addCoordinatorConfigCommands } from './config.js';
 import { addDashboardCommands } from './dashboard.js';
@@ -24,7 +25,7 @@ import { addCoordinatorStorageCommands } from './storage.js';
 
 const HELP_GROUPS: CommandGroups = {
   'Run a coordinator': ['init', 'start', 'stop', 'status', 'doctor', 'config', 'service'],
-  'Manage members': ['invite', 'invitations', 'withdraw', 'revoke', 'rehome', 'receipt'],
+  'Manage members': ['invite', 'invitations', 'withdraw', 'revoke', 'rehome', 'affiliations', 'receipt'],
   'Watch the network': ['peers', 'dashboard', 'report', 'query'],
   'Prepare for failures': ['backup', 'restore', 'storage', 'standby', 'promote', 'entrance'],
   Upgrade: ['version', 'upgrade'],
@@ -57,6 +58,7 @@ Example:
   );
   addDashboardCommands(program);
   addRevokeAndRehomeCommands(program);
+  addAffiliationsCommand(program);
   addEntranceNodeCommands(program);
   addStandbyCommands(program);
   addDataFolderUpgradeCommand(program, 'coordinator', readCoordinatorOptions, async (options) =>

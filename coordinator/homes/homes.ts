@@ -20,6 +20,7 @@ import type { CoordinatorPeerView } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import {
   chooseBestNodeForUser,
+  chooseNodeForNewcomer,
   estimateJobLoadPerUser,
   findBlockingPlacementRule,
   type MissingToolAndReferenceDataCounts,
@@ -291,6 +292,11 @@ export class HomeNodeAssigner {
       { ...(client ? { client } : {}), exclude },
       withMeasuredLatencies(this.nodes(), timings, client),
     );
+  }
+
+  /** Chooses the best node for an anonymous user who may register there. */
+  nearestForNewcomer(client: LatLon | undefined, timings?: BrowserToNodeLatencies): UserRoutingResult {
+    return chooseNodeForNewcomer({ client }, withMeasuredLatencies(this.nodes(), timings, client));
   }
 
   /** Records that an anonymous user was routed to a node. */

@@ -22,7 +22,7 @@ export const HEALTH_PATH = '/healthz';
 const SCRIPT_PATH = '/static/galaxy-node/follow.js';
 
 export interface BrowserLatencyProbePlannerDeps {
-  homes: Pick<HomeNodeAssigner, 'nearest'>;
+  homes: Pick<HomeNodeAssigner, 'nearestForNewcomer'>;
   registry: Pick<MemberNodeRegistry, 'get'>;
   locate(address: string): GeolocationResult;
   /** Whether the DB-IP location database is in use. Its licence requires an attribution link. */
@@ -41,7 +41,7 @@ export class BrowserLatencyProbePlanner {
     const { homes, registry, locate, usesDbIp } = this.deps;
     const located = locate(client);
     const { location } = located;
-    const peers = homes.nearest(location).ranked.flatMap(({ peerId }) => registry.get(peerId) ?? []);
+    const peers = homes.nearestForNewcomer(location).ranked.flatMap(({ peerId }) => registry.get(peerId) ?? []);
     // Skip the measurement if the operator has configured the locations of both the user and the nodes.
     const isDecided = isFromLocationTable(located) && peers.every((peer) => peer.location !== undefined);
     if (peers.length < 2 || isDecided) return undefined;

@@ -14,6 +14,7 @@ import { isJobSubmission } from '../../protocol/runtime/http/submission-queue.js
 import {
   type BrowserToNodeLatencies,
   formatLatencyCookie,
+  isBrowserNavigation,
   NODE_LATENCY_COOKIE,
   parseBrowserToNodeLatencies,
   splitLatencyReportFromUrl,
@@ -32,10 +33,13 @@ import {
   mayHaveImportedPrefix,
   removeImportedPrefix,
 } from '../../protocol/wire/imported-prefixes.js';
+import { NETWORK_VISIT_PATH } from '../../protocol/wire/network-visit.js';
+import { offersInstitutionChoice } from '../../protocol/wire/versions.js';
 import type { AccountDirectoryEntry, CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { GatewayBrowserSessions } from '../directory/sessions.js';
 import { gatewayErrors } from '../errors.js';
 import type { HomeNodeAssigner, ResolvedHomeNode } from '../homes/homes.js';
+import { type InstitutionOffer, listInstitutionOffers } from '../members/institution-offers.js';
 import type { LatLon } from '../members/location.js';
 import type { CoordinatorPeerView } from '../members/peer.js';
 import { getDirectBaseUrl } from '../members/redirects.js';
@@ -61,6 +65,7 @@ import {
   type GatewayRequestInfo,
   getUrlPath,
   getUrlQuery,
+  mayLeadToSignUp,
   validateRedirectTarget,
 } from './request-kind.js';
 
@@ -273,6 +278,38 @@ export class CoordinatorHttpGateway {
     return node && { isHere: true, origin: new URL(getDirectBaseUrl(node) || this.options.networkUrl()).origin };
   }
 
+  /** Handles `/api/network/institutions`: lists the institutions for a newcomer whose address has this domain. */
+  listInstitutions(request: FastifyRequest, domain: string | undefined): InstitutionOffer[] {
+    const { homes, registry, locate } = this.deps;
+    const { ranked } = homes.nearestForNewcomer(locate(this.clientOf(request)), timingsOf(request));
+    const nearest = ranked.map(({ peerId }) => peerId);
+    return listInstitutionOffers(registry.list(), nearest, domain);
+  }
+
+  /**
+   * Handles `/network/institution`: sends a newcomer to the node that they chose, and to no other.
+   * @throws `gateway/institution-away`
+   */
+  sendToInstitution(request: FastifyRequest, reply: FastifyReply, peerId: string, to: string): void {
+    const node = this.findServingNode(peerId);
+    if (node === undefined)
+      throw gatewayErrors('institution-away', { name: this.deps.registry.get(peerId)?.record.name ?? 'That node' });
+    if (!node.url.verified)
+      reply.header('set-cookie', formatGatewayCookie(GATEWAY_NODE_AFFINITY_COOKIE, peerId, this.isSecure()));
+    redirect(reply, node.url.verified ? this.getVisitUrl(node, request, to) : to);
+  }
+
+  /** Returns where to send a visitor. A person passes through `NETWORK_VISIT_PATH` if there is a choice to offer. */
+  private getVisitUrl(node: CoordinatorPeerView, { headers }: Pick<GatewayRequestInfo, 'headers'>, to: string): string {
+    const { name, version } = node.record;
+    const hasChoice =
+      isBrowserNavigation(headers) &&
+      offersInstitutionChoice(version) &&
+      validateRedirectTarget(to) !== undefined &&
+      this.deps.registry.list().some(({ record }) => record.name !== name);
+    return getDirectBaseUrl(node) + (hasChoice ? `${NETWORK_VISIT_PATH}?to=${encodeURIComponent(to)}` : to);
+  }
+
   refuse(reply: FastifyReply, error: unknown, asPage: boolean, retryAfterMs?: number): void {
     const { log } = this.deps;
     const { id: request } = reply.request;
@@ -311,7 +348,7 @@ export class CoordinatorHttpGateway {
     if (node.url.verified) {
       this.deps.homes.visitorSent(node.record.peerId);
       this.deps.ways?.add(visit.client, visit.location, node.record.peerId);
-      return redirect(reply, `${node.record.publicUrl?.replace(/\/$/, '')}${to}`);
+      return redirect(reply, this.getVisitUrl(node, visit.facts, to));
     }
     // Leave the latency measurements in the URL if the browser refuses cookies. Otherwise it would be sent to the
     // measurement page endlessly.
@@ -444,7 +481,10 @@ export class CoordinatorHttpGateway {
 
   /** Lists the nodes for a request without an account, the best first. */
   private listVisitorNodes(visit: RequestContext, affinity: CoordinatorPeerView | undefined, url: string) {
-    const { ranked } = this.deps.homes.nearest(visit.location, [], visit.timings);
+    const { homes } = this.deps;
+    const { ranked } = mayLeadToSignUp(visit.facts)
+      ? homes.nearestForNewcomer(visit.location, visit.timings)
+      : homes.nearest(visit.location, [], visit.timings);
     const others = ranked.map(({ peerId }) => this.deps.registry.get(peerId)).filter((peer) => peer !== undefined);
     const nodes = affinity ? [affinity, ...others.filter((peer) => peer !== affinity)] : others;
     return rankNodesForReader({ ...visit.facts, url }, nodes);

@@ -29,6 +29,11 @@ export function classifyGatewayRequest({ method, url, headers }: GatewayRequestI
   return (firstValue(headers.accept) ?? '').includes('text/html') ? 'page' : 'program';
 }
 
+/** Whether a request without an account may lead to a registration at the node that gets it. */
+export function mayLeadToSignUp(request: GatewayRequestInfo): boolean {
+  return classifyGatewayRequest(request) === 'page' || /^\/(?:login|register|user\/create)\b/.test(request.url);
+}
+
 export function getUrlPath(url: string): string {
   return url.split('?')[0] as string;
 }

@@ -24,6 +24,7 @@ import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { splitHostPort, toHttpListenError } from '../../protocol/runtime/p2p/listen.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
+import { getEmailDomain } from '../../protocol/runtime/text/email-domain.js';
 import { validateWithSchema } from '../../protocol/runtime/text/schema-messages.js';
 import type { GatewayBrowserSessions } from '../directory/sessions.js';
 import { gatewayErrors } from '../errors.js';
@@ -85,6 +86,8 @@ const ticketQuery = z.object({
   nonce: z.string().regex(/^[0-9a-f]{64}$/),
   to: text.optional(),
 });
+const institutionQuery = goQuery.extend({ node: z.string().max(128) });
+const domainQuery = z.object({ domain: z.string().min(1).max(255).optional() });
 const homeQuery = z.object({
   to: text.optional(),
   account: z
@@ -176,6 +179,16 @@ export function buildCoordinatorHttpApp(
     const { to, account, node } = parse(homeQuery, request.query);
     allowNodes(request, reply, deps.registry);
     return gateway.whereTo(request, target(to), account, node);
+  });
+  app.get('/network/institution', async (request, reply) => {
+    const { node, to } = parse(institutionQuery, request.query);
+    gateway.sendToInstitution(request, reply, node, target(to));
+    return reply;
+  });
+  app.get('/api/network/institutions', async (request, reply) => {
+    const { domain } = parse(domainQuery, request.query);
+    allowNodes(request, reply, deps.registry);
+    return { institutions: gateway.listInstitutions(request, domain && getEmailDomain(`user@${domain}`)) };
   });
   app.get('/api/network/status', async (request, reply) => {
     allowNodes(request, reply, deps.registry);

@@ -10,9 +10,10 @@
  */
 
 import { z } from 'zod';
+import { announcedSignUpRulesSchema } from '../../protocol/calls/register.js';
 import { describeUnreplicatedWork, type StopReport, stopReportSchema } from '../../protocol/calls/stop-report.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
-import { compareVersions } from '../../protocol/wire/versions.js';
+import { compareVersions, offersInstitutionChoice } from '../../protocol/wire/versions.js';
 import { type LastNodeReport, lastNodeReportSchema } from './last-report.js';
 import type { LatLon } from './location.js';
 import type { PeerPresence } from './presence.js';
@@ -73,6 +74,8 @@ export const peerRecordSchema = z.object({
     .optional(),
   publicUrl: z.string().nullable(),
   signInUrl: z.string().optional(),
+  /** Stored, so that newcomers learn of their institution also while it is down. */
+  signUp: announcedSignUpRulesSchema.optional(),
   addresses: z.array(z.string()),
   version: z.string(),
   /** The oldest peer version that the node supports. */
@@ -223,6 +226,7 @@ export function applyRegistrationToRecord(
     publicUrl,
     capacityBytes,
     readsGuests: hello.readsGuests,
+    signUp: offersInstitutionChoice(version) ? before.signUp : undefined,
     addresses: [...hello.addresses],
   };
 }

@@ -229,6 +229,7 @@ export class MemberNodeRegistry {
     more: {
       publicUrl: string | null;
       signInUrl?: string | undefined;
+      signUp?: PeerRecord['signUp'];
       logPartners: readonly string[];
       mark?: number | undefined;
     },
@@ -250,6 +251,10 @@ export class MemberNodeRegistry {
     if (more.signInUrl !== entry.record.signInUrl) {
       entry.record = { ...entry.record, signInUrl: more.signInUrl };
       this.writer.persist(entry.record);
+    }
+    if (more.signUp !== undefined && JSON.stringify(more.signUp) !== JSON.stringify(entry.record.signUp)) {
+      entry.record = { ...entry.record, signUp: more.signUp };
+      this.writer.persist(entry.record, this.deps.uncounted);
     }
     const { last } = entry.record;
     if (more.mark !== undefined && last?.mark !== undefined && more.mark > last.mark) {

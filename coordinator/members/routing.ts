@@ -234,6 +234,27 @@ export function chooseBestNodeForUser(
   return { node: best.peerId, reasons: [`${best.name}: ${best.why}`, ...reasons], ranked };
 }
 
+/**
+ * Chooses a node for somebody who may register there. Load decides only among one institution's nodes, because a queue
+ * passes, while an account keeps its institution.
+ */
+export function chooseNodeForNewcomer(
+  request: UserRoutingRequest,
+  nodes: readonly UserRoutingCandidateNode[],
+): UserRoutingResult {
+  const idle = nodes.map((node) => ({ ...node, queued: 0, running: 0, assigned: 0 }));
+  const byDistance = chooseBestNodeForUser(request, idle);
+  const institution = byDistance.ranked[0]?.name;
+  if (institution === undefined) return byDistance;
+  const own = chooseBestNodeForUser(
+    request,
+    nodes.filter(({ name }) => name === institution),
+  );
+  const others = byDistance.ranked.filter(({ peerId }) => !own.ranked.some((one) => one.peerId === peerId));
+  const reasons = [...own.reasons.slice(0, 1), ...byDistance.reasons.slice(1)];
+  return { node: own.node, reasons, ranked: [...own.ranked, ...others] };
+}
+
 const GAP_REASONS: Record<keyof MissingToolAndReferenceDataCounts, string> = {
   isOld: 'it runs an older version',
   open: 'it lacks tools or reference data that unfinished work needs',

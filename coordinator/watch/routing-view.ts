@@ -13,13 +13,13 @@ const REASONS_MAX = 30;
  * @throws `dashboard/bad-address`, `coordinator/bad-location`
  */
 export function explainUserRouting(
-  deps: { homes: Pick<HomeNodeAssigner, 'nearest'>; locate: (address: string) => GeolocationResult },
+  deps: { homes: Pick<HomeNodeAssigner, 'nearestForNewcomer'>; locate: (address: string) => GeolocationResult },
   text: string,
 ): UserRoutingExplanation {
   const isPlace = text.includes(',');
   if (!isPlace && parseIpAddress(text) === undefined) throw dashboardErrors('bad-address', { text });
   const { location, reason } = isPlace ? { location: parseLocation(text), reason: 'as entered' } : deps.locate(text);
-  const { node, ranked, reasons } = deps.homes.nearest(location);
+  const { node, ranked, reasons } = deps.homes.nearestForNewcomer(location);
   return {
     location: location ?? null,
     locationReason: reason,

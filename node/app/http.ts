@@ -14,6 +14,7 @@ import { HttpRequestSideEffectTracker } from '../api/http/effects.js';
 import { type PeerSocketAcceptor, peerSocketRoute } from '../api/http/upgrades.js';
 import { type ApiServer, createApiServer } from '../api/server.js';
 import { ticketSignInRoutes } from '../api/site/enter.js';
+import { networkVisitRoutes } from '../api/site/network-visit.js';
 import { nodeAdminRoutes } from '../api/site/node-admin.js';
 import { nodeStatusRoutes } from '../api/site/node-status.js';
 import { dataPlacementRoutes, enforceDataPlacementOnProxies } from '../api/site/placement.js';
@@ -121,6 +122,7 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
       },
       routes: [
         ticketSignInRoutes({ tickets, homes }),
+        networkVisitRoutes,
         reachabilityRoutes({ signer }),
         nodeStatusRoutes({ status: deps.status }),
         nodeAdminRoutes({

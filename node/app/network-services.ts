@@ -5,6 +5,7 @@
 
 import { mayShareFolder } from '../../protocol/blobs/shared-folder.js';
 import { serveHttpTunnelStream } from '../../protocol/wire/http-tunnel.js';
+import { summariseSignUpRules } from '../accounts/admission/policy.js';
 import { listAnonymousAccounts } from '../accounts/anonymous-users.js';
 import { hasUnsharedKey } from '../accounts/url-secrets/url-secrets.js';
 import type { ApiServer } from '../api/server.js';
@@ -180,6 +181,7 @@ function currentLoad({ core, domain: { jobs, volunteers }, replication, drain }:
     hasFreeVolunteer: volunteers.assigner.hasFreeVolunteer || undefined,
     publicUrl: options.publicUrl,
     signInUrl: getSignInUrl(core),
+    signUp: summariseSignUpRules(options, core.accounts.vouched.isOffered),
     refusesReaders: getReaderRefusal(options),
   };
 }

@@ -136,6 +136,8 @@ export class NodeRegistrationClient implements LifecycleService {
   private readonly wakeup: WakeupSignal;
   private dialling: AbortController | undefined;
   private sequence = 0;
+  /** The sign-up rules that the current stream has carried, as JSON. */
+  private sentSignUpRules: string | undefined;
   private markTried: () => void = () => {};
   /** Resolves when the first registration attempt has succeeded or failed. */
   readonly tried = new Promise<void>((resolve) => {
@@ -388,6 +390,7 @@ export class NodeRegistrationClient implements LifecycleService {
 
   private keepAlive(channel: Channel, digestIntervalMs: number): Cancel[] {
     const { clock } = this.deps;
+    this.sentSignUpRules = undefined;
     this.sendDigest(channel);
     let checkedAt = clock.monotonic();
     const checkTimeout = () => {
@@ -496,7 +499,12 @@ export class NodeRegistrationClient implements LifecycleService {
     const failing = this.deps.log.tasks?.listFailing().slice(0, HEARTBEAT_FAILING_TASKS_MAX) ?? [];
     const tasks = failing.length > 0 && { failingTasks: failing.map(({ name }) => name) };
     // Build the heartbeat inside a promise, so that an exception aborts this stream instead of crashing the process.
-    const send = async () => channel.send({ kind: 'digest', sequence, ...this.deps.digest(), ...tasks });
+    const send = async () => {
+      const { signUp, ...digest } = this.deps.digest();
+      const isNews = JSON.stringify(signUp) !== this.sentSignUpRules;
+      this.sentSignUpRules = JSON.stringify(signUp);
+      return channel.send({ kind: 'digest', sequence, ...digest, ...tasks, ...(isNews && { signUp }) });
+    };
     send().catch((error: unknown) => {
       if (channel.closed) return;
       this.deps.log.warn({ reason: describeError(error) }, 'failed to send a heartbeat to the coordinator');

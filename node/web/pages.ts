@@ -18,7 +18,7 @@ export interface WebClientPageOptions {
   /** Whether the page is for a visitor without an account, who may only read. */
   isReadOnly?: boolean | undefined;
   /** Network settings for follow.js. Undefined on a standalone node, which does not load that script. */
-  network?: { url: string; account: string | null; signInSites?: unknown } | undefined;
+  network?: { url: string; account: string | null; signInSites?: unknown; institution?: unknown } | undefined;
 }
 
 export const SANITIZE_SCRIPT_PATH = '/static/galaxy-node/sanitize.js';
@@ -36,6 +36,7 @@ export const EXPIRY_SCRIPT_PATH = '/static/galaxy-node/expiry.js';
 export const LIST_ROWS_SCRIPT_PATH = '/static/galaxy-node/lists.js';
 export const SHARED_RUNS_SCRIPT_PATH = '/static/galaxy-node/shared-runs.js';
 export const SIGN_IN_SITES_SCRIPT_PATH = '/static/galaxy-node/sign-in-sites.js';
+export const INSTITUTIONS_SCRIPT_PATH = '/static/galaxy-node/institutions.js';
 export const ABSENT_PAGES_SCRIPT_PATH = '/static/galaxy-node/absent-pages.js';
 export const TOOL_LANDING_SCRIPT_PATH = '/static/galaxy-node/landing.js';
 
@@ -103,6 +104,7 @@ export function renderClientPage(page: WebClientPageOptions): string {
     SHARED_RUNS_SCRIPT_PATH,
     ABSENT_PAGES_SCRIPT_PATH,
     ...(page.network?.signInSites ? [SIGN_IN_SITES_SCRIPT_PATH] : []),
+    ...(page.network?.institution ? [INSTITUTIONS_SCRIPT_PATH] : []),
   ];
   const following = network === undefined ? [] : [BANNER_SCRIPT_PATH, HOME_NODE_REDIRECT_SCRIPT_PATH];
   const paths = [...following, ...own, ...scripts];

@@ -7,6 +7,7 @@
  */
 import { z } from 'zod';
 import { CHANGED_ACCOUNT_OBJECT_KINDS } from '../account/changed-objects.js';
+import { EMAIL_DOMAINS_MAX } from '../runtime/text/email-domain.js';
 import { defineChannel } from '../wire/channel.js';
 import { publicUrlReachabilitySchema } from './join.js';
 import { memberListDigestSchema } from './members.js';
@@ -132,11 +133,24 @@ const deliveryReportSchema = z.object({
 });
 export type DeliveryReport = z.output<typeof deliveryReportSchema>;
 
+/** Whom a node admits. It only guides newcomers; the node still applies its rules itself. */
+export const announcedSignUpRulesSchema = z.object({
+  /** Whether newcomers may register with a Galaxy password. */
+  takesPasswords: z.boolean(),
+  /** Whether they may come through an OpenID provider, a directory or a proxy. */
+  hasOwnSignIn: z.boolean(),
+  /** The e-mail domains that it admits, or null for all. */
+  domains: z.array(z.string().max(255)).max(EMAIL_DOMAINS_MAX).nullable(),
+});
+export type AnnouncedSignUpRules = z.output<typeof announcedSignUpRulesSchema>;
+
 export const nodeToCoordinatorHeartbeatSchema = peerLoadSchema.extend({
   kind: z.literal('digest'),
   publicUrl: httpBaseUrlSchema.nullable(),
   /** The node's own address, if it signs its institution's users in by a directory or proxy. Since 0.4.0. */
   signInUrl: httpBaseUrlSchema.optional(),
+  /** Sent in a stream's first heartbeat, and after each change. Since 0.6.0. */
+  signUp: announcedSignUpRulesSchema.optional(),
   /** Peers that follow this node's journal. */
   logPartners: z.array(peerId).max(8),
   /**

@@ -19,6 +19,11 @@ export const FIRST_VERSION_THAT_COMPUTES_PEEKS = '0.5.0';
 /** The first version that applies clean-up rules and records the use of histories. */
 export const FIRST_VERSION_THAT_CLEANS_UP = '0.5.0';
 
+/** Whether a node of this version announces whom it admits, and shows newcomers a choice of institutions. */
+export function offersInstitutionChoice(version: string): boolean {
+  return compareVersions(version, '0.6.0') >= 0;
+}
+
 /** The first version that supports placement rules, institution logs and ranking successful results above failures. */
 const UPGRADED_VERSION = '0.3.0';
 

@@ -1,7 +1,7 @@
 /** The institution's rules for who gets an account, how users sign in, and which addresses they may have. Pure. */
-import { domainToASCII } from 'node:url';
-import { z } from 'zod';
+import type { AnnouncedSignUpRules } from '../../../protocol/calls/register.js';
 import type { DomainError } from '../../../protocol/runtime/errors.js';
+import { emailDomainSchema, getEmailDomain, matchesEmailDomain } from '../../../protocol/runtime/text/email-domain.js';
 import { accountErrors } from '../errors.js';
 
 /** The options of a node that the policy reads. */
@@ -33,10 +33,7 @@ export type SignUpOrSignInPolicyRequest =
   | { action: 'sign-up' | 'change-email'; email: string; source: EmailAddressSource }
   | { action: 'use-password' | 'unlink-identity' };
 
-export const emailDomainSchema = z
-  .string()
-  .max(255)
-  .regex(/^(\*\.)?[\p{L}\p{N}-]+(\.[\p{L}\p{N}-]+)*$/u, 'must be a domain such as uni.example or *.uni.example');
+export { emailDomainSchema };
 
 /** Returns the error with which the rules reject a request, or undefined. Administrators may assign any address. */
 export function getSignUpOrSignInRuleError(
@@ -52,8 +49,21 @@ export function getSignUpOrSignInRuleError(
     return accountErrors('no-registration');
   if (providerOnly && source === 'user') return accountErrors(action === 'sign-up' ? 'provider-only' : 'email-fixed');
   const domains = rules['accounts.emailDomains'];
-  if (domains === null || domains.some((domain) => isInDomain(email, domain))) return undefined;
+  if (domains === null || domains.some((domain) => matchesEmailDomain(getEmailDomain(email), domain))) return undefined;
   return accountErrors('email-domain', { domains: domains.join(', ') });
+}
+
+/** Summarises whom a node admits, for the coordinator. `isVouching` means that it has a directory or a sign-in proxy. */
+export function summariseSignUpRules(
+  rules: SignUpAndSignInRules & { 'openid.providers': readonly unknown[] },
+  isVouching: boolean,
+): AnnouncedSignUpRules {
+  const domains = rules['accounts.emailDomains'];
+  return {
+    takesPasswords: rules.allowRegistration && !rules['accounts.providerOnly'],
+    hasOwnSignIn: isVouching || (rules.allowRegistration && rules['openid.providers'].length > 0),
+    domains: domains && [...domains],
+  };
 }
 
 /** Whether an address must be confirmed with a mailed link. */
@@ -88,12 +98,4 @@ export function assertOptionsAllowSignIn(
 ): void {
   if (options['accounts.authConf'] || options['accounts.proxySignIn']) return;
   if (options['accounts.providerOnly'] && options['openid.providers'].length === 0) throw accountErrors('no-provider');
-}
-
-function isInDomain(email: string, allowed: string): boolean {
-  // Mail servers may forward `user%other.example@…` and `other.example!user@…` to the other domain.
-  const [, typed] = /^[^@%!]+@([\p{L}\p{N}.-]+)$/u.exec(email) ?? [];
-  const domain = domainToASCII(typed ?? '');
-  const wanted = domainToASCII(allowed.replace(/^\*\./, ''));
-  return wanted !== '' && (allowed.startsWith('*.') ? domain.endsWith(`.${wanted}`) : domain === wanted);
 }

@@ -10,6 +10,7 @@ import type { ApiServerOptions } from '../http/route-file.js';
 import { serializeCurrentUser } from '../serializers/user.js';
 import { getFileSourceCatalog } from '../uploads/allowed-sources.js';
 import { buildClientConfiguration } from './configuration.js';
+import { isNetworkVisit } from './network-visit.js';
 
 export interface ClientBootstrapData {
   /** Whether the caller may see only the sign-in page. */
@@ -28,6 +29,8 @@ export interface ClientBootstrapData {
     notice?: string | undefined;
     /** The institutions whose users sign in at another address, for sign-in-sites.js. */
     signInSites?: SignInSite[] | undefined;
+    /** This node's institution, for institutions.js. Set only for a visitor who came through the network's address. */
+    institution?: string | undefined;
     /** The user is at this node only to administer it. */
     adminOnly?: true | undefined;
   };
@@ -45,12 +48,14 @@ export function createClientBootstrap(
     const url = server.networkUrl?.();
     const detour = server.detour?.();
     const home = account && detour?.standsInFor(account);
+    const isNewcomer = via === 'anonymous' || Boolean(request.session?.visitor);
     const page = {
       account: via === 'session' ? (account ?? null) : null,
       node: deps.identity.peerId,
       adminOnly: request.caller.isAway,
       entrances: detour?.entrances(),
       signInSites: listOtherSites(request, deps),
+      institution: isNewcomer && isNetworkVisit(request) ? deps.identity.name : undefined,
       notice:
         home &&
         `${describeOtherNode(home, deps.identity.name, 'The')} is not responding, so ${deps.identity.name} is serving you temporarily. Your work here is saved. Earlier jobs, and possibly your latest changes, are on hold until ${describeOtherNode(home, deps.identity.name)} or the network's coordinator is back.`,

@@ -75,6 +75,11 @@ export function shouldMeasureLatency({ method, url, headers }: PageLoad): boolea
   // Skip browsers that have measured already or have a session. With a session, the page's reload would turn a link
   // from another site into an authenticated same-origin request.
   if (/(?:^|; ?)(?:galaxy_network_rtt|galaxysession)=/.test(String(headers.cookie))) return false;
+  return isBrowserNavigation(headers);
+}
+
+/** Whether the headers are those of a person's browser that opens a page. */
+export function isBrowserNavigation(headers: PageLoad['headers']): boolean {
   const agent = String(headers['user-agent']);
   if (!agent.startsWith('Mozilla/5.0 (') || /bot\b|crawl|spider|compatible;|https?:/i.test(agent)) return false;
   // Browsers send Sec-Fetch-Mode only to HTTPS and loopback addresses.
