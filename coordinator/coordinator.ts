@@ -30,7 +30,16 @@ import { type DoubtfulAffiliations, listDoubtfulAffiliations } from './app/affil
 import { previewRevocation } from './app/conditions.js';
 import { type EntranceNodeListEntry, listEntrances, setEntranceApproval } from './app/entrances.js';
 import { coordinatorMigrations } from './app/migrations.js';
-import { inviteNode, type RehomeResult, rehomeUsers, revokeNode } from './app/operator.js';
+import {
+  inviteNode,
+  previewRehome,
+  type RehomePreview,
+  type RehomeResult,
+  type RehomeSelector,
+  rehomeUsers,
+  revokeNode,
+  setNodeLocation,
+} from './app/operator.js';
 import type { DashboardSignInControl } from './app/operator-page.js';
 import type { ActiveOrStandbyServices, CoordinatorListenAddresses } from './app/role.js';
 import { createCoordinatorRole } from './app/role.js';
@@ -126,10 +135,17 @@ export interface Coordinator {
   setEntrance(who: string, isApproved: boolean): Promise<EntranceNodeListEntry>;
   entrances(): EntranceNodeListEntry[];
   /**
-   * Moves one user, or all users of a node, to a new home node, which becomes their preferred node.
+   * Moves one user, or all users of a node or an e-mail domain, to a new home node, which becomes their preferred node.
    * @throws `coordinator/no-such-user`, `…/no-such-peer`, `…/peer-ambiguous`, `…/takes-nobody`
    */
-  rehome(who: { login: string } | { from: string }, to: string): Promise<RehomeResult>;
+  rehome(who: RehomeSelector, to: string): Promise<RehomeResult>;
+  /** Lists the accounts that `rehome` would move, and throws as it would. */
+  previewRehome(who: RehomeSelector, to: string): Promise<RehomePreview>;
+  /**
+   * Corrects a node's location, given as 'LAT,LON'.
+   * @throws `coordinator/bad-location`, and the errors of `revoke`
+   */
+  locate(who: string, at: string): ReturnType<typeof setNodeLocation>;
   /** Lists the accounts whose e-mail domain only another institution names. */
   affiliations(): Promise<DoubtfulAffiliations>;
   status(): CoordinatorStatus;
@@ -231,6 +247,8 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
       setEntrance: async (who, isApproved) => setEntranceApproval(active().core, who, isApproved),
       entrances: () => listEntrances(active().core),
       rehome: async (who, to) => rehomeUsers(active().core, who, to),
+      previewRehome: async (who, to) => previewRehome(active().core, who, to),
+      locate: async (who, at) => setNodeLocation(active().core, who, at),
       affiliations: async () => listDoubtfulAffiliations(active().core),
       status: () => roles.current.status(),
       addStandby: async (institution) => ({ roster: await addStandbyToCoordinatorList(active().core, institution) }),

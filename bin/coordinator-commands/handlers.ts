@@ -4,6 +4,7 @@ import { z } from 'zod';
 import type { Coordinator } from '../../coordinator/coordinator.js';
 import { createConfigControlHandlers } from '../../protocol/runtime/config/live-options.js';
 import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
+import { emailDomainSchema } from '../../protocol/runtime/text/email-domain.js';
 import { formatSchemaProblem, validateWithSchema } from '../../protocol/runtime/text/schema-messages.js';
 import { coordinatorCliArgumentErrors } from './errors.js';
 
@@ -26,9 +27,14 @@ const rehomeArgs = z
   .object({
     login: z.string().min(1).max(320).nullable(),
     from: z.string().min(1).max(200).nullable(),
+    domain: emailDomainSchema.nullable().default(null),
     to: z.string().min(1).max(200),
   })
-  .refine(({ login, from }) => (login === null) !== (from === null), 'specify either one user, or a node with --from');
+  .refine(
+    ({ login, from, domain }) => [login, from, domain].filter((given) => given !== null).length === 1,
+    'specify either one user, or a node with --from, or an e-mail domain with --domain',
+  );
+const locateArgs = z.object({ who: z.string().min(1).max(200), at: z.string().max(100) });
 const withdrawArgs = z.object({ id: z.string().max(64) });
 
 /**
@@ -70,9 +76,11 @@ function currentHandlers(coordinator: Coordinator, finish: () => void): Record<s
     },
     // A command of its own, because a running coordinator of an earlier release would ignore a flag and revoke.
     'revoke-preview': async (args) => coordinator.previewRevocation(parse(revokeArgs.pick({ who: true }), args).who),
-    rehome: async (args) => {
-      const { login, from, to } = parse(rehomeArgs, args);
-      return coordinator.rehome(from === null ? { login: login ?? '' } : { from }, to);
+    rehome: async (args) => coordinator.rehome(...parseRehomeArguments(args)),
+    'rehome-preview': async (args) => coordinator.previewRehome(...parseRehomeArguments(args)),
+    locate: async (args) => {
+      const { who, at } = parse(locateArgs, args);
+      return coordinator.locate(who, at);
     },
     affiliations: async () => ({ ...(await coordinator.affiliations()) }),
     'entrance-set': async (args) => {
@@ -88,6 +96,12 @@ function currentHandlers(coordinator: Coordinator, finish: () => void): Record<s
       return {};
     },
   };
+}
+
+function parseRehomeArguments(args: unknown): Parameters<Coordinator['rehome']> {
+  const { login, from, domain, to } = parse(rehomeArgs, args);
+  if (domain !== null) return [{ domain }, to];
+  return [from === null ? { login: login ?? '' } : { from }, to];
 }
 
 function parse<S extends z.ZodType>(schema: S, args: unknown): z.output<S> {

@@ -1,13 +1,15 @@
-/** `galaxy-coordinator revoke` and `rehome`: revoke a node's membership, and move accounts between nodes. */
+/** `galaxy-coordinator revoke`, `rehome` and `locate`: revoke a node, move accounts, and correct a node's location. */
 
 import type { Command } from 'commander';
-import type { RehomeResult } from '../../coordinator/app/operator.js';
+import type { RehomePreview, RehomeResult, SkippedAccount } from '../../coordinator/app/operator.js';
 import { sanitiseListForDisplay } from '../../protocol/runtime/errors.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { addCommonFlags, type CommonCliFlags, printResult } from '../cli/options.js';
 import { runCommandAndExit } from '../cli/run.js';
 
 import { sendCoordinatorCommand } from './source.js';
+
+type RehomeFlags = CommonCliFlags & { from?: string; domain?: string; to: string; dryRun?: boolean };
 
 /** A running coordinator of an earlier release omits `losses`. */
 interface Revocation {
@@ -47,24 +49,67 @@ export function addRevokeAndRehomeCommands(program: Command): void {
     );
 
   addCommonFlags(program.command('rehome'))
-    .description('Move one user, or all users of a node, to another home node. They are not moved back automatically.')
+    .description(
+      'Move one user, or all users of a node or an e-mail domain, to another home node. They are not moved back automatically.',
+    )
     .argument('[user]', 'e-mail address or public name')
     .option('--from <node>', 'move all users of this home node (name or PeerId)')
+    .option('--domain <domain>', 'move all users whose address has this domain, such as uni.example or *.uni.example')
     .requiredOption('--to <node>', 'the new home node (name or PeerId)')
+    .option('--dry-run', 'only list the accounts that would move')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator rehome ada@example.org --to "University of Freiburg"\n')
-    .action((login: string | undefined, flags: CommonCliFlags & { from?: string; to: string }) =>
+    .action((login: string | undefined, flags: RehomeFlags) =>
       runCommandAndExit(async () => {
-        const args = { login: login ?? null, from: flags.from ?? null, to: flags.to };
-        const result = (await sendCoordinatorCommand(flags, 'rehome', args)) as RehomeResult;
-        printResult(flags, result, () => [
-          result.moved === 0 && !result.superseded
-            ? `No accounts were moved: there were none, or ${result.to} is already their home node.`
-            : `${pluralise(result.moved, 'account')} moved to ${result.to}.`,
-          ...(result.superseded
-            ? [`Another node was chosen meanwhile for ${pluralise(result.superseded, 'account')}.`]
-            : []),
-        ]);
+        const args = { login: login ?? null, from: flags.from ?? null, domain: flags.domain ?? null, to: flags.to };
+        if (flags.dryRun) {
+          const preview = (await sendCoordinatorCommand(flags, 'rehome-preview', args)) as RehomePreview;
+          printResult(flags, preview, () => formatRehomePreview(preview).map(sanitiseListForDisplay));
+        } else {
+          const result = (await sendCoordinatorCommand(flags, 'rehome', args)) as RehomeResult;
+          printResult(flags, result, () => formatRehomeResult(result).map(sanitiseListForDisplay));
+        }
         return 0;
       }, flags),
     );
+
+  addCommonFlags(program.command('locate'))
+    .description("Correct a node's location, by which users are routed. No account moves.")
+    .argument('<peer>', "the node's name or PeerId")
+    .requiredOption('--at <lat,lon>', 'latitude and longitude in degrees')
+    .addHelpText('after', '\nExample:\n  $ galaxy-coordinator locate "Uppsala University" --at 59.86,17.64\n')
+    .action((who: string, flags: CommonCliFlags & { at: string }) =>
+      runCommandAndExit(async () => {
+        const located = (await sendCoordinatorCommand(flags, 'locate', { who, at: flags.at })) as { name: string };
+        printResult(flags, located, () => [sanitiseListForDisplay(`${located.name} is now at ${flags.at}.`)]);
+        return 0;
+      }, flags),
+    );
+}
+
+const INSTITUTION_STAYS = 'An account keeps its institution, and with it the rules on where its data may be stored.';
+
+function formatRehomePreview({ to, accounts, skipped }: RehomePreview): string[] {
+  return [
+    `${pluralise(accounts.length, 'account')} would move to ${to}. Nothing has been changed.`,
+    ...accounts.map(({ email, home }) => `  ${email}, now at ${home}`),
+    ...formatSkipped(skipped),
+    INSTITUTION_STAYS,
+  ];
+}
+
+function formatRehomeResult({ moved, to, superseded, skipped = [] }: RehomeResult): string[] {
+  if (moved === 0 && !superseded && skipped.length === 0)
+    return [`No accounts were moved: there were none, or ${to} is already their home node.`];
+  return [
+    `${pluralise(moved, 'account')} moved to ${to}.`,
+    ...(superseded ? [`Another node was chosen meanwhile for ${pluralise(superseded, 'account')}.`] : []),
+    ...formatSkipped(skipped),
+    INSTITUTION_STAYS,
+  ];
+}
+
+function formatSkipped(skipped: readonly SkippedAccount[]): string[] {
+  if (skipped.length === 0) return [];
+  const lines = skipped.map(({ email, reason }) => `  ${email}: ${reason}`);
+  return [`${pluralise(skipped.length, 'account')} cannot move there:`, ...lines];
 }

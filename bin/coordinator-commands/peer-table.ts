@@ -52,7 +52,9 @@ export function formatPeerTable(listing: PublicPeersPageData): string[] {
         listing.conditions.filter(({ node }) => node !== null),
         listing.now,
       )
-    : listing.peers.flatMap(({ name, problem }) => (problem ? sanitiseForDisplay(`Problem at ${name}: ${problem}`) : []));
+    : listing.peers.flatMap(({ name, problem }) =>
+        problem ? sanitiseForDisplay(`Problem at ${name}: ${problem}`) : [],
+      );
   const localOnly = listing.peers.flatMap(({ name, localOnlyBytes }) =>
     localOnlyBytes
       ? [

@@ -25,7 +25,7 @@ import { addCoordinatorStorageCommands } from './storage.js';
 
 const HELP_GROUPS: CommandGroups = {
   'Run a coordinator': ['init', 'start', 'stop', 'status', 'doctor', 'config', 'service'],
-  'Manage members': ['invite', 'invitations', 'withdraw', 'revoke', 'rehome', 'affiliations', 'receipt'],
+  'Manage members': ['invite', 'invitations', 'withdraw', 'revoke', 'locate', 'rehome', 'affiliations', 'receipt'],
   'Watch the network': ['peers', 'dashboard', 'report', 'query'],
   'Prepare for failures': ['backup', 'restore', 'storage', 'standby', 'promote', 'entrance'],
   Upgrade: ['version', 'upgrade'],

@@ -113,7 +113,9 @@ function assessNodes(members: PeerListing['peers'], { conditions, now }: PeerLis
   if (conditions === undefined)
     return createDoctorUnknownResult('The running coordinator has an earlier version.', 'Restart the coordinator.');
   // The public URLs have a check of their own.
-  const ofNodes = conditions.filter(({ node, code }) => node !== null && code !== 'node-away' && !code.startsWith('url-'));
+  const ofNodes = conditions.filter(
+    ({ node, code }) => node !== null && code !== 'node-away' && !code.startsWith('url-'),
+  );
   return (
     assessConditions(ofNodes, now) ??
     createDoctorOkResult(`No node is unexpectedly down (${pluralise(members.length, 'node')} checked).`)

@@ -38,7 +38,10 @@ export function previewRevocation(
   const { peerId, name } = peer.record;
   const isLastOfInstitution = !registry
     .list()
-    .some(({ record }) => record.name === name && record.peerId !== peerId && !['drained', 'revoked'].includes(record.state));
+    .some(
+      ({ record }) =>
+        record.name === name && record.peerId !== peerId && !['drained', 'revoked'].includes(record.state),
+    );
   const facts = { accounts: directory.homes(peerId), isLastOfInstitution };
   return { peerId, name, losses: listRevocationLosses(toOperatorNodeListEntry(peer), facts) };
 }
@@ -75,7 +78,7 @@ function listCoordinatorConditions(core: CoordinatorCore): NetworkCondition[] {
     add('repository-incomplete', `Missing from the repository: ${describeCompleteness(completeness)}.`, remedy);
   }
   const { lastBackupAt } = readBackupStatus(core.folder.path);
-  const backUp = 'Run `galaxy-coordinator backup create FOLDER`, and schedule it daily.';
+  const backUp = 'Run `galaxy-coordinator backup FOLDER`, and schedule it daily.';
   if (lastBackupAt === null) add('no-backup', 'The coordinator has no backup.', backUp);
   else if (core.clock.now() - lastBackupAt > BACKUP_AGE_MS_MAX)
     add('no-backup', 'The coordinator has no recent backup.', backUp, lastBackupAt + BACKUP_AGE_MS_MAX);

@@ -2,13 +2,11 @@
  * Approves and withdraws entrances. The approval is a field of the node's credential, so it is distributed with the
  * member list.
  */
-import { issueMemberCredential } from '../../protocol/trust/credential.js';
-import { getNodeCredentialDbKey } from '../../protocol/trust/members.js';
 import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
 import { coordinatorErrors } from '../errors.js';
 import type { CoordinatorPeerView } from '../members/peer.js';
-import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { CoordinatorCore } from './core.js';
+import { changeMemberCredential } from './credential-change.js';
 
 export interface EntranceNodeListEntry {
   peerId: string;
@@ -31,28 +29,11 @@ export async function setEntranceApproval(
   nameOrPeerId: string,
   isApproved: boolean,
 ): Promise<EntranceNodeListEntry> {
-  const { key, clock, members, registry } = core;
-  const peer = registry.find(nameOrPeerId);
+  const peer = core.registry.find(nameOrPeerId);
   const { peerId, name } = peer.record;
   const reason = isApproved ? getIneligibleReason(peer) : undefined;
   if (reason !== undefined) throw coordinatorErrors('no-entrance', { name, reason });
-  // Loop until the node's credential shows the requested entrance approval, because a concurrent renewal may replace
-  // the credential.
-  for (;;) {
-    const credential = members.get(peerId)?.credential;
-    if (credential === undefined) return toEntranceRow(peer);
-    if (Boolean(credential.entrance) === isApproved) break;
-    // The newest credential wins, so `issuedAt` must increase even if the clock was set back.
-    const issuedAt = Math.max(clock.now(), credential.issuedAt + 1);
-    const { token } = issueMemberCredential(key, { ...credential, entrance: isApproved || undefined }, issuedAt);
-    const { refused } = await members.merge([token]);
-    if (refused[0] !== undefined) throw refused[0];
-    core.log.info({ peer: peerId, isApproved }, 'entrance approval changed');
-  }
-  await core.secondMachine.secure(
-    [{ ns: COORDINATOR_STORE_NAMESPACES.members, key: getNodeCredentialDbKey(peerId) }],
-    'mergeable',
-  );
+  await changeMemberCredential(core, peerId, 'entrance', isApproved || undefined);
   return toEntranceRow(peer);
 }
 

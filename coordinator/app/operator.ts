@@ -1,12 +1,16 @@
 /** Operator commands that change the network. They are documented on `Coordinator` (coordinator.ts). */
 import { DAY_MS } from '../../protocol/deletion/decision.js';
+import { isDomainError } from '../../protocol/runtime/errors.js';
+import { getEmailDomain, matchesEmailDomain } from '../../protocol/runtime/text/email-domain.js';
 import { getNodeRevocationDbKey } from '../../protocol/trust/members.js';
 import { issueRevocation } from '../../protocol/trust/revocation.js';
+import type { AccountDirectoryEntry } from '../directory/directory.js';
 import { coordinatorErrors } from '../errors.js';
 import { LOG_COPY_TIMEOUT_MS } from '../homes/log-copies.js';
-import { parseLocation } from '../members/location.js';
+import { type LatLon, parseLocation } from '../members/location.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { CoordinatorCore } from './core.js';
+import { changeMemberCredential } from './credential-change.js';
 
 export function inviteNode(
   { options, invitations, lobby }: Pick<CoordinatorCore, 'options' | 'invitations' | 'lobby'>,
@@ -45,32 +49,90 @@ export async function revokeNode(
   return { peerId, name };
 }
 
+export async function setNodeLocation(
+  core: Pick<CoordinatorCore, 'key' | 'clock' | 'members' | 'registry' | 'secondMachine' | 'log'>,
+  selector: string,
+  at: string,
+): Promise<{ peerId: string; name: string; location: LatLon }> {
+  const location = parseLocation(at);
+  const { peerId, name, state } = core.registry.find(selector).record;
+  if (state === 'revoked') throw coordinatorErrors('no-such-peer', { peer: selector });
+  await changeMemberCredential(core, peerId, 'location', location);
+  return { peerId, name, location };
+}
+
+export type RehomeSelector = { login: string } | { from: string } | { domain: string };
+type RehomeCore = Pick<CoordinatorCore, 'registry' | 'directory' | 'homes'>;
+
+/** An account that a placement rule or its unfinished work keeps from the node. */
+export interface SkippedAccount {
+  email: string;
+  reason: string;
+}
+
+export interface RehomePreview {
+  to: string;
+  /** The accounts that would move, with the names of their homes. */
+  accounts: { email: string; home: string }[];
+  skipped: SkippedAccount[];
+}
+
 export interface RehomeResult {
   moved: number;
   to: string;
   /** The number of accounts for which a later command, or the user, chose another node. */
   superseded?: number;
+  /** Only for a domain, whose other accounts still move. */
+  skipped?: SkippedAccount[];
 }
 
-export async function rehomeUsers(
-  { registry, directory, homes }: Pick<CoordinatorCore, 'registry' | 'directory' | 'homes'>,
-  selector: { login: string } | { from: string },
-  to: string,
-): Promise<RehomeResult> {
-  const { peerId, name } = requireServingNode(registry, to);
-  const accounts =
-    'from' in selector ? directory.homedAt(registry.find(selector.from).record.peerId) : [selector.login];
-  return homes.choices.make(peerId, async (choice) => {
-    // Check all accounts before moving any, so that a rejection changes nothing.
-    const allowed: string[] = [];
-    for await (const login of accounts) {
+/** Checks all selected accounts before any moves. Except for a domain, one rejection rejects all, and nothing changes. */
+async function selectAccounts({ registry, directory, homes }: RehomeCore, selector: RehomeSelector, to: string) {
+  async function* listSelected(): AsyncIterable<AccountDirectoryEntry> {
+    if ('domain' in selector) {
+      for await (const account of directory.accounts())
+        if (matchesEmailDomain(getEmailDomain(account.email), selector.domain)) yield account;
+      return;
+    }
+    const logins =
+      'from' in selector ? directory.homedAt(registry.find(selector.from).record.peerId) : [selector.login];
+    for await (const login of logins) {
       const account = 'from' in selector ? await directory.byId(login) : await directory.find(login);
       if (account === undefined) throw coordinatorErrors('no-such-user', { login });
-      await homes.requireSafe(account, peerId);
-      allowed.push(account.account);
+      yield account;
     }
+  }
+  const allowed: AccountDirectoryEntry[] = [];
+  const skipped: SkippedAccount[] = [];
+  for await (const account of listSelected()) {
+    try {
+      await homes.requireSafe(account, to);
+      allowed.push(account);
+    } catch (error) {
+      if (!('domain' in selector) || !isDomainError(error, 'placement/forbidden')) throw error;
+      skipped.push({ email: account.email, reason: error.message });
+    }
+  }
+  return { allowed, skipped };
+}
+
+export async function previewRehome(core: RehomeCore, selector: RehomeSelector, to: string): Promise<RehomePreview> {
+  const { peerId, name } = requireServingNode(core.registry, to);
+  const { allowed, skipped } = await selectAccounts(core, selector, peerId);
+  const accounts = allowed
+    .filter(({ home }) => home !== peerId)
+    .map(({ email, home }) => ({ email, home: core.registry.get(home)?.record.name ?? 'a former member' }));
+  return { to: name, accounts, skipped };
+}
+
+export async function rehomeUsers(core: RehomeCore, selector: RehomeSelector, to: string): Promise<RehomeResult> {
+  const { registry, directory, homes } = core;
+  const { peerId, name } = requireServingNode(registry, to);
+  return homes.choices.make(peerId, async (choice) => {
+    const selected = await selectAccounts(core, selector, peerId);
+    const allowed = selected.allowed.map(({ account }) => account);
     for (const account of allowed) choice.claim(account);
-    const result: RehomeResult = { moved: 0, to: name };
+    const result: RehomeResult = { moved: 0, to: name, ...('domain' in selector && { skipped: selected.skipped }) };
     for (const account of allowed) {
       const before = await directory.byId(account);
       if (before === undefined) continue;

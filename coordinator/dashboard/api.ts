@@ -133,7 +133,11 @@ function addMonitoringRoutes(app: FastifyInstance, deps: DashboardApiDeps): void
   app.get('/nodes/:id', async (request): Promise<DashboardNodeDetails> => {
     const { peerId } = registry.find(parseDashboardInput(idParams, request.params).id).record;
     const { span } = parseDashboardInput(z.object({ span: z.enum(['hour', 'day']).default('hour') }), request.query);
-    return { load: loads.of(peerId, span, clock.now()), drain: drains.of(peerId), losses: deps.listLosses?.(peerId) ?? [] };
+    return {
+      load: loads.of(peerId, span, clock.now()),
+      drain: drains.of(peerId),
+      losses: deps.listLosses?.(peerId) ?? [],
+    };
   });
   // Uses POST so that the user's IP address does not appear in proxy access logs.
   app.post('/routing', async (request) =>

@@ -11,6 +11,7 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import { LruCache } from '../../protocol/runtime/lru-cache.js';
 import { type AccountDirectoryEntry, getPreferredHome } from '../directory/directory.js';
 import type { ToolAndReferenceCatalogsByNode } from '../members/catalogs.js';
+import type { LatLon } from '../members/location.js';
 import type { CoordinatorPeerView } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { chooseBestNodeForUser } from '../members/routing.js';
@@ -19,6 +20,7 @@ import type { AccountFailbackDecision } from './failback.js';
 import { createUnmetRequirementCounter, decideFailbackTiming } from './fit.js';
 import type { HomeNodeAssigner } from './homes.js';
 import { canMoveOnward, getOnwardHome } from './interim.js';
+import { chooseNearerHome } from './nearer-home.js';
 
 /**
  * A decision to move an account. `isUrgent` means that the home lacks a requirement or is an interim home, or that
@@ -153,15 +155,26 @@ export class AccountMoveDecider {
    * empty list if no node can accept the account.
    */
   async lossOnLeaving(account: AccountDirectoryEntry): Promise<ToolOrReferenceFingerprint[] | undefined> {
-    const { homes, demands, catalogs } = this.deps;
-    const { node } = chooseBestNodeForUser({ exclude: [account.home] }, await homes.candidates(account));
+    const { node } = chooseBestNodeForUser({ exclude: [account.home] }, await this.deps.homes.candidates(account));
+    if (node === undefined) return [];
+    const lost = await this.listLostNeeds(account, node);
+    return lost.length > 0 ? lost : undefined;
+  }
+
+  /** Returns a clearly nearer node that the account's rules allow, with the requirements that it lacks. */
+  async findNearerHome(account: AccountDirectoryEntry, client: LatLon | undefined) {
+    const nearer = chooseNearerHome({ client, home: account.home }, await this.deps.homes.candidates(account));
+    return nearer && { ...nearer, needs: await this.listLostNeeds(account, nearer.node) };
+  }
+
+  /** Lists the requirements of the account's open and recent work that its home meets, and `node` does not. */
+  private async listLostNeeds(account: AccountDirectoryEntry, node: string): Promise<ToolOrReferenceFingerprint[]> {
+    const { demands, catalogs } = this.deps;
     const { open, recent } = await demands.of(account.account);
     const met = [...open, ...recent]
       .filter((need) => catalogs.of(account.home)?.has(need))
       .slice(0, TOOLS_AND_REFERENCES_PER_RPC_MAX);
-    if (node === undefined) return [];
-    const lost = AdvertisedToolsAndReferenceData.lacking(met)(catalogs.of(node));
-    return lost.length > 0 ? lost : undefined;
+    return AdvertisedToolsAndReferenceData.lacking(met)(catalogs.of(node));
   }
 
   /**

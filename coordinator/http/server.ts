@@ -261,7 +261,8 @@ function allowNodes(request: FastifyRequest, reply: FastifyReply, registry: Memb
   const known = registry
     .list()
     .some(
-      ({ url, record }) => (url.verified || url.hasStopped) && record.publicUrl !== null && new URL(record.publicUrl).origin === origin,
+      ({ url, record }) =>
+        (url.verified || url.hasStopped) && record.publicUrl !== null && new URL(record.publicUrl).origin === origin,
     );
   if (known) reply.header('access-control-allow-origin', origin).header('access-control-allow-credentials', 'true');
 }

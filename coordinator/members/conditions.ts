@@ -161,8 +161,7 @@ export function listRevocationLosses(
     const since = row.lastHeardMs === null ? '' : ` since ${formatUtcDateTime(row.lastHeardMs)}`;
     losses.push(`${name} has not reported${since}, so it is unknown what data only it has now.`);
   }
-  if (localOnlyBytes)
-    losses.push(`${name} has ${formatBytes(localOnlyBytes)} of local-only data with too few copies.`);
+  if (localOnlyBytes) losses.push(`${name} has ${formatBytes(localOnlyBytes)} of local-only data with too few copies.`);
   if (accounts > 0)
     losses.push(`It is the home of ${pluralise(accounts, 'account')}, whose work on it would be interrupted.`);
   if (isLastOfInstitution && accounts > 0)

@@ -44,7 +44,7 @@ export interface UserRoutingCandidateNode {
   /** The round trip from this visitor's browser; see `withMeasuredLatencies`. */
   measuredRttMs?: number;
   /** Whether the node already replicates the account log, and so need not fetch it. */
-  hasLog?: boolean;
+  hasLog?: boolean | undefined;
   /** The account's requirements that the node lacks. Set only when choosing a home. */
   gap?: MissingToolAndReferenceDataCounts;
 }

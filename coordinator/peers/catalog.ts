@@ -8,11 +8,16 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
-import type { AccountDirectoryEntry, CoordinatorAccountDirectory } from '../directory/directory.js';
+import {
+  type AccountDirectoryEntry,
+  type CoordinatorAccountDirectory,
+  getFailbackTarget,
+} from '../directory/directory.js';
 import type { AccountToolAndReferenceNeedsStore } from '../homes/demands.js';
 import type { HomeNodeAssigner } from '../homes/homes.js';
 import type { AccountMoveDecider } from '../homes/moves.js';
 import type { ToolAndReferenceCatalogsByNode } from '../members/catalogs.js';
+import type { LatLon } from '../members/location.js';
 
 export interface ToolCatalogRpcHandlerDeps {
   host: Pick<P2pHost, 'handle'>;
@@ -21,6 +26,8 @@ export interface ToolCatalogRpcHandlerDeps {
   demands: AccountToolAndReferenceNeedsStore;
   moves: AccountMoveDecider;
   homes: Pick<HomeNodeAssigner, 'prepareMove'>;
+  /** Locates a user's IP address. Programs written against 0.5.0 omit it. */
+  locationOf: ((address: string) => LatLon | undefined) | undefined;
   clock: Clock;
   log: Logger;
 }
@@ -62,6 +69,12 @@ export async function serveToolCatalogRpc(deps: ToolCatalogRpcHandlerDeps): Prom
         (isDue ? now : later).push(account.account);
       }
       return { now, later };
+    }),
+    defineRpcHandler(toolAndReferenceCatalogCalls.nearer, async ({ account: id, address }, { peer }) => {
+      const [account] = await homedAt(peer, [id]);
+      if (account === undefined) return {};
+      const nearer = await moves.findNearerHome(account, deps.locationOf?.(address));
+      return { ...getFailbackTarget(account), nearer };
     }),
     defineRpcHandler(toolAndReferenceCatalogCalls.unserved, async ({ accounts }, { peer }) => {
       const unserved = [];

@@ -48,7 +48,8 @@ export class MemberPublicUrlVerifier {
         const { verified, reason } = check;
         const hasChanged = before?.verified !== verified || before.reason !== reason;
         if (hasChanged) this.deps.log.info({ peer, publicUrl, verified, reason }, 'public URL check result changed');
-        if (this.untold.delete(peer) || hasChanged) this.deps.tell(peer, { ok: verified, reason: reason.slice(0, 500) });
+        if (this.untold.delete(peer) || hasChanged)
+          this.deps.tell(peer, { ok: verified, reason: reason.slice(0, 500) });
       } finally {
         this.checking.delete(peer);
       }

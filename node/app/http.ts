@@ -74,6 +74,12 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
         ...((await userCopies?.welcome(caller.view)) ?? [DEFAULT_WELCOME_LEAD]),
         ...listTutorialNotices(domain.toolbox),
       ],
+      describeHome: async ({ caller, session, clientAddress }) => {
+        const account = session?.visitor ? undefined : caller.account;
+        if (account === undefined || networkUrl() === undefined) return undefined;
+        const offer = await core.neighbours.now.findHomeOffer(account, clientAddress);
+        return { institution: core.placement.factsOf(account).institution, ...offer };
+      },
     }),
   );
   const effects = new HttpRequestSideEffectTracker(() => networkUrl() !== undefined);
@@ -133,7 +139,7 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
           setOption: deps.setOption,
           clock,
         }),
-        preferredNodeRoutes({ prefer: (account, node) => core.neighbours.now.prefer(account, node) }),
+        preferredNodeRoutes({ prefer: (...choice) => core.neighbours.now.prefer(...choice) }),
         dataPlacementRoutes(domain.userPlacement),
         enforceDataPlacementOnProxies(core.placement),
         trackActiveRequests(deps.onRequest),

@@ -27,6 +27,7 @@ import type { DrainProcedure } from '../network/drain/procedure.js';
 import type { AccountErasureAuthority } from '../network/erasure/authority.js';
 import type { AccountFailback } from '../network/homes/failback.js';
 import type { AccountServedHereGate } from '../network/homes/home-gate.js';
+import { findHomeNodeOffer, type HomeNodeOffer } from '../network/homes/home-offer.js';
 import type { AccountHomeManager } from '../network/homes/homes.js';
 import type { RemoteAccountReader } from '../network/homes/other-homes.js';
 import { toWaitingChanges } from '../network/homes/stranded-changes.js';
@@ -190,14 +191,24 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
     return this.services.mover.seek(account, needs);
   }
 
-  async prefer(account: string, node?: string): Promise<HomeNodePreference> {
+  async prefer(account: string, node?: string, isAwaited = false): Promise<HomeNodePreference> {
     const { directory, peers } = this.network;
     const self = this.deps.core.key.peerId;
     const preferred = await directory.prefer(account, node);
     this.homecoming.note(account, preferred === self ? undefined : preferred);
+    if (isAwaited) this.homecoming.hurry(account);
     const others = peers.statuses().filter(({ peerId, state }) => state === 'serving' && peerId !== self);
     const nodes = others.map(({ peerId }) => ({ id: peerId, name: peers.nameOf(peerId) }));
     return { preferred, nodes: [{ id: self, name: this.deps.record.name }, ...nodes] };
+  }
+
+  findHomeOffer(account: string, address: string): Promise<HomeNodeOffer | undefined> {
+    const { peers, members } = this.network;
+    const { core, domain } = this.deps;
+    const findMemberName = (peer: string) =>
+      peers.status(peer)?.state === 'drained' ? undefined : members.get(peer)?.credential.name;
+    const deps = { coordinator: this.services.fit.calls, findMemberName, capabilities: domain.capabilities };
+    return findHomeNodeOffer({ ...core.runtime, ...deps }, account, address);
   }
 
   setPaused(paused: boolean): void {

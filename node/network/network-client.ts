@@ -37,6 +37,7 @@ import type { DrainProcedure } from './drain/procedure.js';
 import type { AccountErasureAuthority } from './erasure/authority.js';
 import type { NodeToNodeHttpProxyServices } from './failover/fallback-router.js';
 import { type AccountServedHereGate, SwitchableAccountServedHereGate } from './homes/home-gate.js';
+import type { HomeNodeOffer } from './homes/home-offer.js';
 import type { UnreachableNodeItemDetector } from './homes/waiting-ids.js';
 import type { DataLibraryAccountLogLocator } from './institutions/library-links.js';
 import type { JoinedNetworkRecord } from './network-record.js';
@@ -142,10 +143,13 @@ export interface NetworkAccountsClient {
    */
   asks(account: string, isWork: boolean): () => void;
   /**
-   * Returns the account's preferred home node, after setting it to `node` if given.
+   * Returns the account's preferred home node, after setting it to `node` if given. With `isAwaited`, the account moves
+   * without waiting for the user to be idle.
    * @throws `directory/…`
    */
-  prefer(account: string, node?: string): Promise<HomeNodePreference>;
+  prefer(account: string, node?: string, isAwaited?: boolean): Promise<HomeNodePreference>;
+  /** Returns where the account is going to move, and a node that is clearly nearer to the user's IP address. */
+  findHomeOffer(account: string, address: string): Promise<HomeNodeOffer | undefined>;
 }
 
 export interface NetworkJobReportingClient {
@@ -285,6 +289,7 @@ export const standaloneNetworkClient: NetworkClient = {
     if (node !== undefined) throw accountDirectoryErrors('no-such-node');
     return { preferred: null, nodes: [] };
   },
+  findHomeOffer: async () => undefined,
   isPaused: () => false,
   setPaused: () => {},
   bringAway: async () => {},

@@ -109,6 +109,10 @@ export class ToolCatalogRpcEndpoint implements DrainToolCoverageQueries {
     return this.callCoordinator(toolAndReferenceCatalogCalls.moves, { accounts, queued }, signal);
   }
 
+  nearer(account: string, address: string, signal: AbortSignal) {
+    return this.callCoordinator(toolAndReferenceCatalogCalls.nearer, { account, address }, signal);
+  }
+
   unique(needs: ToolOrReferenceFingerprint[], signal?: AbortSignal) {
     return this.callCoordinator(toolAndReferenceCatalogCalls.unique, { needs }, signal);
   }

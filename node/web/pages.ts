@@ -6,6 +6,7 @@
 import { escapeHtml } from '../../protocol/runtime/text/text.js';
 import { SUSPECT_TAG } from '../data/provenance/suspect-tag.js';
 import { WEB_CLIENT_PACKAGE } from '../remote/assets/client-asset.js';
+import { type HomeSectionFacts, renderHomeSection } from './home-section.js';
 
 export interface WebClientPageOptions {
   /** The page title, shown until the client sets its own. */
@@ -155,6 +156,7 @@ export function renderWelcomePage(
   node: { name: string },
   paragraphs: readonly string[] = [],
   sitePage?: string,
+  home?: HomeSectionFacts,
 ): string {
   const frame =
     sitePage === undefined
@@ -164,7 +166,7 @@ export function renderWelcomePage(
   return plainPage(
     'Welcome',
     `${frame}<h1>${escapeHtml(node.name)}</h1>
-<p class="lead">${escapeHtml(lead)}</p>
+<p class="lead">${escapeHtml(lead)}</p>${home ? renderHomeSection(node.name, home) : ''}
 ${more.map((text) => `<p>${escapeHtml(text).replace(/`([^`]+)`/g, '<code>$1</code>')}</p>`).join('')}
 <ul>
 <li>Upload data with <b>Upload</b> on the left, then choose a tool.</li>

@@ -23,6 +23,7 @@ import {
   type WebClientInstallerDeps,
   type WebClientInstallState,
 } from './client-installer.js';
+import { HOME_MOVE_SCRIPT_PATH, type HomeSectionFacts } from './home-section.js';
 import {
   ABSENT_PAGES_SCRIPT_PATH,
   API_KEYS_SCRIPT_PATH,
@@ -63,6 +64,8 @@ export interface WebFrontendDeps {
   networkUrl?: () => string | undefined;
   /** Returns the home page's paragraphs for the requesting user. */
   welcome?: (request: FastifyRequest) => Promise<string[]> | undefined;
+  /** Returns a signed-in user's institution and choices of a home node. Programs written against 0.5.0 omit it. */
+  describeHome: ((request: FastifyRequest) => Promise<HomeSectionFacts | undefined>) | undefined;
   /** Replaces the web client download in tests. */
   fetchClient?: WebClientInstallerDeps['fetch'];
 }
@@ -107,6 +110,7 @@ const VERSIONED = {
   [SIGN_IN_RELOAD_SCRIPT_PATH]: 'signed-in.js',
   [SIGN_IN_SITES_SCRIPT_PATH]: 'sign-in-sites.js',
   [INSTITUTIONS_SCRIPT_PATH]: 'institutions.js',
+  [HOME_MOVE_SCRIPT_PATH]: 'home-move.js',
   [TOOL_LANDING_SCRIPT_PATH]: 'landing.js',
   [API_KEYS_SCRIPT_PATH]: 'api-keys.js',
   [EXPIRY_SCRIPT_PATH]: 'expiry.js',
@@ -237,7 +241,8 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
           restrictFraming(reply);
           const { path: base, page } = SITE_WELCOME;
           const sitePage = existsSync(join(welcomeFolder, page)) ? base + page : undefined;
-          return html(reply, renderWelcomePage(deps.identity, await deps.welcome?.(request), sitePage));
+          const [paragraphs, home] = await Promise.all([deps.welcome?.(request), deps.describeHome?.(request)]);
+          return html(reply, renderWelcomePage(deps.identity, paragraphs, sitePage, home));
         });
       }
       app.get('/', async (request, reply) => {

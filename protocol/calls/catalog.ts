@@ -93,6 +93,19 @@ export const toolAndReferenceCatalogCalls = {
     request: z.object({ accounts, queued: accounts.optional() }),
     response: z.object({ now: accounts, later: accounts }),
   }),
+  /**
+   * Returns the account's preferred node, and a node that is clearly nearer to the user's IP address, if there is one.
+   * `needs` are the requirements of the account's open and recent work that only that node lacks. Since 0.6.0.
+   */
+  nearer: defineCall({
+    protocol,
+    name: 'nearer',
+    request: z.object({ account: entityId, address: z.string().max(64) }),
+    response: z.object({
+      preferred: peerId.optional(),
+      nearer: z.object({ node: peerId, km: z.number(), homeKm: z.number(), needs }).optional(),
+    }),
+  }),
   /** Which of `needs` no other serving node has. `unknown` counts the serving nodes that advertise no catalog. */
   unique: defineCall({
     protocol,

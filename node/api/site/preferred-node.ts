@@ -1,5 +1,6 @@
 /**
- * Routes for choosing a preferred home node. The account moves there when that node is healthy and the user is idle.
+ * Routes for choosing a preferred home node. The account moves there when that node is healthy and, unless `now` is
+ * set, the user is idle.
  */
 import { z } from 'zod';
 import { peerId } from '../../../protocol/calls/shapes.js';
@@ -8,7 +9,7 @@ import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { parseRequestInput } from '../http/validation.js';
 
-const choice = z.object({ node: peerId });
+const choice = z.object({ node: peerId, now: z.boolean().optional() });
 
 export function preferredNodeRoutes({ prefer }: Pick<NetworkAccountsClient, 'prefer'>): ApiRouteModuleInstaller {
   return (app) => {
@@ -17,8 +18,10 @@ export function preferredNodeRoutes({ prefer }: Pick<NetworkAccountsClient, 'pre
       return prefer(requireSignedInUser(request).account);
     });
 
-    app.put('/api/node/preferred', async (request) =>
-      prefer(requireSignedInUser(request).account, parseRequestInput(choice, request.body).node),
-    );
+    app.put('/api/node/preferred', async (request) => {
+      const { account } = requireSignedInUser(request);
+      const { node, now } = parseRequestInput(choice, request.body);
+      return prefer(account, node, now);
+    });
   };
 }

@@ -43,11 +43,7 @@ export async function findDrainToolCoverageGaps(
   local: { capabilities: readonly ToolOrDataRequirement[]; accounts: readonly string[] },
   signal?: AbortSignal,
 ): Promise<DrainToolCoverageGaps> {
-  const known = new Map(
-    local.capabilities.map((need) => [withoutToolCodeFingerprint(fingerprintToolOrReference(need)), need]),
-  );
-  const named = (needs: ToolOrReferenceFingerprint[]) =>
-    deduplicateNeeds(needs.flatMap((need) => known.get(withoutToolCodeFingerprint(need)) ?? []));
+  const named = createRequirementNamer(local.capabilities);
   const found: DrainToolCoverageGaps = { tools: [], references: [], users: [], unknownNodes: 0 };
   for (const left = deduplicateNeeds(local.capabilities).map(fingerprintToolOrReference); left.length > 0; ) {
     const { needs, unknown } = await coordinator.unique(left.splice(0, TOOLS_AND_REFERENCES_PER_RPC_MAX), signal);
@@ -62,6 +58,16 @@ export async function findDrainToolCoverageGaps(
     found.users.push(...users.map((user) => ({ ...user, needs: named(user.needs) })));
   }
   return found;
+}
+
+/** Returns a function that finds the tools and reference data behind fingerprints, among those that a node has. */
+export function createRequirementNamer(
+  capabilities: readonly ToolOrDataRequirement[],
+): (needs: readonly ToolOrReferenceFingerprint[]) => ToolOrDataRequirement[] {
+  const known = new Map(
+    capabilities.map((need) => [withoutToolCodeFingerprint(fingerprintToolOrReference(need)), need]),
+  );
+  return (needs) => deduplicateNeeds(needs.flatMap((need) => known.get(withoutToolCodeFingerprint(need)) ?? []));
 }
 
 /**

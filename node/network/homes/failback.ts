@@ -5,11 +5,12 @@
 
 import { FAILBACK_ACCOUNTS_PER_CALL_MAX } from '../../../protocol/calls/handover.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError, throwIfUnexpected } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import {
   type AccountHandoverDeps,
   type AssignedHomeNode,
@@ -45,10 +46,14 @@ export interface AccountFailbackDeps extends AccountHandoverDeps {
 /** Multiple of `quietMs` after which a user counts as idle even though an open page keeps polling. */
 const POLL_ONLY_IDLE_FACTOR = 6;
 const CHECKS_PER_QUIET_PERIOD = 4;
+/** Interval of the checks while a user waits for a move. After `quietMs`, the move waits for the user again. */
+const AWAITED_CHECK_MS = 1000;
 
 interface HostedActivity {
   askedAt: number;
   workedAt: number;
+  /** When the user asked to move now. */
+  hurriedAt?: number;
 }
 
 export class AccountFailback implements LifecycleService {
@@ -59,6 +64,7 @@ export class AccountFailback implements LifecycleService {
   private readonly hosted = new Map<string, HostedActivity>();
   private readonly accountMutex = new KeyedMutex();
   private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
   private release: (() => void) | undefined;
 
   constructor(
@@ -67,6 +73,7 @@ export class AccountFailback implements LifecycleService {
     private readonly options: { quietMs: number },
   ) {
     this.background = new BackgroundTasks({ log: deps.logger });
+    this.wakeup = new WakeupSignal(deps.clock);
   }
 
   async start(): Promise<void> {
@@ -74,13 +81,15 @@ export class AccountFailback implements LifecycleService {
       const activity = own ? this.hosted.get(account) : undefined;
       if (activity !== undefined) activity.workedAt = this.deps.clock.monotonic();
     });
-    const { clock } = this.deps;
+    const getIntervalMs = () => this.options.quietMs / CHECKS_PER_QUIET_PERIOD;
     this.background.repeat('account failback', {
-      clock,
+      clock: this.deps.clock,
+      wakeup: this.wakeup,
+      firstDelayMs: getIntervalMs(),
       pass: async (signal) => {
-        await sleep(clock, this.options.quietMs / CHECKS_PER_QUIET_PERIOD, signal);
         await this.moveIdle(signal);
-        return 'again' as const;
+        const isAwaited = [...this.hosted.values()].some((activity) => this.isHurried(activity));
+        return isAwaited ? Math.min(AWAITED_CHECK_MS, getIntervalMs()) : getIntervalMs();
       },
     });
   }
@@ -96,6 +105,14 @@ export class AccountFailback implements LifecycleService {
     if (preferred === undefined) this.hosted.delete(account);
     else if (!this.hosted.has(account)) this.hosted.set(account, { askedAt: now, workedAt: now });
     if (preferred !== undefined) this.deps.onHosted?.(account);
+  }
+
+  /** Moves an account to its preferred node at the next pause between requests, because the user has asked for that. */
+  hurry(account: string): void {
+    const activity = this.hosted.get(account);
+    if (activity === undefined) return;
+    activity.hurriedAt = this.deps.clock.monotonic();
+    this.wakeup.wake();
   }
 
   /** Whether this node is the account's home although its user prefers another node. */
@@ -158,8 +175,14 @@ export class AccountFailback implements LifecycleService {
     return idle;
   }
 
-  private isIdle(account: string, { askedAt, workedAt }: HostedActivity): boolean {
+  private isHurried({ hurriedAt = Number.NEGATIVE_INFINITY }: HostedActivity): boolean {
+    return this.deps.clock.monotonic() - hurriedAt < this.options.quietMs;
+  }
+
+  private isIdle(account: string, activity: HostedActivity): boolean {
     if (this.deps.isAsking(account)) return false;
+    if (this.isHurried(activity)) return true;
+    const { askedAt, workedAt } = activity;
     const now = this.deps.clock.monotonic();
     const { quietMs } = this.options;
     return now - askedAt >= quietMs || now - workedAt >= quietMs * POLL_ONLY_IDLE_FACTOR;

@@ -68,7 +68,8 @@
     let textContent = 'Your institution could not be looked up. Try again in a moment.';
     if (proposals[0]?.namesDomain)
       textContent = `Your address belongs to ${proposals.map(({ name }) => name).join(' or ')}.`;
-    else if (offers) textContent = `${here} does not admit you. The nearest institution that does is ${proposals[0].name}.`;
+    else if (offers)
+      textContent = `${here} does not admit you. The nearest institution that does is ${proposals[0].name}.`;
     notice.append(create('p', { textContent, className: 'font-weight-bold mb-2' }));
     notice.append(...proposals.map((offer) => createOffer(offer, email, 'btn-primary')));
     if (onChosen && (offers?.some((offer) => offer.name === here && admits(offer)) ?? true)) {
@@ -113,7 +114,11 @@
     }
     const { notice, list, update } = follow(panel, field, true);
     const textContent = `Your account will belong to ${here}, whose rules apply to your data. This cannot be changed later.`;
-    panel.append(create('p', { textContent, className: 'mb-2' }), notice, createDetails('Choose another institution', list));
+    panel.append(
+      create('p', { textContent, className: 'mb-2' }),
+      notice,
+      createDetails('Choose another institution', list),
+    );
     field.closest('.form-group').after(panel);
     let cleared;
     const holdSubmission = async (event) => {
