@@ -74,7 +74,7 @@ export function abandonDisks({ isLocalOnly }: { isLocalOnly: boolean }): Inciden
     await addDisks(scene, holder);
     await world.pass(MOVE_MS);
     await world.until(holder.stop());
-    destroyDisks(holder, blob);
+    removeAddedDisks(holder, blob);
     world.trace.step(`the disks of ${holder.name} die, and are abandoned`);
     holder.options['storage.minFreeBytes'] = Number.MAX_SAFE_INTEGER;
     await world.until(holder.start());
@@ -96,8 +96,8 @@ export function abandonDisks({ isLocalOnly }: { isLocalOnly: boolean }): Inciden
   };
 }
 
-/** Does what `storage remove --abandon` does at a stopped node. All files but one are salvaged, as they may be last copies. */
-function destroyDisks(node: NodeMachine, lost: string): void {
+/** Does what `storage remove --abandon` does at a stopped node. All files but `lost` go to the data folder, as they may be last copies. */
+export function removeAddedDisks(node: NodeMachine, lost?: string): void {
   const filter = (path: string) => basename(path) !== lost;
   for (const { path, root } of node.disks.splice(0)) {
     for (const fan of BlobCommitter.fans())

@@ -9,6 +9,7 @@ import type { NodeMachine } from '../node-machine.js';
 import { submitTool } from '../requests.js';
 import type { SimResearcher } from '../researcher.js';
 import { hashToolInputs, type SimTool } from '../tools.js';
+import { removeAddedDisks } from './disks.js';
 import type { IncidentScene } from './incident.js';
 
 const EQUAL = "a reused output equals a fresh run's";
@@ -160,6 +161,8 @@ class Lesson {
     } else {
       home.cutPower();
       if (event === 'restore') {
+        // A real backup has the files of added disks too.
+        removeAddedDisks(home);
         // An older backup would lose the files that rules keep from every other holder.
         const backup = home.backUp(`before the lesson of ${teacher.name}`);
         home.burn();
