@@ -90,6 +90,7 @@ export function createRemoteSharingServices(
   const otherHomes = new RemoteAccountReader({
     ...base,
     leases: core.guests,
+    isTemporaryHome: (account) => core.guests.isOpen(account),
     formerLeases: {
       isInDoubt,
       verify: async (account) => (await router.verifyLease(account)) && !core.neighbours.now.isOutdated(account),

@@ -31,6 +31,8 @@ export interface RemoteAccountReaderDeps {
     /** Returns whether the lease still holds. A superseded lease is dropped. */
     verify(account: string): Promise<boolean>;
   };
+  /** Whether this node serves the account only as its temporary home. Programs written against 0.5.0 omit it. */
+  isTemporaryHome: ((account: string) => boolean) | undefined;
   courier: Pick<AccountLogTransport, 'pull'>;
   /**
    * Updates the local copy of a log and returns whether it is current. If absent, only the home node is queried.
@@ -124,10 +126,11 @@ export class RemoteAccountReader implements OtherNodeSharedItemAccess {
   }
 
   async refresh(account: string, freshMs = FRESH_MS): Promise<void> {
-    await this.isCurrent(account, freshMs);
+    if (!this.isServedHere(account)) await this.isCurrent(account, freshMs);
   }
 
   async confirm(account: string, { readsAll }: { readsAll?: boolean | undefined } = {}): Promise<void> {
+    if (readsAll && this.isServedHere(account)) return;
     if (await (readsAll ? this.isCurrent(account, FRESH_MS) : this.mayShow(account, FRESH_MS))) return;
     await this.deps.placement?.require(account, this.deps.self);
     throw remoteAccountReadErrors('unconfirmed');
@@ -144,7 +147,7 @@ export class RemoteAccountReader implements OtherNodeSharedItemAccess {
    */
   async currentAmong(accounts: readonly string[], waitMs?: number): Promise<Set<string>> {
     if (waitMs !== undefined) return (await this.checkAll(accounts, waitMs)).current;
-    let confirmed = accounts.filter((account) => this.isServedHere(account)).length;
+    let confirmed = accounts.filter((account) => this.isHome(account)).length;
     for (let round = 1; ; round++) {
       const { current, isBehind } = await this.checkAll(accounts, LIST_WAIT_MS);
       if (!isBehind || current.size <= confirmed || round >= LIST_ROUNDS_MAX) return current;
@@ -159,7 +162,7 @@ export class RemoteAccountReader implements OtherNodeSharedItemAccess {
   ): Promise<{ current: Set<string>; isBehind: boolean }> {
     const { clock } = this.deps;
     const until = clock.monotonic() + waitMs;
-    const current = new Set(accounts.filter((account) => this.isServedHere(account) && !this.isInDoubt(account)));
+    const current = new Set(accounts.filter((account) => this.isHome(account) && !this.isInDoubt(account)));
     const remote = accounts.filter((account) => !current.has(account));
     if (remote.length > CONCURRENT_CHECKS_MAX) await this.confirmUnchanged(remote);
     const left = this.sortByCost(remote).values();
@@ -242,6 +245,11 @@ export class RemoteAccountReader implements OtherNodeSharedItemAccess {
     return this.deps.leases.current(account) !== undefined;
   }
 
+  /** A temporary home's log may lack the home's last changes, so it is checked like any other copy. */
+  private isHome(account: string): boolean {
+    return this.isServedHere(account) && !this.deps.isTemporaryHome?.(account);
+  }
+
   private isInDoubt(account: string): boolean {
     return this.deps.formerLeases?.isInDoubt(account) ?? false;
   }
@@ -255,7 +263,7 @@ export class RemoteAccountReader implements OtherNodeSharedItemAccess {
   }
 
   private async isCurrent(account: string, freshMs: number): Promise<boolean> {
-    if (this.isServedHere(account)) return true;
+    if (this.isHome(account)) return true;
     await this.deps.placement?.learn(account);
     if (this.isForbidden(account)) return false;
     const now = this.deps.clock.monotonic();

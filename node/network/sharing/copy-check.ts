@@ -97,8 +97,9 @@ export class SharedItemOwnerLogRefresher implements LifecycleService {
     };
     let isConfirmed = false;
     const atWriters = Promise.all(sources.writers.map((peer) => this.checkWriter(peer, account, pull, signal))).then(
-      (results) => {
-        isConfirmed = results.every(Boolean);
+      (roles) => {
+        // A temporary home has only what the reachable nodes had, which may lack the withdrawal of a share.
+        isConfirmed = roles.includes('home') && !roles.includes(undefined);
         return isConfirmed;
       },
     );
@@ -127,15 +128,16 @@ export class SharedItemOwnerLogRefresher implements LifecycleService {
   }
 
   /**
-   * Pulls the account's log from a peer presumed to serve the account, and returns whether the peer really does. The
-   * peer may still be fetching the log, or have handed the account over.
+   * Pulls the account's log from a peer presumed to serve the account, and returns its role if it really does.
+   * The peer may still be fetching the log, or have handed the account over.
    */
-  private async checkWriter(peer: string, account: string, pull: Pull, signal: AbortSignal): Promise<boolean> {
+  private async checkWriter(peer: string, account: string, pull: Pull, signal: AbortSignal) {
     const query = this.attempt(this.deps.whereabouts(peer, { account }, signal));
-    if (!(await pull(peer))) return false;
+    if (!(await pull(peer))) return undefined;
     const response = await query;
     // Version 0.1.0 does not support the location query, so accept a missing response.
-    return response === undefined || response.known?.role === 'home' || response.known?.role === 'stand-in';
+    const role = response === undefined ? 'home' : response.known?.role;
+    return role === 'home' || role === 'stand-in' ? role : undefined;
   }
 
   private async checkHolders(

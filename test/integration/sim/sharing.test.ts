@@ -148,6 +148,29 @@ it("shared items return 503 if only a stale holder is up, while the reader's oth
     for (const node of down) await scene.restart(node);
   }));
 
+it('a temporary home with a stale log brings back no withdrawn share, and still serves the owner', () =>
+  play(async (scene) => {
+    const { world } = scene;
+    const { home, owner, readers, old, withdraw, partners } = await setUp(scene);
+    const former = partners()[0] as NodeMachine;
+    former.kill();
+    await world.pass(20_000);
+    const down = [home, ...partners()];
+    world.coordinator.kill();
+    await withdraw();
+    for (const node of down) node.kill();
+    await scene.restart(former);
+    await world.pass(20_000);
+    owner.moveTo(former);
+    await owner.ok('GET', `histories/${old[0]?.id}`);
+    const left = readers.filter(({ at }) => !down.includes(at));
+    expect(left.filter(({ at }) => at.isHomeOf(owner.user.account as string))).toHaveLength(1);
+    for (const reader of left) {
+      for (const { kind, id } of old) expect((await reader.call('GET', `${kind}/${id}`)).status).toBe(503);
+    }
+    for (const machine of [world.coordinator, ...down]) await scene.restart(machine);
+  }));
+
 it('a partitioned log partner returns 503, and other nodes do not wait for an unresponsive home', () =>
   play(async (scene) => {
     const { home, readers, old, withdraw, partners } = await setUp(scene);

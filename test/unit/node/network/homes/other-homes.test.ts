@@ -25,6 +25,7 @@ beforeEach(() => {
   respond = async () => {};
   homes = new RemoteAccountReader({
     ...omitGuards('check', 'placement', 'formerLeases'),
+    isTemporaryHome: undefined,
     self: 'here',
     confirmUnchanged: async (accounts, confirm) => {
       compared += accounts.length;
