@@ -96,13 +96,13 @@ export class SharedItemOwnerLogRefresher implements LifecycleService {
       return (await this.attempt(pulled)) !== undefined;
     };
     let isConfirmed = false;
-    const atWriters = Promise.all(sources.writers.map((peer) => this.checkWriter(peer, account, pull, signal))).then(
-      (roles) => {
-        // A temporary home has only what the reachable nodes had, which may lack the withdrawal of a share.
-        isConfirmed = roles.includes('home') && !roles.includes(undefined);
-        return isConfirmed;
-      },
-    );
+    const atWriters = Promise.all(
+      sources.writers.map((peer) => this.checkWriter(peer, account, sources.home, pull, signal)),
+    ).then((roles) => {
+      // A temporary home has only what the reachable nodes had, which may lack the withdrawal of a share.
+      isConfirmed = roles.includes('home') && !roles.includes(undefined);
+      return isConfirmed;
+    });
     await waitAtMost(this.deps.clock, NEXT_ACCOUNT_LOG_SOURCE_DELAY_MS, atWriters);
     if (isConfirmed) return true;
     const atHolders = this.checkHolders(account, sources, { pull, theirs }, signal);
@@ -131,12 +131,12 @@ export class SharedItemOwnerLogRefresher implements LifecycleService {
    * Pulls the account's log from a peer presumed to serve the account, and returns its role if it really does.
    * The peer may still be fetching the log, or have handed the account over.
    */
-  private async checkWriter(peer: string, account: string, pull: Pull, signal: AbortSignal) {
+  private async checkWriter(peer: string, account: string, home: string, pull: Pull, signal: AbortSignal) {
     const query = this.attempt(this.deps.whereabouts(peer, { account }, signal));
     if (!(await pull(peer))) return undefined;
     const response = await query;
-    // Version 0.1.0 does not support the location query, so accept a missing response.
-    const role = response === undefined ? 'home' : response.known?.role;
+    // Version 0.1.0 does not support the location query, so accept a missing response from the presumed home.
+    const role = response === undefined && peer === home ? 'home' : response?.known?.role;
     return role === 'home' || role === 'stand-in' ? role : undefined;
   }
 
