@@ -253,18 +253,14 @@ export class CoordinatorHttpServer implements LifecycleService {
   }
 }
 
-/** Sets CORS headers that allow only the verified origins of member nodes, also while they do not respond. */
+/** Sets CORS headers for the origins of member nodes. Only a verified one may send the user's cookies. */
 function allowNodes(request: FastifyRequest, reply: FastifyReply, registry: MemberNodeRegistry): void {
   const origin = request.headers.origin;
   reply.header('vary', 'origin').header('cache-control', 'no-store');
   if (origin === undefined) return;
-  const known = registry
-    .list()
-    .some(
-      ({ url, record }) =>
-        (url.verified || url.hasStopped) && record.publicUrl !== null && new URL(record.publicUrl).origin === origin,
-    );
-  if (known) reply.header('access-control-allow-origin', origin).header('access-control-allow-credentials', 'true');
+  const nodes = registry.list().filter(({ record }) => URL.parse(record.publicUrl ?? '')?.origin === origin);
+  if (nodes.length > 0) reply.header('access-control-allow-origin', origin);
+  if (nodes.some(({ url }) => url.verified)) reply.header('access-control-allow-credentials', 'true');
 }
 
 function stateHash(value: string): string {

@@ -18,6 +18,7 @@
   let following = false;
   let warning = false;
   let servedBy;
+  let sendsCookies = true;
 
   const path = () => location.pathname + location.search;
   const goUrl = () => `${network.url}/network/go?to=${encodeURIComponent(path())}`;
@@ -29,7 +30,9 @@
     const account = network.account ? `&account=${network.account}` : '';
     const node = network.node ? `&node=${network.node}` : '';
     const url = `${network.url}/api/network/home?to=${encodeURIComponent(path())}${account}${node}`;
-    const response = await reach(url, 8000, { credentials: 'include' });
+    const response = await reach(url, 8000, { credentials: sendsCookies ? 'include' : 'same-origin' });
+    // An origin that is no longer verified may ask only without cookies.
+    if (!response) sendsCookies = !sendsCookies;
     return response?.ok ? response.json().catch(() => {}) : undefined;
   }
 

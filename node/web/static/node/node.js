@@ -245,11 +245,16 @@ function toBeDeleted({ waiting, heldUp }) {
 }
 
 /** In a network, loads follow.js once so that this page also follows the user to a new home node. */
-function followOnce({ network: joined }) {
+function followOnce({ network: joined, node }) {
   if (!joined || network) return;
   network = joined.url;
-  window.galaxyNetwork = { url: joined.url, account: null };
-  document.body.append(createElement('script', '', { src: '/static/galaxy-node/follow.js' }));
+  window.galaxyNetwork = { url: joined.url, account: null, node: node.peerId };
+  for (const name of ['banner.js', 'follow.js']) {
+    const script = createElement('script', '', { src: `/static/galaxy-node/${name}` });
+    // Added scripts otherwise run in any order.
+    script.async = false;
+    document.body.append(script);
+  }
 }
 
 async function refresh() {
