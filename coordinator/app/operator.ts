@@ -4,7 +4,7 @@ import { isDomainError } from '../../protocol/runtime/errors.js';
 import { getEmailDomain, matchesEmailDomain } from '../../protocol/runtime/text/email-domain.js';
 import { getNodeRevocationDbKey } from '../../protocol/trust/members.js';
 import { issueRevocation } from '../../protocol/trust/revocation.js';
-import type { AccountDirectoryEntry } from '../directory/directory.js';
+import { type AccountDirectoryEntry, getPreferredHome } from '../directory/directory.js';
 import { coordinatorErrors } from '../errors.js';
 import { LOG_COPY_TIMEOUT_MS } from '../homes/log-copies.js';
 import { type LatLon, parseLocation } from '../members/location.js';
@@ -91,7 +91,7 @@ async function selectAccounts({ registry, directory, homes }: RehomeCore, select
   async function* listSelected(): AsyncIterable<AccountDirectoryEntry> {
     if ('domain' in selector) {
       for await (const account of directory.accounts())
-        if (matchesEmailDomain(getEmailDomain(account.email), selector.domain)) yield account;
+        if (matchesEmailDomain(getEmailDomain(account.email), [selector.domain])) yield account;
       return;
     }
     const logins =
@@ -120,7 +120,8 @@ export async function previewRehome(core: RehomeCore, selector: RehomeSelector, 
   const { peerId, name } = requireServingNode(core.registry, to);
   const { allowed, skipped } = await selectAccounts(core, selector, peerId);
   const accounts = allowed
-    .filter(({ home }) => home !== peerId)
+    // An account that has only failed over to the node would stay there.
+    .filter((account) => account.home !== peerId || getPreferredHome(account) !== peerId)
     .map(({ email, home }) => ({ email, home: core.registry.get(home)?.record.name ?? 'a former member' }));
   return { to: name, accounts, skipped };
 }

@@ -65,6 +65,7 @@ import {
   type GatewayRequestInfo,
   getUrlPath,
   getUrlQuery,
+  isBrowserSignUp,
   mayLeadToSignUp,
   validateRedirectTarget,
 } from './request-kind.js';
@@ -401,8 +402,12 @@ export class CoordinatorHttpGateway {
   private async proxyRequest(request: FastifyRequest, reply: FastifyReply, visit: RequestContext): Promise<void> {
     if (visit.account === undefined) {
       const affinity = this.affinity(request);
-      const nodes = this.listVisitorNodes(visit, affinity, visit.facts.url);
-      if (nodes[0] === undefined) throw gatewayErrors('no-node');
+      const promised = isBrowserSignUp(visit.facts) ? this.getLastInstitution(request) : undefined;
+      const nodes = this.listVisitorNodes(visit, affinity, visit.facts.url).filter(
+        ({ record }) => promised === undefined || record.name === promised,
+      );
+      if (nodes[0] === undefined)
+        throw promised ? gatewayErrors('institution-away', { name: promised }) : gatewayErrors('no-node');
       if (affinity === undefined) this.deps.homes.visitorSent(nodes[0].record.peerId);
       return this.attempt(request, reply, visit, nodes, true);
     }
@@ -493,6 +498,11 @@ export class CoordinatorHttpGateway {
   /** Returns the node that this client was last proxied to, if it is still serving. */
   private affinity(request: FastifyRequest): CoordinatorPeerView | undefined {
     return this.findServingNode(request.cookies[GATEWAY_NODE_AFFINITY_COOKIE]);
+  }
+
+  /** Returns the institution of the node that this client was last proxied to, even if that node is down. */
+  private getLastInstitution(request: FastifyRequest): string | undefined {
+    return this.deps.registry.get(request.cookies[GATEWAY_NODE_AFFINITY_COOKIE] ?? '')?.record.name;
   }
 
   private findServingNode(peerId: string | undefined): CoordinatorPeerView | undefined {

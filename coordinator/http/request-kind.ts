@@ -34,6 +34,11 @@ export function mayLeadToSignUp(request: GatewayRequestInfo): boolean {
   return classifyGatewayRequest(request) === 'page' || /^\/(?:login|register|user\/create)\b/.test(request.url);
 }
 
+/** Whether a browser sends the registration form, which has told its user the institution. */
+export function isBrowserSignUp({ method, url, headers }: GatewayRequestInfo): boolean {
+  return method === 'POST' && getUrlPath(url) === '/user/create' && /^Mozilla\//.test(String(headers['user-agent']));
+}
+
 export function getUrlPath(url: string): string {
   return url.split('?')[0] as string;
 }

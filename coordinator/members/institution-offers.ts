@@ -48,7 +48,7 @@ export function listInstitutionOffers(
 }
 
 export function namesEmailDomain({ signUp }: Pick<PeerRecord, 'signUp'>, domain: string): boolean {
-  return signUp?.domains?.some((allowed) => matchesEmailDomain(domain, allowed)) ?? false;
+  return matchesEmailDomain(domain, signUp?.domains ?? []);
 }
 
 function toOffer({ record, routable, awayUntil }: CoordinatorPeerView, domain: string | undefined): InstitutionOffer {

@@ -45,6 +45,8 @@ export interface UserRoutingCandidateNode {
   measuredRttMs?: number;
   /** Whether the node already replicates the account log, and so need not fetch it. */
   hasLog?: boolean | undefined;
+  /** Whether the node has announced that it takes no registrations. */
+  isClosed?: boolean;
   /** The account's requirements that the node lacks. Set only when choosing a home. */
   gap?: MissingToolAndReferenceDataCounts;
 }
@@ -54,13 +56,14 @@ export function toUserRoutingCandidateNode(
   peer: CoordinatorPeerView,
   partners?: readonly string[],
 ): UserRoutingCandidateNode {
-  const { peerId, name, state } = peer.record;
+  const { peerId, name, state, signUp } = peer.record;
   return {
     peerId,
     name,
     state,
     routable: peer.routable,
     isAway: peer.awayUntil !== undefined,
+    ...(signUp && !signUp.takesPasswords && !signUp.hasOwnSignIn ? { isClosed: true } : {}),
     ...(isNodeFull(peer.load) ? { isFull: true } : {}),
     ...(peer.location ? { location: peer.location } : {}),
     slots: peer.load?.slots ?? 1,
@@ -246,10 +249,12 @@ export function chooseNodeForNewcomer(
   const byDistance = chooseBestNodeForUser(request, idle);
   const institution = byDistance.ranked[0]?.name;
   if (institution === undefined) return byDistance;
-  const own = chooseBestNodeForUser(
+  const siblings = nodes.filter(({ name }) => name === institution);
+  const open = chooseBestNodeForUser(
     request,
-    nodes.filter(({ name }) => name === institution),
+    siblings.filter(({ isClosed }) => !isClosed),
   );
+  const own = open.node === undefined ? chooseBestNodeForUser(request, siblings) : open;
   const others = byDistance.ranked.filter(({ peerId }) => !own.ranked.some((one) => one.peerId === peerId));
   const reasons = [...own.reasons.slice(0, 1), ...byDistance.reasons.slice(1)];
   return { node: own.node, reasons, ranked: [...own.ranked, ...others] };

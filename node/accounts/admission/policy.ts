@@ -49,7 +49,7 @@ export function getSignUpOrSignInRuleError(
     return accountErrors('no-registration');
   if (providerOnly && source === 'user') return accountErrors(action === 'sign-up' ? 'provider-only' : 'email-fixed');
   const domains = rules['accounts.emailDomains'];
-  if (domains === null || domains.some((domain) => matchesEmailDomain(getEmailDomain(email), domain))) return undefined;
+  if (domains === null || matchesEmailDomain(getEmailDomain(email), domains)) return undefined;
   return accountErrors('email-domain', { domains: domains.join(', ') });
 }
 

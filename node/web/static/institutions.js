@@ -64,7 +64,10 @@
     const others = (offers ?? []).filter((offer) => offer.name !== here && !proposals.includes(offer));
     list.replaceChildren(...others.map((offer) => createOffer(offer, email, 'btn-secondary')));
     notice.replaceChildren();
-    if (isClear) return true;
+    // At the network's address, the form would otherwise reach another institution's node.
+    const own = offers?.find(({ name }) => name === here);
+    if (isClear && own?.isAvailable === false) notice.append(createOffer(own, email));
+    if (isClear) return own?.isAvailable !== false;
     let textContent = 'Your institution could not be looked up. Try again in a moment.';
     if (proposals[0]?.namesDomain)
       textContent = `Your address belongs to ${proposals.map(({ name }) => name).join(' or ')}.`;
@@ -120,14 +123,15 @@
       createDetails('Choose another institution', list),
     );
     field.closest('.form-group').after(panel);
-    let cleared;
+    let isCleared = false;
     const holdSubmission = async (event) => {
-      if (event.target !== form || field.value.trim() === cleared) return;
+      if (event.target !== form || isCleared) return;
       event.preventDefault();
       event.stopPropagation();
       if (!(await update())) return;
-      cleared = field.value.trim();
+      isCleared = true;
       form.requestSubmit();
+      isCleared = false;
     };
     document.addEventListener('submit', holdSubmission, true);
   }

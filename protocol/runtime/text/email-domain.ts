@@ -16,8 +16,19 @@ export function getEmailDomain(email: string): string {
   return domainToASCII(typed ?? '');
 }
 
-/** Whether a domain from `getEmailDomain` is the allowed one or, if that begins with `*.`, lies below it. */
-export function matchesEmailDomain(domain: string, allowed: string): boolean {
-  const wanted = domainToASCII(allowed.replace(/^\*\./, ''));
-  return wanted !== '' && (allowed.startsWith('*.') ? domain.endsWith(`.${wanted}`) : domain === wanted);
+/** The ASCII forms of a list's entries, because the coordinator searches every node's list for each newcomer. */
+const convertedLists = new WeakMap<readonly string[], Set<string>>();
+
+/** Whether a domain from `getEmailDomain` is an allowed one, or lies below an allowed one that begins with `*.`. */
+export function matchesEmailDomain(domain: string, allowed: readonly string[]): boolean {
+  const entries = convertedLists.get(allowed) ?? new Set(allowed.flatMap(convertEntry));
+  convertedLists.set(allowed, entries);
+  const labels = domain.split('.');
+  return entries.has(domain) || labels.some((_, at) => entries.has(['*', ...labels.slice(at + 1)].join('.')));
+}
+
+function convertEntry(entry: string): string[] {
+  const prefix = entry.startsWith('*.') ? '*.' : '';
+  const domain = domainToASCII(entry.slice(prefix.length));
+  return domain === '' ? [] : [prefix + domain];
 }

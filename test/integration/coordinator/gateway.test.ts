@@ -633,6 +633,17 @@ describe("the gateway at the network's address", () => {
     });
   });
 
+  it("sends a browser's registration to no other institution than the one whose form it got", async () => {
+    const absent = await joinPeer(coordinator, { name: 'Absent' });
+    await absent.host.stop();
+    const cookie = `galaxy_network_node=${absent.key.peerId}`;
+    const register = (agent: string) =>
+      sendRequest(`${base}/user/create`, { method: 'POST', headers: { cookie, 'user-agent': agent } });
+    const response = await register('Mozilla/5.0 (X11)');
+    expect([response.status, String(response.body)]).toEqual([503, expect.stringContaining('Absent cannot take')]);
+    expect((await register('curl/8.5.0')).status).toBe(200);
+  });
+
   it('assigns a new home node only after the old one is declared dead', async () => {
     const key = await putKey(near, '00000000000000b2');
     const headers = { 'x-api-key': key };
