@@ -24,7 +24,10 @@ function formatRevocation({ name, peerId, losses = [] }: Revocation, isDryRun = 
     const advice = losses.length > 0 ? ['Ask its administrator to keep the data folder:', ...lines] : [];
     return [`${name} (${peerId}) no longer belongs to the network.`, ...advice];
   }
-  if (losses.length === 0) return [`Revoking ${name} (${peerId}) would lose nothing. It has not been revoked.`];
+  if (losses.length === 0)
+    return [
+      `${name} (${peerId}) has not been revoked. It has reported nothing that only it has, which only a drain proves.`,
+    ];
   return [
     `${name} (${peerId}) has not been revoked. What only it has would be lost to the network:`,
     ...lines,

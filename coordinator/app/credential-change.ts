@@ -16,8 +16,9 @@ export async function changeMemberCredential<Field extends 'entrance' | 'locatio
     const credential = members.get(peerId)?.credential;
     if (credential === undefined) return;
     if (JSON.stringify(credential[field]) === JSON.stringify(value)) break;
-    // The newest credential wins, so `issuedAt` must increase even if the clock was set back.
-    const issuedAt = Math.max(clock.now(), credential.issuedAt + 1);
+    // The newest credential wins, so `issuedAt` must increase even if the clock was set back. A location takes
+    // the smallest step, so that it neither renews an expired credential nor outranks a later departure.
+    const issuedAt = Math.max(field === 'location' ? 0 : clock.now(), credential.issuedAt + 1);
     const { token } = issueMemberCredential(key, { ...credential, [field]: value }, issuedAt);
     const { refused } = await members.merge([token]);
     if (refused[0] !== undefined) throw refused[0];

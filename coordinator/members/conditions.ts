@@ -149,7 +149,7 @@ function listStrandedData({ name, stop, atRiskBytes, lastHeardMs, state }: Opera
   ];
 }
 
-/** Describes what a revocation would put out of reach, in whole sentences. The list is empty if it is known to be nothing. */
+/** Describes what a revocation would put out of reach, in whole sentences. It knows only what the node has reported. */
 export function listRevocationLosses(
   row: OperatorNodeListEntry,
   { accounts, isLastOfInstitution }: { accounts: number; isLastOfInstitution: boolean },
@@ -161,6 +161,7 @@ export function listRevocationLosses(
     const since = row.lastHeardMs === null ? '' : ` since ${formatUtcDateTime(row.lastHeardMs)}`;
     losses.push(`${name} has not reported${since}, so it is unknown what data only it has now.`);
   }
+  if (state === 'draining') losses.push('Its drain has not finished, so it may still have last copies.');
   if (localOnlyBytes) losses.push(`${name} has ${formatBytes(localOnlyBytes)} of local-only data with too few copies.`);
   if (accounts > 0)
     losses.push(`It is the home of ${pluralise(accounts, 'account')}, whose work on it would be interrupted.`);
