@@ -95,6 +95,7 @@ export const NETWORK_E2E_FILES = [
   'lent-job',
   'namespaces',
   'nearest',
+  'newcomers',
   'node-page',
   'own-sources-moves',
   'passwordless-sign-in',

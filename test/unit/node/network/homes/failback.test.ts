@@ -84,6 +84,17 @@ describe('the failback of an account to its preferred node', () => {
     expect(calls).toHaveLength(2);
   });
 
+  it('happens at the next pause between requests if the user asks for it', async () => {
+    isAsking = true;
+    failback.hurry('ada');
+    await pass(1000);
+    expect(calls).toEqual([]);
+    isAsking = false;
+    failback.asked('ada', true);
+    await pass(1000);
+    expect(calls).toEqual(['seal ada', 'leave ada to uppsala']);
+  });
+
   it('happens even while an open page continues to poll', async () => {
     for (let minutes = 0; minutes < 11; minutes++) {
       await pass(QUIET_MS / 2);
