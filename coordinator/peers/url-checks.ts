@@ -12,7 +12,7 @@ const URL_RETRY_MS = 30_000;
 
 export interface MemberPublicUrlVerifierDeps {
   registry: Pick<MemberNodeRegistry, 'get' | 'urlChecked'>;
-  reachability: NodeReachabilityChecker;
+  reachability: Pick<NodeReachabilityChecker, 'url'>;
   background: BackgroundTasks;
   log: Logger;
   /** Sends a node the result of checking its public URL. */
