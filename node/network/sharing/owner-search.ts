@@ -57,11 +57,14 @@ export class NetworkSharedItemOwnerSearch implements OwnerDirectory {
     if (listed?.owner !== undefined) return listed.owner;
     // Most ids contain the number of the node that created them.
     const creator = member(getNodeNumberFromId(id));
-    const informed = creator === undefined ? [] : [creator, ...(followersOf(creator) ?? [])];
+    const followers = creator === undefined ? [] : (followersOf(creator) ?? []);
+    const informed = creator === undefined ? [] : [creator, ...followers];
     const { responses } = await this.askMembers({ of: 'item', id }, listed !== undefined, informed);
     const [owner] = mergeOwners(responses.values());
     if (owner !== undefined || listed !== undefined || creator === self || !this.hasOtherNodes()) return owner;
-    const isDenied = creator === undefined || informed.some((peer) => peer === self || responses.has(peer));
+    // One log partner's denial is not enough, because it may have been cut off from the creator.
+    const denies = (peer: string) => peer === self || responses.has(peer);
+    const isDenied = creator === undefined || denies(creator) || (followers.length > 0 && followers.every(denies));
     if (responses.size === 0 || !isDenied) throw accountDirectoryErrors('away');
     return undefined;
   }

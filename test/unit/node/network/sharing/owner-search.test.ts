@@ -98,6 +98,24 @@ it.each([
   expect(onIncomplete.mock.calls).toEqual(calls);
 });
 
+it("without the coordinator, an id is unknown only if its creator or all the creator's log partners say so", async () => {
+  const nodes = ['creator', 'partner', 'other'].map((peer) => ({ peer, kind: 'node', serving: true, connected: true }));
+  const findOwner = (...responding: string[]) =>
+    new NetworkSharedItemOwnerSearch({
+      self: 'a',
+      registration: { registered: false },
+      directory: { byId: vi.fn(), ownerOf: vi.fn(), ownerPage: vi.fn() },
+      ask: async (peer) => (responding.includes(peer) ? { owners: [], next: null } : Promise.reject(new Error('gone'))),
+      holders: { domain: 'a', list: () => nodes } as unknown as NetworkSharedItemOwnerSearchDeps['holders'],
+      followersOf: () => ['a', 'partner'],
+      member: () => 'creator',
+      findLocalOnlyAccount: () => undefined,
+      clock: new ManualClock(),
+    }).ownerOf(HISTORY);
+  await expect(findOwner('other')).rejects.toMatchObject({ code: 'directory/away' });
+  expect([await findOwner('creator'), await findOwner('partner')]).toEqual([undefined, undefined]);
+});
+
 it('a home confirms only an equal log, and only of its own accounts', async () => {
   const { log } = await openTestLog();
   await log.append(ACCOUNT, () => [historyCreated()]);
