@@ -224,13 +224,14 @@ describe('the client page', () => {
     const browser = fixture.browser();
     await enter(browser, fixture.ticket(account, { nonceHash: await begin(browser) }));
     const { body } = await browser.get('/');
-    expect(body).toContain(`window.galaxyNetwork={"url":"${FAKE_NETWORK_URL}","account":"${account}"}`);
+    const node = `"node":"${fixture.node.peerId}"`;
+    expect(body).toContain(`window.galaxyNetwork={"url":"${FAKE_NETWORK_URL}","account":"${account}",${node}}`);
     expect(body.indexOf('/static/galaxy-node/follow.js')).toBeLessThan(body.indexOf('libs.bundled.js'));
     expect((await fixture.inject({ method: 'GET', url: '/static/galaxy-node/follow.js' })).body).toContain(
       'galaxyNetwork',
     );
     const anonymous = (await fixture.browser().get('/login/start')).body;
-    expect(anonymous).toContain(`window.galaxyNetwork={"url":"${FAKE_NETWORK_URL}","account":null}`);
+    expect(anonymous).toContain(`window.galaxyNetwork={"url":"${FAKE_NETWORK_URL}","account":null,${node}}`);
 
     const standalone = await openMemberApi({ alone: true });
     const other = standalone.browser();

@@ -114,7 +114,8 @@ describe('a background task that keeps failing', () => {
     // Signing out ends the feed.
     await coordinator.dashboard.signOutAll();
     const { summary, nodes } = JSON.parse(/^data: (.*)$/m.exec(await feed.text())?.[1] ?? '');
-    expect(summary.notices).toEqual([expect.stringContaining('"sweep the hall" has failed')]);
+    const failing = summary.conditions.filter(({ code }: { code: string }) => code === 'task-failing');
+    expect(failing).toMatchObject([{ cause: expect.stringContaining('"sweep the hall" has failed') }]);
     expect(nodes).toMatchObject([{ problem: 'background tasks keep failing: "sweep the yard"' }]);
   });
 
