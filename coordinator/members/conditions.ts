@@ -100,21 +100,22 @@ function describeAbsence({ row, joinedAt }: NodeConditionFacts): NodeCondition {
       remedy: 'Ask its administrator to start it.',
     };
   }
+  const copies = stop?.waitingText === '' ? ' All its data had a copy elsewhere.' : '';
+  const stopped = stop === undefined ? '' : `${name} was stopped at ${formatUtcDateTime(stop.atMs)}.${copies}`;
   if (awayUntilMs !== null) {
     return {
       code: 'node-away',
       severity: 'notice',
-      cause: `${name} is temporarily away, expected back by ${formatUtcDateTime(awayUntilMs)}.`,
+      cause: `${name} is temporarily away, expected back by ${formatUtcDateTime(awayUntilMs)}. ${stopped}`.trim(),
       sinceMs: lastHeardMs,
       remedy: 'Wait for its return.',
     };
   }
   if (stop !== undefined) {
-    const data = stop.waitingText === '' ? ' All its data had a copy elsewhere.' : '';
     return {
       code: 'node-stopped',
       severity: 'warning',
-      cause: `${name} was stopped at ${formatUtcDateTime(stop.atMs)}.${data}`,
+      cause: stopped,
       sinceMs: stop.atMs,
       remedy: 'Ask its administrator to start it, and to drain it if it is to leave.',
     };
