@@ -145,7 +145,7 @@ it("an entrance routes a first visit to the network's name in the same way", asy
   };
   await expect.poll(async () => (await getHeaders('/a'))['content-security-policy']).toContain(urlOf(near));
   const report = await getHeaders(`/a?galaxy_rtt=${keyOf(near)}.10`);
-  expect(report.location).toBe(`${urlOf(near)}/a`);
+  expect(report.location).toBe(`${urlOf(near)}/galaxy-node/visit?to=%2Fa`);
 });
 
 it('a visitor who signs up gets the nearest node as home node', async () => {
