@@ -229,7 +229,16 @@ describe('the job subsystem with real handlers and tools', () => {
       });
       expect(await fixture.ended(job)).toMatchObject({ state: 'ok' });
       expect((await fixture.bytes(outputs.output0 ?? '')).toString()).toBe(FASTA);
-      expect(spawnSync('grep', ['-rlF', 'w0rd', fixture.folder]).status).toBe(1);
+      // A search fails if the job's folder is removed meanwhile. It is repeated, but no match is forgotten.
+      let found = '';
+      await expect
+        .poll(() => {
+          const { status, stdout } = spawnSync('grep', ['-rlF', 'w0rd', fixture.folder], { encoding: 'utf8' });
+          found += stdout;
+          return status;
+        })
+        .toBe(1);
+      expect(found).toBe('');
     },
   );
 
