@@ -14,7 +14,6 @@ import { isJobSubmission } from '../../protocol/runtime/http/submission-queue.js
 import {
   type BrowserToNodeLatencies,
   formatLatencyCookie,
-  isBrowserNavigation,
   NODE_LATENCY_COOKIE,
   parseBrowserToNodeLatencies,
   splitLatencyReportFromUrl,
@@ -33,8 +32,6 @@ import {
   mayHaveImportedPrefix,
   removeImportedPrefix,
 } from '../../protocol/wire/imported-prefixes.js';
-import { NETWORK_VISIT_PATH } from '../../protocol/wire/network-visit.js';
-import { offersInstitutionChoice } from '../../protocol/wire/versions.js';
 import type { AccountDirectoryEntry, CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { GatewayBrowserSessions } from '../directory/sessions.js';
 import { gatewayErrors } from '../errors.js';
@@ -57,7 +54,6 @@ import { getClientDisconnectSignal } from './disconnect-signal.js';
 import { sendGatewayError, toGatewayErrorResponse, writeGatewayError } from './error-responses.js';
 import { BROWSER_TO_NODE_PING_PATH, type BrowserLatencyProbePlanner, HEALTH_PATH } from './first-visit.js';
 import { AccountMoveRateLimiter } from './move-rate-limiter.js';
-import { rankNodesForReader } from './reader-routing.js';
 import { enforceEntranceRestrictions, getRelayedClientAddress, requireApprovedProxy } from './relayed.js';
 import {
   classifyGatewayRequest,
@@ -65,13 +61,13 @@ import {
   type GatewayRequestInfo,
   getUrlPath,
   getUrlQuery,
-  isBrowserSignUp,
-  mayLeadToSignUp,
   validateRedirectTarget,
 } from './request-kind.js';
+import { GATEWAY_NODE_AFFINITY_COOKIE, VisitorRouting } from './visitor-routing.js';
+
+export { GATEWAY_NODE_AFFINITY_COOKIE };
 
 export const NETWORK_SESSION_COOKIE = 'galaxy_network';
-export const GATEWAY_NODE_AFFINITY_COOKIE = 'galaxy_network_node';
 const SESSION_COOKIE = 'galaxysession';
 export const NODE_SIGN_IN_PATH = '/galaxy-node/enter';
 
@@ -119,6 +115,7 @@ export class CoordinatorHttpGateway {
   private readonly moves: AccountMoveRateLimiter;
   private readonly delivery: GatewayRequestForwarder;
   private readonly nodeSessions: NodeSessionCookieResolver;
+  private readonly visitors: VisitorRouting;
 
   constructor(
     private readonly deps: CoordinatorHttpGatewayDeps,
@@ -128,6 +125,7 @@ export class CoordinatorHttpGateway {
     this.moves = new AccountMoveRateLimiter(deps);
     this.delivery = new GatewayRequestForwarder(deps);
     this.nodeSessions = new NodeSessionCookieResolver(deps);
+    this.visitors = new VisitorRouting(deps);
   }
 
   /** Handles every path that the coordinator does not serve itself. */
@@ -260,7 +258,7 @@ export class CoordinatorHttpGateway {
     if (known === undefined) {
       const route = this.deps.homes.nearest(visit.location, [], visit.timings);
       const ready = route.node !== undefined;
-      const here = this.describeUnchangedHome(this.findServingNode(pageNode));
+      const here = this.describeUnchangedHome(this.visitors.findServingNode(pageNode));
       return { ready, url, node: null, retryAfterMs: ready ? 0 : 2000, reasons: route.reasons, ...here };
     }
     const { home, reasons, retryAfterMs, hold } = await this.resolve(visit, known);
@@ -292,23 +290,12 @@ export class CoordinatorHttpGateway {
    * @throws `gateway/institution-away`
    */
   sendToInstitution(request: FastifyRequest, reply: FastifyReply, peerId: string, to: string): void {
-    const node = this.findServingNode(peerId);
+    const node = this.visitors.findServingNode(peerId);
     if (node === undefined)
       throw gatewayErrors('institution-away', { name: this.deps.registry.get(peerId)?.record.name ?? 'That node' });
     if (!node.url.verified)
       reply.header('set-cookie', formatGatewayCookie(GATEWAY_NODE_AFFINITY_COOKIE, peerId, this.isSecure()));
-    redirect(reply, node.url.verified ? this.getVisitUrl(node, request, to) : to);
-  }
-
-  /** Returns where to send a visitor. A person passes through `NETWORK_VISIT_PATH` if there is a choice to offer. */
-  private getVisitUrl(node: CoordinatorPeerView, { headers }: Pick<GatewayRequestInfo, 'headers'>, to: string): string {
-    const { name, version } = node.record;
-    const hasChoice =
-      isBrowserNavigation(headers) &&
-      offersInstitutionChoice(version) &&
-      validateRedirectTarget(to) !== undefined &&
-      this.deps.registry.list().some(({ record }) => record.name !== name);
-    return getDirectBaseUrl(node) + (hasChoice ? `${NETWORK_VISIT_PATH}?to=${encodeURIComponent(to)}` : to);
+    redirect(reply, node.url.verified ? this.visitors.getVisitUrl(node, request, to) : to);
   }
 
   refuse(reply: FastifyReply, error: unknown, asPage: boolean, retryAfterMs?: number): void {
@@ -322,7 +309,7 @@ export class CoordinatorHttpGateway {
   }
 
   private async page(request: FastifyRequest, reply: FastifyReply, visit: RequestContext, to: string): Promise<void> {
-    const affinity = this.affinity(request);
+    const affinity = this.visitors.findAffinity(request);
     if (visit.account !== undefined) {
       const resolved = await this.home(visit);
       if (resolved.home === undefined) return this.rejectHomeUnavailable(reply, resolved, true);
@@ -344,12 +331,12 @@ export class CoordinatorHttpGateway {
     }
     const { url, reported } = splitLatencyReportFromUrl(visit.facts.url);
     if (reported !== undefined) reply.header('set-cookie', formatLatencyCookie(visit.timings, this.isSecure()));
-    const [node] = this.listVisitorNodes(visit, affinity, to);
+    const [node] = this.visitors.listNodes(visit, affinity, to);
     if (node === undefined) throw gatewayErrors('no-node');
     if (node.url.verified) {
       this.deps.homes.visitorSent(node.record.peerId);
       this.deps.ways?.add(visit.client, visit.location, node.record.peerId);
-      return redirect(reply, this.getVisitUrl(node, visit.facts, to));
+      return redirect(reply, this.visitors.getVisitUrl(node, visit.facts, to));
     }
     // Leave the latency measurements in the URL if the browser refuses cookies. Otherwise it would be sent to the
     // measurement page endlessly.
@@ -401,14 +388,8 @@ export class CoordinatorHttpGateway {
 
   private async proxyRequest(request: FastifyRequest, reply: FastifyReply, visit: RequestContext): Promise<void> {
     if (visit.account === undefined) {
-      const affinity = this.affinity(request);
-      const promised = isBrowserSignUp(visit.facts) ? this.getLastInstitution(request) : undefined;
-      const nodes = this.listVisitorNodes(visit, affinity, visit.facts.url).filter(
-        ({ record }) => promised === undefined || record.name === promised,
-      );
-      if (nodes[0] === undefined)
-        throw promised ? gatewayErrors('institution-away', { name: promised }) : gatewayErrors('no-node');
-      if (affinity === undefined) this.deps.homes.visitorSent(nodes[0].record.peerId);
+      const nodes = this.visitors.requireProxyTargets(request, visit);
+      if (this.visitors.findAffinity(request) === undefined) this.deps.homes.visitorSent(nodes[0].record.peerId);
       return this.attempt(request, reply, visit, nodes, true);
     }
     const resolved = await this.home(visit);
@@ -425,7 +406,7 @@ export class CoordinatorHttpGateway {
   ): Promise<void> {
     const { account, client, facts, signal } = visit;
     enforceEntranceRestrictions(this.deps, request.raw, account);
-    const near = sticky ? this.affinity(request)?.record.peerId : undefined;
+    const near = sticky ? this.visitors.findAffinity(request)?.record.peerId : undefined;
     reply.hijack();
     const node = await this.delivery.deliver(request.raw, reply.raw, {
       nodes,
@@ -482,32 +463,6 @@ export class CoordinatorHttpGateway {
   private resolve(visit: RequestContext, account: AccountDirectoryEntry): Promise<ResolvedHomeNode> {
     const mayMove = () => visit.isShown || this.moves.take(account.account, visit.client);
     return this.deps.homes.resolve(account, visit.location, mayMove, visit.timings);
-  }
-
-  /** Lists the nodes for a request without an account, the best first. */
-  private listVisitorNodes(visit: RequestContext, affinity: CoordinatorPeerView | undefined, url: string) {
-    const { homes } = this.deps;
-    const { ranked } = mayLeadToSignUp(visit.facts)
-      ? homes.nearestForNewcomer(visit.location, visit.timings)
-      : homes.nearest(visit.location, [], visit.timings);
-    const others = ranked.map(({ peerId }) => this.deps.registry.get(peerId)).filter((peer) => peer !== undefined);
-    const nodes = affinity ? [affinity, ...others.filter((peer) => peer !== affinity)] : others;
-    return rankNodesForReader({ ...visit.facts, url }, nodes);
-  }
-
-  /** Returns the node that this client was last proxied to, if it is still serving. */
-  private affinity(request: FastifyRequest): CoordinatorPeerView | undefined {
-    return this.findServingNode(request.cookies[GATEWAY_NODE_AFFINITY_COOKIE]);
-  }
-
-  /** Returns the institution of the node that this client was last proxied to, even if that node is down. */
-  private getLastInstitution(request: FastifyRequest): string | undefined {
-    return this.deps.registry.get(request.cookies[GATEWAY_NODE_AFFINITY_COOKIE] ?? '')?.record.name;
-  }
-
-  private findServingNode(peerId: string | undefined): CoordinatorPeerView | undefined {
-    const peer = peerId === undefined ? undefined : this.deps.registry.get(peerId);
-    return peer?.routable && peer.record.state === 'serving' ? peer : undefined;
   }
 
   private async visit(request: FastifyRequest, signal: AbortSignal): Promise<RequestContext> {
