@@ -3,7 +3,7 @@
  * is.
  */
 import { AdvertisedToolsAndReferenceData } from '../../protocol/account/catalog.js';
-import { toolAndReferenceCatalogCalls } from '../../protocol/calls/catalog.js';
+import { ADMITTING_INSTITUTIONS_MAX, toolAndReferenceCatalogCalls } from '../../protocol/calls/catalog.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
@@ -17,7 +17,9 @@ import type { AccountToolAndReferenceNeedsStore } from '../homes/demands.js';
 import type { HomeNodeAssigner } from '../homes/homes.js';
 import type { AccountMoveDecider } from '../homes/moves.js';
 import type { ToolAndReferenceCatalogsByNode } from '../members/catalogs.js';
+import { listInstitutionOffers } from '../members/institution-offers.js';
 import type { LatLon } from '../members/location.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
 
 export interface ToolCatalogRpcHandlerDeps {
   host: Pick<P2pHost, 'handle'>;
@@ -28,6 +30,8 @@ export interface ToolCatalogRpcHandlerDeps {
   homes: Pick<HomeNodeAssigner, 'prepareMove'>;
   /** Locates a user's IP address. Programs written against 0.5.0 omit it. */
   locationOf: ((address: string) => LatLon | undefined) | undefined;
+  /** Programs written against 0.5.0 may omit it. */
+  registry: Pick<MemberNodeRegistry, 'get' | 'list'> | undefined;
   clock: Clock;
   log: Logger;
 }
@@ -75,6 +79,13 @@ export async function serveToolCatalogRpc(deps: ToolCatalogRpcHandlerDeps): Prom
       if (account === undefined) return {};
       const nearer = await moves.findNearerHome(account, deps.locationOf?.(address));
       return { ...getFailbackTarget(account), nearer };
+    }),
+    defineRpcHandler(toolAndReferenceCatalogCalls.admitting, async ({ domain }, { peer }) => {
+      const own = deps.registry?.get(peer)?.record.name;
+      const offers = listInstitutionOffers(deps.registry?.list() ?? [], [], domain).filter(
+        ({ name, admission }) => name !== own && (admission === 'password' || admission === 'own-sign-in'),
+      );
+      return { institutions: offers.slice(0, ADMITTING_INSTITUTIONS_MAX).map(({ name, node }) => ({ name, node })) };
     }),
     defineRpcHandler(toolAndReferenceCatalogCalls.unserved, async ({ accounts }, { peer }) => {
       const unserved = [];

@@ -107,6 +107,7 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
       opening: deps.opening,
       monitor: core.monitor,
       secondHolder: deps.secondHolder,
+      listAdmitting: (domain) => core.neighbours.now.listAdmitting(domain),
       networkUrl,
       isNetworkUrlDown: createNetworkUrlDownCheck({
         facts: () => core.neighbours.now.facts(),

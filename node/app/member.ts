@@ -211,6 +211,12 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
     return findHomeNodeOffer({ ...core.runtime, ...deps }, account, address);
   }
 
+  async listAdmitting(domain: string): Promise<{ name: string; url: string }[]> {
+    const institutions = await this.services.fit.calls.listAdmitting(domain);
+    const formOf = (node: string) => `${this.networkUrl}/network/institution?node=${node}&to=/register/start`;
+    return institutions.map(({ name, node }) => ({ name, url: formOf(node) }));
+  }
+
   setPaused(paused: boolean): void {
     this.services.setPaused(paused);
   }

@@ -150,6 +150,8 @@ export interface NetworkAccountsClient {
   prefer(account: string, node?: string, isAwaited?: boolean): Promise<HomeNodePreference>;
   /** Returns where the account is going to move, and a node that is clearly nearer to the user's IP address. */
   findHomeOffer(account: string, address: string): Promise<HomeNodeOffer | undefined>;
+  /** Lists other institutions that admit an address at this domain, each with its registration form. */
+  listAdmitting(domain: string): Promise<{ name: string; url: string }[]>;
 }
 
 export interface NetworkJobReportingClient {
@@ -290,6 +292,7 @@ export const standaloneNetworkClient: NetworkClient = {
     return { preferred: null, nodes: [] };
   },
   findHomeOffer: async () => undefined,
+  listAdmitting: async () => [],
   isPaused: () => false,
   setPaused: () => {},
   bringAway: async () => {},

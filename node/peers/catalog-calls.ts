@@ -113,6 +113,17 @@ export class ToolCatalogRpcEndpoint implements DrainToolCoverageQueries {
     return this.callCoordinator(toolAndReferenceCatalogCalls.nearer, { account, address }, signal);
   }
 
+  /** Returns none if the coordinator is down, slow or of an earlier release, because the list is only a hint. */
+  async listAdmitting(domain: string): Promise<{ name: string; node: string }[]> {
+    const ask = (limit: AbortSignal) => this.callCoordinator(toolAndReferenceCatalogCalls.admitting, { domain }, limit);
+    try {
+      return (await runWithTimeout(this.deps.clock, RESPONSE_TIMEOUT_MS, undefined, ask)).institutions;
+    } catch (err) {
+      this.deps.log.debug({ err }, 'failed to ask the coordinator which institutions admit a newcomer');
+      return [];
+    }
+  }
+
   unique(needs: ToolOrReferenceFingerprint[], signal?: AbortSignal) {
     return this.callCoordinator(toolAndReferenceCatalogCalls.unique, { needs }, signal);
   }

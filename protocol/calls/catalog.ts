@@ -39,6 +39,8 @@ const demandReport = z.object({
 });
 export type AccountToolAndDataNeedsReport = z.output<typeof demandReport>;
 
+export const ADMITTING_INSTITUTIONS_MAX = 10;
+
 export const toolAndReferenceCatalogCalls = {
   /** Replaces the caller's catalog, given in base64. */
   advertise: defineCall({
@@ -104,6 +106,15 @@ export const toolAndReferenceCatalogCalls = {
     response: z.object({
       preferred: peerId.optional(),
       nearer: z.object({ node: peerId, km: z.number(), homeKm: z.number(), needs }).optional(),
+    }),
+  }),
+  /** Lists other institutions that admit an address at this domain, those that name it first. Since 0.6.0. */
+  admitting: defineCall({
+    protocol,
+    name: 'admitting',
+    request: z.object({ domain: z.string().max(255) }),
+    response: z.object({
+      institutions: z.array(z.object({ name: z.string().max(255), node: peerId })).max(ADMITTING_INSTITUTIONS_MAX),
     }),
   }),
   /** Which of `needs` no other serving node has. `unknown` counts the serving nodes that advertise no catalog. */

@@ -4,6 +4,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect } from 'vitest';
 import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { DemoNetwork } from '../../bin/demo/network.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
+import type { GalaxyApiRequestError } from '../../bin/node-commands/api-client.js';
 import { TestBrowser } from '../support/chromium.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
@@ -119,6 +121,22 @@ it('a newcomer whom the nearest institution does not admit is offered one that d
   await submitRegistration('cleo@elsewhere.example');
   await panel().getByText('The nearest institution that does is Melbourne.').waitFor();
   expect(passwordsSent).toEqual([]);
+});
+
+it("a script's rejection keeps its message and code, and lists the institutions that admit the address", async () => {
+  const rejection = await new SimulatedUser(urlOf('Uppsala'))
+    .signUp('cleo@elsewhere.example', 'cleo', 'another engine')
+    .catch((error: GalaxyApiRequestError) => error);
+  const { answer: response } = rejection as GalaxyApiRequestError;
+  expect(response.status).toBe(403);
+  const { institutions, ...body } = response.json<{ institutions: { name: string; url: string }[] }>();
+  expect(body).toEqual({
+    err_code: 403002,
+    err_msg: expect.stringContaining('only e-mail addresses at uppsala.example'),
+  });
+  expect(institutions.map(({ name }) => name)).toEqual(['Melbourne']);
+  const form = await new SimulatedUser(network.networkUrl).open(institutions[0]?.url);
+  expect(form.url).toBe(`${urlOf('Melbourne')}/register/start`);
 });
 
 it('a travelling newcomer is led to the institution that names her domain, which alone gets her password', async () => {

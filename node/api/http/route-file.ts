@@ -22,6 +22,8 @@ export interface ApiServerOptions extends AuthOptions {
   networkUrl?: () => string | undefined;
   /** Whether a browser redirected to `networkUrl` would get no response. */
   isNetworkUrlDown?: () => Promise<boolean>;
+  /** Lists other institutions that admit an address at this domain. Programs written against 0.5.0 omit it. */
+  listAdmitting: ((domain: string) => Promise<{ name: string; url: string }[]>) | undefined;
   /** Returns the services for proxying requests to other nodes. Undefined on a standalone node. */
   detour?: () => NodeToNodeHttpProxyServices | undefined;
   /** This node's key, used to sign its return address in the sign-in hand-off. */

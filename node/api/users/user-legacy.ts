@@ -2,7 +2,9 @@
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
+import { getEmailDomain } from '../../../protocol/runtime/text/email-domain.js';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
 import type { SignInResult } from '../../accounts/accounts.js';
 import { runAdminActionOnUser } from '../../accounts/administration/user-actions.js';
@@ -20,12 +22,15 @@ import {
   SHARING_LINKS_COOKIE,
   setSessionCookie,
 } from '../http/auth.js';
-import { apiErrors } from '../http/errors.js';
+import { apiErrors, toGalaxyErrorResponse } from '../http/errors.js';
 import { beginSignInHandOff, clearHandOffCookies, deferSignInHandOff } from '../http/hand-off.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';
 import { SKIP_EMAIL_AND_TERMS_CHECK, sendSignUpVerification } from './admission.js';
 import { prepareProxySignOut } from './proxy-sign-in.js';
+
+/** Rejections of a newcomer whom another institution may admit. */
+const ADMISSION_REJECTIONS = ['accounts/no-registration', 'accounts/email-domain'];
 
 const text = z.string().max(2048);
 const loginForm = z.object({
@@ -104,6 +109,18 @@ export const signInUpAndOutFormRoutes: ApiRouteModuleInstaller = (app, context) 
   app.post('/user/create', async (request, reply) => {
     const form = parseRequestInput(createForm, request.body);
     rejectCrossSiteForm(request, context, server, form.session_csrf_token);
+    try {
+      return await signUp(request, reply, form);
+    } catch (error) {
+      if (!isDomainError(error) || !ADMISSION_REJECTIONS.includes(error.code)) throw error;
+      const institutions = (await server.listAdmitting?.(getEmailDomain(form.email))) ?? [];
+      if (institutions.length === 0) throw error;
+      const { status, body } = toGalaxyErrorResponse(error);
+      return reply.code(status).send({ ...body, institutions });
+    }
+  });
+
+  async function signUp(request: FastifyRequest, reply: FastifyReply, form: z.output<typeof createForm>) {
     const byAdmin = request.caller.admin && request.caller.account !== undefined;
     // Check registration here too, because an embedding program may have created `accounts` without admission rules.
     if (!options.allowRegistration && !byAdmin) throw accountErrors('no-registration');
@@ -123,7 +140,7 @@ export const signInUpAndOutFormRoutes: ApiRouteModuleInstaller = (app, context) 
     const redirect = await getRedirect(request, reply, signedIn, form.redirect);
     setSessionCookie(request, reply, (await accounts.openSession(signedIn.account)).token, context);
     return { message: 'Success.', redirect };
-  });
+  }
 
   for (const method of ['GET', 'POST'] as const) {
     app.route({
