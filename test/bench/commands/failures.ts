@@ -3,6 +3,7 @@
 import { type Command, Option } from 'commander';
 import { benchFailureDetection, FAILURE_DETECTION_CASES } from '../bench-detect.js';
 import { benchFailover } from '../bench-failover.js';
+import { benchNetwork, NETWORK_BENCH_CASES } from '../bench-network.js';
 import { benchOpenLargeAccount } from '../bench-open.js';
 import { getBenchMachineInfo } from '../machine.js';
 import { addBenchmark, type CommonOptions, interrupted, parseCount, printReport, say } from './common.js';
@@ -40,6 +41,20 @@ export function addFailureBenchmarks(program: Command): void {
       const { runs, members, seconds, only } = options;
       const measured = await benchFailureDetection({ runs, members, seconds, only, say, signal: interrupted.signal });
       printReport({ bench: 'detect', machine, ...measured }, options);
+    });
+
+  addBenchmark(program, 'network', { runs: 1 })
+    .description('Measure fifty real nodes at rest, in a restart and during churn, and ten that are starved.')
+    .option('--members <count>', 'nodes of the large network', parseCount, 50)
+    .option('--seconds <count>', 'how long the large network rests, and the small one is starved', parseCount, 300)
+    .addOption(
+      new Option('--only <cases...>', 'run only these cases').choices(NETWORK_BENCH_CASES).default(NETWORK_BENCH_CASES),
+    )
+    .addHelpText('after', '\nExample:\n  npm run bench -- network --members 20 --only restart')
+    .action(async (options: CommonOptions & { members: number; seconds: number; only: string[] }): Promise<void> => {
+      const machine = getBenchMachineInfo();
+      const rows = await benchNetwork({ ...options, say, signal: interrupted.signal });
+      printReport({ bench: 'network', machine, rows }, options);
     });
 
   addBenchmark(program, 'open')
