@@ -24,6 +24,7 @@ import { type Random, systemRandom } from '../protocol/runtime/random.js';
 import { upgradeDataFolder } from '../protocol/runtime/store/migrations/upgrade.js';
 import type { KeyValueStore } from '../protocol/runtime/store/store.js';
 import { type KeyValueStoreFactory, levelStoreFactory } from '../protocol/runtime/store/store.js';
+import { withLagMeter } from '../protocol/runtime/waiting/loop-lag.js';
 import type { NodeKey } from '../protocol/trust/identity.js';
 import type { CreateCoordinatorHttpServer } from './app/adapters.js';
 import { type DoubtfulAffiliations, listDoubtfulAffiliations } from './app/affiliations.js';
@@ -174,7 +175,8 @@ export interface Coordinator {
 /** Opens the store and builds a coordinator. Call `start` to run it. */
 export async function createCoordinator(options: CoordinatorOptions, deps: CoordinatorDeps): Promise<Coordinator> {
   const log = ensureTaskMonitor(deps.log);
-  const { folder, key, clock = systemClock, random = systemRandom, fetch: fetcher = outgoingFetch } = deps;
+  const clock = withLagMeter(deps.clock ?? systemClock);
+  const { folder, key, random = systemRandom, fetch: fetcher = outgoingFetch } = deps;
   const { createHost = createDefaultLibp2pHost, stores = levelStoreFactory, openBlobs = openBlobStore } = deps;
 
   await upgradeDataFolder({ folder, migrations: coordinatorMigrations(options), stores, clock, log });

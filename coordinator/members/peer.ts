@@ -47,6 +47,7 @@ export interface PeerLoad {
   hasFreeVolunteer?: boolean | undefined;
   /** What the node closes to readers without an account. */
   refusesReaders?: 'pages' | 'all' | undefined;
+  lagMs?: number | undefined;
   sequence: number;
 }
 
@@ -61,6 +62,7 @@ export interface PeerRegistrationInfo {
   addresses: readonly string[];
   capacityBytes: number;
   readsGuests?: boolean | undefined;
+  lagMs?: number | undefined;
 }
 
 export const peerRecordSchema = z.object({
@@ -265,6 +267,7 @@ export function toOperatorNodeListEntry(peer: CoordinatorPeerView): OperatorNode
   const isMember = !['joined', 'drained', 'revoked'].includes(peer.record.state);
   const report = isMember ? getLastNodeReport(peer) : peer.load && getLastNodeReport(peer);
   const stop = peer.record.state === 'revoked' || peer.record.state === 'drained' ? undefined : peer.record.stop;
+  const isReportOutdated = stop !== undefined && report !== undefined && report.at <= stop.at;
   return {
     peerId: peer.record.peerId,
     name: peer.record.name,
@@ -287,7 +290,7 @@ export function toOperatorNodeListEntry(peer: CoordinatorPeerView): OperatorNode
     queued: peer.load?.queued ?? 0,
     running: peer.load?.running ?? 0,
     freeBytes: peer.load?.freeBytes ?? 0,
-    atRiskBytes: Math.max(report?.atRiskBytes ?? 0, stop?.waiting.bytes ?? 0),
+    atRiskBytes: Math.max(isReportOutdated ? 0 : (report?.atRiskBytes ?? 0), stop?.waiting.bytes ?? 0),
     isAtRiskKnown: !isMember || peer.routable || stop !== undefined,
     ...(report?.localOnlyBytes ? { localOnlyBytes: report.localOnlyBytes } : {}),
     version: peer.record.version,

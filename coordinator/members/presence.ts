@@ -9,6 +9,7 @@
  * An orderly stop changes only the reason, because the node's users must fail over as after any other loss.
  */
 import { formatUtcDateTime } from '../../protocol/runtime/text/amounts.js';
+import { getPatienceMs } from '../../protocol/runtime/waiting/loop-lag.js';
 
 export type PeerPresence = 'away' | 'alive' | 'unroutable' | 'dead' | 'left';
 
@@ -22,6 +23,8 @@ export interface PeerContactState {
   /** Whether a registration stream is open. */
   open: boolean;
   lastHeardMs?: number;
+  /** The lag that the peer last reported. */
+  lagMs?: number | undefined;
   closedAtMs?: number;
   /**
    * Result of the redial after the stream closed. `answered` means that the process is alive and will register again.
@@ -37,6 +40,8 @@ export interface PeerPresenceTimingRules {
   redialMs: number;
   /** The coordinator's event loop lag, which is added to every timeout so that peers are not blamed for it. */
   loopLateMs: number;
+  /** The coordinator's lag over the last seconds. A peer may be silent for longer while either of them lags. */
+  lagMs?: number;
 }
 
 export interface PeerPresenceResult {
@@ -51,7 +56,9 @@ export function computePeerPresence(
   nowMs: number,
   rules: PeerPresenceTimingRules,
 ): PeerPresenceResult {
-  const { silentMs, loopLateMs } = rules;
+  const { loopLateMs } = rules;
+  const patienceMs = getPatienceMs(contact.lagMs, rules.lagMs);
+  const silentMs = rules.silentMs + patienceMs;
   const stopReason =
     contact.stoppedAt === undefined ? undefined : `it was stopped at ${formatUtcDateTime(contact.stoppedAt)}`;
   if (contact.receipt !== undefined && !contact.open) {
@@ -82,15 +89,15 @@ export function computePeerPresence(
     }
   }
   if (quietMs > silentMs + loopLateMs)
-    return lost(contact.lastHeardMs, `it has been silent for ${Math.round(quietMs)} ms`);
+    return lost(contact.lastHeardMs, `it has been silent for ${Math.round(quietMs)} ms`, patienceMs);
   return {
     presence: 'alive',
     lostAtMs: undefined,
     reason: contact.open ? 'heard' : 'its connection closed and the coordinator is redialling',
   };
 
-  function lost(lostAtMs: number, reason: string): PeerPresenceResult {
-    const dead = nowMs - lostAtMs >= rules.deadMs + loopLateMs;
+  function lost(lostAtMs: number, reason: string, extraMs = 0): PeerPresenceResult {
+    const dead = nowMs - lostAtMs >= rules.deadMs + loopLateMs + extraMs;
     return { presence: dead ? 'dead' : 'unroutable', lostAtMs, reason: stopReason ?? reason };
   }
 }

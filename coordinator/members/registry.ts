@@ -9,6 +9,7 @@ import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
+import { getLagMs } from '../../protocol/runtime/waiting/loop-lag.js';
 import { startSupervisedTimer } from '../../protocol/runtime/waiting/supervised-loop.js';
 import type { MemberDeparture } from '../../protocol/trust/credential.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
@@ -73,7 +74,8 @@ const SWEEP_MS = 250;
 /** Time after the coordinator's start by which every running node has normally registered. */
 const REGISTRATION_DUE_MS = 30_000;
 
-export interface MemberNodeRegistryOptions extends Omit<PeerPresenceTimingRules, 'loopLateMs' | 'startedAtMs'> {
+export interface MemberNodeRegistryOptions
+  extends Omit<PeerPresenceTimingRules, 'loopLateMs' | 'lagMs' | 'startedAtMs'> {
   peersMax: number;
 }
 
@@ -203,7 +205,7 @@ export class MemberNodeRegistry {
     const record = register(before);
     if (record.publicUrl !== before.publicUrl) entry.url = createInitialPublicUrlCheck(record.publicUrl);
     this.setRecord(entry, record);
-    entry.heard = { open: true, lastHeardMs: this.deps.clock.monotonic() };
+    entry.heard = { open: true, lastHeardMs: this.deps.clock.monotonic(), lagMs: hello.lagMs };
     if (!resumed) {
       entry.load = undefined;
       entry.drainAnnounced = false;
@@ -236,7 +238,7 @@ export class MemberNodeRegistry {
   ): void {
     const entry = this.requireEntry(peerId);
     if (entry.load !== undefined && load.sequence <= entry.load.sequence) return;
-    entry.heard = { open: true, lastHeardMs: this.deps.clock.monotonic() };
+    entry.heard = { open: true, lastHeardMs: this.deps.clock.monotonic(), lagMs: load.lagMs };
     entry.load = load;
     const now = this.deps.clock.now();
     entry.fullSince = isNodeFull(load) ? (entry.fullSince ?? now) : undefined;
@@ -453,6 +455,7 @@ export class MemberNodeRegistry {
       ...this.options,
       startedAtMs,
       loopLateMs: this.loopLateMs,
+      lagMs: getLagMs(this.deps.clock),
     });
     if (result.presence !== entry.presence) {
       const { peerId, name } = entry.record;

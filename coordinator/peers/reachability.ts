@@ -16,6 +16,7 @@ import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
+import { withPatience } from '../../protocol/runtime/waiting/loop-lag.js';
 import { verifySignedToken } from '../../protocol/trust/signed.js';
 import type { PublicUrlCheckResult } from '../members/peer.js';
 
@@ -50,7 +51,7 @@ export class NodeReachabilityChecker {
     const nonce = randomHex(this.deps.random, 16);
     try {
       const target = `${publicUrl.replace(/\/$/, '')}${REACHABILITY_PATH}?nonce=${nonce}`;
-      const { status, text } = await runWithTimeout(this.deps.clock, FETCH_MS, signal, async (limit) => {
+      const { status, text } = await runWithTimeout(withPatience(this.deps.clock), FETCH_MS, signal, async (limit) => {
         const response = await this.deps.fetch(target, { redirect: 'error', signal: limit });
         if (response.ok) return { status: response.status, text: await textOf(response) };
         await response.body?.cancel();

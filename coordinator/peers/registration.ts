@@ -12,6 +12,7 @@ import {
   type NodeRegistrationHelloMessage,
   nodeRegistrationChannel,
   type PeerStatus,
+  reportLag,
 } from '../../protocol/calls/register.js';
 import { nodeRegistrationErrors } from '../../protocol/calls/register-errors.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
@@ -23,6 +24,7 @@ import { packageVersion } from '../../protocol/runtime/package.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
+import { withPatience } from '../../protocol/runtime/waiting/loop-lag.js';
 import type { NextPass } from '../../protocol/runtime/waiting/supervised-loop.js';
 import { issueMemberCredential, MEMBER_CREDENTIAL_GRACE_MS } from '../../protocol/trust/credential.js';
 import type { Signer } from '../../protocol/trust/identity.js';
@@ -264,8 +266,11 @@ export class NodeRegistrationServer {
     const { witness, members } = hello;
     const name = registry.get(peer)?.record.name ?? peer;
     if (rosters !== undefined) {
-      await runWithTimeout(clock, LIBP2P_PROTOCOL_LIMITS.register.deadlineMs, this.background.signal, (limit) =>
-        rosters.hear(peer, name, hello, limit),
+      await runWithTimeout(
+        withPatience(clock),
+        LIBP2P_PROTOCOL_LIMITS.register.deadlineMs,
+        this.background.signal,
+        (limit) => rosters.hear(peer, name, hello, limit),
       );
     } else if (witness !== undefined) await terms.hear(witness, name);
     return members.digest === this.deps.members.version().digest || this.fetchList(peer);
@@ -381,6 +386,7 @@ export class NodeRegistrationServer {
       ...(this.deps.hasImports?.() && { hasImports: true }),
       time: clock.now(),
       members: version,
+      ...reportLag(clock),
     });
     session.isWelcome = true;
     await welcomed;
@@ -432,7 +438,7 @@ export class NodeRegistrationServer {
   }
 
   private receive(channel: Channel, ms: number) {
-    return runWithTimeout(this.deps.clock, ms, this.background.signal, (limit) => channel.receive(limit));
+    return runWithTimeout(withPatience(this.deps.clock), ms, this.background.signal, (limit) => channel.receive(limit));
   }
 
   private redial(peer: string): void {
@@ -514,6 +520,7 @@ export class NodeRegistrationServer {
         ...(this.deps.hasImports?.() && { hasImports: true }),
         roster: this.takeRosterUpdate(session),
         ...(witness === undefined ? {} : { witness }),
+        ...reportLag(clock),
       });
       this.urls.checkIfDue(session.peer, monotonic);
     }

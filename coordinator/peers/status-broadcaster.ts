@@ -9,10 +9,11 @@ import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { CoordinatorPeerView } from '../members/peer.js';
 
 /**
- * Above this many connected nodes, peer status broadcasts are batched, since all statuses change together after a
- * restart.
+ * Above this many connected nodes, broadcasts that follow each other closely are batched. All statuses change together
+ * after a restart, and each broadcast makes every node review its peers.
  */
-const UNBATCHED_NODES_MAX = 50;
+const UNBATCHED_NODES_MAX = 12;
+const PAUSE = { msPerNode: 20, mostMs: 1000 };
 
 export interface PeerStatusBroadcasterDeps {
   clock: Pick<Clock, 'after'>;
@@ -37,9 +38,7 @@ export class PeerStatusBroadcaster {
     if (told !== undefined && !isSignificant(told, status)) return;
     this.lastSent.set(peerId, status);
     this.pending.add(peerId);
-    const connected = this.deps.listeners();
-    if (connected <= UNBATCHED_NODES_MAX) this.tell();
-    else this.cancel ??= this.deps.clock.after(connected, () => this.tell());
+    if (this.cancel === undefined) this.tell();
   }
 
   stop(): void {
@@ -47,8 +46,11 @@ export class PeerStatusBroadcaster {
   }
 
   private tell(): void {
-    this.cancel?.();
     this.cancel = undefined;
+    if (this.pending.size === 0) return;
+    const connected = this.deps.listeners();
+    if (connected > UNBATCHED_NODES_MAX)
+      this.cancel = this.deps.clock.after(Math.min(PAUSE.mostMs, connected * PAUSE.msPerNode), () => this.tell());
     const statuses = [...this.pending].flatMap((peerId) => this.lastSent.get(peerId) ?? []);
     this.pending.clear();
     this.deps.tell(statuses);

@@ -261,6 +261,7 @@ function createServices(deps: JoinedNodeServicesDeps, network: NodePeerNetwork) 
       blobs: core.blobs,
       homed: () => core.leases.accounts(),
       isLasting: (peer) => peers.contacts.isLasting(peer),
+      isConnecting: () => peers.contacts.isConnecting,
       clock,
       log: logger,
     },

@@ -15,13 +15,16 @@ import type { Random } from '../../protocol/runtime/random.js';
 import { getExponentialDelayMs, getJitteredBackoffMs } from '../../protocol/runtime/waiting/backoff.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
+import { getLagMs, withPatience } from '../../protocol/runtime/waiting/loop-lag.js';
 import type { NextPass } from '../../protocol/runtime/waiting/supervised-loop.js';
 import { startSupervisedTimer } from '../../protocol/runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 import { BetterRouteSeeker } from './better-routes.js';
+import { getDialWaitMs, getDialYieldMs, URGENT_CONTACTS } from './dial-pace.js';
 
 const DIAL_MS = 8000;
 const CONCURRENT_DIALS_MAX = 8;
+const PACE_CHECK_MS = 2000;
 /** Delay before the first redial after a connection is lost. */
 export const PEER_FIRST_REDIAL_DELAY_MS = 250;
 /** Backoff for dialling an unreachable member to which this node keeps no permanent connection. */
@@ -63,6 +66,10 @@ interface ConnectionState {
   nextDialAt: number;
   /** Whether the connection was lost and no redial has finished since. */
   isLost: boolean;
+  /** Until when a member that has arrived is expected to dial this node. */
+  yieldUntil: number;
+  /** Whether the contact's first dial was postponed. Until then, it is dialled on demand like any other member. */
+  isPostponed: boolean;
   /** Whether the last connection began at a relay. Its end then says nothing about the peer's process. */
   wasRelayed?: boolean;
   usedAt: number;
@@ -93,6 +100,8 @@ export class PeerConnectionManager implements LifecycleService {
   private readonly choices = new Listeners<readonly string[]>();
   private members = new Map<string, DialableMemberNode>();
   private chosen: ReadonlySet<string> = new Set();
+  private isRegistering = false;
+  private lastDialAt = Number.NEGATIVE_INFINITY;
 
   constructor(private readonly deps: PeerConnectionManagerDeps) {
     this.background = new BackgroundTasks({ log: deps.log });
@@ -126,6 +135,15 @@ export class PeerConnectionManager implements LifecycleService {
     this.backoffTimers.clear();
   }
 
+  /** Lets a starting node register before it dials many contacts. `registration` must have a deadline. */
+  holdDialsUntil(registration: Promise<void>): void {
+    this.isRegistering = true;
+    void registration.then(() => {
+      this.isRegistering = false;
+      this.wakeup.wake();
+    });
+  }
+
   /**
    * Chooses again which members to stay connected to, after a member change. Clears the backoff of `moved` peers and of
    * those that returned or changed address.
@@ -148,6 +166,7 @@ export class PeerConnectionManager implements LifecycleService {
       this.chosen = new Set(chosen);
       this.choices.tell(chosen);
     }
+    this.yieldToArrivals(before);
     this.wakeup.wake();
   }
 
@@ -157,6 +176,12 @@ export class PeerConnectionManager implements LifecycleService {
 
   get hasConnection(): boolean {
     for (const peer of this.chosen) if (this.deps.host.isConnected(peer)) return true;
+    return false;
+  }
+
+  /** Whether the first dials to some contacts are still postponed. */
+  get isConnecting(): boolean {
+    for (const peer of this.chosen) if (this.connections.get(peer)?.isPostponed) return true;
     return false;
   }
 
@@ -177,12 +202,14 @@ export class PeerConnectionManager implements LifecycleService {
   canReach(peer: string): boolean {
     if (this.deps.host.isConnected(peer)) return true;
     const member = this.members.get(peer);
-    if (member === undefined || this.chosen.has(peer) || !member.isWell || member.addresses.length === 0) return false;
-    return (this.connections.get(peer)?.nextDialAt ?? 0) <= this.deps.clock.monotonic();
+    if (member === undefined || !member.isWell || member.addresses.length === 0) return false;
+    const line = this.connections.get(peer);
+    if (this.chosen.has(peer)) return line?.isPostponed === true;
+    return (line?.nextDialAt ?? 0) <= this.deps.clock.monotonic();
   }
 
   /**
-   * Dials a peer on demand before a stream is opened. Skips permanent connections, which are redialled in the
+   * Dials a peer on demand before a stream is opened. Skips lost permanent connections, which are redialled in the
    * background.
    */
   async reach(peer: string, signal: AbortSignal): Promise<void> {
@@ -226,6 +253,8 @@ export class PeerConnectionManager implements LifecycleService {
       failures: 0,
       nextDialAt: 0,
       isLost: false,
+      yieldUntil: 0,
+      isPostponed: false,
       usedAt: this.deps.clock.monotonic(),
       uses: new Set(),
       wantedUntil: 0,
@@ -240,6 +269,7 @@ export class PeerConnectionManager implements LifecycleService {
     const now = this.deps.clock.monotonic();
     line.failures = 0;
     line.isLost = false;
+    line.isPostponed = false;
     line.wasRelayed = getRouteTo(this.deps.host, peer) === 'relay';
     line.usedAt = now;
     line.nextDialAt = 0;
@@ -269,10 +299,51 @@ export class PeerConnectionManager implements LifecycleService {
     }
     // A dial to a dead machine occupies its slot until the timeout. So dial the longest-waiting peers first, and
     // exempt the first redial, which detects a failure, from the limit.
-    for (const { member, line } of due.sort((a, b) => a.line.nextDialAt - b.line.nextDialAt)) {
-      if (line.isLost || this.dials.size < CONCURRENT_DIALS_MAX) void this.dial(member);
+    due.sort((a, b) => a.line.nextDialAt - b.line.nextDialAt || Number(b.member.isWell) - Number(a.member.isWell));
+    const connected = due.length > 0 ? this.countConnected() : 0;
+    let hasPostponed = false;
+    for (const { member, line } of due) {
+      const waitMs = line.isLost ? 0 : this.getWaitMs(member, line, connected);
+      if (waitMs === 0) {
+        if (line.isLost || this.dials.size < CONCURRENT_DIALS_MAX) void this.dial(member);
+        continue;
+      }
+      // The lag decays, and the wait with it.
+      next = Math.min(next, waitMs, PACE_CHECK_MS);
+      const isPostponed = line.nextDialAt === 0 && member.isWell && !this.isRegistering;
+      hasPostponed ||= isPostponed && !line.isPostponed;
+      line.isPostponed = isPostponed;
     }
+    if (hasPostponed) this.deps.onChange();
     return Number.isFinite(next) ? Math.max(10, next) : 'idle';
+  }
+
+  private getWaitMs({ isWell }: DialableMemberNode, line: ConnectionState, connected: number): number {
+    const now = this.deps.clock.monotonic();
+    return getDialWaitMs({
+      contacts: this.chosen.size,
+      engaged: connected + this.dials.size,
+      isWell,
+      isRegistering: this.isRegistering,
+      lagMs: getLagMs(this.deps.clock),
+      sinceLastDialMs: now - this.lastDialAt,
+      yieldMs: line.yieldUntil - now,
+    });
+  }
+
+  private yieldToArrivals(before: ReadonlyMap<string, DialableMemberNode>): void {
+    const arrivals = [...this.chosen].filter((peer) => {
+      const member = this.members.get(peer);
+      return member !== undefined && shouldRedialNow(before.get(peer), member);
+    });
+    if (arrivals.length === 0 || this.countConnected() < URGENT_CONTACTS) return;
+    const { clock, random } = this.deps;
+    for (const peer of arrivals)
+      this.connection(peer).yieldUntil = clock.monotonic() + getDialYieldMs(this.chosen.size, random.float());
+  }
+
+  private countConnected(): number {
+    return [...this.chosen].filter((peer) => this.deps.host.isConnected(peer)).length;
   }
 
   /** Dials a member and records any failure, so that callers need not await the result. */
@@ -280,10 +351,11 @@ export class PeerConnectionManager implements LifecycleService {
     const { clock, host } = this.deps;
     const { signal } = this.background;
     const line = this.connection(peer);
+    this.lastDialAt = clock.monotonic();
     // Start after the dial is in `dials`, so that the host's connection event is recognised as outbound.
     const dial = Promise.resolve().then(async () => {
       try {
-        await runWithTimeout(clock, DIAL_MS, signal, (limit) => host.connect(peer, addresses, limit));
+        await runWithTimeout(withPatience(clock), DIAL_MS, signal, (limit) => host.connect(peer, addresses, limit));
         line.failures = 0;
       } catch (error) {
         if (!signal.aborted) this.failed(peer, line, error);
@@ -304,6 +376,8 @@ export class PeerConnectionManager implements LifecycleService {
     // Firewalls and offline machines are common, so log at debug level. The peer shows as "not connected" and is
     // retried.
     log.debug({ peer, reason: describeError(error) }, 'failed to dial a peer');
+    const wasReachable = line.isPostponed || !this.chosen.has(peer);
+    line.isPostponed = false;
     line.failures += 1;
     const isContact = this.chosen.has(peer);
     const delayMs = getExponentialDelayMs(line.failures, DIAL_BACKOFF);
@@ -316,7 +390,7 @@ export class PeerConnectionManager implements LifecycleService {
     // Replace the unreachable contact with another member.
     if (line.failures === FAILURES_MAX && isContact && this.members.size > this.chosen.size) this.choose();
     if (!isContact) this.startBackoff(peer, line, delayMs);
-    if (!isContact || line.failures === FAILURES_MAX) this.deps.onChange();
+    if (wasReachable || line.failures === FAILURES_MAX) this.deps.onChange();
   }
 
   /** Starts a member's dial backoff, and notifies the listeners when it expires. */

@@ -32,16 +32,17 @@ import type { GossipValidationResult, P2pHost } from '../../protocol/runtime/p2p
 import type { Random } from '../../protocol/runtime/random.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
+import { getLagMs } from '../../protocol/runtime/waiting/loop-lag.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { callPeer, defineRpcHandler, type RpcHandler } from '../../protocol/wire/rpc.js';
 import type { PeerConnectionManager } from './contacts.js';
 
-/** The libp2p ping protocol, used for probes because members of every version support it. */
+/** The libp2p ping protocol, which members of every version support. It is used if the host has no cheaper way. */
 const PING = '/ipfs/ping/1.0.0';
 const PING_BYTES = 32;
 /** Timeout of a ping. Generous, because a late response still counts and the detector applies its own deadline. */
-const PING_WAIT_MS = 10 * LIVENESS_PROBE_TIMEOUT_MS;
+const PING_WAIT_MS = 40 * LIVENESS_PROBE_TIMEOUT_MS;
 const STATUS_POLL_MS = 1000;
 /** Minimum interval between announcements in which only the free space has changed. */
 const SPACE_EVERY_MS = 60_000;
@@ -56,7 +57,10 @@ const SYNC_SHARED_MS = 2000;
 export type OwnAnnouncedNodeStatus = Omit<MemberNodeAnnouncement, 'peer' | 'refutation' | 'sequence' | 'leaves'>;
 
 export interface FailureDetectionServiceDeps {
-  host: Pick<P2pHost, 'peerId' | 'clock' | 'subscribe' | 'publish' | 'openStream' | 'onPeer' | 'connectedPeers'>;
+  host: Pick<
+    P2pHost,
+    'peerId' | 'clock' | 'subscribe' | 'publish' | 'openStream' | 'ping' | 'onPeer' | 'connectedPeers'
+  >;
   signer: Signer;
   members: Pick<NodeMembershipList, 'admits' | 'get' | 'onChange'>;
   contacts: Pick<PeerConnectionManager, 'onChosen' | 'onLost'>;
@@ -121,7 +125,7 @@ export class FailureDetectionService implements LifecycleService {
         return 'again' as const;
       },
     });
-    const tick = () => this.applyEffects(this.detector.tick(clock.monotonic()));
+    const tick = () => this.applyEffects(this.detector.tick(clock.monotonic(), getLagMs(clock)));
     this.background.repeat('detect failed peers', every(FAILURE_DETECTOR_TICK_MS, tick));
     this.background.repeat(
       'announce status changes',
@@ -262,24 +266,28 @@ export class FailureDetectionService implements LifecycleService {
   private async probe(peer: string): Promise<void> {
     const { host, clock } = this.deps;
     try {
-      await runWithTimeout(clock, PING_WAIT_MS, this.background.signal, async (limit) => {
-        const stream = await host.openStream(peer, PING, limit);
-        const onLate = () => stream.abort(new Error('no answer'));
-        limit.addEventListener('abort', onLate, { once: true });
-        try {
-          await stream.write(this.deps.random.bytes(PING_BYTES));
-          // Any response proves liveness, so its content is not checked.
-          for await (const _ of stream.source()) break;
-        } finally {
-          limit.removeEventListener('abort', onLate);
-          stream.abort(new Error('answered'));
-        }
-        limit.throwIfAborted();
-      });
+      await runWithTimeout(clock, PING_WAIT_MS, this.background.signal, (limit) =>
+        host.ping ? host.ping(peer, limit) : this.pingByStream(peer, limit),
+      );
       this.applyEffects(this.detector.answered(peer));
     } catch {
       // Ignore a failed ping: the failure detector's own timeout handles the missing response.
     }
+  }
+
+  private async pingByStream(peer: string, limit: AbortSignal): Promise<void> {
+    const stream = await this.deps.host.openStream(peer, PING, limit);
+    const onLate = () => stream.abort(new Error('no answer'));
+    limit.addEventListener('abort', onLate, { once: true });
+    try {
+      await stream.write(this.deps.random.bytes(PING_BYTES));
+      // Any response proves liveness, so its content is not checked.
+      for await (const _ of stream.source()) break;
+    } finally {
+      limit.removeEventListener('abort', onLate);
+      stream.abort(new Error('answered'));
+    }
+    limit.throwIfAborted();
   }
 
   /**

@@ -35,6 +35,7 @@ import type { Random } from '../../protocol/runtime/random.js';
 import type { DataFolderStartHistory } from '../../protocol/runtime/store/lineage.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
+import { withLagMeter } from '../../protocol/runtime/waiting/loop-lag.js';
 import { getActiveCoordinatorEntry, getStandbyCoordinatorEntry } from '../../protocol/trust/coordinator-list.js';
 import { createMembersOnlyGate, disconnectUnadmittedPeers } from '../../protocol/trust/gater.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
@@ -170,7 +171,8 @@ export class NodePeerNetwork implements LifecycleService {
   private reached: PublicUrlReachability | undefined;
   private readonly urlChecks = new Listeners<PublicUrlReachability>();
 
-  static async create(deps: NodePeerNetworkDeps, options: NodePeerNetworkOptions): Promise<NodePeerNetwork> {
+  static async create(given: NodePeerNetworkDeps, options: NodePeerNetworkOptions): Promise<NodePeerNetwork> {
+    const deps = { ...given, clock: withLagMeter(given.clock) };
     const { key, store, clock, log, record } = deps;
     const members = new NodeMembershipList(
       { store, log },
@@ -238,6 +240,7 @@ export class NodePeerNetwork implements LifecycleService {
         counts,
       }),
     });
+    this.peers.contacts.holdDialsUntil(this.startGate.decided);
     this.detection = new FailureDetectionService(
       {
         host: connected,
@@ -527,6 +530,8 @@ export class NodePeerNetwork implements LifecycleService {
     });
     host.onPeer(({ peer, connected }) => {
       if (!connected || peer === coordinator || this.coordinators.isSeat(peer)) return;
+      // The coordinator keeps the lists of its registered nodes equal.
+      if (this.registration.registered && peers.status(peer)?.routable) return;
       this.background.run('compare member lists', () => fetchMemberList(this.memberSyncDeps, peer));
     });
   }

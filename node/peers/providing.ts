@@ -1,7 +1,7 @@
 /**
  * Publishes DHT provider records for this node's accounts and large blobs. Other nodes hold the records in memory for
- * two days, so they are republished at startup, when a peer connects, and twice a day. Small blobs have none, because
- * querying their likely holders is faster.
+ * two days, so they are republished at startup, when a quarter of the peers have connected anew, and twice a day.
+ * Small blobs have none, because querying their likely holders is faster.
  * A record costs milliseconds of CPU time, so only the first accounts are published immediately and the rest slowly.
  * That can take hours, so accounts have their own loop. A round is never restarted early, or with frequent
  * reconnections the last accounts would never be published.
@@ -21,6 +21,10 @@ const CONCURRENT_PROVIDES_MAX = 4;
 const REPUBLISH_MS = 12 * 3600 * 1000;
 /** Delay before republishing DHT records, so that peers that connect together trigger it only once. */
 const SETTLE_MS = 2000;
+/** Each record is stored at up to twenty peers, so it survives the restart of a few. */
+const RENEWED_PEERS_SHARE = 0.25;
+/** Limit of the wait for postponed dials. A lookup would make them all at once. */
+const CONNECTING_MS_MAX = 600_000;
 /** Maximum number of new blobs queued for publishing in the DHT. Beyond it, all stored blobs are scanned instead. */
 const WAITING_MAX = 10_000;
 /** Each new connection causes a scan of the whole index, which must not take a core or hold up a stop or new blobs. */
@@ -60,6 +64,8 @@ export interface DhtProviderPublisherDeps {
    * Whether the connection to a peer is permanent. Short-lived connections do not trigger republishing of DHT records.
    */
   isLasting?: (peer: string) => boolean;
+  /** Whether this node is still pacing the dials to its contacts. Programs written against 0.5.0 omit it. */
+  isConnecting: (() => boolean) | undefined;
   clock: Clock;
   log: Logger;
 }
@@ -93,9 +99,17 @@ export class DhtProviderPublisher implements LifecycleService {
       this.accountsWakeup.wake();
       allBlobs();
     };
+    const peers = new Set<string>();
+    let renewed = 0;
     this.releases.push(
       host.onPeer(({ peer, connected }) => {
-        if (connected && (this.deps.isLasting?.(peer) ?? true)) all();
+        if (!connected) peers.delete(peer);
+        if (!connected || this.deps.isLasting?.(peer) === false) return;
+        peers.add(peer);
+        renewed += 1;
+        if (renewed < RENEWED_PEERS_SHARE * peers.size) return;
+        renewed = 0;
+        all();
       }),
       blobs.onAdded(({ blob, size }) => {
         if (size < this.options.bytesMin) return;
@@ -125,7 +139,7 @@ export class DhtProviderPublisher implements LifecycleService {
 
   private async provideAccounts(signal: AbortSignal, isRetry: boolean): Promise<NextPass> {
     if (!this.areAccountsDue && !isRetry) return 'idle';
-    await sleep(this.deps.clock, SETTLE_MS, signal);
+    await this.settle(signal);
     this.areAccountsDue = false;
     await this.round(this.pacedAccounts(signal), signal);
     return 'again';
@@ -137,10 +151,17 @@ export class DhtProviderPublisher implements LifecycleService {
       await this.provide(blob, signal);
     }
     if (!this.areBlobsDue && !isRetry) return 'idle';
-    await sleep(this.deps.clock, SETTLE_MS, signal);
+    await this.settle(signal);
     this.areBlobsDue = false;
     await this.round(this.largeBlobs(signal), signal);
     return 'again';
+  }
+
+  private async settle(signal: AbortSignal): Promise<void> {
+    const { clock } = this.deps;
+    const end = clock.monotonic() + CONNECTING_MS_MAX;
+    do await sleep(clock, SETTLE_MS, signal);
+    while (this.deps.isConnecting?.() && clock.monotonic() < end);
   }
 
   private async round(keys: AsyncIterable<string>, signal: AbortSignal): Promise<void> {

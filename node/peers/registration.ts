@@ -18,6 +18,7 @@ import {
   type nodeToCoordinatorHeartbeatSchema,
   type nodeToCoordinatorSchema,
   type PeerStatus,
+  reportLag,
 } from '../../protocol/calls/register.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import {
@@ -34,6 +35,7 @@ import type { Random } from '../../protocol/runtime/random.js';
 import { getJitteredBackoffMs } from '../../protocol/runtime/waiting/backoff.js';
 import { raceWithAbortSignal, startDeadline } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
+import { getLagMs, getPatienceMs, withPatience } from '../../protocol/runtime/waiting/loop-lag.js';
 import type { LoopProgress, NextPass } from '../../protocol/runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
@@ -102,6 +104,8 @@ export interface NodeRegistrationClientDeps {
 
 /** Time without a message after which the coordinator is considered down. It sends a heartbeat every second. */
 const SILENCE_MS = 6000;
+/** Time to respond to a hello, for a coordinator that was late before but has just completed a handshake. */
+const BUSY_COORDINATOR_MS = 60_000;
 const COPY_REFUSALS = new Set([
   'register/old-boot',
   'register/second-boot',
@@ -156,6 +160,9 @@ export class NodeRegistrationClient implements LifecycleService {
   private earlyHeartbeats: EarlyHeartbeats | undefined;
   private failures = 0;
   private refusals = 0;
+  /** Whether the coordinator has left the last hello unanswered. */
+  private wasLate = false;
+  private coordinatorLagMs: number | undefined;
   private lastFailure: string | undefined;
   private aheadMs: number | undefined;
   private isStandingKnown = false;
@@ -282,7 +289,7 @@ export class NodeRegistrationClient implements LifecycleService {
 
   private async runSession(signal: AbortSignal, onRegistered: () => void): Promise<void> {
     const { host, coordinator, members, clock } = this.deps;
-    const limit = startDeadline(clock, LIBP2P_PROTOCOL_LIMITS.register.deadlineMs, signal);
+    let limit = startDeadline(withPatience(clock), LIBP2P_PROTOCOL_LIMITS.register.deadlineMs, signal);
     this.isWelcome = false;
     let channel: Channel | undefined;
     let welcomed: Promise<void> | undefined;
@@ -290,14 +297,25 @@ export class NodeRegistrationClient implements LifecycleService {
     const onAbort = () => channel?.abort(new Error('stopping'));
     signal.addEventListener('abort', onAbort, { once: true });
     try {
+      const isNewConnection = !host.isConnected(coordinator);
       await this.connect(limit.signal);
+      if (isNewConnection && this.wasLate) {
+        limit.cancel();
+        limit = startDeadline(clock, BUSY_COORDINATOR_MS, signal);
+      }
       let oldest: string | undefined;
       const greet = async (requestedStart?: string): Promise<[Channel, CoordinatorToNodeMessage | undefined]> => {
         const opened = await openChannel(host, coordinator, nodeRegistrationChannel, limit.signal, clock);
         channel = opened;
         const hello = await this.deps.hello(requestedStart);
         oldest = hello.oldest;
-        await opened.send({ kind: 'hello', time: clock.now(), members: members.version(), ...hello });
+        await opened.send({
+          kind: 'hello',
+          time: clock.now(),
+          members: members.version(),
+          ...hello,
+          ...reportLag(clock),
+        });
         return [opened, await opened.receive(limit.signal)];
       };
       let [stream, first] = await greet();
@@ -307,6 +325,7 @@ export class NodeRegistrationClient implements LifecycleService {
         [stream, first] = await greet(requestedStart);
       }
       limit.cancel();
+      this.wasLate = false;
       if (first?.kind === 'refused') throw this.refusedBy(first);
       if (first?.kind !== 'welcome')
         throw nodeRegistrationClientErrors('lost', { reason: 'the coordinator did not confirm the registration' });
@@ -317,6 +336,7 @@ export class NodeRegistrationClient implements LifecycleService {
       this.isWelcome = true;
       if (first.hasImports) this.deps.onImports?.();
       this.aheadMs = clock.now() - first.time;
+      this.coordinatorLagMs = first.lagMs;
       this.recordMessage();
       stop.push(...this.keepAlive(stream, first.digestIntervalMs));
       // Keep exchanging messages meanwhile, because the post-registration work can exceed the coordinator's heartbeat
@@ -328,6 +348,7 @@ export class NodeRegistrationClient implements LifecycleService {
       }
       throw nodeRegistrationClientErrors('lost', { reason: 'the coordinator closed it' });
     } catch (error) {
+      if (limit.signal.aborted && channel !== undefined) this.wasLate = true;
       if ((limit.signal.aborted && !signal.aborted) || isDomainError(error, 'standby/superseded')) this.disconnect();
       throw error;
     } finally {
@@ -398,7 +419,7 @@ export class NodeRegistrationClient implements LifecycleService {
       // If this process itself stalled, messages may be waiting in its buffer, so restart the timeout.
       if (now - checkedAt > SILENCE_MS / 2) this.lastMessageMonotonic = now;
       checkedAt = now;
-      if (now - this.lastMessageMonotonic <= SILENCE_MS) return;
+      if (now - this.lastMessageMonotonic <= SILENCE_MS + getPatienceMs(getLagMs(clock), this.coordinatorLagMs)) return;
       channel.abort(new Error('the coordinator stopped sending heartbeats'));
       this.disconnect();
     };
@@ -462,6 +483,7 @@ export class NodeRegistrationClient implements LifecycleService {
     else if (message.kind === 'peers') this.deps.onPeers(message.peers);
     else if (message.kind === 'beat') {
       this.aheadMs = this.deps.clock.now() - message.time;
+      this.coordinatorLagMs = message.lagMs;
       if (message.roster !== undefined) await this.deps.checkTerm?.(message);
       if (message.erasures !== undefined) this.deps.onErasures?.(message.erasures);
       if (message.hasImports) this.deps.onImports?.();
@@ -503,7 +525,14 @@ export class NodeRegistrationClient implements LifecycleService {
       const { signUp, ...digest } = this.deps.digest();
       const isNews = JSON.stringify(signUp) !== this.sentSignUpRules;
       this.sentSignUpRules = JSON.stringify(signUp);
-      return channel.send({ kind: 'digest', sequence, ...digest, ...tasks, ...(isNews && { signUp }) });
+      return channel.send({
+        kind: 'digest',
+        sequence,
+        ...digest,
+        ...tasks,
+        ...reportLag(this.deps.clock),
+        ...(isNews && { signUp }),
+      });
     };
     send().catch((error: unknown) => {
       if (channel.closed) return;

@@ -32,6 +32,11 @@ export class NodeStartGate implements LifecycleService {
     this.cancelWait?.();
   }
 
+  /** Resolves at the verdict, or when the wait for it is given up. */
+  get decided(): Promise<void> {
+    return this.verdict.ended;
+  }
+
   /** Lets transfers through, because the coordinator has admitted this start. */
   admit(): void {
     this.rejection = undefined;

@@ -7,7 +7,9 @@
  */
 import { z } from 'zod';
 import { CHANGED_ACCOUNT_OBJECT_KINDS } from '../account/changed-objects.js';
+import type { Clock } from '../runtime/clock.js';
 import { EMAIL_DOMAINS_MAX } from '../runtime/text/email-domain.js';
+import { getLagMs } from '../runtime/waiting/loop-lag.js';
 import { defineChannel } from '../wire/channel.js';
 import { publicUrlReachabilitySchema } from './join.js';
 import { memberListDigestSchema } from './members.js';
@@ -34,6 +36,15 @@ const mark = z.number().int().nonnegative();
  */
 export const NODE_REGISTRATION_PAST_BOOTS_MAX = 20;
 
+/** How late the sender's process has recently run, so that the receiver waits longer for it. Since 0.6.0. */
+const lagMs = z.number().int().nonnegative().optional();
+
+/** Returns a message's `lagMs` field, which a punctual process omits. */
+export function reportLag(clock: Clock): { lagMs?: number } {
+  const lagMs = getLagMs(clock);
+  return lagMs > 0 ? { lagMs } : {};
+}
+
 const volunteerCount = z.number().int().nonnegative();
 
 export const peerLoadSchema = z.object({
@@ -56,6 +67,7 @@ export const peerLoadSchema = z.object({
   hasFreeVolunteer: z.boolean().optional(),
   /** What the node closes to readers without an account: its pages, or its API too. Since 0.5.0. */
   refusesReaders: z.enum(['pages', 'all']).optional(),
+  lagMs,
   /** Increases by one with each heartbeat of a process. */
   sequence: z.number().int().nonnegative(),
 });
@@ -94,6 +106,7 @@ export const nodeRegistrationHelloSchema = z.object({
   readsGuests: z.boolean().optional(),
   credential: signedTokenSchema,
   members: memberListDigestSchema,
+  lagMs,
 });
 export type NodeRegistrationHelloMessage = z.output<typeof nodeRegistrationHelloSchema>;
 
@@ -222,6 +235,7 @@ export const nodeRegistrationWelcomeSchema = z.object({
   hasImports: z.boolean().optional(),
   time: unixMillisSchema,
   members: memberListDigestSchema,
+  lagMs,
 });
 
 export const nodeRegistrationRejectionSchema = z.object({
@@ -309,6 +323,7 @@ export const coordinatorToNodeSchema = z.discriminatedUnion('kind', [
     roster: coordinatorListTokenSchema.optional(),
     erasures: erasureState.optional(),
     hasImports: z.boolean().optional(),
+    lagMs,
   }),
   coordinatorCommandSchema,
 ]);

@@ -10,10 +10,11 @@
  * A lagging observer would accuse everyone, so timeouts use local time, which advances only while this process runs. A
  * node that lagged recently waits longer, and one that reaches no contact assumes that it is isolated and makes no
  * accusations. A member that refutes repeatedly is treated as slow and given more time; one that lags repeatedly
- * refutes pre-emptively.
+ * refutes pre-emptively. While several members are slow, the network is overloaded, and every member gets more time.
  * Indirect probes (ping-req) are omitted because refutation gives the same result, and phi-accrual because operators
  * cannot follow its decisions.
  */
+import { getPatienceMs } from '../runtime/waiting/loop-lag.js';
 import type { PeerFailureAccusation } from './announcement.js';
 import { createEventLoopLagScore, type EventLoopLagScore, type Liveness, updateEventLoopLagScore } from './liveness.js';
 
@@ -42,6 +43,10 @@ const REMEMBERED_MAX = 9;
  * may be a single pause.
  */
 const SLOW_STEP = 0.5;
+/** The time that each slow member adds to every probe's timeout, apart from the first few. */
+const OVERLOAD = { exempt: 2, stepMs: 1500, mostMs: 15_000 };
+/** From this many slow members on, peers are patient enough, and further warnings would only add load. */
+const WARNED_ENOUGH = 5;
 /** Number of consecutive late ticks that indicates a CPU-starved process rather than a single pause. */
 const STARVED_FROM = 4;
 const WARN_EVERY_MS = 2000;
@@ -127,6 +132,7 @@ export class FailureDetector {
   private comparedAt = 0;
   private compared = 0;
   private lateTicks = 0;
+  private lagMs = 0;
   private warned = { at: Number.NEGATIVE_INFINITY, slowUntil: 0 };
 
   constructor(
@@ -238,9 +244,11 @@ export class FailureDetector {
   }
 
   /**
-   * Advances the timers and returns the due effects. Call it every `FAILURE_DETECTOR_TICK_MS` with the monotonic time.
+   * Advances the timers and returns the due effects. Call it every `FAILURE_DETECTOR_TICK_MS` with the monotonic time
+   * and this process's recent lag.
    */
-  tick(nowMs: number): FailureDetectorAction[] {
+  tick(nowMs: number, lagMs = 0): FailureDetectorAction[] {
+    this.lagMs = lagMs;
     const elapsedMs = nowMs - this.observer.tickAt;
     this.observer = updateEventLoopLagScore(this.observer, nowMs, FAILURE_DETECTOR_TICK_MS);
     this.localMs += Math.min(elapsedMs, 1.5 * FAILURE_DETECTOR_TICK_MS);
@@ -257,8 +265,9 @@ export class FailureDetector {
     for (const [peer, contact] of this.connections) {
       if (contact.askedAt === undefined) continue;
       const member = this.members.get(peer);
-      if (this.localMs - contact.askedAt < LIVENESS_PROBE_TIMEOUT_MS * (this.timeoutFactor + this.slowness(member)))
-        continue;
+      const timeoutMs = LIVENESS_PROBE_TIMEOUT_MS * (this.timeoutFactor + this.slowness(member));
+      const overdueMs = this.localMs - contact.askedAt - timeoutMs;
+      if (overdueMs < 0 || overdueMs < this.getOverloadMs()) continue;
       contact.askedAt = undefined;
       if (member !== undefined) effects.push(...this.accuse(member, 'silent'));
     }
@@ -288,6 +297,18 @@ export class FailureDetector {
     return 1 + this.observer.score / 2;
   }
 
+  /** Returns the time added to timeouts because this node or several others are slow. */
+  private getOverloadMs(): number {
+    const othersMs = OVERLOAD.stepMs * Math.max(0, this.countSlowMembers() - OVERLOAD.exempt);
+    return Math.max(getPatienceMs(this.lagMs), Math.min(OVERLOAD.mostMs, othersMs));
+  }
+
+  private countSlowMembers(): number {
+    let count = 0;
+    for (const { slowUntil } of this.members.values()) if (slowUntil > this.localMs) count += 1;
+    return count;
+  }
+
   /** Whether no contact has responded recently, which suggests that this node is the isolated one. */
   private get isCutOff(): boolean {
     return (
@@ -310,7 +331,7 @@ export class FailureDetector {
     this.lateTicks = this.observer.lateAt === nowMs ? this.lateTicks + 1 : 0;
     const { at, slowUntil } = this.warned;
     if (this.lateTicks < STARVED_FROM || nowMs - at < WARN_EVERY_MS) return [];
-    if (recentRefutations(slowUntil, nowMs) === REMEMBERED_MAX) return [];
+    if (recentRefutations(slowUntil, nowMs) === REMEMBERED_MAX || this.countSlowMembers() >= WARNED_ENOUGH) return [];
     this.warned = { at: nowMs, slowUntil: addRefutation(slowUntil, nowMs) };
     return [{ do: 'warn' }];
   }
@@ -375,7 +396,8 @@ export class FailureDetector {
     if (contact !== undefined && contact.askedAt === undefined && this.localMs - contact.probedAt >= DOUBT_EVERY_MS) {
       effects.push(...this.probe(peer));
     }
-    if (this.localMs - suspicion.since < this.suspicionTimeoutMs(member, suspicion)) return effects;
+    const overdueMs = this.localMs - suspicion.since - this.suspicionTimeoutMs(member, suspicion);
+    if (overdueMs < 0 || (suspicion.cause === 'silent' && overdueMs < this.getOverloadMs())) return effects;
     if (contact !== undefined && contact.answeredAt > suspicion.since) {
       // The suspect responds but has not announced that it is alive, so it does not know that it is suspected. Notify
       // it directly.
@@ -437,7 +459,11 @@ export class FailureDetector {
    * newly started node is probed soon.
    */
   private nextInRound(): string | undefined {
-    const connected = [...this.contacts].filter((peer) => this.connections.has(peer));
+    // A turn spent on a pending probe would bring no response, and this node would seem cut off.
+    const connected = [...this.contacts].filter((peer) => {
+      const contact = this.connections.get(peer);
+      return contact !== undefined && contact.askedAt === undefined;
+    });
     if (connected.every((peer) => this.visited.has(peer))) this.visited.clear();
     const waiting = connected.filter((peer) => !this.visited.has(peer));
     const peer = waiting[Math.floor(this.options.random() * waiting.length)];

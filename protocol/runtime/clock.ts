@@ -11,6 +11,8 @@ export interface Clock {
   monotonic(): number;
   after(delayMs: number, run: () => void): Cancel;
   every(intervalMs: number, run: () => void): Cancel;
+  /** How late this process's timers have recently been. Only a clock from `withLagMeter` knows. */
+  lagMs?(): number;
 }
 
 export const systemClock: Clock = {

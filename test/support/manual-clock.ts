@@ -54,6 +54,13 @@ export class ManualClock implements Clock {
     this.time = end;
   }
 
+  /** Advances time by `ms` as for a process that did not run meanwhile: due timers run once, and late. */
+  stall(ms: number): void {
+    this.time += ms;
+    for (const timer of this.timers) timer.at = Math.max(timer.at, this.time);
+    this.advance(0);
+  }
+
   private add(timer: Timer): Cancel {
     this.timers.add(timer);
     return () => this.timers.delete(timer);

@@ -5,8 +5,11 @@ import { runWithTimeout } from '../waiting/deadline.js';
 export const DIAL_MS = 15_000;
 /** How long a route may stay silent before the next is tried beside it. */
 export const NEXT_ROUTE_AFTER_MS = 1500;
+/** The same, once the route's machine has answered. Further handshakes would only add to a slow peer's load. */
+export const NEXT_ROUTE_AFTER_ANSWER_MS = 6000;
 
-export type DialRoute<T> = (signal: AbortSignal) => Promise<T>;
+/** `onAnswer` is called when the handshake begins. */
+export type DialRoute<T> = (signal: AbortSignal, onAnswer: () => void) => Promise<T>;
 
 /**
  * Returns the result of the first route that succeeds, and cancels the later ones. Earlier routes continue until their
@@ -31,7 +34,12 @@ export function dialFirstRoute<T>(routes: readonly DialRoute<T>[], clock: Clock,
       if (signal.aborted) onAbort();
       signal.addEventListener('abort', onAbort, { once: true });
       if (at + 1 < routes.length) cancelTimer = clock.after(NEXT_ROUTE_AFTER_MS, startNext);
-      runWithTimeout(clock, DIAL_MS, own.signal, route)
+      const onAnswer = () => {
+        if (at + 1 !== started.length || at + 1 === routes.length || hasSucceeded) return;
+        cancelTimer();
+        cancelTimer = clock.after(NEXT_ROUTE_AFTER_ANSWER_MS, startNext);
+      };
+      runWithTimeout(clock, DIAL_MS, own.signal, (limit) => route(limit, onAnswer))
         .finally(() => signal.removeEventListener('abort', onAbort))
         .then(
           (result) => {

@@ -166,6 +166,11 @@ export interface P2pHost {
    * @throws The errors of `connect`
    */
   improveRoute?(peer: string, addresses: readonly string[], signal: AbortSignal): Promise<void>;
+  /**
+   * Resolves when a connected peer's process has responded. It is much cheaper than opening a stream.
+   * @throws `host/not-connected`, or the signal's reason
+   */
+  ping?(peer: string, signal: AbortSignal): Promise<void>;
   /** Whether relayed connections run over the connection to this peer, and would end with it. */
   carriesCircuits?(peer: string): boolean;
   /**

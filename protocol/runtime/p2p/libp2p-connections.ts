@@ -1,8 +1,9 @@
-/** Chooses among a host's connections to a peer, and closes those that a better one has replaced. */
+/** Chooses among a host's connections to a peer, and closes those that are broken or replaced by a better one. */
 import type { Connection, Libp2p } from '@libp2p/interface';
 import { peerIdFromString } from '@libp2p/peer-id';
 import type { Cancel, Clock } from '../clock.js';
 import { CIRCUIT_HOP, CIRCUIT_STOP } from './circuit-messages.js';
+import { Libp2pKeepAlive } from './libp2p-keep-alive.js';
 import { type Libp2pServices, resumeGossip } from './libp2p-node.js';
 import { getRouteKind, isBetterRoute, type PeerRouteKind } from './routes.js';
 
@@ -16,6 +17,7 @@ const RESUME_GOSSIP_AFTER_MS = 1000;
 const HOUSEKEEPING = /^\/(ipfs|meshsub|galaxy\/kad)\//;
 
 export class Libp2pConnections {
+  readonly keepAlive: Libp2pKeepAlive;
   private readonly peerIds = new Map<string, ReturnType<typeof peerIdFromString>>();
   private readonly routes = new WeakMap<Connection, PeerRouteKind>();
   private readonly timers = new Set<Cancel>();
@@ -24,11 +26,15 @@ export class Libp2pConnections {
     private readonly node: Libp2p<Libp2pServices>,
     private readonly clock: Clock,
   ) {
+    this.keepAlive = new Libp2pKeepAlive({ clock, isIdle: (one) => this.routeOf(one) === 'tcp' && isUnused(one) });
     node.addEventListener('connection:open', ({ detail: opened }) => {
+      this.keepAlive.watch(opened);
       for (const older of node.getConnections(opened.remotePeer))
         if (isBetterRoute(this.routeOf(opened), this.routeOf(older))) this.retire(older, opened);
     });
-    node.addEventListener('connection:close', ({ detail: { remotePeer } }) => {
+    node.addEventListener('connection:close', ({ detail: closed }) => {
+      this.keepAlive.forget(closed);
+      const { remotePeer } = closed;
       const { gossip } = node.services;
       if (gossip === undefined || this.best(remotePeer.toString()) === undefined) return;
       this.later(RESUME_GOSSIP_AFTER_MS, () => {
@@ -39,6 +45,7 @@ export class Libp2pConnections {
   }
 
   stop(): void {
+    this.keepAlive.stop();
     for (const cancel of this.timers) cancel();
     this.timers.clear();
   }
@@ -81,8 +88,7 @@ export class Libp2pConnections {
   private retire(connection: Connection, replacement: Connection): void {
     this.later(RETIRE_AFTER_MS, () => {
       if (!isUsable(connection) || !isUsable(replacement)) return;
-      if (connection.streams.every(({ protocol }) => HOUSEKEEPING.test(protocol)))
-        connection.abort(new Error('replaced by a better connection'));
+      if (isUnused(connection)) connection.abort(new Error('replaced by a better connection'));
       else this.retire(connection, replacement);
     });
   }
@@ -94,6 +100,10 @@ export class Libp2pConnections {
     });
     this.timers.add(cancel);
   }
+}
+
+function isUnused(connection: Connection): boolean {
+  return connection.streams.every(({ protocol }) => HOUSEKEEPING.test(protocol));
 }
 
 /**

@@ -18,6 +18,8 @@ import { dialWebSocket } from './libp2p-web-socket.js';
 import { ANY_RELAY_ADDRESS, isBetterRoute, type PeerRouteKind } from './routes.js';
 import { parseWebSocketAddress } from './web-socket-address.js';
 
+const HANDSHAKE_BEGUN = 'upgrader:encrypt-outbound-connection';
+
 export interface Libp2pDiallerDeps {
   node: Libp2p<Libp2pServices>;
   connections: Libp2pConnections;
@@ -46,15 +48,21 @@ export class Libp2pDialler {
     const tcp: Multiaddr[] = [];
     const routes: DialRoute<Connection>[] = [];
     // The peer may dial this host while an earlier route is tried.
-    const add = (kind: PeerRouteKind, open: DialRoute<MultiaddrConnection>) =>
-      routes.push(async (signal) => this.findAsGood(peer, kind) ?? this.upgradeOutbound(await open(signal), signal));
+    const add = (kind: PeerRouteKind, open: (signal: AbortSignal) => Promise<MultiaddrConnection>) =>
+      routes.push(async (signal, onAnswer) => {
+        const found = this.findAsGood(peer, kind);
+        if (found !== undefined) return found;
+        const raw = await open(signal);
+        onAnswer();
+        return this.upgradeOutbound(raw, signal);
+      });
     for (const address of addresses.filter((one) => one !== ANY_RELAY_ADDRESS)) {
       const target = toPeerMultiaddr(peer, address);
       const url = parseWebSocketAddress(address);
       if (url === undefined) tcp.push(target);
       else add('web-socket', (signal) => dialWebSocket(url, target, signal));
     }
-    if (tcp.length > 0 || addresses.length === 0) routes.unshift((signal) => this.dialTcp(peer, tcp, signal));
+    if (tcp.length > 0 || addresses.length === 0) routes.unshift((...dial) => this.dialTcp(peer, tcp, ...dial));
     if (circuits !== undefined && addresses.includes(ANY_RELAY_ADDRESS))
       for (const relay of circuits.chooseRelays(peer)) add('relay', (signal) => circuits.dial(relay, peer, signal));
     return routes;
@@ -86,13 +94,20 @@ export class Libp2pDialler {
   }
 
   /** Dials the first responsive address, and tries the others if it does not lead to the peer. */
-  private async dialTcp(peer: string, targets: readonly Multiaddr[], signal: AbortSignal): Promise<Connection> {
+  private async dialTcp(
+    peer: string,
+    targets: readonly Multiaddr[],
+    signal: AbortSignal,
+    onAnswer: () => void,
+  ): Promise<Connection> {
     const left = new Map(targets.map((target) => [target.toString(), target]));
     const failures: unknown[] = [];
     const { node, connections } = this.deps;
+    const onProgress = ({ type }: { type: string }) => type === HANDSHAKE_BEGUN && onAnswer();
     // Unless forced, libp2p returns any open connection, even a worse one.
     const dial = (target: Parameters<Libp2p['dial']>[0]) =>
-      this.findAsGood(peer, 'tcp') ?? node.dial(target, { signal, force: connections.best(peer) !== undefined });
+      this.findAsGood(peer, 'tcp') ??
+      node.dial(target, { signal, onProgress, force: connections.best(peer) !== undefined });
     try {
       while (left.size > 1) {
         const addresses = [...left.values()].flatMap((target) => toTcpAddress(target) ?? []);

@@ -13,6 +13,7 @@ import { asError, getErrorMessage, sanitiseForDisplay } from '../errors.js';
 import { refuseUpgrade } from '../http/web-sockets.js';
 import { raceWithAbortSignal, runWithTimeout } from '../waiting/deadline.js';
 import { Listeners } from '../waiting/listeners.js';
+import { withPatience } from '../waiting/loop-lag.js';
 import { TlsFastChannelTransport } from './channel-sockets.js';
 import { CircuitRelay } from './circuit-relay.js';
 import { DIAL_MS } from './first-route.js';
@@ -98,7 +99,7 @@ class Libp2pHost implements P2pHost {
   private readonly wrappedConnections = new WeakMap<Connection, P2pConnection>();
   private readonly handling = new Set<Promise<void>>();
   private readonly dials = new SharedDials((peer, addresses) =>
-    runWithTimeout(this.deps.clock, DIAL_MS, undefined, (limit) => this.dial(peer, addresses, limit)),
+    runWithTimeout(this.clock, DIAL_MS, undefined, (limit) => this.dial(peer, addresses, limit)),
   );
   private readonly peerListeners = new Listeners<{ peer: string; connected: boolean }>();
   private readonly deliveries = new Map<string, (from: string, bytes: Uint8Array) => void>();
@@ -120,11 +121,11 @@ class Libp2pHost implements P2pHost {
     private readonly options: Libp2pHostOptions,
   ) {
     this.peerId = deps.key.peerId;
-    this.clock = deps.clock;
+    this.clock = withPatience(deps.clock);
     this.windows = new YamuxReceiveWindowSizer(deps.clock);
     this.relay = deps.relay && new CircuitRelay(this, deps.relay);
     this.circuits = options.circuits && new Libp2pCircuits(node, this, { gate: deps.gate, ...options.circuits });
-    this.dialler = new Libp2pDialler({ node, connections, circuits: this.circuits, clock: deps.clock });
+    this.dialler = new Libp2pDialler({ node, connections, circuits: this.circuits, clock: this.clock });
     node.addEventListener('peer:connect', (event) => this.emitPeerEvent(event.detail.toString(), true));
     node.addEventListener('peer:disconnect', (event) => this.emitPeerEvent(event.detail.toString(), false));
     this.gossip?.addEventListener('message', (event) => {
@@ -212,6 +213,12 @@ class Libp2pHost implements P2pHost {
     const current = getRouteTo(this, peer);
     const better = addresses.filter((address) => current && isBetterRoute(getRouteKind(address), current));
     if (better.length > 0) await this.dialAndProbe(peer, better, signal);
+  }
+
+  async ping(peer: string, signal: AbortSignal): Promise<void> {
+    const connection = this.connections.best(peer);
+    if (connection === undefined) throw p2pHostErrors('not-connected', { peer });
+    await raceWithAbortSignal(this.connections.keepAlive.ping(connection), signal);
   }
 
   carriesCircuits(peer: string): boolean {

@@ -28,6 +28,7 @@ import { yamux } from '@libp2p/yamux';
 import { createLibp2p, type ServiceFactoryMap } from 'libp2p';
 import { type Clock, systemClock } from '../clock.js';
 import type { Logger } from '../logging/logger.js';
+import { runWithTimeout } from '../waiting/deadline.js';
 import { type CircuitRelayPolicy, DHT_PROTOCOL, type GossipValidationResult, type PeerConnectionGate } from './host.js';
 import { coalesceSocketWrites, type Libp2pTcpConnectionInternals } from './joined-writes.js';
 import { RECEIVE_WINDOW_BYTES_GUARANTEED, RECEIVE_WINDOW_BYTES_MIN } from './receive-windows.js';
@@ -63,11 +64,29 @@ export interface Libp2pHostOptions {
 const CONNECTIONS_PER_PEER = 2;
 const PEERS_MAX = 1000;
 
+/**
+ * libp2p's own limits on the steps of a handshake, which are a few seconds by default. A handshake that is given up
+ * must be repeated, which adds to the load that delayed it. Callers have shorter deadlines.
+ */
+const HANDSHAKE_MS = 60_000;
+/** Time for a machine to accept a TCP connection, which it does even while its process is busy. */
+const TCP_CONNECT_MS = 6000;
+const HOUR_MS = 3_600_000;
+/** The first search for neighbours in the DHT dials dozens of peers, so it keeps clear of a start. */
+const FIRST_DHT_SEARCH_MS = 600_000;
+
 const KiB = 1024;
 /** Window sizes for libp2p's internal streams. Application streams are sized by receive-windows.ts. */
 const YAMUX_STREAMS = {
   initialStreamWindowSize: RECEIVE_WINDOW_BYTES_MIN,
   maxStreamWindowSize: RECEIVE_WINDOW_BYTES_GUARANTEED,
+};
+const YAMUX = {
+  streamOptions: YAMUX_STREAMS,
+  // Only the first ping, which measures the round trip, is needed; see libp2p-keep-alive.ts.
+  keepAliveInterval: HOUR_MS,
+  // A quick peer opens many streams before a busy one has finished its side of the handshake.
+  maxEarlyStreams: 100,
 };
 export const GOSSIP_BYTES_MAX = 16 * KiB;
 /**
@@ -136,9 +155,9 @@ export function createLibp2pNode(
     privateKey: deps.key.privateKey,
     logger: silentComponents,
     addresses: { listen: [...options.listen], announce: [...options.announce] },
-    transports: [sort === undefined ? tcp() : sharedTcp(sort)],
+    transports: [withConnectLimit(sort === undefined ? tcp() : sharedTcp(sort))],
     connectionEncrypters: [noiseWithJoinedWrites],
-    streamMuxers: [yamux({ streamOptions: YAMUX_STREAMS })],
+    streamMuxers: [yamux(YAMUX)],
     connectionGater: {
       denyDialPeer: denied,
       denyDialMultiaddr: () => false,
@@ -152,15 +171,29 @@ export function createLibp2pNode(
       // a restart.
       inboundConnectionThreshold: 200,
       reconnectRetries: 0,
+      addressDialTimeout: HANDSHAKE_MS,
+      inboundUpgradeTimeout: HANDSHAKE_MS,
+      inboundStreamProtocolNegotiationTimeout: HANDSHAKE_MS,
     },
     // By default addresses expire after an hour, even for connected peers, which breaks DHT provider lookups. Peers
     // refresh their addresses when they connect, and the member list limits their number.
     peerStore: { maxAddressAge: Number.POSITIVE_INFINITY },
-    // Use long timeouts, so that a busy event loop does not drop healthy connections. Failure detection happens
-    // elsewhere.
-    connectionMonitor: { pingInterval: 15_000, pingTimeout: { minTimeout: 15_000 } },
+    connectionMonitor: { enabled: false },
     services: servicesFor(options),
   });
+}
+
+/** Gives up on a silent address long before the handshake's limit. Relies on the transport's non-public `_connect`. */
+function withConnectLimit(createTransport: ReturnType<typeof tcp>): ReturnType<typeof tcp> {
+  type Internals = { _connect(address: unknown, options: { signal: AbortSignal }): Promise<Socket> };
+  return (components) => {
+    const transport = createTransport(components);
+    const internals = transport as unknown as Internals;
+    const connect = internals._connect.bind(transport);
+    internals._connect = (address, options) =>
+      runWithTimeout(systemClock, TCP_CONNECT_MS, options.signal, (signal) => connect(address, { ...options, signal }));
+    return transport;
+  };
 }
 
 /**
@@ -186,24 +219,34 @@ function sharedTcp(sort: InboundSocketRouter): ReturnType<typeof tcp> {
 function servicesFor(options: Libp2pHostOptions): ServiceFactoryMap<Libp2pServices> {
   const services = {
     internals: ({ upgrader }: { upgrader: Upgrader }) => ({ upgrader }),
-    identify: identify(),
+    // Gossip and the DHT never use a connection on which this exchange has failed.
+    identify: identify({ timeout: HANDSHAKE_MS }),
     ping: ping({ maxInboundStreams: 16, maxOutboundStreams: 16 }),
     ...(options.gossip ? { gossip: gossipsub(gossipOptions()) } : {}),
-    ...(options.dht
-      ? {
-          dht: kadDHT({
-            protocol: DHT_PROTOCOL,
-            clientMode: false,
-            // Do not filter out loopback and private addresses, which members may use.
-            peerInfoMapper: passthroughMapper,
-            allowQueryWithZeroPeers: true,
-          }),
-        }
-      : {}),
+    ...(options.dht ? { dht: quietKadDht } : {}),
   };
   // The cast is needed because the types cannot express dependencies between optional services.
   return services as unknown as ServiceFactoryMap<Libp2pServices>;
 }
+
+/** A DHT with little upkeep. Connections to contacts keep its routing table filled, and each lookup asks 20 peers. */
+const quietKadDht: ReturnType<typeof kadDHT> = (components) => {
+  const dht = kadDHT({
+    protocol: DHT_PROTOCOL,
+    clientMode: false,
+    // Do not filter out loopback and private addresses, which members may use.
+    peerInfoMapper: passthroughMapper,
+    allowQueryWithZeroPeers: true,
+    initialQuerySelfInterval: FIRST_DHT_SEARCH_MS,
+    querySelfInterval: HOUR_MS,
+  })(components);
+  // kad-dht has no options for these two intervals.
+  type Timed = { refreshInterval: number };
+  const parts = dht as unknown as { routingTableRefresh: Timed; routingTable: { closestPeerTagger: Timed } };
+  parts.routingTableRefresh.refreshInterval = HOUR_MS;
+  parts.routingTable.closestPeerTagger.refreshInterval = HOUR_MS;
+  return dht;
+};
 
 function gossipOptions() {
   return {
@@ -214,6 +257,17 @@ function gossipOptions() {
     ignoreDuplicatePublishError: true,
     fallbackToFloodsub: false,
     floodPublish: true,
+    // The author sends a message to all its contacts, and members compare their state regularly. So a small mesh and
+    // few reminders suffice; with the defaults, one message costs each member about fifty packets.
+    D: 4,
+    Dlo: 3,
+    Dhi: 8,
+    Dscore: 3,
+    Dout: 1,
+    Dlazy: 2,
+    gossipFactor: 0,
+    mcacheGossip: 2,
+    idontwantMinDataSize: GOSSIP_BATCH_BYTES_MAX,
     doPX: false,
     maxInboundDataLength: GOSSIP_BATCH_BYTES_MAX,
     maxOutboundBufferSize: GOSSIP_BATCH_BYTES_MAX,

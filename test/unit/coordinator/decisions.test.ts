@@ -145,6 +145,16 @@ describe('presence', () => {
     expect(computePeerPresence(contact, NOW, { ...rules, loopLateMs: 2000 }).presence).toBe('alive');
   });
 
+  it('waits longer for a silent node while either of them has been lagging, but not after a refused redial', () => {
+    const silent = { open: true, lastHeardMs: NOW - 9000 };
+    expect(computePeerPresence(silent, NOW, rules).presence).toBe('dead');
+    expect(computePeerPresence({ ...silent, lagMs: 3000 }, NOW, rules).presence).toBe('alive');
+    expect(computePeerPresence(silent, NOW, { ...rules, lagMs: 3000 }).presence).toBe('alive');
+    expect(computePeerPresence({ ...silent, lagMs: 3000 }, NOW + 2000, rules).presence).toBe('dead');
+    const crashed = { open: false, lastHeardMs: NOW - 5000, closedAtMs: NOW - 5000, redialed: 'refused' } as const;
+    expect(computePeerPresence({ ...crashed, lagMs: 3000 }, NOW, rules).presence).toBe('dead');
+  });
+
   it('never improves while a node stays silent', () => {
     const order = ['alive', 'unroutable', 'dead'];
     fc.assert(

@@ -30,6 +30,7 @@ class Observer {
   now = 0;
   readonly detector = new FailureDetector({ self: 'a', random: () => 0 }, 0);
   silent = new Set<string>();
+  lagMs = 0;
   readonly done: FailureDetectorAction[] = [];
 
   constructor(peers = ['b', 'c', 'd', 'e']) {
@@ -44,7 +45,7 @@ class Observer {
   run(ms: number): void {
     for (const end = this.now + ms; this.now < end; ) {
       this.now += FAILURE_DETECTOR_TICK_MS;
-      const effects = this.detector.tick(this.now);
+      const effects = this.detector.tick(this.now, this.lagMs);
       this.done.push(...effects);
       for (const effect of effects) {
         if (effect.do === 'probe' && !this.silent.has(effect.peer)) this.detector.answered(effect.peer);
@@ -345,4 +346,33 @@ describe('a network of 12 or 100', () => {
       expect(sim.told.some(({ to }) => to === 'suspect')).toBe(true);
     },
   );
+});
+
+describe('in an overloaded network', () => {
+  const others = ['c', 'd', 'e', 'f', 'g', 'h'];
+  const makeOthersSlow = ({ detector }: Observer) => {
+    for (const peer of others) detector.announced(claim({ peer, refutation: 1, sequence: 2 }));
+  };
+
+  it.each<[string, Liveness, (observer: Observer) => void]>([
+    ['nobody is slow', 'suspect', () => {}],
+    ['this node has been lagging', 'alive', (observer) => Object.assign(observer, { lagMs: 3000 })],
+    ['several other members are slow', 'alive', makeOthersSlow],
+  ])('if %s, a member that is a few seconds late is %s', (_, liveness, prepare) => {
+    const observer = new Observer(['b', ...others]);
+    prepare(observer);
+    observer.silent.add('b');
+    observer.run(5000);
+    expect(observer.liveness()).toBe(liveness);
+    observer.run(40_000);
+    expect(observer.liveness()).toBe('dead');
+  });
+
+  it('a starved node adds no warning to those of several others', () => {
+    const isWarning = (observer: Observer) =>
+      [1, 2, 3, 4, 5].some((second) => actionTypes(observer.detector.tick(1000 * second)).includes('warn'));
+    const [alone, amongSlow] = [new Observer(others), new Observer(others)];
+    makeOthersSlow(amongSlow);
+    expect([isWarning(alone), isWarning(amongSlow)]).toEqual([true, false]);
+  });
 });

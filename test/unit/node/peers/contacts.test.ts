@@ -5,9 +5,11 @@ import {
   type LostPeerConnection,
   PeerConnectionManager,
 } from '../../../../node/peers/contacts.js';
+import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import type { P2pByteStream, P2pHost } from '../../../../protocol/runtime/p2p/host.js';
 import { raceWithAbortSignal } from '../../../../protocol/runtime/waiting/deadline.js';
+import { createDeferred } from '../../../../protocol/runtime/waiting/deferred.js';
 import { advanceClockUntil, constantRandom } from '../../../fixtures/node/network/drain/fixture.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
@@ -166,5 +168,80 @@ describe('a node among three hundred', () => {
     for (const peer of [...host.silent, dead]) host.turn(peer, false);
     await advanceClockUntil(clock, () => lost.length > 0);
     expect(lost).toEqual([{ peer: dead, isRefused: true }]);
+  });
+});
+
+describe('the pace of dials among twenty contacts', () => {
+  let contacts: PeerConnectionManager;
+  afterEach(() => contacts.stop());
+
+  async function start({ lagMs = 0, count = 20, registration = Promise.resolve() }) {
+    const host = new FakeHost();
+    const state = { lagMs, count };
+    const clock = Object.assign(new ManualClock(), { lagMs: () => state.lagMs });
+    const members = () =>
+      peers
+        .slice(0, state.count)
+        .map((peer) => ({ peer, domain: peer, isWell: true, addresses: ['/ip4/127.0.0.1/tcp/1'] }));
+    const rest = { random: constantRandom, log: silentLogger, domain: () => 'own', onChange: () => {} };
+    contacts = new PeerConnectionManager({ host, clock, members, ...rest });
+    contacts.holdDialsUntil(registration);
+    await contacts.start();
+    const pass = async (ms: number) => {
+      for (let passed = 0; passed <= ms; passed += 100) {
+        await yieldToEventLoop();
+        clock.advance(100);
+      }
+    };
+    return { host, state, pass };
+  }
+
+  it.each([
+    [20, 0],
+    [4, 4],
+  ])('with %i contacts, a starting node dials %i before it has registered', async (count, dialled) => {
+    const { ended, end } = createDeferred();
+    const { host, pass } = await start({ count, registration: ended });
+    await pass(3000);
+    expect(host.dialled).toHaveLength(dialled);
+    end();
+    await pass(1000);
+    expect(host.connected.size).toBe(count);
+  });
+
+  it('a lagging node dials a few at once, others when it needs them, and all once it has recovered', async () => {
+    const { host, state, pass } = await start({ lagMs: 5000 });
+    await pass(5000);
+    expect(host.connected.size).toBe(4);
+    expect(contacts.isConnecting).toBe(true);
+    const needed = peers[19] as string;
+    expect(contacts.canReach(needed)).toBe(true);
+    await contacts.reach(needed, new AbortController().signal);
+    expect(host.connected.has(needed)).toBe(true);
+    state.lagMs = 0;
+    await pass(3000);
+    expect(host.connected.size).toBe(20);
+    expect(contacts.isConnecting).toBe(false);
+  });
+
+  it('a postponed contact is unreachable once a dial has failed', async () => {
+    const { host, pass } = await start({ lagMs: 5000 });
+    await pass(1000);
+    const down = peers[19] as string;
+    host.down.add(down);
+    await expect(contacts.reach(down, new AbortController().signal)).rejects.toThrow('no way');
+    await pass(3000);
+    expect(contacts.canReach(down)).toBe(false);
+  });
+
+  it('a member that arrives gets time to dial first, and is dialled if it does not', async () => {
+    const { host, state, pass } = await start({});
+    await pass(1000);
+    state.count += 1;
+    contacts.choose();
+    await pass(1500);
+    expect(host.connected.size).toBe(20);
+    await pass(10_000);
+    expect(host.connected.size).toBe(21);
   });
 });

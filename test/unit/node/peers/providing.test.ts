@@ -19,7 +19,7 @@ function createFixture(sizes: Record<string, number>, homed: string[] = []) {
   let maxConcurrent = 0;
   let added: (ref: BlobRef) => void = () => {};
   let met: (event: { peer: string; connected: boolean }) => void = () => {};
-  const state = { failing: false };
+  const state = { failing: false, isConnecting: false };
   const providing = new DhtProviderPublisher(
     {
       host: {
@@ -50,7 +50,8 @@ function createFixture(sizes: Record<string, number>, homed: string[] = []) {
         },
       },
       homed: () => homed,
-      isLasting: (peer) => peer === 'x',
+      isLasting: (peer) => peer.startsWith('x'),
+      isConnecting: () => state.isConnecting,
       clock,
       log: silentLogger,
     },
@@ -72,6 +73,30 @@ describe('provider records', () => {
     await advanceClockUntil(clock, () => provided.length === 20);
     expect(provided).not.toContain('small');
     expect(maxConcurrent()).toBeLessThanOrEqual(4);
+    await providing.stop();
+  });
+
+  it('wait until the contacts are connected, and are not republished for one of many peers', async () => {
+    const { clock, provided, providing, meet, state } = createFixture({ large: 1000 });
+    const passMinute = async () => {
+      for (let second = 0; second < 60; second++) {
+        clock.advance(1000);
+        await new Promise((resolve) => setImmediate(resolve));
+      }
+    };
+    state.isConnecting = true;
+    await providing.start();
+    for (let peer = 0; peer < 20; peer++) meet(true, `x${peer}`);
+    await passMinute();
+    expect(provided).toHaveLength(0);
+    state.isConnecting = false;
+    await passMinute();
+    expect(provided).toHaveLength(1);
+    for (let peer = 0; peer < 10; peer++) {
+      meet(true, `x${peer}`);
+      await passMinute();
+    }
+    expect(provided).toHaveLength(3);
     await providing.stop();
   });
 

@@ -251,6 +251,32 @@ describe('registration', () => {
     expect(disconnected).toEqual([there]);
   });
 
+  it('waits longer for a silent coordinator that has said that it lags', async () => {
+    const { clock, coordinator, registration } = await createFixture();
+    coordinator.answer = () => Object.assign(coordinator.welcome(), { lagMs: 5000 });
+    await registration.start();
+    await advanceUntilSettled(clock, registration.whenRegistered(never()));
+    const since = clock.monotonic();
+    await advanceClockUntil(clock, () => !registration.registered, 250);
+    expect(clock.monotonic() - since).toBeGreaterThan(15_000);
+  });
+
+  it('gives a coordinator that left a hello unanswered more time on the next connection', async () => {
+    const network = new MemoryNetwork();
+    const host = { ...network.host(key.peerId), isConnected: () => false, connect: async () => {} };
+    const { clock, registration, coordinator } = await createFixture({ host });
+    const there = network.host(issuer.coordinator.peerId);
+    await serveChannel({ host: there, clock }, nodeRegistrationChannel, (line) => coordinator.converse(line));
+    coordinator.answer = () => undefined;
+    await registration.start();
+    await advanceClockUntil(clock, () => coordinator.lines.length === 2, 250);
+    const since = clock.monotonic();
+    await advanceClockUntil(clock, () => clock.monotonic() - since > 30_000, 250);
+    expect(coordinator.lines).toHaveLength(2);
+    await coordinator.line.send(coordinator.welcome());
+    await advanceUntilSettled(clock, registration.whenRegistered(never()));
+  });
+
   it('reopens the stream when the welcome handler fails', async () => {
     let failures = 2;
     const { clock, coordinator, registration } = await createFixture({
