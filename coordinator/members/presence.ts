@@ -84,7 +84,7 @@ export function computePeerPresence(
     const goneMs = nowMs - contact.closedAtMs;
     if (contact.redialed === 'refused')
       return lost(contact.closedAtMs, 'its connection closed and a redial was refused');
-    if (contact.redialed === undefined && goneMs > rules.redialMs + loopLateMs) {
+    if (contact.redialed === undefined && goneMs > rules.redialMs + patienceMs + loopLateMs) {
       return lost(contact.closedAtMs, 'its connection closed and a redial was not answered');
     }
   }

@@ -455,7 +455,8 @@ export class MemberNodeRegistry {
       ...this.options,
       startedAtMs,
       loopLateMs: this.loopLateMs,
-      lagMs: getLagMs(this.deps.clock),
+      // A later lag of the coordinator, perhaps from the failover itself, must not revive a lost node.
+      lagMs: entry.presence === 'alive' ? getLagMs(this.deps.clock) : 0,
     });
     if (result.presence !== entry.presence) {
       const { peerId, name } = entry.record;

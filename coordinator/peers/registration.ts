@@ -24,7 +24,7 @@ import { packageVersion } from '../../protocol/runtime/package.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import { withPatience } from '../../protocol/runtime/waiting/loop-lag.js';
+import { getLagMs, getPatienceMs, withPatience } from '../../protocol/runtime/waiting/loop-lag.js';
 import type { NextPass } from '../../protocol/runtime/waiting/supervised-loop.js';
 import { issueMemberCredential, MEMBER_CREDENTIAL_GRACE_MS } from '../../protocol/trust/credential.js';
 import type { Signer } from '../../protocol/trust/identity.js';
@@ -277,7 +277,7 @@ export class NodeRegistrationServer {
   }
 
   private fetchList(peer: string): Promise<boolean> {
-    return runWithTimeout(this.deps.clock, MEMBERS_MS, this.background.signal, (limit) =>
+    return runWithTimeout(withPatience(this.deps.clock), MEMBERS_MS, this.background.signal, (limit) =>
       tryFetchMemberList(this.deps, peer, limit),
     );
   }
@@ -445,8 +445,9 @@ export class NodeRegistrationServer {
     const { host, registry, clock } = this.deps;
     this.background.run('redialling', async (signal) => {
       const addresses = registry.get(peer)?.record.addresses ?? [];
+      const limitMs = this.options.redialMs + getPatienceMs(registry.get(peer)?.load?.lagMs, getLagMs(clock));
       try {
-        await runWithTimeout(clock, this.options.redialMs, signal, (limit) => host.connect(peer, addresses, limit));
+        await runWithTimeout(clock, limitMs, signal, (limit) => host.connect(peer, addresses, limit));
         registry.redialed(peer, 'answered');
       } catch (error) {
         if (signal.aborted) return;

@@ -68,7 +68,7 @@ interface ConnectionState {
   isLost: boolean;
   /** Until when a member that has arrived is expected to dial this node. */
   yieldUntil: number;
-  /** Whether the contact's first dial was postponed. Until then, it is dialled on demand like any other member. */
+  /** Whether the contact's due dial was postponed. Meanwhile, it is dialled on demand like any other member. */
   isPostponed: boolean;
   /** Whether the last connection began at a relay. Its end then says nothing about the peer's process. */
   wasRelayed?: boolean;
@@ -101,6 +101,7 @@ export class PeerConnectionManager implements LifecycleService {
   private members = new Map<string, DialableMemberNode>();
   private chosen: ReadonlySet<string> = new Set();
   private isRegistering = false;
+  private isCoordinatorLost = false;
   private lastDialAt = Number.NEGATIVE_INFINITY;
 
   constructor(private readonly deps: PeerConnectionManagerDeps) {
@@ -144,6 +145,12 @@ export class PeerConnectionManager implements LifecycleService {
     });
   }
 
+  /** Without the coordinator, members find accounts by asking their contacts, so no dial may wait. */
+  noteCoordinator(isReachable: boolean): void {
+    this.isCoordinatorLost = !isReachable;
+    this.wakeup.wake();
+  }
+
   /**
    * Chooses again which members to stay connected to, after a member change. Clears the backoff of `moved` peers and of
    * those that returned or changed address.
@@ -179,10 +186,13 @@ export class PeerConnectionManager implements LifecycleService {
     return false;
   }
 
-  /** Whether the first dials to some contacts are still postponed. */
+  /** Whether the dials to some running contacts are still postponed. */
   get isConnecting(): boolean {
-    for (const peer of this.chosen) if (this.connections.get(peer)?.isPostponed) return true;
-    return false;
+    return [...this.chosen].some((peer) => this.isPostponed(peer));
+  }
+
+  isPostponed(peer: string): boolean {
+    return this.chosen.has(peer) && this.connections.get(peer)?.isPostponed === true;
   }
 
   /** Whether the peer is disconnected and several consecutive dials have failed. */
@@ -203,9 +213,8 @@ export class PeerConnectionManager implements LifecycleService {
     if (this.deps.host.isConnected(peer)) return true;
     const member = this.members.get(peer);
     if (member === undefined || !member.isWell || member.addresses.length === 0) return false;
-    const line = this.connections.get(peer);
-    if (this.chosen.has(peer)) return line?.isPostponed === true;
-    return (line?.nextDialAt ?? 0) <= this.deps.clock.monotonic();
+    if (this.chosen.has(peer)) return this.isPostponed(peer);
+    return (this.connections.get(peer)?.nextDialAt ?? 0) <= this.deps.clock.monotonic();
   }
 
   /**
@@ -310,9 +319,8 @@ export class PeerConnectionManager implements LifecycleService {
       }
       // The lag decays, and the wait with it.
       next = Math.min(next, waitMs, PACE_CHECK_MS);
-      const isPostponed = line.nextDialAt === 0 && member.isWell && !this.isRegistering;
-      hasPostponed ||= isPostponed && !line.isPostponed;
-      line.isPostponed = isPostponed;
+      hasPostponed ||= member.isWell && !line.isPostponed;
+      line.isPostponed = member.isWell;
     }
     if (hasPostponed) this.deps.onChange();
     return Number.isFinite(next) ? Math.max(10, next) : 'idle';
@@ -325,6 +333,7 @@ export class PeerConnectionManager implements LifecycleService {
       engaged: connected + this.dials.size,
       isWell,
       isRegistering: this.isRegistering,
+      isCoordinatorLost: this.isCoordinatorLost,
       lagMs: getLagMs(this.deps.clock),
       sinceLastDialMs: now - this.lastDialAt,
       yieldMs: line.yieldUntil - now,

@@ -32,7 +32,7 @@ import type { GossipValidationResult, P2pHost } from '../../protocol/runtime/p2p
 import type { Random } from '../../protocol/runtime/random.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import { getLagMs } from '../../protocol/runtime/waiting/loop-lag.js';
+import { getLagMs, withPatience } from '../../protocol/runtime/waiting/loop-lag.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { callPeer, defineRpcHandler, type RpcHandler } from '../../protocol/wire/rpc.js';
@@ -318,7 +318,7 @@ export class FailureDetectionService implements LifecycleService {
           syncNodeAnnouncementsCall,
           request,
           signal,
-          clock,
+          withPatience(clock),
         );
         for (const token of announcements) this.learn(token, false);
         for (const one of accusations) this.applyEffects(this.detector.accused(peer, one));

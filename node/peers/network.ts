@@ -386,6 +386,7 @@ export class NodePeerNetwork implements LifecycleService {
         onWelcome: (welcome) => this.onWelcome(welcome),
         onAway: () => {
           this.startGate.stopWaiting();
+          this.peers.contacts.noteCoordinator(false);
           this.coordinators.search();
           deps.onAway();
         },
@@ -423,6 +424,7 @@ export class NodePeerNetwork implements LifecycleService {
       { heartbeatMs: options.heartbeatMs },
     );
     this.registration.onChange(() => takeover.noteChange());
+    this.registration.onChange((isRegistered) => this.peers.contacts.noteCoordinator(isRegistered));
   }
 
   async start(): Promise<void> {
@@ -571,6 +573,7 @@ export class NodePeerNetwork implements LifecycleService {
 
   private async onWelcome(welcome: RegistrationWelcome): Promise<void> {
     this.startGate.admit();
+    this.peers.contacts.noteCoordinator(true);
     const seat = welcome.roster === undefined ? undefined : getActiveCoordinatorEntry(this.coordinators.roster);
     const next: JoinedNetworkRecord = {
       ...this.record,

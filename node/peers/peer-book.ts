@@ -300,6 +300,7 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
       serving: status?.state === 'serving',
       connected: host.isConnected(peer),
       reachable: this.contacts.canReach(peer),
+      ...(this.contacts.isPostponed(peer) && { isPostponed: true }),
       boot: status?.boot,
       ...(this.hasHeardCoordinator && { isUnregistered }),
       ...(lostAt !== undefined && { lostAt }),

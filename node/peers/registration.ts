@@ -297,9 +297,8 @@ export class NodeRegistrationClient implements LifecycleService {
     const onAbort = () => channel?.abort(new Error('stopping'));
     signal.addEventListener('abort', onAbort, { once: true });
     try {
-      const isNewConnection = !host.isConnected(coordinator);
       await this.connect(limit.signal);
-      if (isNewConnection && this.wasLate) {
+      if (this.wasLate) {
         limit.cancel();
         limit = startDeadline(clock, BUSY_COORDINATOR_MS, signal);
       }

@@ -15,6 +15,7 @@ import type { Logger } from '../runtime/logging/logger.js';
 import type { P2pByteStream, P2pConnection, P2pHost } from '../runtime/p2p/host.js';
 import { formatSchemaProblem, validateWithSchema } from '../runtime/text/schema-messages.js';
 import { raceWithAbortSignal, startDeadline } from '../runtime/waiting/deadline.js';
+import { withPatience } from '../runtime/waiting/loop-lag.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
 import { markTaskForEventLoopMonitor } from '../runtime/work-marks.js';
 import { abortStreamOnSignal, FrameReader, writeFrame } from './bulk.js';
@@ -119,7 +120,7 @@ export async function serveCalls(
         ended.aborted
           ? wireErrors('closed', { protocol, peer })
           : wireErrors('timeout', { protocol, method, ms: limits.deadlineMs });
-      const limit = startDeadline(deps.clock, limits.deadlineMs, ended);
+      const limit = startDeadline(withPatience(deps.clock), limits.deadlineMs, ended);
       let result: unknown;
       try {
         result = await raceWithAbortSignal(

@@ -7,7 +7,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
-import type { ReplicaHolderList } from '../replication/holders.js';
+import { isHolderInContact, type ReplicaHolderList } from '../replication/holders.js';
 import { rankLikelyHolders } from '../replication/placement.js';
 
 /** Transfers account log entries between nodes. Implemented by the libp2p adapter. */
@@ -61,7 +61,7 @@ export class AccountLogFromHoldersFetcher {
     const { clock, courier, log, background } = this.deps;
     const allHolders = this.deps.holders.list();
     const likely = from === undefined ? [] : rankLikelyHolders(from, allHolders, LIKELY_MAX);
-    const holders = [...allHolders.filter(({ connected }) => connected), ...likely];
+    const holders = [...allHolders.filter(isHolderInContact), ...likely];
     const repositories = new Set(holders.filter(({ kind }) => kind === 'repository').map(({ peer }) => peer));
     const peers = new Set(holders.map(({ peer }) => peer));
     if (from !== undefined) peers.add(from);

@@ -26,6 +26,8 @@ export interface ReplicaHolder {
   connected: boolean;
   /** Whether the holder is connected or can be dialled. Defaults to `connected`. */
   reachable?: boolean;
+  /** Set for a contact that would be connected if this node were not pacing its dials. */
+  isPostponed?: true;
   /** The holder's boot number, which increases with each start. */
   boot?: number | undefined;
   /** Whether the coordinator has not admitted this start, which may then be a clone's. Undefined if that is unknown. */
@@ -47,14 +49,20 @@ export function isHolderReachable({ connected, reachable }: Pick<ReplicaHolder, 
   return reachable ?? connected;
 }
 
+export function isHolderInContact({ connected, isPostponed }: ReplicaHolder): boolean {
+  return connected || isPostponed === true;
+}
+
 const CONTACTS_ASKED_MAX = 64;
 
 /**
- * Returns the connected nodes, which are queried while the coordinator is down. In a network of up to 51 nodes, these
- * are all members.
+ * Returns the connected nodes and the postponed contacts, which are queried while the coordinator is down. In a network
+ * of up to 51 nodes, these are all members.
  */
 export function listConnectedNodeIds(holders: readonly ReplicaHolder[]): string[] {
-  const contacts = holders.filter((holder) => holder.kind === 'node' && holder.connected && isHolderReachable(holder));
+  const contacts = holders.filter(
+    (holder) => holder.kind === 'node' && isHolderInContact(holder) && isHolderReachable(holder),
+  );
   return contacts.slice(0, CONTACTS_ASKED_MAX).map(({ peer }) => peer);
 }
 

@@ -18,20 +18,22 @@ const LOOPBACK_LATER_MS = 200;
 const GREETING = Buffer.from('\u0013/multistream/1.0.0\n');
 
 /**
- * Returns the first address that responds to a libp2p greeting.
+ * Returns the first address that responds to a libp2p greeting. `onAccept` is called if another machine accepts a
+ * connection, which it does before a busy process can respond.
  * @throws An `AggregateError` of all failures, or the signal's reason
  */
 export async function findFirstResponsiveAddress<Address extends TcpAddress>(
   addresses: readonly Address[],
   clock: Pick<Clock, 'after'>,
   signal: AbortSignal,
+  onAccept = () => {},
 ): Promise<Address> {
   signal.throwIfAborted();
   const over = new AbortController();
   const ended = AbortSignal.any([signal, over.signal]);
   const others = addresses.filter((address) => !isLoopback(address));
   const loopback = addresses.filter(isLoopback);
-  const greeted = others.map((address) => greet(address, ended));
+  const greeted = others.map((address) => greet(address, ended, onAccept));
   // Try loopback after the delay, or as soon as all other attempts have finished.
   const later = new Promise<void>((resolve) => {
     const cancel = clock.after(LOOPBACK_LATER_MS, resolve);
@@ -51,7 +53,11 @@ export async function findFirstResponsiveAddress<Address extends TcpAddress>(
   }
 }
 
-function greet<Address extends TcpAddress>(address: Address, ended: AbortSignal): Promise<Address> {
+function greet<Address extends TcpAddress>(
+  address: Address,
+  ended: AbortSignal,
+  onAccept = () => {},
+): Promise<Address> {
   return new Promise((resolve, reject) => {
     if (ended.aborted) return reject(ended.reason);
     const socket: Socket = connect({ host: address.host, port: address.port });
@@ -62,6 +68,7 @@ function greet<Address extends TcpAddress>(address: Address, ended: AbortSignal)
     };
     const onAbort = () => end(() => reject(ended.reason));
     ended.addEventListener('abort', onAbort, { once: true });
+    socket.once('connect', onAccept);
     socket.write(GREETING);
     // The 20-byte greeting arrives in one piece, and its first byte distinguishes it from other protocols.
     socket.once('data', (bytes: Buffer) => {

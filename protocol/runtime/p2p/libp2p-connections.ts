@@ -4,7 +4,7 @@ import { peerIdFromString } from '@libp2p/peer-id';
 import type { Cancel, Clock } from '../clock.js';
 import { CIRCUIT_HOP, CIRCUIT_STOP } from './circuit-messages.js';
 import { Libp2pKeepAlive } from './libp2p-keep-alive.js';
-import { type Libp2pServices, resumeGossip } from './libp2p-node.js';
+import { type Libp2pServices, lacksGossipStream, resumeGossip } from './libp2p-node.js';
 import { getRouteKind, isBetterRoute, type PeerRouteKind } from './routes.js';
 
 /** Size of the cache of parsed PeerIds, which exceeds the maximum number of members. */
@@ -13,6 +13,8 @@ const PEER_IDS_MAX = 20_000;
 const RETIRE_AFTER_MS = 10_000;
 /** Time for gossipsub to notice that its streams have closed. */
 const RESUME_GOSSIP_AFTER_MS = 1000;
+/** Longer than the steps of a handshake may take. */
+const CHECK_GOSSIP_AFTER_MS = 75_000;
 /** The protocols that libp2p runs by itself on every connection. */
 const HOUSEKEEPING = /^\/(ipfs|meshsub|galaxy\/kad)\//;
 
@@ -29,6 +31,7 @@ export class Libp2pConnections {
     this.keepAlive = new Libp2pKeepAlive({ clock, isIdle: (one) => this.routeOf(one) === 'tcp' && isUnused(one) });
     node.addEventListener('connection:open', ({ detail: opened }) => {
       this.keepAlive.watch(opened);
+      this.ensureGossip(opened);
       for (const older of node.getConnections(opened.remotePeer))
         if (isBetterRoute(this.routeOf(opened), this.routeOf(older))) this.retire(older, opened);
     });
@@ -82,6 +85,16 @@ export class Libp2pConnections {
     return this.all(peer).some(({ streams }) =>
       streams.some(({ protocol }) => protocol === CIRCUIT_HOP.protocol || protocol === CIRCUIT_STOP.protocol),
     );
+  }
+
+  private ensureGossip(connection: Connection): void {
+    const { gossip } = this.node.services;
+    if (gossip === undefined) return;
+    this.later(CHECK_GOSSIP_AFTER_MS, () => {
+      if (!isUsable(connection) || !lacksGossipStream(gossip, connection.remotePeer.toString())) return;
+      resumeGossip(gossip, connection);
+      this.ensureGossip(connection);
+    });
   }
 
   /** Closes a connection once its streams have finished, unless its replacement has closed by then. */

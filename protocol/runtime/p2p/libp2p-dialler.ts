@@ -112,7 +112,7 @@ export class Libp2pDialler {
       while (left.size > 1) {
         const addresses = [...left.values()].flatMap((target) => toTcpAddress(target) ?? []);
         if (addresses.length < left.size) break;
-        const { target } = await findFirstResponsiveAddress(addresses, this.deps.clock, signal);
+        const { target } = await findFirstResponsiveAddress(addresses, this.deps.clock, signal, onAnswer);
         try {
           return await dial(target);
         } catch (cause) {

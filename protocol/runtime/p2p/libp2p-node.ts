@@ -317,6 +317,12 @@ export function resumeGossip(gossip: GossipSub, connection: Connection): void {
   (gossip as unknown as Internals).onPeerConnected(connection.remotePeer, connection);
 }
 
+/** Whether the peer takes part in gossip, but this node failed to open its stream to it. Gossipsub does not retry. */
+export function lacksGossipStream(gossip: GossipSub, peer: string): boolean {
+  const { peers, streamsOutbound } = gossip as unknown as Record<'peers' | 'streamsOutbound', Map<string, unknown>>;
+  return peers.has(peer) && !streamsOutbound.has(peer);
+}
+
 /** Returns the number of peers in the DHT routing table, which kad-dht's public type omits. */
 export function routingTableSize(dht: KadDHT): number {
   return (dht as unknown as { routingTable: { size: number } }).routingTable.size;

@@ -151,6 +151,8 @@ describe('presence', () => {
     expect(computePeerPresence({ ...silent, lagMs: 3000 }, NOW, rules).presence).toBe('alive');
     expect(computePeerPresence(silent, NOW, { ...rules, lagMs: 3000 }).presence).toBe('alive');
     expect(computePeerPresence({ ...silent, lagMs: 3000 }, NOW + 2000, rules).presence).toBe('dead');
+    const closed = { open: false, lastHeardMs: NOW - 5000, closedAtMs: NOW - 5000 };
+    expect(computePeerPresence({ ...closed, lagMs: 3000 }, NOW, rules).presence).toBe('alive');
     const crashed = { open: false, lastHeardMs: NOW - 5000, closedAtMs: NOW - 5000, redialed: 'refused' } as const;
     expect(computePeerPresence({ ...crashed, lagMs: 3000 }, NOW, rules).presence).toBe('dead');
   });

@@ -224,14 +224,24 @@ describe('the pace of dials among twenty contacts', () => {
     expect(contacts.isConnecting).toBe(false);
   });
 
-  it('a postponed contact is unreachable once a dial has failed', async () => {
+  it('no dial waits once the coordinator is lost', async () => {
+    const { host, pass } = await start({ lagMs: 5000 });
+    await pass(1000);
+    expect(contacts.isPostponed(peers[19] as string)).toBe(true);
+    contacts.noteCoordinator(false);
+    await pass(1000);
+    expect(host.connected.size).toBe(20);
+  });
+
+  it('a postponed contact is unreachable during the backoff after a failed dial', async () => {
     const { host, pass } = await start({ lagMs: 5000 });
     await pass(1000);
     const down = peers[19] as string;
     host.down.add(down);
     await expect(contacts.reach(down, new AbortController().signal)).rejects.toThrow('no way');
-    await pass(3000);
     expect(contacts.canReach(down)).toBe(false);
+    await pass(3000);
+    expect(contacts.canReach(down)).toBe(true);
   });
 
   it('a member that arrives gets time to dial first, and is dialled if it does not', async () => {
