@@ -101,7 +101,6 @@ export class PeerConnectionManager implements LifecycleService {
   private members = new Map<string, DialableMemberNode>();
   private chosen: ReadonlySet<string> = new Set();
   private isRegistering = false;
-  private isCoordinatorLost = false;
   private lastDialAt = Number.NEGATIVE_INFINITY;
 
   constructor(private readonly deps: PeerConnectionManagerDeps) {
@@ -145,12 +144,6 @@ export class PeerConnectionManager implements LifecycleService {
     });
   }
 
-  /** Without the coordinator, members find accounts by asking their contacts, so no dial may wait. */
-  noteCoordinator(isReachable: boolean): void {
-    this.isCoordinatorLost = !isReachable;
-    this.wakeup.wake();
-  }
-
   /**
    * Chooses again which members to stay connected to, after a member change. Clears the backoff of `moved` peers and of
    * those that returned or changed address.
@@ -186,7 +179,7 @@ export class PeerConnectionManager implements LifecycleService {
     return false;
   }
 
-  /** Whether the dials to some running contacts are still postponed. */
+  /** Whether the dials to some contacts are still postponed. */
   get isConnecting(): boolean {
     return [...this.chosen].some((peer) => this.isPostponed(peer));
   }
@@ -319,8 +312,9 @@ export class PeerConnectionManager implements LifecycleService {
       }
       // The lag decays, and the wait with it.
       next = Math.min(next, waitMs, PACE_CHECK_MS);
-      hasPostponed ||= member.isWell && !line.isPostponed;
-      line.isPostponed = member.isWell;
+      const isPostponed = member.isWell || line.nextDialAt === 0;
+      hasPostponed ||= isPostponed && !line.isPostponed;
+      line.isPostponed = isPostponed;
     }
     if (hasPostponed) this.deps.onChange();
     return Number.isFinite(next) ? Math.max(10, next) : 'idle';
@@ -333,7 +327,6 @@ export class PeerConnectionManager implements LifecycleService {
       engaged: connected + this.dials.size,
       isWell,
       isRegistering: this.isRegistering,
-      isCoordinatorLost: this.isCoordinatorLost,
       lagMs: getLagMs(this.deps.clock),
       sinceLastDialMs: now - this.lastDialAt,
       yieldMs: line.yieldUntil - now,

@@ -17,7 +17,6 @@ export interface DialPaceInput {
   isWell: boolean;
   /** Whether this node has just started, and has no response from the coordinator yet. */
   isRegistering: boolean;
-  isCoordinatorLost: boolean;
   lagMs: number;
   sinceLastDialMs: number;
   /** The rest of the time in which the contact is expected to dial this node. */
@@ -26,7 +25,7 @@ export interface DialPaceInput {
 
 /** Returns how long a due dial should wait: 0 for none, and infinity until the registration has ended. */
 export function getDialWaitMs(input: DialPaceInput): number {
-  if (input.contacts <= URGENT_CONTACTS || input.isCoordinatorLost) return 0;
+  if (input.contacts <= URGENT_CONTACTS) return 0;
   if (input.isRegistering) return Number.POSITIVE_INFINITY;
   if (input.isWell && input.engaged < URGENT_CONTACTS) return 0;
   return Math.max(0, input.yieldMs, getPatienceMs(input.lagMs) - input.sinceLastDialMs);

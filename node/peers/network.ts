@@ -35,7 +35,7 @@ import type { Random } from '../../protocol/runtime/random.js';
 import type { DataFolderStartHistory } from '../../protocol/runtime/store/lineage.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import { withLagMeter } from '../../protocol/runtime/waiting/loop-lag.js';
+import { sampleLagDuring, withLagMeter } from '../../protocol/runtime/waiting/loop-lag.js';
 import { getActiveCoordinatorEntry, getStandbyCoordinatorEntry } from '../../protocol/trust/coordinator-list.js';
 import { createMembersOnlyGate, disconnectUnadmittedPeers } from '../../protocol/trust/gater.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
@@ -191,9 +191,11 @@ export class NodePeerNetwork implements LifecycleService {
       ? { admits: membersOnly.admits, bytesPerSecond: () => options.relayBytesPerSecond ?? null }
       : undefined;
     const circuits = { lastResort: record.coordinator };
-    const host = await deps.createHost(
-      { key, gate: faults.around(connecting), relay, log, clock },
-      { listen, announce, fastLane, circuits, gossip: true, dht: true, peersMax: TRACKED_PEERS_MAX },
+    const host = await sampleLagDuring(clock, () =>
+      deps.createHost(
+        { key, gate: faults.around(connecting), relay, log, clock },
+        { listen, announce, fastLane, circuits, gossip: true, dht: true, peersMax: TRACKED_PEERS_MAX },
+      ),
     );
     const network: NodePeerNetwork = new NodePeerNetwork(deps, options, members, admitting, host, faults);
     return network;
@@ -386,7 +388,6 @@ export class NodePeerNetwork implements LifecycleService {
         onWelcome: (welcome) => this.onWelcome(welcome),
         onAway: () => {
           this.startGate.stopWaiting();
-          this.peers.contacts.noteCoordinator(false);
           this.coordinators.search();
           deps.onAway();
         },
@@ -424,7 +425,6 @@ export class NodePeerNetwork implements LifecycleService {
       { heartbeatMs: options.heartbeatMs },
     );
     this.registration.onChange(() => takeover.noteChange());
-    this.registration.onChange((isRegistered) => this.peers.contacts.noteCoordinator(isRegistered));
   }
 
   async start(): Promise<void> {
@@ -443,7 +443,7 @@ export class NodePeerNetwork implements LifecycleService {
     this.lifecycle.add('heartbeats', this.heartbeats);
     this.lifecycle.add('start gate', this.startGate);
     this.lifecycle.add('registration', this.registration);
-    await this.lifecycle.start();
+    await sampleLagDuring(this.deps.clock, () => this.lifecycle.start());
   }
 
   stop(): Promise<void> {
@@ -573,7 +573,6 @@ export class NodePeerNetwork implements LifecycleService {
 
   private async onWelcome(welcome: RegistrationWelcome): Promise<void> {
     this.startGate.admit();
-    this.peers.contacts.noteCoordinator(true);
     const seat = welcome.roster === undefined ? undefined : getActiveCoordinatorEntry(this.coordinators.roster);
     const next: JoinedNetworkRecord = {
       ...this.record,

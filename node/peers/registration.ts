@@ -289,7 +289,9 @@ export class NodeRegistrationClient implements LifecycleService {
 
   private async runSession(signal: AbortSignal, onRegistered: () => void): Promise<void> {
     const { host, coordinator, members, clock } = this.deps;
-    let limit = startDeadline(withPatience(clock), LIBP2P_PROTOCOL_LIMITS.register.deadlineMs, signal);
+    const { deadlineMs } = LIBP2P_PROTOCOL_LIMITS.register;
+    let limit = startDeadline(withPatience(clock), deadlineMs, signal);
+    let isConnected = false;
     this.isWelcome = false;
     let channel: Channel | undefined;
     let welcomed: Promise<void> | undefined;
@@ -298,10 +300,9 @@ export class NodeRegistrationClient implements LifecycleService {
     signal.addEventListener('abort', onAbort, { once: true });
     try {
       await this.connect(limit.signal);
-      if (this.wasLate) {
-        limit.cancel();
-        limit = startDeadline(clock, BUSY_COORDINATOR_MS, signal);
-      }
+      isConnected = true;
+      limit.cancel();
+      limit = startDeadline(withPatience(clock), this.wasLate ? BUSY_COORDINATOR_MS : deadlineMs, signal);
       let oldest: string | undefined;
       const greet = async (requestedStart?: string): Promise<[Channel, CoordinatorToNodeMessage | undefined]> => {
         const opened = await openChannel(host, coordinator, nodeRegistrationChannel, limit.signal, clock);
@@ -347,8 +348,10 @@ export class NodeRegistrationClient implements LifecycleService {
       }
       throw nodeRegistrationClientErrors('lost', { reason: 'the coordinator closed it' });
     } catch (error) {
-      if (limit.signal.aborted && channel !== undefined) this.wasLate = true;
-      if ((limit.signal.aborted && !signal.aborted) || isDomainError(error, 'standby/superseded')) this.disconnect();
+      // A dial that outlasts this attempt is left to finish, for the next one.
+      const isLate = isConnected && limit.signal.aborted && !signal.aborted;
+      this.wasLate ||= isLate;
+      if (isLate || isDomainError(error, 'standby/superseded')) this.disconnect();
       throw error;
     } finally {
       limit.cancel();

@@ -45,6 +45,8 @@ const REMEMBERED_MAX = 9;
 const SLOW_STEP = 0.5;
 /** The time that each slow member adds to every probe's timeout, apart from the first few. */
 const OVERLOAD = { exempt: 2, stepMs: 1500, mostMs: 15_000 };
+/** A node with more lag accuses nobody of silence, because the fault is probably its own. */
+const JUDGING_LAG_MS_MAX = 4000;
 /** From this many slow members on, peers are patient enough, and further warnings would only add load. */
 const WARNED_ENOUGH = 5;
 /** Number of consecutive late ticks that indicates a CPU-starved process rather than a single pause. */
@@ -217,7 +219,7 @@ export class FailureDetector {
   lost(peer: string, cause: PeerFailureAccusation['cause']): FailureDetectorAction[] {
     const member = this.members.get(peer);
     if (member === undefined || !this.contacts.has(peer) || this.connections.has(peer)) return [];
-    if (cause === 'silent' && this.isCutOff) this.unaccused.set(peer, RECONNECT_MS);
+    if (cause === 'silent' && !this.canJudgeSilence) this.unaccused.set(peer, RECONNECT_MS);
     return this.accuse(member, cause);
   }
 
@@ -271,7 +273,7 @@ export class FailureDetector {
       contact.askedAt = undefined;
       if (member !== undefined) effects.push(...this.accuse(member, 'silent'));
     }
-    if (!this.isCutOff) effects.push(...this.accuseStillLost());
+    if (this.canJudgeSilence) effects.push(...this.accuseStillLost());
     for (const peer of this.suspects) effects.push(...this.checkSuspect(this.members.get(peer) as Member));
     return effects;
   }
@@ -307,6 +309,10 @@ export class FailureDetector {
     let count = 0;
     for (const { slowUntil } of this.members.values()) if (slowUntil > this.localMs) count += 1;
     return count;
+  }
+
+  private get canJudgeSilence(): boolean {
+    return !this.isCutOff && this.lagMs < JUDGING_LAG_MS_MAX;
   }
 
   /** Whether no contact has responded recently, which suggests that this node is the isolated one. */
@@ -362,7 +368,7 @@ export class FailureDetector {
 
   private accuse(member: Member, cause: PeerFailureAccusation['cause']): FailureDetectorAction[] {
     if (member.liveness === 'left' || member.liveness === 'dead') return [];
-    if (cause === 'silent' && this.isCutOff) return [];
+    if (cause === 'silent' && !this.canJudgeSilence) return [];
     const { self } = this.options;
     const accusers = member.suspicion?.accusers;
     const isNews = accusers === undefined || (!accusers.has(self) && accusers.size < this.enough());

@@ -25,6 +25,8 @@ export interface AccountLocationSearchResult {
   words: readonly AccountLocationReport[];
   /** Whether any member can reach the coordinator, which means that only this node is cut off from it. */
   isCoordinatorHeard: boolean;
+  /** Set if this node has yet to connect to some of its contacts, which may know more. */
+  isPartial?: true;
 }
 
 export type OutageServingNodeDecision =

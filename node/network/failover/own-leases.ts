@@ -82,16 +82,18 @@ export class SupersededOwnLeaseDetector {
     if (!this.wasConfirmed) await waitAtMost(clock, WAIT_MS, check.ended);
   }
 
-  /** Releases the account if a member knows a newer lease. Returns false if no other member knows the account. */
+  /** Releases the account if a member knows a newer lease. Returns false if the members' answers prove nothing. */
   private async compare(account: string): Promise<boolean> {
     const { self, leases, search } = this.deps;
-    const others = (await search(account)).words.filter(({ peer }) => peer !== self);
+    const { words, isPartial } = await search(account);
+    const others = words.filter(({ peer }) => peer !== self);
     const last = maxByEpoch(others.map(({ lease }) => lease));
     const held = leases.current(account);
     if (last && held && last.epoch > held.epoch && last.home !== self)
       await this.releaseAccount(account, last.epoch, last.home);
-    if (last !== undefined && this.isInDoubt(account)) this.trusted.add(account);
-    return last !== undefined;
+    if (last === undefined || isPartial) return false;
+    if (this.isInDoubt(account)) this.trusted.add(account);
+    return true;
   }
 
   /**

@@ -82,7 +82,8 @@ export async function searchMembersForAccount(
       if (home === undefined || (await queryAll(withLikelyPartners(home))).length === 0) break;
     }
   }
-  return { words: accountReports(), isCoordinatorHeard };
+  const isPartial = deps.holders.list().some(({ isPostponed }) => isPostponed);
+  return { words: accountReports(), isCoordinatorHeard, ...(isPartial && { isPartial }) };
 }
 
 /**

@@ -203,8 +203,9 @@ class Libp2pHost implements P2pHost {
       // The probe's answer can still be read after the peer has closed the connection.
       if (!this.isConnected(peer)) throw new Error('the peer closed the connection');
     } catch (cause) {
-      connection.abort(new Error('not admitted'));
+      // A peer that is only slow keeps its connection, which took a handshake.
       if (signal.aborted) throw this.unreachable(peer, cause, signal);
+      connection.abort(new Error('not admitted'));
       throw p2pHostErrors('refused', { peer }, { cause });
     }
   }

@@ -6,6 +6,7 @@ import type { Cancel, Clock } from '../clock.js';
 
 /** A timer that is late by no more than this counts as punctual. */
 const TOLERANCE_MS = 50;
+const SAMPLE_MS = 100;
 const HALF_LIFE_MS = 10_000;
 const LAG_MS_MAX = 15_000;
 /** A wait grows by twice the lag, because the peer on a shared machine is as late as this process. */
@@ -46,6 +47,17 @@ export function withLagMeter(clock: Clock): Clock {
       });
     },
   };
+}
+
+/** Keeps a timer running during a start, so that a process on an overloaded machine knows that before it dials. */
+export async function sampleLagDuring<T>(clock: Clock, work: () => Promise<T>): Promise<T> {
+  const cancel = clock.every(SAMPLE_MS, () => {});
+  try {
+    return await work();
+  } finally {
+    // The timer must fire once more to measure the last stall.
+    clock.after(SAMPLE_MS, cancel);
+  }
 }
 
 export function getLagMs(clock: Pick<Clock, 'lagMs'>): number {

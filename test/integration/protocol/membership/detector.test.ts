@@ -368,6 +368,19 @@ describe('in an overloaded network', () => {
     expect(observer.liveness()).toBe('dead');
   });
 
+  it('a starved node accuses a lost contact only once it has recovered', () => {
+    const observer = new Observer();
+    observer.lagMs = 10_000;
+    observer.run(1000);
+    observer.detector.disconnected('b');
+    expect(observer.detector.lost('b', 'silent')).toEqual([]);
+    observer.run(120_000);
+    expect(observer.liveness()).toBe('alive');
+    observer.lagMs = 0;
+    observer.run(60_000);
+    expect(observer.liveness()).toBe('dead');
+  });
+
   it('a starved node adds no warning to those of several others', () => {
     const isWarning = (observer: Observer) =>
       [1, 2, 3, 4, 5].some((second) => actionTypes(observer.detector.tick(1000 * second)).includes('warn'));

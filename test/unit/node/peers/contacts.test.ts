@@ -224,15 +224,6 @@ describe('the pace of dials among twenty contacts', () => {
     expect(contacts.isConnecting).toBe(false);
   });
 
-  it('no dial waits once the coordinator is lost', async () => {
-    const { host, pass } = await start({ lagMs: 5000 });
-    await pass(1000);
-    expect(contacts.isPostponed(peers[19] as string)).toBe(true);
-    contacts.noteCoordinator(false);
-    await pass(1000);
-    expect(host.connected.size).toBe(20);
-  });
-
   it('a postponed contact is unreachable during the backoff after a failed dial', async () => {
     const { host, pass } = await start({ lagMs: 5000 });
     await pass(1000);
