@@ -77,6 +77,7 @@ export class DhtProviderPublisher implements LifecycleService {
   private readonly fresh = new Set<string>();
   private areBlobsDue = true;
   private areAccountsDue = true;
+  private connectingSince: number | undefined;
   private readonly releases: (() => void)[] = [];
 
   constructor(
@@ -139,7 +140,8 @@ export class DhtProviderPublisher implements LifecycleService {
 
   private async provideAccounts(signal: AbortSignal, isRetry: boolean): Promise<NextPass> {
     if (!this.areAccountsDue && !isRetry) return 'idle';
-    await this.settle(signal);
+    this.areAccountsDue = true;
+    if (!(await this.settle(signal))) return 'again';
     this.areAccountsDue = false;
     await this.round(this.pacedAccounts(signal), signal);
     return 'again';
@@ -151,17 +153,20 @@ export class DhtProviderPublisher implements LifecycleService {
       await this.provide(blob, signal);
     }
     if (!this.areBlobsDue && !isRetry) return 'idle';
-    await this.settle(signal);
+    this.areBlobsDue = true;
+    if (!(await this.settle(signal))) return 'again';
     this.areBlobsDue = false;
     await this.round(this.largeBlobs(signal), signal);
     return 'again';
   }
 
-  private async settle(signal: AbortSignal): Promise<void> {
+  /** Pauses briefly, and returns whether a round may begin. */
+  private async settle(signal: AbortSignal): Promise<boolean> {
     const { clock } = this.deps;
-    const end = clock.monotonic() + CONNECTING_MS_MAX;
-    do await sleep(clock, SETTLE_MS, signal);
-    while (this.deps.isConnecting?.() && clock.monotonic() < end);
+    await sleep(clock, SETTLE_MS, signal);
+    const now = clock.monotonic();
+    this.connectingSince = this.deps.isConnecting?.() ? (this.connectingSince ?? now) : undefined;
+    return this.connectingSince === undefined || now - this.connectingSince >= CONNECTING_MS_MAX;
   }
 
   private async round(keys: AsyncIterable<string>, signal: AbortSignal): Promise<void> {
