@@ -1,7 +1,7 @@
 /** Chooses among a host's connections to a peer, and closes those that are broken or replaced by a better one. */
 import type { Connection, Libp2p } from '@libp2p/interface';
 import { peerIdFromString } from '@libp2p/peer-id';
-import type { Cancel, Clock } from '../clock.js';
+import { type Cancel, type Clock, systemClock } from '../clock.js';
 import { CIRCUIT_HOP, CIRCUIT_STOP } from './circuit-messages.js';
 import { Libp2pKeepAlive } from './libp2p-keep-alive.js';
 import { type Libp2pServices, lacksGossipStream, resumeGossip } from './libp2p-node.js';
@@ -28,7 +28,9 @@ export class Libp2pConnections {
     private readonly node: Libp2p<Libp2pServices>,
     private readonly clock: Clock,
   ) {
-    this.keepAlive = new Libp2pKeepAlive({ clock, isIdle: (one) => this.routeOf(one) === 'tcp' && isUnused(one) });
+    const isIdle = (connection: Connection) => this.routeOf(connection) === 'tcp' && isUnused(connection);
+    // Sockets answer in real time, like the rest of libp2p, whichever clock the host was given.
+    this.keepAlive = new Libp2pKeepAlive({ clock: systemClock, isIdle });
     node.addEventListener('connection:open', ({ detail: opened }) => {
       this.keepAlive.watch(opened);
       this.ensureGossip(opened);

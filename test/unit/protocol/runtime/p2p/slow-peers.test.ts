@@ -1,6 +1,6 @@
 /** Tests that connections and handshakes survive slow processes, and that broken ones still end. */
 import type { Connection } from '@libp2p/interface';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { yieldToEventLoop } from '../../../../../protocol/runtime/clock.js';
 import { type DialRoute, dialFirstRoute } from '../../../../../protocol/runtime/p2p/first-route.js';
 import { Libp2pKeepAlive } from '../../../../../protocol/runtime/p2p/libp2p-keep-alive.js';
@@ -48,20 +48,24 @@ describe('keep-alive', () => {
 
 describe('real hosts', () => {
   const hosts = new TestHostPool();
-  afterEach(() => hosts.stop());
+  afterEach(async () => {
+    await hosts.stop();
+    vi.useRealTimers();
+  });
 
   it('keep a quiet connection through pings, also after one was given up', async () => {
-    const clock = new ManualClock();
-    const [a, b] = [await hosts.start({ clock }), await hosts.start()];
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+    const [a, b] = [await hosts.start(), await hosts.start()];
     await connect(a, b);
     await expect(a.ping?.(b.peerId, AbortSignal.abort(new Error('too late')))).rejects.toThrow('too late');
     for (let turn = 0; turn < 5; turn++) {
       await a.ping?.(b.peerId, hangTimeoutSignal());
-      clock.advance(60_000);
+      await b.ping?.(a.peerId, hangTimeoutSignal());
+      vi.advanceTimersByTime(30_000);
     }
     expect(a.isConnected(b.peerId)).toBe(true);
     // No response can arrive while this test holds the thread.
-    clock.advance(60_000);
+    vi.advanceTimersByTime(60_000);
     expect(a.isConnected(b.peerId)).toBe(false);
   });
 });
