@@ -42,7 +42,7 @@ import type { PeerConnectionManager } from './contacts.js';
 const PING = '/ipfs/ping/1.0.0';
 const PING_BYTES = 32;
 /** Timeout of a ping. Generous, because a late response still counts and the detector applies its own deadline. */
-const PING_WAIT_MS = 40 * LIVENESS_PROBE_TIMEOUT_MS;
+const PING_WAIT_MS = 10 * LIVENESS_PROBE_TIMEOUT_MS;
 const STATUS_POLL_MS = 1000;
 /** Minimum interval between announcements in which only the free space has changed. */
 const SPACE_EVERY_MS = 60_000;
