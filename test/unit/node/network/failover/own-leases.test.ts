@@ -11,7 +11,7 @@ import { ManualClock } from '../../../../support/manual-clock.js';
 it('keeps a lease in doubt until the search has covered all contacts', async () => {
   const clock = new ManualClock();
   const words = [{ peer: 'partner', lease: { epoch: 1, home: 'self' } }];
-  const result = { words, isCoordinatorHeard: false, isPartial: true } as AccountLocationSearchResult;
+  const result = { words, isCoordinatorHeard: false, isPartial: true } as unknown as AccountLocationSearchResult;
   const leases = { current: () => ({ epoch: 1 }) } as unknown as SupersededOwnLeaseDetectorDeps['leases'];
   const detector = new SupersededOwnLeaseDetector({
     self: 'self',
