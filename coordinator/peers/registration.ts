@@ -1,8 +1,6 @@
 /**
  * This folder is the coordinator's libp2p adapter: the protocol handlers and clients with which it talks to nodes.
- * This file serves `/galaxy/register/1`, each node's long-lived stream to the coordinator. When a stream ends, the
- * coordinator redials once. If that fails, the node gets no more users within a second. If it succeeds, only the stream
- * broke, and the node registers again by itself.
+ * This file serves `/galaxy/register/1`, each node's long-lived stream to the coordinator.
  */
 
 import { tryFetchMemberList } from '../../protocol/calls/fetch-members.js';
@@ -24,9 +22,9 @@ import { packageVersion } from '../../protocol/runtime/package.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import { getLagMs, getPatienceMs, withPatience } from '../../protocol/runtime/waiting/loop-lag.js';
+import { withPatience } from '../../protocol/runtime/waiting/loop-lag.js';
 import type { NextPass } from '../../protocol/runtime/waiting/supervised-loop.js';
-import { issueMemberCredential, MEMBER_CREDENTIAL_GRACE_MS } from '../../protocol/trust/credential.js';
+import { MEMBER_CREDENTIAL_GRACE_MS } from '../../protocol/trust/credential.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { type MessageChannel, serveChannel } from '../../protocol/wire/channel.js';
@@ -35,21 +33,21 @@ import { type CoordinatorAccountDirectory, getFailbackTarget } from '../director
 import type { CoordinatorRestoreDetector } from '../directory/terms.js';
 import { decideNodeRegistration, type NodeRegistrationDecision } from '../members/admission.js';
 import type { DepartureTracker } from '../members/departures.js';
-import type { CoordinatorPeerView } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { getOtherNodeVersions } from '../members/versions.js';
 import type { CoordinatorAccountErasureService } from '../repository/erasures.js';
 import type { NodeAccountLogPositionTracker } from '../repository/heads.js';
 import type { NodeToCoordinatorLogWatermarks } from '../repository/reports.js';
 import { CoordinatorToNodeCommandSender, describeFailedCommands, type StatusAudience } from './commands.js';
+import { CredentialRenewer, type RenewableRegistration } from './credential-renewer.js';
 import type { NodeReachabilityChecker } from './reachability.js';
+import { NodeRedialler } from './redialler.js';
 import { PeerStatusBroadcaster, toPeerStatus } from './status-broadcaster.js';
 import { MemberPublicUrlVerifier } from './url-checks.js';
 
 type Channel = MessageChannel<typeof nodeRegistrationChannel.down, typeof nodeRegistrationChannel.up>;
 
-interface Session {
-  peer: string;
+interface Session extends RenewableRegistration {
   channel: Channel;
   bootNonce: string;
   boot: number;
@@ -59,8 +57,6 @@ interface Session {
   roster?: string | undefined;
   /** Listeners notified on each heartbeat from the node, which proves that its process is alive. */
   digests: Listeners;
-  /** Wall-clock time minus monotonic time at registration, used to detect a jump of the system clock. */
-  dateOffsetMs: number;
   /** Monotonic time at which to fetch the node's member list again. Undefined once the list has been merged. */
   listDueAtMs?: number | undefined;
   /** The failing background tasks that the node's last heartbeat named. */
@@ -116,21 +112,19 @@ const IDLE_TIMEOUT_MS = 60_000;
 /** Timeout for fetching a node's member list. Registration continues without it. */
 const MEMBERS_MS = 5000;
 const MEMBERS_RETRY_MS = 10_000;
-/** If the system clock has jumped forward by more than this since a node registered, its credential is not renewed. */
-const DATE_JUMP_MS = 5000;
 const TOKENS_PER_MESSAGE = 200;
 const STATUSES_PER_MESSAGE = 500;
 
 export class NodeRegistrationServer {
   private readonly sessions = new Map<string, Session>();
   private readonly background: BackgroundTasks;
-  private readonly disconnected = new Set<string>();
-  private readonly noRedialUntil = new Map<string, number>();
   private readonly locks = new KeyedMutex();
   private readonly undo: Cancel[] = [];
   private readonly commands: CoordinatorToNodeCommandSender;
   private readonly urls: MemberPublicUrlVerifier;
   private readonly broadcaster: PeerStatusBroadcaster;
+  private readonly renewer: CredentialRenewer;
+  private readonly redialler: NodeRedialler;
 
   constructor(
     private readonly deps: NodeRegistrationServerDeps,
@@ -152,6 +146,8 @@ export class NodeRegistrationServer {
         if (session) this.send(session, { kind: 'reachable', url });
       },
     });
+    this.renewer = new CredentialRenewer(deps);
+    this.redialler = new NodeRedialler({ ...deps, background: this.background }, options);
     this.broadcaster = new PeerStatusBroadcaster({
       clock,
       listeners: () => this.sessions.size,
@@ -163,7 +159,7 @@ export class NodeRegistrationServer {
     const { deps } = this;
     this.undo.push(
       deps.members.onChange(({ tokens, peers }) => this.membersChanged(tokens, peers)),
-      deps.registry.onChange((peer) => this.disconnectIfDead(peer)),
+      deps.registry.onChange((peer) => this.redialler.disconnectIfDead(peer)),
       deps.registry.onChange((peer) => this.broadcaster.changed(peer)),
       deps.directory.onRehomed(({ account, from, to, epoch }) => {
         if (from !== to) this.commands.give(from, { what: 'seal', account, to, epoch });
@@ -179,15 +175,16 @@ export class NodeRegistrationServer {
         });
       }),
       deps.host.onPeer(({ peer, connected }) => {
-        // A member connected to another coordinator closes each connection immediately, so avoid a redial loop.
-        const wasRefused = deps.clock.monotonic() < (this.noRedialUntil.get(peer) ?? 0);
-        if (!connected && !this.sessions.has(peer) && !wasRefused && deps.registry.get(peer)) this.redial(peer);
+        if (!connected && !this.sessions.has(peer)) this.redialler.redialUnregistered(peer);
       }),
     );
     const loop = { clock: deps.clock, firstDelayMs: TICK_MS };
     // Nodes give up a silent coordinator within seconds, so the heartbeat does not back off.
     this.background.repeat('send heartbeats to nodes', { ...loop, retryMs: () => TICK_MS, pass: () => this.tick() });
-    this.background.repeat('renew credentials', { ...loop, pass: () => this.renewNext().then(() => TICK_MS) });
+    this.background.repeat('renew credentials', {
+      ...loop,
+      pass: () => this.renewer.renewNext(this.welcomed()).then(() => TICK_MS),
+    });
     await serveChannel(deps, nodeRegistrationChannel, (channel) => this.handleStream(channel));
   }
 
@@ -251,7 +248,7 @@ export class NodeRegistrationServer {
         this.commands.lost(session.peer);
         if (!this.background.signal.aborted) {
           this.deps.registry.closed(session.peer);
-          this.redial(session.peer);
+          this.redialler.redial(session.peer);
         }
       }
     }
@@ -368,7 +365,7 @@ export class NodeRegistrationServer {
 
   private async welcome(session: Session, hello: NodeRegistrationHelloMessage): Promise<void> {
     const { members, clock, terms } = this.deps;
-    const credential = await this.renewIfDue(session.peer);
+    const credential = await this.renewer.renewIfDue(session.peer);
     await terms.announce();
     const version = members.version();
     const welcomed = session.channel.send({
@@ -392,17 +389,6 @@ export class NodeRegistrationServer {
     await welcomed;
     if (hello.members.digest !== members.version().digest) await this.sendMembers(session, members.tokens());
     this.sendPeers([session], this.deps.registry.list().map(toPeerStatus));
-  }
-
-  /** Issues a new credential if the peer's is due for renewal. The member list distributes it to all nodes. */
-  private async renewIfDue(peer: string): Promise<string | undefined> {
-    const { members, clock, signer } = this.deps;
-    const member = members.get(peer);
-    if (member === undefined) return undefined;
-    if (members.standing(member.credential, clock.now()).state === 'fresh') return undefined;
-    const { token } = issueMemberCredential(signer, member.credential, clock.now());
-    await members.merge([token]);
-    return token;
   }
 
   private async listen(session: Session): Promise<void> {
@@ -441,23 +427,6 @@ export class NodeRegistrationServer {
     return runWithTimeout(withPatience(this.deps.clock), ms, this.background.signal, (limit) => channel.receive(limit));
   }
 
-  private redial(peer: string): void {
-    const { host, registry, clock } = this.deps;
-    this.background.run('redialling', async (signal) => {
-      const addresses = registry.get(peer)?.record.addresses ?? [];
-      const limitMs = this.options.redialMs + getPatienceMs(registry.get(peer)?.load?.lagMs, getLagMs(clock));
-      try {
-        await runWithTimeout(clock, limitMs, signal, (limit) => host.connect(peer, addresses, limit));
-        registry.redialed(peer, 'answered');
-      } catch (error) {
-        if (signal.aborted) return;
-        this.deps.log.debug({ peer, err: error }, 'redial failed');
-        this.noRedialUntil.set(peer, clock.monotonic() + TICK_MS);
-        registry.redialed(peer, 'refused');
-      }
-    });
-  }
-
   private membersChanged(tokens: string[], peers: string[]): void {
     for (const session of this.welcomed()) {
       this.background.run('sending members', () => this.sendMembers(session, tokens));
@@ -480,21 +449,6 @@ export class NodeRegistrationServer {
     for (let at = 0; at < tokens.length; at += TOKENS_PER_MESSAGE) {
       this.send(session, { kind: 'members', version, tokens: tokens.slice(at, at + TOKENS_PER_MESSAGE) });
     }
-  }
-
-  /**
-   * Disconnects a dead node. A cut connection looks open for minutes; closing it makes pending requests fail over
-   * immediately.
-   */
-  private disconnectIfDead({ record: { peerId }, presence }: CoordinatorPeerView): void {
-    if (presence !== 'dead') return void this.disconnected.delete(peerId);
-    if (this.disconnected.has(peerId)) return;
-    this.disconnected.add(peerId);
-    this.background.retry('disconnect a dead node', {
-      clock: this.deps.clock,
-      details: { peer: peerId },
-      attempt: async () => this.disconnected.has(peerId) && this.deps.host.disconnect(peerId),
-    });
   }
 
   private welcomed(): Session[] {
@@ -528,28 +482,10 @@ export class NodeRegistrationServer {
     return TICK_MS;
   }
 
-  /** A stream can outlive a credential. Renews only one, because each renewal is sent to every member. */
-  private async renewNext(): Promise<void> {
-    const { clock } = this.deps;
-    const due = this.welcomed().find(({ peer }) => this.isDue(peer));
-    if (due === undefined) return;
-    // A credential dated in the future would lock the node out. After a clock jump, force a new registration, which
-    // compares the clocks.
-    if (clock.now() - clock.monotonic() - due.dateOffsetMs > DATE_JUMP_MS)
-      due.channel.abort(new Error('the system clock jumped forward'));
-    else await this.renewIfDue(due.peer);
-  }
-
   private takeRosterUpdate(session: Session): string | undefined {
     const sent = session.roster;
     session.roster = this.deps.rosters?.current();
     return session.roster === sent ? undefined : session.roster;
-  }
-
-  private isDue(peer: string): boolean {
-    const { members, clock } = this.deps;
-    const member = members.get(peer);
-    return member !== undefined && members.standing(member.credential, clock.now()).state === 'renew';
   }
 
   /** Sends a message. On failure the stream is closed, so that the node reconnects. */
