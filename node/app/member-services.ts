@@ -6,6 +6,7 @@
 import type { AccountErasureSyncDigest, CoordinatorAccountCommand } from '../../protocol/calls/register.js';
 import { type LifecycleService, ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { checkLease } from '../../protocol/trust/lease.js';
+import { ANNOUNCED_SIGN_UP_OPTIONS } from '../accounts/admission/policy.js';
 import { MovedRunFollower } from '../jobs/handover/moved-runs.js';
 import { RemoteJobMonitor } from '../jobs/handover/remote-runs.js';
 import { countUnreplicatedWork, TemporaryNodeShutdown } from '../network/away/absence.js';
@@ -217,6 +218,7 @@ function createServices(deps: JoinedNodeServicesDeps, network: NodePeerNetwork) 
   const { clock, logger } = core.runtime;
   const { host, peers } = network;
   const atWork = new ActiveUserTracker({ clock });
+  core.live.onChange(ANNOUNCED_SIGN_UP_OPTIONS, () => network.registration.reportNow());
   const replication = createMemberReplication(deps, network, atWork);
   const homeServices = createHomeServices(deps, network, replication, atWork);
   const remote = createRemoteServices(deps, network, replication, homeServices);

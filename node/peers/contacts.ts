@@ -135,12 +135,16 @@ export class PeerConnectionManager implements LifecycleService {
     this.backoffTimers.clear();
   }
 
-  /** Lets a starting node register before it dials many contacts. `registration` must have a deadline. */
+  /**
+   * Lets a starting node register before it dials many contacts, or sends them data. `registration` must have a
+   * deadline.
+   */
   holdDialsUntil(registration: Promise<void>): void {
     this.isRegistering = true;
     void registration.then(() => {
       this.isRegistering = false;
       this.wakeup.wake();
+      if (this.isConnecting) this.deps.onChange();
     });
   }
 
@@ -206,7 +210,7 @@ export class PeerConnectionManager implements LifecycleService {
     if (this.deps.host.isConnected(peer)) return true;
     const member = this.members.get(peer);
     if (member === undefined || !member.isWell || member.addresses.length === 0) return false;
-    if (this.chosen.has(peer)) return this.isPostponed(peer);
+    if (this.chosen.has(peer)) return this.isPostponed(peer) && !this.isRegistering;
     return (this.connections.get(peer)?.nextDialAt ?? 0) <= this.deps.clock.monotonic();
   }
 
@@ -217,7 +221,8 @@ export class PeerConnectionManager implements LifecycleService {
   async reach(peer: string, signal: AbortSignal): Promise<void> {
     const { host } = this.deps;
     const member = this.members.get(peer);
-    if (host.isConnected(peer) || member === undefined || !this.canReach(peer)) return;
+    if (host.isConnected(peer) || member === undefined) return;
+    if (!this.canReach(peer) && !(member.isWell && this.isPostponed(peer))) return;
     // The dial continues if the caller aborts, or an unresponsive machine would never be marked as failed.
     await raceWithAbortSignal(this.dials.get(peer) ?? this.dial(member), signal);
   }
@@ -440,51 +445,4 @@ function isConnectionRefused(error: unknown): boolean {
     return matches(one.cause) || (one instanceof AggregateError && one.errors.some(matches));
   };
   return matches(error);
-}
-
-/**
- * Wraps a host so that opening a stream first dials the peer if it is not connected, and `connect` also tries the
- * addresses from `addressesOf`.
- */
-export function dialOnDemand(
-  host: P2pHost,
-  contacts: () => Pick<PeerConnectionManager, 'reach' | 'use' | 'unuse'>,
-  addressesOf: (peer: string) => readonly string[] = () => [],
-): P2pHost {
-  return {
-    peerId: host.peerId,
-    clock: host.clock,
-    addresses: () => host.addresses(),
-    connect: (peer, addresses, signal) =>
-      host.connect(peer, [...new Set([...addresses, ...addressesOf(peer)])], signal),
-    acceptWebSocket: host.acceptWebSocket?.bind(host),
-    disconnect: (peer) => host.disconnect(peer),
-    connectedPeers: () => host.connectedPeers(),
-    isConnected: (peer) => host.isConnected(peer),
-    remoteAddress: (peer) => host.remoteAddress(peer),
-    openStream: async (peer, protocol, signal) => {
-      await contacts().reach(peer, signal);
-      const stream = await host.openStream(peer, protocol, signal);
-      contacts().use(peer, stream);
-      return stream;
-    },
-    handle: (protocol, limits, handler) =>
-      host.handle(protocol, limits, async (stream, ended) => {
-        contacts().use(stream.remotePeer, stream);
-        try {
-          await handler(stream, ended);
-        } finally {
-          contacts().unuse(stream.remotePeer, stream);
-        }
-      }),
-    onPeer: (listener) => host.onPeer(listener),
-    subscribe: (topic, validate, deliver) => host.subscribe(topic, validate, deliver),
-    publish: (topic, bytes) => host.publish(topic, bytes),
-    provide: (key, signal) => host.provide(key, signal),
-    findProviders: (key, signal) => host.findProviders(key, signal),
-    lanes: host.lanes,
-    figures: () => host.figures?.(),
-    start: () => host.start(),
-    stop: () => host.stop(),
-  };
 }

@@ -42,7 +42,9 @@ import type { PeerConnectionManager } from './contacts.js';
 const PING = '/ipfs/ping/1.0.0';
 const PING_BYTES = 32;
 /** Timeout of a ping. Generous, because a late response still counts and the detector applies its own deadline. */
-const PING_WAIT_MS = 10 * LIVENESS_PROBE_TIMEOUT_MS;
+const PING_WAIT_MS = 40 * LIVENESS_PROBE_TIMEOUT_MS;
+/** Shorter, because a peer accepts only a few ping streams at once. */
+const STREAM_PING_WAIT_MS = 10 * LIVENESS_PROBE_TIMEOUT_MS;
 const STATUS_POLL_MS = 1000;
 /** Minimum interval between announcements in which only the free space has changed. */
 const SPACE_EVERY_MS = 60_000;
@@ -266,7 +268,7 @@ export class FailureDetectionService implements LifecycleService {
   private async probe(peer: string): Promise<void> {
     const { host, clock } = this.deps;
     try {
-      await runWithTimeout(clock, PING_WAIT_MS, this.background.signal, (limit) =>
+      await runWithTimeout(clock, host.ping ? PING_WAIT_MS : STREAM_PING_WAIT_MS, this.background.signal, (limit) =>
         host.ping ? host.ping(peer, limit) : this.pingByStream(peer, limit),
       );
       this.applyEffects(this.detector.answered(peer));

@@ -29,6 +29,11 @@ export class EarlyHeartbeats {
     this.next = { at: now + delayMs, cancel };
   }
 
+  sendNow(): void {
+    this.cancel();
+    this.send();
+  }
+
   cancel(): void {
     this.next?.cancel();
     this.next = undefined;

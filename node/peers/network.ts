@@ -47,9 +47,9 @@ import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
 import type { DrainIncomingDataGate } from '../network/drain/gate.js';
 import type { JoinedNetworkRecord } from '../network/network-record.js';
 import { rankLikelyHolders } from '../network/replication/placement.js';
-import { dialOnDemand } from './contacts.js';
 import { CoordinatorListTracker } from './coordinators.js';
 import { FailureDetectionService } from './detection.js';
+import { dialOnDemand } from './dial-on-demand.js';
 import { GameDayFaultInjector } from './faults.js';
 import { LegacyGossipHeartbeats } from './heartbeats.js';
 import { checkOwnRevocation } from './join.js';
@@ -219,7 +219,7 @@ export class NodePeerNetwork implements LifecycleService {
       onWritten: (canWait) => this.registration.news(canWait),
     });
     const addressesOf = (peer: string) => this.peers.addressesOf(peer);
-    this.startGate = new NodeStartGate({ clock });
+    this.startGate = new NodeStartGate({ clock, log });
     const onDemand = dialOnDemand(connected, () => this.peers.contacts, addressesOf);
     const host = { ...onDemand, handle: this.startGate.guard(onDemand) };
     this.host = host;
@@ -242,7 +242,7 @@ export class NodePeerNetwork implements LifecycleService {
         counts,
       }),
     });
-    this.peers.contacts.holdDialsUntil(this.startGate.decided);
+    this.peers.contacts.holdDialsUntil(this.startGate.settled);
     this.detection = new FailureDetectionService(
       {
         host: connected,
@@ -424,7 +424,10 @@ export class NodePeerNetwork implements LifecycleService {
       },
       { heartbeatMs: options.heartbeatMs },
     );
-    this.registration.onChange(() => takeover.noteChange());
+    this.registration.onChange((isRegistered) => {
+      takeover.noteChange();
+      if (isRegistered) this.startGate.settle();
+    });
   }
 
   async start(): Promise<void> {

@@ -43,8 +43,8 @@ import { type MessageChannel, openChannel } from '../../protocol/wire/channel.js
 import { LIBP2P_PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
 import { compareVersions, FIRST_RELEASE_VERSION } from '../../protocol/wire/versions.js';
 import { EarlyHeartbeats } from './early-heartbeats.js';
-import { findExpiry, findRevocation } from './exclusion.js';
 import { nodeRegistrationClientErrors } from './registration-errors.js';
+import { isCopiedFolderRejection, RejectionTracker } from './rejection-tracker.js';
 
 export { nodeRegistrationClientErrors };
 
@@ -104,24 +104,10 @@ export interface NodeRegistrationClientDeps {
 
 /** Time without a message after which the coordinator is considered down. It sends a heartbeat every second. */
 const SILENCE_MS = 6000;
-/** Time to respond to a hello, for a coordinator that was late before but has just completed a handshake. */
+/** Time to respond to a hello. A second handshake and hello would only make a busy coordinator busier. */
 const BUSY_COORDINATOR_MS = 60_000;
-const COPY_REFUSALS = new Set([
-  'register/old-boot',
-  'register/second-boot',
-  'register/restored',
-  'register/other-store',
-]);
-
-/** Whether the coordinator rejected the registration because this data folder was restored or cloned. */
-function isCopiedFolderRejection(error: unknown): boolean {
-  return isDomainError(error) && COPY_REFUSALS.has(error.code);
-}
-
 /** Delay before retrying a registration that the coordinator rejected. */
 const REFUSED_PAUSE_MS = 10_000;
-/** Number of consecutive refused connections between two checks of whether this node has been revoked. */
-const REVOCATION_CHECK_EVERY = 30;
 
 /**
  * Returns the earlier start of this node's process that the coordinator, in rejecting a registration, asks to see in
@@ -138,6 +124,7 @@ export class NodeRegistrationClient implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly listeners = new Listeners<boolean>();
   private readonly wakeup: WakeupSignal;
+  private readonly rejections: RejectionTracker;
   private dialling: AbortController | undefined;
   private sequence = 0;
   /** The sign-up rules that the current stream has carried, as JSON. */
@@ -154,18 +141,11 @@ export class NodeRegistrationClient implements LifecycleService {
   private lastMessageAt = 0;
   /** Time of the last message from the coordinator, on the monotonic clock. */
   private lastMessageMonotonic = 0;
-  private problem: DomainError | undefined;
-  /** The exclusion from before a readmission. It lasts until the registration has told this node what has changed. */
-  private formerExclusion: DomainError | undefined;
   private earlyHeartbeats: EarlyHeartbeats | undefined;
   private failures = 0;
-  private refusals = 0;
-  /** Whether the coordinator has left the last hello unanswered. */
-  private wasLate = false;
   private coordinatorLagMs: number | undefined;
   private lastFailure: string | undefined;
   private aheadMs: number | undefined;
-  private isStandingKnown = false;
   private remoteVersion: string | undefined;
 
   constructor(
@@ -174,6 +154,13 @@ export class NodeRegistrationClient implements LifecycleService {
   ) {
     this.background = new BackgroundTasks({ log: deps.log });
     this.wakeup = new WakeupSignal(deps.clock);
+    this.rejections = new RejectionTracker({
+      self: deps.host.peerId,
+      members: deps.members,
+      clock: deps.clock,
+      askStanding: async (signal) => (await deps.askStanding?.(signal)) ?? true,
+      contact: () => ({ isRegistered: this.isRegistered, wasHeard: this.lastMessageAt !== 0 }),
+    });
   }
 
   async start(): Promise<void> {
@@ -206,20 +193,17 @@ export class NodeRegistrationClient implements LifecycleService {
 
   /** The error with which the coordinator currently rejects this node, if it does. */
   get refusal(): DomainError | undefined {
-    return this.findExclusion() ?? this.problem;
+    return this.rejections.refusal;
   }
 
   /** Why this node is no longer a member, and so learns nothing of moves, revoked keys and erasures. */
   get exclusion(): DomainError | undefined {
-    return this.findExclusion() ?? this.formerExclusion;
+    return this.rejections.exclusion;
   }
 
   /** Takes the credential of a new invitation, forgets the rejections of the old one, and registers at once. */
   async useCredential(credential: string): Promise<void> {
-    this.formerExclusion = this.exclusion;
-    await this.deps.members.merge([credential]);
-    this.problem = undefined;
-    this.refusals = 0;
+    await this.rejections.useCredential(credential);
     this.retryNow();
   }
 
@@ -240,17 +224,22 @@ export class NodeRegistrationClient implements LifecycleService {
     this.earlyHeartbeats?.schedule(canWait);
   }
 
+  /** Sends a heartbeat at once, because what the coordinator tells visitors about this node has changed. */
+  reportNow(): void {
+    this.earlyHeartbeats?.sendNow();
+  }
+
   /** Skips the backoff and any outdated dial, because the coordinator has connected or has new addresses. */
   retryNow(): void {
     if (this.deps.host.isConnected(this.deps.coordinator)) this.dialling?.abort();
-    if (this.isPausing && this.problem === undefined) this.wakeup.wake();
+    if (this.isPausing && this.rejections.problem === undefined) this.wakeup.wake();
   }
 
   /** Resolves when this node is registered. Rejects if the coordinator rejects the node or `signal` aborts. */
   async whenRegistered(signal: AbortSignal): Promise<void> {
     while (!this.isRegistered) {
       signal.throwIfAborted();
-      if (this.problem) throw this.problem;
+      if (this.rejections.problem) throw this.rejections.problem;
       await this.listeners.next(signal);
     }
   }
@@ -261,14 +250,13 @@ export class NodeRegistrationClient implements LifecycleService {
     try {
       await this.runSession(signal, () => {
         this.failures = 0;
-        this.refusals = 0;
         progress.markRecovered();
       });
     } catch (error) {
       if (signal.aborted) return 'done';
       this.failures += 1;
       // A revocation must be known before the node falls back on its own leases.
-      if (isDomainError(error, 'host/refused')) this.problem = await this.whyRefused(error, signal);
+      if (isDomainError(error, 'host/refused')) await this.rejections.noteRefusedConnection(error, signal);
       if (!this.isWelcome && !isCopiedFolderRejection(error)) this.deps.onAway();
       const reason = describeError(this.refusal ?? error);
       this.lastFailure = reason;
@@ -284,7 +272,9 @@ export class NodeRegistrationClient implements LifecycleService {
   }
 
   private getPauseMs(failures: number): number {
-    return this.problem ? REFUSED_PAUSE_MS : Math.min(5000, getJitteredBackoffMs(failures, this.deps.random.float()));
+    return this.rejections.problem
+      ? REFUSED_PAUSE_MS
+      : Math.min(5000, getJitteredBackoffMs(failures, this.deps.random.float()));
   }
 
   private async runSession(signal: AbortSignal, onRegistered: () => void): Promise<void> {
@@ -302,7 +292,9 @@ export class NodeRegistrationClient implements LifecycleService {
       await this.connect(limit.signal);
       isConnected = true;
       limit.cancel();
-      limit = startDeadline(withPatience(clock), this.wasLate ? BUSY_COORDINATOR_MS : deadlineMs, signal);
+      limit = startDeadline(withPatience(clock), BUSY_COORDINATOR_MS, signal);
+      const cancelFallback = withPatience(clock).after(deadlineMs, () => this.fallBack());
+      stop.push(cancelFallback);
       let oldest: string | undefined;
       const greet = async (requestedStart?: string): Promise<[Channel, CoordinatorToNodeMessage | undefined]> => {
         const opened = await openChannel(host, coordinator, nodeRegistrationChannel, limit.signal, clock);
@@ -325,18 +317,17 @@ export class NodeRegistrationClient implements LifecycleService {
         [stream, first] = await greet(requestedStart);
       }
       limit.cancel();
-      this.wasLate = false;
+      cancelFallback();
       if (first?.kind === 'refused') throw this.refusedBy(first);
       if (first?.kind !== 'welcome')
         throw nodeRegistrationClientErrors('lost', { reason: 'the coordinator did not confirm the registration' });
       await this.deps.checkTerm?.(first);
       this.checkVersion(first.version ?? FIRST_RELEASE_VERSION, oldest);
-      this.formerExclusion = this.exclusion;
-      this.problem = undefined;
+      this.rejections.noteWelcome();
       this.isWelcome = true;
       if (first.hasImports) this.deps.onImports?.();
       this.aheadMs = clock.now() - first.time;
-      this.coordinatorLagMs = first.lagMs;
+      this.noteLag(first.lagMs);
       this.recordMessage();
       stop.push(...this.keepAlive(stream, first.digestIntervalMs));
       // Keep exchanging messages meanwhile, because the post-registration work can exceed the coordinator's heartbeat
@@ -350,7 +341,6 @@ export class NodeRegistrationClient implements LifecycleService {
     } catch (error) {
       // A dial that outlasts this attempt is left to finish, for the next one.
       const isLate = isConnected && limit.signal.aborted && !signal.aborted;
-      this.wasLate ||= isLate;
       if (isLate || isDomainError(error, 'standby/superseded')) this.disconnect();
       throw error;
     } finally {
@@ -361,6 +351,20 @@ export class NodeRegistrationClient implements LifecycleService {
       // Wait for the post-registration work, so that the next attempt does not run it concurrently.
       await welcomed;
     }
+  }
+
+  /** Lets the node work without the coordinator, while its hello is still waiting for a response. */
+  private fallBack(): void {
+    this.lastFailure = 'the coordinator has not answered the registration yet';
+    this.deps.log.warn({ reason: this.lastFailure, failures: this.failures }, 'not registered with the coordinator');
+    this.deps.onAway();
+    this.markTried();
+  }
+
+  /** A node slows down with its coordinator, whose work for all members would otherwise time out and be repeated. */
+  private noteLag(lagMs: number | undefined): void {
+    this.coordinatorLagMs = lagMs;
+    this.deps.clock.adoptLag?.(lagMs ?? 0);
   }
 
   private async connect(signal: AbortSignal): Promise<void> {
@@ -406,7 +410,7 @@ export class NodeRegistrationClient implements LifecycleService {
     }
     if (channel.closed) return;
     onRegistered();
-    this.formerExclusion = undefined;
+    this.rejections.noteRegistration();
     this.setRegistered(true);
     this.markTried();
   }
@@ -446,35 +450,9 @@ export class NodeRegistrationClient implements LifecycleService {
     this.background.run('disconnect from the coordinator', async () => host.disconnect?.(coordinator));
   }
 
-  /**
-   * Finds out why the coordinator refuses connections, by checking for a revocation. A single refusal is ignored, since
-   * its member list may lag.
-   */
-  private async whyRefused(error: DomainError, signal: AbortSignal): Promise<DomainError | undefined> {
-    this.refusals += 1;
-    if (this.refusals % REVOCATION_CHECK_EVERY === 1) this.isStandingKnown = false;
-    if (this.ownRevocation() === undefined && !this.isStandingKnown) {
-      this.isStandingKnown = (await this.deps.askStanding?.(signal)) ?? true;
-    }
-    return this.ownRevocation() ?? (this.refusals > 1 ? error : undefined);
-  }
-
-  private findExclusion(): DomainError | undefined {
-    if (this.isRegistered) return undefined;
-    const { members, host, clock } = this.deps;
-    const contact = { now: clock.now(), wasHeard: this.lastMessageAt !== 0, refusal: this.problem };
-    return this.ownRevocation() ?? findExpiry(members, host.peerId, contact);
-  }
-
-  private ownRevocation(): DomainError | undefined {
-    return findRevocation(this.deps.members, this.deps.host.peerId);
-  }
-
   /** Converts the coordinator's rejection to an error, and stores it for display until a registration succeeds. */
   private refusedBy({ code, data, message }: Extract<CoordinatorToNodeMessage, { kind: 'refused' }>): DomainError {
-    const own = code === 'register/revoked' ? this.ownRevocation() : undefined;
-    const problem = own ?? errorFromCode(code, data, message);
-    this.problem = problem;
+    const problem = this.rejections.noteRejection(errorFromCode(code, data, message));
     this.listeners.tell(false);
     if (isCopiedFolderRejection(problem)) this.deps.onClone(problem);
     return problem;
@@ -485,7 +463,7 @@ export class NodeRegistrationClient implements LifecycleService {
     else if (message.kind === 'peers') this.deps.onPeers(message.peers);
     else if (message.kind === 'beat') {
       this.aheadMs = this.deps.clock.now() - message.time;
-      this.coordinatorLagMs = message.lagMs;
+      this.noteLag(message.lagMs);
       if (message.roster !== undefined) await this.deps.checkTerm?.(message);
       if (message.erasures !== undefined) this.deps.onErasures?.(message.erasures);
       if (message.hasImports) this.deps.onImports?.();

@@ -1,12 +1,16 @@
 /**
  * Holds back peers' transfers to a starting node until the coordinator has judged its data folder. A copy of a folder
  * has the original's key and store id, so peers would count whatever it confirmed as stored at the original.
+ * It also tells when the node may begin its own dials and transfers.
  */
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { raceWithAbortSignal } from '../../protocol/runtime/waiting/deadline.js';
 import { createDeferred } from '../../protocol/runtime/waiting/deferred.js';
+import { getLagMs } from '../../protocol/runtime/waiting/loop-lag.js';
+import { startSupervisedTimer } from '../../protocol/runtime/waiting/supervised-loop.js';
 import { LIBP2P_PROTOCOLS } from '../../protocol/wire/limits.js';
 
 const HELD_PROTOCOLS: ReadonlySet<string> = new Set([
@@ -16,25 +20,44 @@ const HELD_PROTOCOLS: ReadonlySet<string> = new Set([
 ]);
 /** Longer than the coordinator's wait for a sign of the original, and shorter than the deadlines of these protocols. */
 export const START_VERDICT_WAIT_MS = 5000;
+/** With more lag, a failed registration says little about the coordinator, and other work would delay the next. */
+const CALM_LAG_MS = 2000;
+const CALM_CHECK_MS = 1000;
+export const CALM_WAIT_MS = 90_000;
 
 export class NodeStartGate implements LifecycleService {
   private readonly verdict = createDeferred();
+  private readonly calm = createDeferred();
   private rejection: Error | undefined;
-  private cancelWait: Cancel | undefined;
+  private isDecided = false;
+  private readonly cancelTimers: Cancel[] = [];
 
-  constructor(private readonly deps: { clock: Pick<Clock, 'after'> }) {}
+  constructor(private readonly deps: { clock: Clock; log: Logger }) {}
 
   async start(): Promise<void> {
-    this.cancelWait = this.deps.clock.after(START_VERDICT_WAIT_MS, () => this.stopWaiting());
+    const { clock, log } = this.deps;
+    const timer = { clock, logger: log, intervalMs: CALM_CHECK_MS };
+    this.cancelTimers.push(
+      clock.after(START_VERDICT_WAIT_MS, () => this.stopWaiting()),
+      startSupervisedTimer('wait for a calm start', timer, () => this.settleIfCalm()),
+      clock.after(CALM_WAIT_MS, () => this.settle()),
+    );
   }
 
   async stop(): Promise<void> {
-    this.cancelWait?.();
+    this.endTimers();
   }
 
-  /** Resolves at the verdict, or when the wait for it is given up. */
-  get decided(): Promise<void> {
-    return this.verdict.ended;
+  /** Resolves at the verdict, or when the wait for it is given up. A lagging node first waits for `settle`. */
+  get settled(): Promise<void> {
+    return this.calm.ended;
+  }
+
+  /** Ends all waiting, because the registration is complete or has taken too long. */
+  settle(): void {
+    this.verdict.end();
+    this.calm.end();
+    this.endTimers();
   }
 
   /** Lets transfers through, because the coordinator has admitted this start. */
@@ -51,7 +74,17 @@ export class NodeStartGate implements LifecycleService {
 
   /** Gives up on a verdict, because nodes must replicate while the coordinator is down. */
   stopWaiting(): void {
+    this.isDecided = true;
     this.verdict.end();
+    this.settleIfCalm();
+  }
+
+  private endTimers(): void {
+    for (const cancel of this.cancelTimers.splice(0)) cancel();
+  }
+
+  private settleIfCalm(): void {
+    if (this.isDecided && getLagMs(this.deps.clock) < CALM_LAG_MS) this.settle();
   }
 
   /** Returns a replacement of the host's `handle`, whose handlers of transfers wait for the verdict. */

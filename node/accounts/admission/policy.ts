@@ -66,6 +66,14 @@ export function summariseSignUpRules(
   };
 }
 
+/** The options that `summariseSignUpRules` reads. */
+export const ANNOUNCED_SIGN_UP_OPTIONS = [
+  'allowRegistration',
+  'accounts.emailDomains',
+  'accounts.providerOnly',
+  'openid.providers',
+] as const;
+
 /** Whether an address must be confirmed with a mailed link. */
 export function needsEmailVerification(rules: SignUpAndSignInRules, source: EmailAddressSource): boolean {
   if (!rules['accounts.verifyEmail'] || rules['mail.server'] === null) return false;

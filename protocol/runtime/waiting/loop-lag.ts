@@ -18,19 +18,23 @@ const EXTRA_SHARE_MAX = 3;
 export function withLagMeter(clock: Clock): Clock {
   let sumMs = 0;
   let summedAt = Number.NEGATIVE_INFINITY;
-  const lagMs = () => sumMs * 0.5 ** ((clock.monotonic() - summedAt) / HALF_LIFE_MS);
+  let adopted = { ms: 0, at: 0 };
+  const decay = (ms: number, since: number) => ms * 0.5 ** ((clock.monotonic() - since) / HALF_LIFE_MS);
   const noteFiring = (dueAt: number) => {
     const now = clock.monotonic();
     // Timers that one stall has delayed together count it once.
     const lateMs = now - Math.max(dueAt + TOLERANCE_MS, summedAt);
     if (lateMs <= 0) return;
-    sumMs = Math.min(LAG_MS_MAX, lagMs() + lateMs);
+    sumMs = Math.min(LAG_MS_MAX, decay(sumMs, summedAt) + lateMs);
     summedAt = now;
   };
   return {
     now: () => clock.now(),
     monotonic: () => clock.monotonic(),
-    lagMs: () => Math.round(lagMs()),
+    lagMs: () => Math.round(Math.max(decay(sumMs, summedAt), decay(adopted.ms, adopted.at))),
+    adoptLag(lagMs) {
+      adopted = { ms: Math.min(LAG_MS_MAX, lagMs), at: clock.monotonic() };
+    },
     after(delayMs, run) {
       const dueAt = clock.monotonic() + Math.max(0, delayMs);
       return clock.after(delayMs, () => {

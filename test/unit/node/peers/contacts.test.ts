@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
   type DialableMemberNode,
-  dialOnDemand,
   type LostPeerConnection,
   PeerConnectionManager,
 } from '../../../../node/peers/contacts.js';
+import { dialOnDemand } from '../../../../node/peers/dial-on-demand.js';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import type { P2pByteStream, P2pHost } from '../../../../protocol/runtime/p2p/host.js';
@@ -207,6 +207,19 @@ describe('the pace of dials among twenty contacts', () => {
     end();
     await pass(1000);
     expect(host.connected.size).toBe(count);
+  });
+
+  it('a starting node sends nothing to its contacts before it has registered, but can call one', async () => {
+    const { ended, end } = createDeferred();
+    const { host, pass } = await start({ lagMs: 5000, registration: ended });
+    await pass(1000);
+    const [called, other] = peers.slice(18, 20) as [string, string];
+    expect(contacts.canReach(other)).toBe(false);
+    await contacts.reach(called, new AbortController().signal);
+    expect(host.dialled).toEqual([called]);
+    end();
+    await pass(100);
+    expect(contacts.canReach(other)).toBe(true);
   });
 
   it('a lagging node dials a few at once, others when it needs them, and all once it has recovered', async () => {

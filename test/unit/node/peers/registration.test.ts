@@ -12,6 +12,7 @@ import { nodeRegistrationErrors } from '../../../../protocol/calls/register-erro
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { p2pHostErrors } from '../../../../protocol/runtime/p2p/host-errors.js';
 import { DataFolderStartHistory } from '../../../../protocol/runtime/store/lineage.js';
+import { getLagMs, withLagMeter } from '../../../../protocol/runtime/waiting/loop-lag.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
 import { type MessageChannel, serveChannel } from '../../../../protocol/wire/channel.js';
 import {
@@ -261,20 +262,41 @@ describe('registration', () => {
     expect(clock.monotonic() - since).toBeGreaterThan(15_000);
   });
 
-  it('gives a coordinator that left a hello unanswered more time on the next connection', async () => {
-    const network = new MemoryNetwork();
-    const host = { ...network.host(key.peerId), isConnected: () => false, connect: async () => {} };
-    const { clock, registration, coordinator } = await createFixture({ host });
-    const there = network.host(issuer.coordinator.peerId);
-    await serveChannel({ host: there, clock }, nodeRegistrationChannel, (line) => coordinator.converse(line));
+  it('sends a heartbeat without waiting when what it tells visitors has changed', async () => {
+    const { clock, coordinator, registration } = await createFixture();
+    await registration.start();
+    await advanceUntilSettled(clock, registration.whenRegistered(never()));
+    const before = coordinator.digests();
+    registration.reportNow();
+    await advanceClockUntil(clock, () => coordinator.digests() > before, 0);
+  });
+
+  it('slows down with a coordinator that lags, and recovers with it', async () => {
+    const manual = new ManualClock();
+    const clock = withLagMeter(manual);
+    const { coordinator, registration } = await createFixture({ clock });
+    coordinator.answer = () => Object.assign(coordinator.welcome(), { lagMs: 8000 });
+    await registration.start();
+    await registration.whenRegistered(never());
+    expect(getLagMs(clock)).toBe(8000);
+    const since = manual.monotonic();
+    coordinator.beat();
+    await advanceClockUntil(manual, () => getLagMs(clock) === 0, 1);
+    expect(manual.monotonic() - since).toBeLessThan(1000);
+  });
+
+  it('works without a coordinator that is slow to answer a hello, and keeps waiting for the answer', async () => {
+    let fallbacks = 0;
+    const { clock, registration, coordinator } = await createFixture({ onAway: () => void fallbacks++ });
     coordinator.answer = () => undefined;
     await registration.start();
-    await advanceClockUntil(clock, () => coordinator.lines.length === 2, 250);
+    await advanceUntilSettled(clock, registration.tried);
+    expect(fallbacks).toBe(1);
     const since = clock.monotonic();
-    await advanceClockUntil(clock, () => clock.monotonic() - since > 30_000, 250);
-    expect(coordinator.lines).toHaveLength(2);
+    await advanceClockUntil(clock, () => clock.monotonic() - since > 40_000, 250);
     await coordinator.line.send(coordinator.welcome());
     await advanceUntilSettled(clock, registration.whenRegistered(never()));
+    expect(coordinator.lines).toHaveLength(1);
   });
 
   it('reopens the stream when the welcome handler fails', async () => {

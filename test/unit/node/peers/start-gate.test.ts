@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { NodeStartGate, START_VERDICT_WAIT_MS } from '../../../../node/peers/start-gate.js';
+import { CALM_WAIT_MS, NodeStartGate, START_VERDICT_WAIT_MS } from '../../../../node/peers/start-gate.js';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
+import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS } from '../../../../protocol/wire/limits.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { MemoryNetwork } from '../../../support/memory-streams.js';
@@ -10,7 +11,7 @@ const PROTOCOLS = ['members', 'log', 'blob', 'lane'] as const;
 async function createFixture() {
   const clock = new ManualClock();
   const network = new MemoryNetwork();
-  const gate = new NodeStartGate({ clock });
+  const gate = new NodeStartGate({ clock, log: silentLogger });
   const handle = gate.guard(network.host('starting'));
   const served: string[] = [];
   for (const name of PROTOCOLS)
@@ -51,5 +52,44 @@ describe('a starting node', () => {
     await network.quiet();
     expect(served).toEqual(['members', 'members']);
     expect(network.errors).toHaveLength(6);
+  });
+});
+
+describe('a starting node that lags', () => {
+  async function startLagging() {
+    const state = { lagMs: 10_000, isSettled: false };
+    const clock = Object.assign(new ManualClock(), { lagMs: () => state.lagMs });
+    const gate = new NodeStartGate({ clock, log: silentLogger });
+    void gate.settled.then(() => {
+      state.isSettled = true;
+    });
+    await gate.start();
+    const isSettledAfter = async (ms: number) => {
+      clock.advance(ms);
+      await yieldToEventLoop();
+      return state.isSettled;
+    };
+    return { gate, state, isSettledAfter };
+  }
+
+  it('begins its own work after a failed registration only once it has recovered', async () => {
+    const { gate, state, isSettledAfter } = await startLagging();
+    gate.stopWaiting();
+    expect(await isSettledAfter(30_000)).toBe(false);
+    state.lagMs = 500;
+    expect(await isSettledAfter(1000)).toBe(true);
+  });
+
+  it('begins its own work when its registration is complete, and not at the verdict', async () => {
+    const { gate, isSettledAfter } = await startLagging();
+    gate.admit();
+    expect(await isSettledAfter(1000)).toBe(false);
+    gate.settle();
+    expect(await isSettledAfter(0)).toBe(true);
+  });
+
+  it('does not wait for ever', async () => {
+    const { isSettledAfter } = await startLagging();
+    expect(await isSettledAfter(CALM_WAIT_MS)).toBe(true);
   });
 });
