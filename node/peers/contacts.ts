@@ -20,7 +20,7 @@ import type { NextPass } from '../../protocol/runtime/waiting/supervised-loop.js
 import { startSupervisedTimer } from '../../protocol/runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 import { BetterRouteSeeker } from './better-routes.js';
-import { getDialWaitMs, getDialYieldMs, URGENT_CONTACTS } from './dial-pace.js';
+import { getDialWaitMs, getDialYieldMs, mayDialOnDemand, URGENT_CONTACTS } from './dial-pace.js';
 
 const DIAL_MS = 8000;
 const CONCURRENT_DIALS_MAX = 8;
@@ -97,6 +97,7 @@ export class PeerConnectionManager implements LifecycleService {
   private readonly betterRoutes: BetterRouteSeeker;
   private readonly releases: Cancel[] = [];
   private readonly losses = new Listeners<LostPeerConnection>();
+  private readonly dialEnds = new Listeners();
   private readonly choices = new Listeners<readonly string[]>();
   private members = new Map<string, DialableMemberNode>();
   private chosen: ReadonlySet<string> = new Set();
@@ -135,16 +136,12 @@ export class PeerConnectionManager implements LifecycleService {
     this.backoffTimers.clear();
   }
 
-  /**
-   * Lets a starting node register before it dials many contacts, or sends them data. `registration` must have a
-   * deadline.
-   */
+  /** Lets a starting node register before it dials many contacts. `registration` must have a deadline. */
   holdDialsUntil(registration: Promise<void>): void {
     this.isRegistering = true;
     void registration.then(() => {
       this.isRegistering = false;
       this.wakeup.wake();
-      if (this.isConnecting) this.deps.onChange();
     });
   }
 
@@ -210,7 +207,7 @@ export class PeerConnectionManager implements LifecycleService {
     if (this.deps.host.isConnected(peer)) return true;
     const member = this.members.get(peer);
     if (member === undefined || !member.isWell || member.addresses.length === 0) return false;
-    if (this.chosen.has(peer)) return this.isPostponed(peer) && !this.isRegistering;
+    if (this.chosen.has(peer)) return this.isPostponed(peer);
     return (this.connections.get(peer)?.nextDialAt ?? 0) <= this.deps.clock.monotonic();
   }
 
@@ -219,10 +216,11 @@ export class PeerConnectionManager implements LifecycleService {
    * background.
    */
   async reach(peer: string, signal: AbortSignal): Promise<void> {
-    const { host } = this.deps;
+    const { host, clock } = this.deps;
+    const mustQueue = () => !this.dials.has(peer) && !mayDialOnDemand(this.dials.size, getLagMs(clock));
+    while (this.isPostponed(peer) && mustQueue()) await this.dialEnds.next(signal);
     const member = this.members.get(peer);
-    if (host.isConnected(peer) || member === undefined) return;
-    if (!this.canReach(peer) && !(member.isWell && this.isPostponed(peer))) return;
+    if (host.isConnected(peer) || member === undefined || !this.canReach(peer)) return;
     // The dial continues if the caller aborts, or an unresponsive machine would never be marked as failed.
     await raceWithAbortSignal(this.dials.get(peer) ?? this.dial(member), signal);
   }
@@ -369,6 +367,7 @@ export class PeerConnectionManager implements LifecycleService {
         throw error;
       } finally {
         this.dials.delete(peer);
+        this.dialEnds.tell();
         this.wakeup.wake();
       }
     });

@@ -32,7 +32,7 @@ import type { GossipValidationResult, P2pHost } from '../../protocol/runtime/p2p
 import type { Random } from '../../protocol/runtime/random.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import { getLagMs, withPatience } from '../../protocol/runtime/waiting/loop-lag.js';
+import { getOwnLagMs, withPatience } from '../../protocol/runtime/waiting/loop-lag.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { callPeer, defineRpcHandler, type RpcHandler } from '../../protocol/wire/rpc.js';
@@ -127,7 +127,7 @@ export class FailureDetectionService implements LifecycleService {
         return 'again' as const;
       },
     });
-    const tick = () => this.applyEffects(this.detector.tick(clock.monotonic(), getLagMs(clock)));
+    const tick = () => this.applyEffects(this.detector.tick(clock.monotonic(), getOwnLagMs(clock)));
     this.background.repeat('detect failed peers', every(FAILURE_DETECTOR_TICK_MS, tick));
     this.background.repeat(
       'announce status changes',

@@ -8,6 +8,8 @@ import { getPatienceMs } from '../../protocol/runtime/waiting/loop-lag.js';
 export const URGENT_CONTACTS = 4;
 /** The range of the time left to an arriving member, for each contact that it has to dial. */
 const YIELD_MS_PER_CONTACT = { least: 100, most: 500 };
+/** From this lag on, a process cannot afford many handshakes at once. */
+export const BUSY_LAG_MS = 2000;
 
 export interface DialPaceInput {
   contacts: number;
@@ -29,6 +31,11 @@ export function getDialWaitMs(input: DialPaceInput): number {
   if (input.isRegistering) return Number.POSITIVE_INFINITY;
   if (input.isWell && input.engaged < URGENT_CONTACTS) return 0;
   return Math.max(0, input.yieldMs, getPatienceMs(input.lagMs) - input.sinceLastDialMs);
+}
+
+/** Whether a caller may dial a postponed contact beside `dialling` others. One search would otherwise dial them all. */
+export function mayDialOnDemand(dialling: number, lagMs: number): boolean {
+  return dialling < URGENT_CONTACTS || lagMs < BUSY_LAG_MS;
 }
 
 /**

@@ -304,8 +304,9 @@ export class NodePeerNetwork implements LifecycleService {
       clock,
       log,
     });
+    const hasStandby = () => getStandbyCoordinatorEntry(this.coordinators.roster) !== undefined;
     const takeover = new CoordinatorFailoverRequestRetrier({
-      hasStandby: () => getStandbyCoordinatorEntry(this.coordinators.roster) !== undefined,
+      hasStandby,
       stopping: () => this.background.signal,
       clock,
     });
@@ -371,6 +372,7 @@ export class NodePeerNetwork implements LifecycleService {
           ...listPeerSocketAddresses(this.record.networkUrl, 'coordinator'),
         ],
         checkTerm: (from) => this.coordinators.accept(from),
+        hasStandby,
         hello: async (requestedStart) => {
           const oldest = await findOldestSupportedPeerVersion(deps.store);
           await lineage.announce();

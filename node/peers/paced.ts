@@ -5,7 +5,7 @@
  */
 import { GOSSIP_CONTACT_COUNT } from '../../protocol/membership/contacts.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
-import { getLagMs } from '../../protocol/runtime/waiting/loop-lag.js';
+import { getOwnLagMs } from '../../protocol/runtime/waiting/loop-lag.js';
 
 const PAUSE_PER_MEMBER_MS = 1;
 const LAG_PAUSE = { membersMin: 12, mostMs: 5000 };
@@ -24,7 +24,7 @@ export class NodeListScanThrottle {
     const members = this.deps.members();
     const pauseMs = Math.max(
       members > GOSSIP_CONTACT_COUNT ? members * PAUSE_PER_MEMBER_MS : 0,
-      members > LAG_PAUSE.membersMin ? Math.min(LAG_PAUSE.mostMs, getLagMs(this.deps.clock)) : 0,
+      members > LAG_PAUSE.membersMin ? Math.min(LAG_PAUSE.mostMs, getOwnLagMs(this.deps.clock)) : 0,
     );
     if (pauseMs > 0) {
       this.cancelPause = this.deps.clock.after(pauseMs, () => {

@@ -73,6 +73,8 @@ export interface NodeRegistrationClientDeps {
    * against 0.2.0 may omit it.
    */
   checkTerm: (from: Pick<RegistrationWelcome, 'term' | 'roster'>) => Promise<void>;
+  /** Programs written against 0.5.0 omit it. */
+  hasStandby: (() => boolean) | undefined;
   onWelcome: (welcome: RegistrationWelcome) => Promise<void>;
   /**
    * Called when a registration attempt fails, so that the node falls back on local state. Not called if the data folder
@@ -138,6 +140,8 @@ export class NodeRegistrationClient implements LifecycleService {
   private isPausing = false;
   /** Whether the coordinator accepted the current or most recent registration attempt. */
   private isWelcome = false;
+  /** Whether `onAway` has been called during the current attempt. */
+  private hasFallenBack = false;
   private lastMessageAt = 0;
   /** Time of the last message from the coordinator, on the monotonic clock. */
   private lastMessageMonotonic = 0;
@@ -257,7 +261,7 @@ export class NodeRegistrationClient implements LifecycleService {
       this.failures += 1;
       // A revocation must be known before the node falls back on its own leases.
       if (isDomainError(error, 'host/refused')) await this.rejections.noteRefusedConnection(error, signal);
-      if (!this.isWelcome && !isCopiedFolderRejection(error)) this.deps.onAway();
+      if (!this.isWelcome && !this.hasFallenBack && !isCopiedFolderRejection(error)) this.deps.onAway();
       const reason = describeError(this.refusal ?? error);
       this.lastFailure = reason;
       this.deps.log.warn({ reason, failures: this.failures }, 'not registered with the coordinator');
@@ -283,6 +287,7 @@ export class NodeRegistrationClient implements LifecycleService {
     let limit = startDeadline(withPatience(clock), deadlineMs, signal);
     let isConnected = false;
     this.isWelcome = false;
+    this.hasFallenBack = false;
     let channel: Channel | undefined;
     let welcomed: Promise<void> | undefined;
     const stop: Cancel[] = [];
@@ -292,8 +297,10 @@ export class NodeRegistrationClient implements LifecycleService {
       await this.connect(limit.signal);
       isConnected = true;
       limit.cancel();
-      limit = startDeadline(withPatience(clock), BUSY_COORDINATOR_MS, signal);
-      const cancelFallback = withPatience(clock).after(deadlineMs, () => this.fallBack());
+      // A standby may take over, so each of the two machines first gets only the usual time.
+      const isHurried = this.deps.hasStandby?.() === true && this.failures < 2;
+      limit = startDeadline(withPatience(clock), isHurried ? deadlineMs : BUSY_COORDINATOR_MS, signal);
+      const cancelFallback = isHurried ? () => {} : withPatience(clock).after(deadlineMs, () => this.fallBack());
       stop.push(cancelFallback);
       let oldest: string | undefined;
       const greet = async (requestedStart?: string): Promise<[Channel, CoordinatorToNodeMessage | undefined]> => {
@@ -357,6 +364,7 @@ export class NodeRegistrationClient implements LifecycleService {
   private fallBack(): void {
     this.lastFailure = 'the coordinator has not answered the registration yet';
     this.deps.log.warn({ reason: this.lastFailure, failures: this.failures }, 'not registered with the coordinator');
+    this.hasFallenBack = true;
     this.deps.onAway();
     this.markTried();
   }

@@ -1,7 +1,7 @@
 /**
  * Holds back peers' transfers to a starting node until the coordinator has judged its data folder. A copy of a folder
  * has the original's key and store id, so peers would count whatever it confirmed as stored at the original.
- * It also tells when the node may begin its own dials and transfers.
+ * It also tells when the node may begin to dial its contacts.
  */
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
@@ -12,6 +12,7 @@ import { createDeferred } from '../../protocol/runtime/waiting/deferred.js';
 import { getLagMs } from '../../protocol/runtime/waiting/loop-lag.js';
 import { startSupervisedTimer } from '../../protocol/runtime/waiting/supervised-loop.js';
 import { LIBP2P_PROTOCOLS } from '../../protocol/wire/limits.js';
+import { BUSY_LAG_MS } from './dial-pace.js';
 
 const HELD_PROTOCOLS: ReadonlySet<string> = new Set([
   LIBP2P_PROTOCOLS.log,
@@ -20,8 +21,6 @@ const HELD_PROTOCOLS: ReadonlySet<string> = new Set([
 ]);
 /** Longer than the coordinator's wait for a sign of the original, and shorter than the deadlines of these protocols. */
 export const START_VERDICT_WAIT_MS = 5000;
-/** With more lag, a failed registration says little about the coordinator, and other work would delay the next. */
-const CALM_LAG_MS = 2000;
 const CALM_CHECK_MS = 1000;
 export const CALM_WAIT_MS = 90_000;
 
@@ -83,8 +82,9 @@ export class NodeStartGate implements LifecycleService {
     for (const cancel of this.cancelTimers.splice(0)) cancel();
   }
 
+  /** On a busy machine, a failed registration says little about the coordinator, and dials would delay the next. */
   private settleIfCalm(): void {
-    if (this.isDecided && getLagMs(this.deps.clock) < CALM_LAG_MS) this.settle();
+    if (this.isDecided && getLagMs(this.deps.clock) < BUSY_LAG_MS) this.settle();
   }
 
   /** Returns a replacement of the host's `handle`, whose handlers of transfers wait for the verdict. */

@@ -9,7 +9,7 @@ import { z } from 'zod';
 import { CHANGED_ACCOUNT_OBJECT_KINDS } from '../account/changed-objects.js';
 import type { Clock } from '../runtime/clock.js';
 import { EMAIL_DOMAINS_MAX } from '../runtime/text/email-domain.js';
-import { getLagMs } from '../runtime/waiting/loop-lag.js';
+import { getOwnLagMs } from '../runtime/waiting/loop-lag.js';
 import { defineChannel } from '../wire/channel.js';
 import { publicUrlReachabilitySchema } from './join.js';
 import { memberListDigestSchema } from './members.js';
@@ -41,7 +41,7 @@ const lagMs = z.number().int().nonnegative().optional();
 
 /** Returns a message's `lagMs` field, which a punctual process omits. */
 export function reportLag(clock: Clock): { lagMs?: number } {
-  const lagMs = getLagMs(clock);
+  const lagMs = getOwnLagMs(clock);
   return lagMs > 0 ? { lagMs } : {};
 }
 

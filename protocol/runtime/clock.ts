@@ -13,7 +13,8 @@ export interface Clock {
   every(intervalMs: number, run: () => void): Cancel;
   /** How late this process's timers have recently been. Only a clock from `withLagMeter` knows. */
   lagMs?(): number;
-  /** Raises the lag to that of a peer on which this process depends. */
+  /** The recent lag of a peer on which this process depends, as given to `adoptLag`. */
+  adoptedLagMs?(): number;
   adoptLag?(lagMs: number): void;
 }
 

@@ -44,6 +44,7 @@ export async function searchMembersForAccount(
   const { clock, coordinator } = deps;
   const nodes = deps.holders.list().filter((holder) => holder.kind === 'node' && isHolderReachable(holder));
   const unasked = new Set([deps.self, ...nodes.map(({ peer }) => peer)]);
+  const awaited = new Set(nodes.filter(({ isPostponed }) => isPostponed).map(({ peer }) => peer));
   const reports: AccountLocationReport[] = [];
   let isCoordinatorHeard = false;
 
@@ -52,6 +53,7 @@ export async function searchMembersForAccount(
       const { hearsCoordinator, known } = await runWithTimeout(clock, RESPONSE_TIMEOUT_MS, signal, (end) =>
         deps.ask(peer, target, end),
       );
+      awaited.delete(peer);
       isCoordinatorHeard ||= hearsCoordinator;
       if (known === undefined) return;
       const { account, epoch, node: home, origin } = checkLease(known.lease, { coordinator });
@@ -67,7 +69,9 @@ export async function searchMembersForAccount(
     ...rankLikelyHolders(home, nodes, PARTNERS_MAX).map(({ peer }) => peer),
   ];
 
-  await queryAll([deps.self, ...listConnectedNodeIds(nodes)]);
+  // A lagging node dials only a few at a time, and its log partners are the first to know that its account has moved.
+  const partners = awaited.size > 0 ? withLikelyPartners(deps.self).filter((peer) => awaited.has(peer)) : [];
+  await queryAll([deps.self, ...partners, ...listConnectedNodeIds(nodes)]);
   const account = 'account' in target ? target.account : resolveAccount(reports);
   if (account === undefined) return { words: [], isCoordinatorHeard };
   const accountReports = () => reports.filter(({ lease }) => lease.account === account);
@@ -82,7 +86,8 @@ export async function searchMembersForAccount(
       if (home === undefined || (await queryAll(withLikelyPartners(home))).length === 0) break;
     }
   }
-  const isPartial = deps.holders.list().some(({ isPostponed }) => isPostponed);
+  // A handshake can use up the time for a response.
+  const isPartial = awaited.size > 0 || deps.holders.list().some(({ isPostponed }) => isPostponed);
   return { words: accountReports(), isCoordinatorHeard, ...(isPartial && { isPartial }) };
 }
 

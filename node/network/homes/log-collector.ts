@@ -61,10 +61,10 @@ export class AccountLogFromHoldersFetcher {
     const { clock, courier, log, background } = this.deps;
     const allHolders = this.deps.holders.list();
     const likely = from === undefined ? [] : rankLikelyHolders(from, allHolders, LIKELY_MAX);
-    const holders = [...allHolders.filter(isHolderInContact), ...likely];
+    // The most promising holders come first, because a lagging node dials only a few at a time.
+    const holders = [...likely, ...allHolders.filter(isHolderInContact)];
     const repositories = new Set(holders.filter(({ kind }) => kind === 'repository').map(({ peer }) => peer));
-    const peers = new Set(holders.map(({ peer }) => peer));
-    if (from !== undefined) peers.add(from);
+    const peers = new Set([...(from === undefined ? [] : [from]), ...holders.map(({ peer }) => peer)]);
     const limit = startDeadline(clock, TAKE_OVER_MS, signal, background.signal);
     const announced = new Map<string, VersionVector>();
     let answered = 0;

@@ -31,7 +31,8 @@ export function withLagMeter(clock: Clock): Clock {
   return {
     now: () => clock.now(),
     monotonic: () => clock.monotonic(),
-    lagMs: () => Math.round(Math.max(decay(sumMs, summedAt), decay(adopted.ms, adopted.at))),
+    lagMs: () => Math.round(decay(sumMs, summedAt)),
+    adoptedLagMs: () => Math.round(decay(adopted.ms, adopted.at)),
     adoptLag(lagMs) {
       adopted = { ms: Math.min(LAG_MS_MAX, lagMs), at: clock.monotonic() };
     },
@@ -64,8 +65,13 @@ export async function sampleLagDuring<T>(clock: Clock, work: () => Promise<T>): 
   }
 }
 
-export function getLagMs(clock: Pick<Clock, 'lagMs'>): number {
+export function getOwnLagMs(clock: Pick<Clock, 'lagMs'>): number {
   return clock.lagMs?.() ?? 0;
+}
+
+/** Returns the lag that slows this process's dials and lengthens its waits: its own, or an adopted one. */
+export function getLagMs(clock: Pick<Clock, 'lagMs' | 'adoptedLagMs'>): number {
+  return Math.max(getOwnLagMs(clock), clock.adoptedLagMs?.() ?? 0);
 }
 
 /** Returns the time to add to a wait between processes with these lags. A peer's claim cannot make it unbounded. */

@@ -209,19 +209,6 @@ describe('the pace of dials among twenty contacts', () => {
     expect(host.connected.size).toBe(count);
   });
 
-  it('a starting node sends nothing to its contacts before it has registered, but can call one', async () => {
-    const { ended, end } = createDeferred();
-    const { host, pass } = await start({ lagMs: 5000, registration: ended });
-    await pass(1000);
-    const [called, other] = peers.slice(18, 20) as [string, string];
-    expect(contacts.canReach(other)).toBe(false);
-    await contacts.reach(called, new AbortController().signal);
-    expect(host.dialled).toEqual([called]);
-    end();
-    await pass(100);
-    expect(contacts.canReach(other)).toBe(true);
-  });
-
   it('a lagging node dials a few at once, others when it needs them, and all once it has recovered', async () => {
     const { host, state, pass } = await start({ lagMs: 5000 });
     await pass(5000);
@@ -235,6 +222,19 @@ describe('the pace of dials among twenty contacts', () => {
     await pass(3000);
     expect(host.connected.size).toBe(20);
     expect(contacts.isConnecting).toBe(false);
+  });
+
+  it('a lagging node that needs all its contacts dials four at a time, and none for a caller that gave up', async () => {
+    const { host, pass } = await start({ lagMs: 5000, registration: createDeferred().ended });
+    await pass(100);
+    const caller = new AbortController();
+    const reached = Promise.allSettled(peers.slice(0, 20).map((peer) => contacts.reach(peer, caller.signal)));
+    caller.abort();
+    await reached;
+    await pass(100);
+    expect(host.dialled).toHaveLength(4);
+    await Promise.all(peers.slice(0, 20).map((peer) => contacts.reach(peer, new AbortController().signal)));
+    expect(host.connected.size).toBe(20);
   });
 
   it('a postponed contact is unreachable during the backoff after a failed dial', async () => {

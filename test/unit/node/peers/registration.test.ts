@@ -125,6 +125,7 @@ async function createFixture(change: Partial<NodeRegistrationClientDeps> = {}) {
       log: silentLogger,
       coordinator: peer,
       addresses: () => [],
+      hasStandby: () => false,
       hello: () => ({
         boot: 1,
         bootNonce: '0'.repeat(32),
@@ -279,6 +280,8 @@ describe('registration', () => {
     await registration.start();
     await registration.whenRegistered(never());
     expect(getLagMs(clock)).toBe(8000);
+    await advanceClockUntil(manual, () => coordinator.digests() > 0, 0);
+    expect(coordinator.received.filter((message) => 'lagMs' in message)).toEqual([]);
     const since = manual.monotonic();
     coordinator.beat();
     await advanceClockUntil(manual, () => getLagMs(clock) === 0, 1);
@@ -297,6 +300,18 @@ describe('registration', () => {
     await coordinator.line.send(coordinator.welcome());
     await advanceUntilSettled(clock, registration.whenRegistered(never()));
     expect(coordinator.lines).toHaveLength(1);
+  });
+
+  it('soon gives up an unanswered hello if a standby may have taken over', async () => {
+    let fallbacks = 0;
+    const change = { hasStandby: () => true, onAway: () => void fallbacks++ };
+    const { clock, registration, coordinator } = await createFixture(change);
+    coordinator.answer = () => undefined;
+    const since = clock.monotonic();
+    await registration.start();
+    await advanceClockUntil(clock, () => coordinator.lines.length === 2, 250);
+    expect(clock.monotonic() - since).toBeLessThan(15_000);
+    expect(fallbacks).toBe(1);
   });
 
   it('reopens the stream when the welcome handler fails', async () => {

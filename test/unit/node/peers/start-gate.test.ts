@@ -72,7 +72,7 @@ describe('a starting node that lags', () => {
     return { gate, state, isSettledAfter };
   }
 
-  it('begins its own work after a failed registration only once it has recovered', async () => {
+  it('dials its contacts after a failed registration only once it has recovered', async () => {
     const { gate, state, isSettledAfter } = await startLagging();
     gate.stopWaiting();
     expect(await isSettledAfter(30_000)).toBe(false);
@@ -80,7 +80,7 @@ describe('a starting node that lags', () => {
     expect(await isSettledAfter(1000)).toBe(true);
   });
 
-  it('begins its own work when its registration is complete, and not at the verdict', async () => {
+  it('dials its contacts when its registration is complete, and not at the verdict', async () => {
     const { gate, isSettledAfter } = await startLagging();
     gate.admit();
     expect(await isSettledAfter(1000)).toBe(false);

@@ -101,3 +101,23 @@ it('a search among a thousand members finds a log partner of the dead home node,
   });
   expect(queries).toBeLessThan(70);
 });
+
+it.each([
+  ['answers', undefined],
+  ['connects too late to answer', true],
+])('a search says whether it is partial when a postponed contact %s', async (outcome, isPartial) => {
+  const contact: ReplicaHolder = {
+    ...{ peer: 'late', domain: 'late', kind: 'node', capacityBytes: 1, freeBytes: 1 },
+    ...{ serving: true, connected: false, reachable: true, isPostponed: true },
+  };
+  const ask = async (peer: string) => {
+    if (peer !== contact.peer) return { hearsCoordinator: false };
+    delete contact.isPostponed;
+    if (outcome !== 'answers') throw new Error('timed out');
+    return { hearsCoordinator: false };
+  };
+  const rest = { self: 'self', coordinator: 'coordinator', clock: systemClock, logger: silentLogger };
+  const deps = { ...rest, holders: { list: () => [contact] }, hints: async () => [], ask };
+  const result = await searchMembersForAccount(deps, { account }, new AbortController().signal);
+  expect(result.isPartial).toBe(isPartial);
+});
