@@ -139,11 +139,13 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
     { listen: options.listen, trustedProxies },
   );
   const imports = lifecycle.add('imports', new ImportedServerWatcher(core.store, () => core.repository.accounts));
+  const ruleExchange = createDataPlacementRuleExchange(core);
   const registrations = new NodeRegistrationServer(
     {
       host,
       terms,
       departures: core.departures,
+      ruleExchange,
       rosters: createFailoverRegistrationHooks(core),
       registry,
       members,
@@ -169,7 +171,7 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
 
   lifecycle.add('standby', createStandbySyncService(core));
   lifecycle.add('calls', { start: () => serveCalls(core, networkUrl, registrations) });
-  lifecycle.add('placement rules', createDataPlacementRuleExchange(core));
+  lifecycle.add('placement rules', ruleExchange);
   lifecycle.add('registrations', registrations);
   // Start HTTP before the libp2p host, because the welcome message to nodes includes the HTTP port.
   lifecycle.add('http', httpServer);

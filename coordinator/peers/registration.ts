@@ -13,6 +13,7 @@ import {
   reportLag,
 } from '../../protocol/calls/register.js';
 import { nodeRegistrationErrors } from '../../protocol/calls/register-errors.js';
+import type { DataPlacementRuleExchange } from '../../protocol/placement/exchange.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { asError, isDomainError, sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
@@ -81,6 +82,8 @@ export interface NodeRegistrationServerDeps {
   members: NodeMembershipList;
   /** Programs written against 0.5.0 omit it. */
   departures: Pick<DepartureTracker, 'publish' | 'hear'> | undefined;
+  /** Programs written against 0.5.0 omit it. */
+  ruleExchange: Pick<DataPlacementRuleExchange, 'tellAgain'> | undefined;
   directory: CoordinatorAccountDirectory;
   reachability: NodeReachabilityChecker;
   heads: Pick<NodeAccountLogPositionTracker, 'observe'>;
@@ -233,6 +236,7 @@ export class NodeRegistrationServer {
     const hello = await this.receive(channel, LIBP2P_PROTOCOL_LIMITS.register.deadlineMs);
     if (hello?.kind !== 'hello') throw nodeRegistrationErrors('not-a-member');
     const hasList = await this.recoverState(channel.peer, hello);
+    await this.sendRules(channel.peer);
     // Serialise by PeerId, so that two clones registering together are not both checked against the same earlier state.
     const session = await this.locks.take(channel.peer, () => this.enter(channel, hello));
     if (session === undefined) return;
@@ -361,6 +365,16 @@ export class NodeRegistrationServer {
     );
     await channel.send({ kind: 'refused', code: error.code, data, message: error.message.slice(0, 500) });
     await channel.close();
+  }
+
+  /** A node must know the placement rules before it gets accounts, whose data it would otherwise copy anywhere. */
+  private async sendRules(peer: string): Promise<void> {
+    try {
+      await this.deps.ruleExchange?.tellAgain(peer, this.background.signal);
+    } catch (error) {
+      // A full node takes no data either, and must register so that its users can delete some.
+      if (!isDomainError(error, 'store/full')) throw error;
+    }
   }
 
   private async welcome(session: Session, hello: NodeRegistrationHelloMessage): Promise<void> {

@@ -90,7 +90,11 @@ export async function servePeerProtocols(deps: PeerProtocolServersDeps): Promise
       mayPush: (peer, offered) => rights.mayPush(peer, offered),
       mayList: (peer) => rights.mayList(peer),
       isUnlisted: (account) => placement?.policy.isLocalOnly(account) ?? false,
-      requirePlace: async (peer, account) => placement?.policy.require(account, peer),
+      requirePlace: async (peer, account, signal) => {
+        await placement?.policy.require(account, peer);
+        // The reader may pass the log on, so it must know the rules first.
+        await placement?.exchange.tell(peer, signal);
+      },
       mayStore: (peer, segment) => deps.origins.whyNot(peer, segment),
     },
   });

@@ -42,7 +42,7 @@ export interface AccountLogExchangePermissions {
    */
   mayCompare?(peer: string, account: string): string | undefined;
   /** Rejects if placement rules forbid sending the account's data to the peer. */
-  requirePlace: (peer: string, account: string) => Promise<void>;
+  requirePlace: (peer: string, account: string, signal: AbortSignal) => Promise<void>;
   /** Whether to omit the account when a peer lists the account logs stored on this node. */
   isUnlisted: ((account: string) => boolean) | undefined;
   /** Returns why the peer may not list the stored accounts, or undefined if it may. If absent, all peers are denied. */
@@ -123,8 +123,8 @@ export async function serveAccountLogProtocol(deps: {
       if (reason !== undefined && !mayCompare()) throw accountLogExchangeErrors('not-allowed', { reason });
       return { vector: await getVectorUpTo(log, account, upTo), storeId: deps.storeId };
     }),
-    defineRpcHandler(accountLogRpcCalls.read, async ({ key, from, short }, { peer }) => {
-      await policy.requirePlace(peer, key.account);
+    defineRpcHandler(accountLogRpcCalls.read, async ({ key, from, short }, { peer, signal }) => {
+      await policy.requirePlace(peer, key.account, signal);
       assertAllowed(policy.mayRead(peer, key.account));
       const [first, ...more] = short
         ? await collectShortBatches(log, key, from, ACCOUNT_LOG_READ_BYTES_MAX)

@@ -71,6 +71,18 @@ export class DataPlacementRuleExchange implements LifecycleService {
   }
 
   /**
+   * Like `resend`, but waits. What a peer answered before may have come from the program that joined it, which knows no
+   * rules.
+   */
+  tellAgain(peer: string, signal: AbortSignal): Promise<void> {
+    const sendAll = () => {
+      this.sent.delete(peer);
+      return this.send(peer, signal);
+    };
+    return raceWithAbortSignal(this.locks.take(peer, sendAll), signal);
+  }
+
+  /**
    * Resolves when the peer has stored the placement rules, or runs a version without them. Senders call it so that
    * rules arrive before data.
    */

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { DATA_PLACEMENT_RULES_DB_NAMESPACE } from '../../../protocol/placement/rules.js';
 import {
   getFirstHistoryId,
   runSimScenario,
@@ -105,6 +106,22 @@ describe('replication.maySendTo', () => {
           Lyon: { tools: [{ id: 'caller' }] },
         },
       },
+    ));
+
+  it('is known to a new node when it has joined, even if it reaches no member', () =>
+    play(
+      async (scene) => {
+        const { world } = scene;
+        const members = [...world.nodes];
+        const joiner = world.addNode();
+        const reconnect = scene.cutOff(joiner, members);
+        await world.until(world.join(joiner));
+        const rules = scene.node('Uppsala').rowsOf(DATA_PLACEMENT_RULES_DB_NAMESPACE);
+        expect(rules).not.toEqual({});
+        expect(joiner.rowsOf(DATA_PLACEMENT_RULES_DB_NAMESPACE)).toEqual(rules);
+        reconnect();
+      },
+      { nodes: 5 },
     ));
 
   it('does not keep a rebuilt coordinator from finding an account whose home is down', () => {
