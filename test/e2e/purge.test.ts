@@ -37,10 +37,14 @@ const TOOL = `<tool id="split" name="Split" version="1" profile="22.05">
   </outputs>
 </tool>`;
 
-/** Returns a script that advances a program's clock, and shortens the minutes between the steps of a sweep. */
+/**
+ * Returns a script that advances a program's clock, and shortens the minutes between the steps of a sweep. A sweep that
+ * a member delays is repeated after multiples of 64 minutes from its fifth retry on, which a busy machine reaches.
+ */
 const buildClockScript = (days: number) => `const [now, after] = [Date.now, setTimeout];
 Date.now = () => now() + ${days * DAY_MS};
-globalThis.setTimeout = (run, ms, ...rest) => after(run, ms > 29000 && ms < 3600000 ? 3000 : ms, ...rest);`;
+const shorten = (ms) => (ms <= 29000 ? ms : ms < 3600000 ? 3000 : ms % 3840000 === 0 ? 20000 : ms);
+globalThis.setTimeout = (run, ms, ...rest) => after(run, shorten(ms), ...rest);`;
 
 const scratch = scratchFolder('galaxy-purge-');
 const [tools, runs] = [join(scratch.path, 'tools'), join(scratch.path, 'runs')];
