@@ -121,7 +121,7 @@ function measureStandaloneStart({ members, say, signal }: NetworkBenchOptions, a
 
 async function measureRestart(network: LargeNetwork, users: NetworkUser[], floorMs: number, add: AddFigure) {
   const startedAt = await network.restartAll();
-  await network.untilAllServe();
+  await network.untilServing();
   await Promise.all(users.map((user) => user.untilServed(network.signal)));
   const ms = systemClock.monotonic() - startedAt;
   add('restart', 'time', ms / 1000, 's');
@@ -145,7 +145,7 @@ async function measureStarved(network: LargeNetwork, { seconds, say, signal }: N
     }
   });
   await Promise.all(starving);
-  await network.untilAllServe();
+  await network.untilServing();
   await Promise.all(users.map((user) => user.untilServed(signal)));
   await pollUntilTrue('the reconnection of all nodes', () => areAllConnected(network), BENCH_STEP_TIMEOUT_MS, POLL_MS);
   add('starved', 'time', (systemClock.monotonic() - end) / 1000, 's');

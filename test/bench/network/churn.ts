@@ -61,9 +61,10 @@ async function disturb(network: LargeNetwork, say: (line: string) => void): Prom
   const restart = async (id: string) => {
     await demo.node(id).program.stop('SIGTERM');
     await network.restartNode(id);
+    await network.untilServing([id]);
   };
   await Promise.all(ids.map((id) => restarts.run(() => restart(id))));
-  await network.untilAllServe();
+  await network.untilServing();
 
   for (const id of ids.slice(0, DRAINS)) {
     say(`draining ${id}`);
@@ -72,20 +73,31 @@ async function disturb(network: LargeNetwork, say: (line: string) => void): Prom
   }
 
   const windows: UnsafeWindow[] = [];
-  for (const id of ids.slice(DRAINS, DRAINS + CRASHES)) {
+  for (let crash = 0; crash < CRASHES; crash++) {
+    const { id, from } = await findSafeNode(network);
     say(`killing ${id}`);
-    const node = demo.node(id);
-    let from = 0;
-    const isSafe = async () => {
-      from = systemClock.monotonic();
-      const { atRisk, logEntriesAtRisk } = (await node.status()).copies;
-      return atRisk.objects + logEntriesAtRisk === 0;
-    };
-    await pollUntilTrue(`replication of ${id}'s data`, isSafe, BENCH_STEP_TIMEOUT_MS, POLL_MS);
-    await node.program.killGroup();
+    await demo.node(id).program.killGroup();
     windows.push({ from, to: systemClock.monotonic() });
     demo.forget(id);
     await sleep(systemClock, AFTER_CRASH_MS, signal);
   }
   return windows;
+}
+
+/**
+ * Returns a node whose data is all safe, and when that was asked. A given node may not be safe for half an hour after
+ * a crash, because repair waits for the crashed holder.
+ */
+async function findSafeNode({ demo }: LargeNetwork): Promise<{ id: string; from: number }> {
+  const found = { id: '', from: 0 };
+  const isAnySafe = async () => {
+    for (const [id, node] of demo.nodes) {
+      Object.assign(found, { id, from: systemClock.monotonic() });
+      const { atRisk, logEntriesAtRisk } = (await node.status()).copies;
+      if (atRisk.objects + logEntriesAtRisk === 0) return true;
+    }
+    return false;
+  };
+  await pollUntilTrue("replication of a node's data", isAnySafe, BENCH_STEP_TIMEOUT_MS, POLL_MS);
+  return found;
 }

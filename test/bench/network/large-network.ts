@@ -95,16 +95,19 @@ export class LargeNetwork {
     return startedAt;
   }
 
-  untilAllServe(): Promise<void> {
+  untilServing(ids = [...this.demo.nodes.keys()]): Promise<void> {
     const doAllServe = async () => {
       this.signal.throwIfAborted();
       const peers = await this.demo.peers();
-      return (
-        peers.filter(({ state, presence }) => state === 'serving' && presence === 'alive').length >=
-        this.demo.nodes.size
-      );
+      const serving = peers.filter(({ state, presence }) => state === 'serving' && presence === 'alive');
+      return ids.every((id) => serving.some(({ name }) => name === id));
     };
-    return pollUntilTrue('the registration of all nodes', doAllServe, BENCH_STEP_TIMEOUT_MS, POLL_MS);
+    return pollUntilTrue(
+      `the registration of ${ids.length === 1 ? ids[0] : 'all nodes'}`,
+      doAllServe,
+      BENCH_STEP_TIMEOUT_MS,
+      POLL_MS,
+    );
   }
 
   /** Returns the CPU time of the median node and of the coordinator, in ms per second, with their child processes. */
