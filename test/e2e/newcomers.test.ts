@@ -110,7 +110,7 @@ it('a newcomer reaches her institution while it has a long queue', async () => {
   await setDomains('Uppsala', ['uppsala.example']);
 
   await openRegistration();
-  await panel().getByText('Your account will belong to Uppsala').waitFor();
+  await panel().getByText('register here will belong to Uppsala').waitFor();
   await submitRegistration('bea@uppsala.example');
   await homePage().getByText('Your institution is Uppsala').waitFor();
   expect(passwordsSent).toEqual([urlOf('Uppsala')]);
@@ -148,7 +148,7 @@ it('a travelling newcomer is led to the institution that names her domain, which
   await panel().getByText('Your address belongs to Melbourne.').waitFor();
   await browser.screenshot('other-institution');
   await panel().getByRole('link', { name: 'Register with Melbourne' }).click();
-  await panel().getByText('Your account will belong to Melbourne').waitFor();
+  await panel().getByText('register here will belong to Melbourne').waitFor();
   expect(await browser.page.inputValue('input[name=email]')).toBe('dora@melbourne.example');
   await submitRegistration('dora@melbourne.example');
   await homePage().getByText('Your institution is Melbourne').waitFor();

@@ -73,6 +73,7 @@
       textContent = `Your address belongs to ${proposals.map(({ name }) => name).join(' or ')}.`;
     else if (offers)
       textContent = `${here} does not admit you. The nearest institution that does is ${proposals[0].name}.`;
+    if (offers && onChosen) textContent += ' Choose an institution to continue.';
     notice.append(create('p', { textContent, className: 'font-weight-bold mb-2' }));
     notice.append(...proposals.map((offer) => createOffer(offer, email, 'btn-primary')));
     if (onChosen && (offers?.some((offer) => offer.name === here && admits(offer)) ?? true)) {
@@ -116,7 +117,7 @@
       field.dispatchEvent(new Event('input'));
     }
     const { notice, list, update } = follow(panel, field, true);
-    const textContent = `Your account will belong to ${here}, whose rules apply to your data. This cannot be changed later.`;
+    const textContent = `An account that you register here will belong to ${here}, whose rules apply to your data. This cannot be changed later.`;
     panel.append(
       create('p', { textContent, className: 'mb-2' }),
       notice,
