@@ -1,7 +1,7 @@
 /** `galaxy-coordinator revoke`, `rehome` and `locate`: revoke a node, move accounts, and correct a node's location. */
 
 import type { Command } from 'commander';
-import type { RehomePreview, RehomeResult, SkippedAccount } from '../../coordinator/app/operator.js';
+import type { NodeRelocation, RehomePreview, RehomeResult, SkippedAccount } from '../../coordinator/app/operator.js';
 import { sanitiseListForDisplay } from '../../protocol/runtime/errors.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { addCommonFlags, type CommonCliFlags, printResult } from '../cli/options.js';
@@ -31,7 +31,7 @@ function formatRevocation({ name, peerId, losses = [] }: Revocation, isDryRun = 
   return [
     `${name} (${peerId}) has not been revoked. What only it has would be lost to the network:`,
     ...lines,
-    'To lose nothing, ask its administrator to run `galaxy-node drain` instead.',
+    'To lose nothing, ask its administrator to start it if necessary, and to run `galaxy-node drain` instead.',
   ];
 }
 
@@ -82,25 +82,37 @@ export function addRevokeAndRehomeCommands(program: Command): void {
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator locate "Uppsala University" --at 59.86,17.64\n')
     .action((who: string, flags: CommonCliFlags & { at: string }) =>
       runCommandAndExit(async () => {
-        const located = (await sendCoordinatorCommand(flags, 'locate', { who, at: flags.at })) as { name: string };
-        printResult(flags, located, () => [sanitiseListForDisplay(`${located.name} is now at ${flags.at}.`)]);
+        const located = (await sendCoordinatorCommand(flags, 'locate', { who, at: flags.at })) as NodeRelocation;
+        printResult(flags, located, () => [sanitiseListForDisplay(formatRelocation(located))]);
         return 0;
       }, flags),
     );
 }
 
+function formatRelocation({ name, location, previous, movedKm }: NodeRelocation): string {
+  const before = previous === null ? '' : `, ${movedKm} km from its former location ${previous.lat},${previous.lon}`;
+  return `${name} is now at ${location.lat},${location.lon}${before}.`;
+}
+
+const NONE_SELECTED = 'No account matches the selection. Check its spelling.';
+const HOME_DOWN = 'A home that is down cannot hand over. What only it has stays out of reach until it returns.';
 const INSTITUTION_STAYS = 'An account keeps its institution, and with it the rules on where its data may be stored.';
 
-function formatRehomePreview({ to, accounts, skipped }: RehomePreview): string[] {
+function formatRehomePreview({ to, accounts, skipped, selected }: RehomePreview): string[] {
+  if (selected === 0) return [NONE_SELECTED];
   return [
     `${pluralise(accounts.length, 'account')} would move to ${to}. Nothing has been changed.`,
-    ...accounts.map(({ email, home }) => `  ${email}, now at ${home}`),
+    ...accounts.map(
+      ({ email, home, isHomeDown }) => `  ${email}, now at ${home}${isHomeDown ? ', which is down' : ''}`,
+    ),
+    ...(accounts.some(({ isHomeDown }) => isHomeDown) ? [HOME_DOWN] : []),
     ...formatSkipped(skipped),
     INSTITUTION_STAYS,
   ];
 }
 
-function formatRehomeResult({ moved, to, superseded, skipped = [] }: RehomeResult): string[] {
+function formatRehomeResult({ moved, to, superseded, skipped = [], selected }: RehomeResult): string[] {
+  if (selected === 0) return [NONE_SELECTED];
   if (moved === 0 && !superseded && skipped.length === 0)
     return [`No accounts were moved: there were none, or ${to} is already their home node.`];
   return [

@@ -8,6 +8,7 @@ import { type AccountDirectoryEntry, getPreferredHome } from '../directory/direc
 import { coordinatorErrors } from '../errors.js';
 import { LOG_COPY_TIMEOUT_MS } from '../homes/log-copies.js';
 import { type LatLon, parseLocation } from '../members/location.js';
+import { greatCircleKm } from '../members/routing.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { CoordinatorCore } from './core.js';
 import { changeMemberCredential } from './credential-change.js';
@@ -49,16 +50,26 @@ export async function revokeNode(
   return { peerId, name };
 }
 
+export interface NodeRelocation {
+  peerId: string;
+  name: string;
+  location: LatLon;
+  /** The location until now and its distance, by which the operator notices a typing error. Null if it was unknown. */
+  previous: LatLon | null;
+  movedKm: number | null;
+}
+
 export async function setNodeLocation(
   core: Pick<CoordinatorCore, 'key' | 'clock' | 'members' | 'registry' | 'secondMachine' | 'log'>,
   selector: string,
   at: string,
-): Promise<{ peerId: string; name: string; location: LatLon }> {
+): Promise<NodeRelocation> {
   const location = parseLocation(at);
-  const { peerId, name, state } = core.registry.find(selector).record;
+  const { record, location: previous = null } = core.registry.find(selector);
+  const { peerId, name, state } = record;
   if (state === 'revoked') throw coordinatorErrors('no-such-peer', { peer: selector });
   await changeMemberCredential(core, peerId, 'location', location);
-  return { peerId, name, location };
+  return { peerId, name, location, previous, movedKm: previous && Math.round(greatCircleKm(previous, location)) };
 }
 
 export type RehomeSelector = { login: string } | { from: string } | { domain: string };
@@ -73,8 +84,10 @@ export interface SkippedAccount {
 export interface RehomePreview {
   to: string;
   /** The accounts that would move, with the names of their homes. */
-  accounts: { email: string; home: string }[];
+  accounts: { email: string; home: string; isHomeDown: boolean }[];
   skipped: SkippedAccount[];
+  /** The number of selected accounts, including those that are already there or skipped. */
+  selected: number;
 }
 
 export interface RehomeResult {
@@ -84,6 +97,8 @@ export interface RehomeResult {
   superseded?: number;
   /** Only for a domain, whose other accounts still move. */
   skipped?: SkippedAccount[];
+  /** Only for a domain: the number of accounts that have it. */
+  selected?: number;
 }
 
 /** Checks all selected accounts before any moves. Except for a domain, one rejection rejects all, and nothing changes. */
@@ -113,27 +128,30 @@ async function selectAccounts({ registry, directory, homes }: RehomeCore, select
       skipped.push({ email: account.email, reason: error.message });
     }
   }
-  return { allowed, skipped };
+  return { allowed, skipped, selected: allowed.length + skipped.length };
 }
 
 export async function previewRehome(core: RehomeCore, selector: RehomeSelector, to: string): Promise<RehomePreview> {
   const { peerId, name } = requireServingNode(core.registry, to);
-  const { allowed, skipped } = await selectAccounts(core, selector, peerId);
+  const { allowed, skipped, selected } = await selectAccounts(core, selector, peerId);
   const accounts = allowed
     // An account that has only failed over to the node would stay there.
     .filter((account) => account.home !== peerId || getPreferredHome(account) !== peerId)
-    .map(({ email, home }) => ({ email, home: core.registry.get(home)?.record.name ?? 'a former member' }));
-  return { to: name, accounts, skipped };
+    .map(({ email, home }) => {
+      const node = core.registry.get(home);
+      return { email, home: node?.record.name ?? 'a former member', isHomeDown: !node?.routable };
+    });
+  return { to: name, accounts, skipped, selected };
 }
 
 export async function rehomeUsers(core: RehomeCore, selector: RehomeSelector, to: string): Promise<RehomeResult> {
   const { registry, directory, homes } = core;
   const { peerId, name } = requireServingNode(registry, to);
   return homes.choices.make(peerId, async (choice) => {
-    const selected = await selectAccounts(core, selector, peerId);
-    const allowed = selected.allowed.map(({ account }) => account);
+    const { allowed: entries, ...selection } = await selectAccounts(core, selector, peerId);
+    const allowed = entries.map(({ account }) => account);
     for (const account of allowed) choice.claim(account);
-    const result: RehomeResult = { moved: 0, to: name, ...('domain' in selector && { skipped: selected.skipped }) };
+    const result: RehomeResult = { moved: 0, to: name, ...('domain' in selector && selection) };
     for (const account of allowed) {
       const before = await directory.byId(account);
       if (before === undefined) continue;
