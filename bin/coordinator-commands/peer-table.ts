@@ -18,10 +18,10 @@ export function formatPeerTable(listing: PublicPeersPageData): string[] {
     peer.receipt === null ? peer.state : `${peer.state} (receipt ${peer.receipt})`,
     peer.stop && !peer.awayUntilMs ? 'stopped' : peer.presence,
     peer.location ? `${peer.location.lat.toFixed(1)},${peer.location.lon.toFixed(1)}` : '-',
-    peer.presence === 'alive' ? `${peer.running}/${peer.slots}${peer.queued > 0 ? ` +${peer.queued}` : ''}` : '-',
+    hasLoad(peer) ? `${peer.running}/${peer.slots}${peer.queued > 0 ? ` +${peer.queued}` : ''}` : '-',
     String(peer.accounts),
     formatAtRisk(peer),
-    peer.presence === 'alive' ? formatBytes(peer.freeBytes) : '-',
+    hasLoad(peer) ? formatBytes(peer.freeBytes) : '-',
     formatLastContact(peer, listing.now),
     peer.version,
     ...(hasSharedNames ? [peer.peerId] : []),
@@ -76,6 +76,11 @@ export function formatPeerTable(listing: PublicPeersPageData): string[] {
 }
 
 type PeerRow = PublicPeersPageData['peers'][number];
+
+/** A running coordinator of an earlier release omits `isLoadKnown`. */
+function hasLoad({ presence, isLoadKnown = true }: PeerRow): boolean {
+  return presence === 'alive' && isLoadKnown;
+}
 
 function formatAtRisk({ atRiskBytes, isAtRiskKnown = true }: PeerRow): string {
   if (atRiskBytes === 0) return isAtRiskKnown ? '-' : 'unknown';

@@ -102,9 +102,10 @@ function assessConditions(conditions: readonly NetworkCondition[], now: number):
   if (conditions.length === 0) return undefined;
   const shown = conditions.slice(0, CONDITIONS_SHOWN_MAX);
   const more = conditions.length - shown.length;
+  const describe = (condition: NetworkCondition) =>
+    (condition.severity === 'critical' ? 'Critical: ' : '') + describeCondition(condition, now);
   return createDoctorWarning(
-    shown.map((condition) => describeCondition(condition, now)).join(' ') +
-      (more > 0 ? ` \`galaxy-coordinator status\` lists ${more} more.` : ''),
+    shown.map(describe).join(' ') + (more > 0 ? ` \`galaxy-coordinator status\` lists ${more} more.` : ''),
     [...new Set(shown.map(({ remedy }) => remedy))].join(' '),
   );
 }

@@ -49,11 +49,13 @@ export function previewRevocation(
 function listPeerConditions(peer: CoordinatorPeerView, failures: NodeFailureSource): NetworkCondition[] {
   const { peerId, joinedAt } = peer.record;
   const { failedAt, hasStopped = false } = peer.url;
+  const withheldAgeMs = peer.load?.withheldAgeMs;
   const text = failures.problemOf(peerId, 'operator');
   return listNodeConditions({
     row: toOperatorNodeListEntry(peer),
     joinedAt,
     fullSince: peer.fullSince,
+    withheldSince: withheldAgeMs === undefined ? undefined : (peer.lastHeardAt ?? 0) - withheldAgeMs,
     urlFailure: failedAt === undefined ? undefined : { since: failedAt, hasStopped },
     failure: text === null ? undefined : { text, since: failures.problemSince?.(peerId) },
   });

@@ -17,6 +17,7 @@ export type NetworkConditionCode =
   | 'data-stranded'
   | 'node-full'
   | 'node-failing'
+  | 'replication-paused'
   | 'url-stopped'
   | 'url-unverified'
   | 'no-backup'
@@ -42,6 +43,8 @@ export interface NodeConditionFacts {
   row: OperatorNodeListEntry;
   joinedAt: number;
   fullSince: number | undefined;
+  /** When the oldest data arrived that waits because replication is paused. */
+  withheldSince: number | undefined;
   urlFailure: { since: number; hasStopped: boolean } | undefined;
   /** The commands and background tasks that fail at the node. */
   failure: { text: string; since: number | undefined } | undefined;
@@ -66,7 +69,7 @@ export function listNodeConditions(facts: NodeConditionFacts): NetworkCondition[
   return found.map((condition) => ({ ...condition, node: { peerId, name, nodeNumber } }));
 }
 
-function listRunningConditions({ row, fullSince, urlFailure }: NodeConditionFacts): NodeCondition[] {
+function listRunningConditions({ row, fullSince, withheldSince, urlFailure }: NodeConditionFacts): NodeCondition[] {
   const found: NodeCondition[] = [];
   if (fullSince !== undefined) {
     found.push({
@@ -75,6 +78,15 @@ function listRunningConditions({ row, fullSince, urlFailure }: NodeConditionFact
       cause: `The disk of ${row.name} is full, so its users cannot upload, and it gets no new ones.`,
       sinceMs: fullSince,
       remedy: 'Ask its administrator to free space, or to add a disk with `galaxy-node storage add`.',
+    });
+  }
+  if (withheldSince !== undefined) {
+    found.push({
+      code: 'replication-paused',
+      severity: 'warning',
+      cause: `Replication is paused at ${row.name}, which has ${formatBytes(row.atRiskBytes)} at risk.`,
+      sinceMs: withheldSince,
+      remedy: 'Ask its administrator to run `galaxy-node config set replication.paused false`.',
     });
   }
   if (urlFailure !== undefined && row.publicUrl !== null) {

@@ -42,6 +42,8 @@ export interface PeerLoad {
   roomBytes?: number | undefined;
   /** Bytes that the node has accepted but not yet fully replicated. */
   atRiskBytes: number;
+  /** Set while replication is paused and data is at risk: the age of the oldest such data. */
+  withheldAgeMs?: number | undefined;
   localOnlyBytes?: number | undefined;
   volunteers?: { connected: number; cores: number; running: number } | undefined;
   hasFreeVolunteer?: boolean | undefined;
@@ -163,6 +165,8 @@ export interface OperatorNodeListEntry {
   queued: number;
   running: number;
   freeBytes: number;
+  /** False if the node has no current report, so that the four figures above are outdated or 0. */
+  isLoadKnown: boolean;
   /** The last reported amount, or 0 without a report. */
   atRiskBytes: number;
   /** False if the node has no current report, so that `atRiskBytes` may be too low. */
@@ -290,6 +294,7 @@ export function toOperatorNodeListEntry(peer: CoordinatorPeerView): OperatorNode
     queued: peer.load?.queued ?? 0,
     running: peer.load?.running ?? 0,
     freeBytes: peer.load?.freeBytes ?? 0,
+    isLoadKnown: peer.presence === 'alive' && peer.load !== undefined,
     atRiskBytes: Math.max(isReportOutdated ? 0 : (report?.atRiskBytes ?? 0), stop?.waiting.bytes ?? 0),
     isAtRiskKnown: !isMember || peer.routable || stop !== undefined,
     ...(report?.localOnlyBytes ? { localOnlyBytes: report.localOnlyBytes } : {}),

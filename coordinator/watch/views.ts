@@ -38,6 +38,8 @@ export interface DashboardNodeRow {
   queued: number;
   running: number;
   freeBytes: number;
+  /** False if the node has no current report, so that the four figures above are outdated or 0. */
+  isLoadKnown?: boolean;
   atRiskBytes: number;
   /** False if the node has no current report, so that `atRiskBytes` may be too low. */
   isAtRiskKnown?: boolean;

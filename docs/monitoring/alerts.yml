@@ -398,14 +398,15 @@ groups:
 
       - alert: GalaxyNetworkCondition
         # The other conditions have rules of their own.
-        expr: galaxy_network_condition{code=~"node-full|node-failing|url-stopped|no-backup"} == 1
+        expr: galaxy_network_condition{code=~"node-full|node-failing|replication-paused|url-stopped|no-backup"} == 1
         for: 10m
         labels:
           severity: warning
         annotations:
           summary: 'The coordinator reports "{{ $labels.code }}" {{ $labels.node }}'
           description: >-
-            A node is full, keeps failing or has lost its public address, or the coordinator has no recent backup.
+            A node is full, keeps failing, withholds copies or has lost its public address, or the coordinator has no
+            recent backup.
           action: >-
             Run "galaxy-coordinator status", which gives the cause, the age and the remedy.
 

@@ -59,6 +59,8 @@ export const peerLoadSchema = z.object({
   roomBytes: z.number().int().nonnegative().optional(),
   /** Bytes that the node has accepted but not yet fully replicated. */
   atRiskBytes: z.number().int().nonnegative(),
+  /** Set while replication is paused and data is at risk: the age of the oldest such data. Since 0.6.0. */
+  withheldAgeMs: z.number().nonnegative().optional(),
   /** Local-only bytes that lack copies because their institution has too few nodes. Not part of `atRiskBytes`. */
   localOnlyBytes: z.number().int().nonnegative().optional(),
   /** The node's connected volunteers, their cores and their running jobs. Absent if there are none, and up to 0.3.0. */

@@ -62,6 +62,7 @@ export function getStatusReason(node: DashboardNodeRow): string {
   if (node.problem !== null || node.presence !== 'alive') return node.problem ?? node.reason;
   const has = (wanted: string) => node.conditions?.some(({ code }) => code === wanted);
   if (has('node-full')) return 'its disk is full';
+  if (has('replication-paused')) return 'its replication is paused, with data at risk';
   return has('url-stopped') ? 'its public URL has stopped working' : '';
 }
 

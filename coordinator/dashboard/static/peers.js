@@ -42,7 +42,7 @@ function atRiskCell({ atRiskBytes, isAtRiskKnown }) {
 }
 
 function row(peer, now) {
-  const isResponding = peer.presence === 'alive';
+  const hasLoad = peer.presence === 'alive' && peer.isLoadKnown !== false;
   const tr = document.createElement('tr');
   tr.append(
     cell(peer.name, '', peer.peerId),
@@ -54,10 +54,10 @@ function row(peer, now) {
         ),
     presenceCell(peer),
     cell(peer.location ? `${peer.location.lat.toFixed(1)}, ${peer.location.lon.toFixed(1)}` : 'unknown'),
-    cell(isResponding ? `${peer.running} of ${peer.slots} running, ${peer.queued} queued` : '–'),
+    cell(hasLoad ? `${peer.running} of ${peer.slots} running, ${peer.queued} queued` : '–'),
     cell(String(peer.accounts)),
     atRiskCell(peer),
-    cell(isResponding ? bytes(peer.freeBytes) : '–'),
+    cell(hasLoad ? bytes(peer.freeBytes) : '–'),
     cell(peer.urlVerified ? peer.publicUrl : 'this address', '', peer.urlReason),
     cell(peer.lastHeardMs === null && peer.state !== 'joined' ? 'unknown' : ago(peer.lastHeardMs, now)),
     cell(peer.version),

@@ -16,6 +16,7 @@ it("keeps a dead node's last report over a restart, and says what revoking it wo
       await pause(true);
       await scene.dataset(anna, 'ACGT\n'.repeat(200));
       await world.pass(5000);
+      expect(findConditions(scene, 'Uppsala')).toMatchObject([{ code: 'replication-paused', severity: 'warning' }]);
       home.kill();
       await world.pass(10_000);
       const diedAt = findConditions(scene, 'Uppsala')?.[0]?.sinceMs;
@@ -24,7 +25,7 @@ it("keeps a dead node's last report over a restart, and says what revoking it wo
       await world.pass(35_000);
       const { running } = world.coordinator;
       const row = running.peers().peers.find(({ name }) => name === 'Uppsala');
-      expect(row).toMatchObject({ presence: 'dead', atRiskBytes: 1000, isAtRiskKnown: false });
+      expect(row).toMatchObject({ presence: 'dead', atRiskBytes: 1000, isAtRiskKnown: false, isLoadKnown: false });
       expect(findConditions(scene, 'Uppsala')).toMatchObject([
         { code: 'data-stranded', severity: 'critical', sinceMs: expect.closeTo(diedAt ?? 0, -2) },
         { code: 'node-down' },
@@ -68,13 +69,22 @@ it('moves the accounts of a domain, except where a rule forbids it, and none in 
       const skipped = [{ email: anna.email }];
 
       const preview = await world.until(running.previewRehome(selector, 'Lyon'));
-      expect(preview).toMatchObject({ accounts: [{ email: bert.email, home: 'Freiburg' }], skipped });
-      expect(await world.until(running.rehome({ domain: `*.${selector.domain}` }, 'Lyon'))).toMatchObject({ moved: 0 });
+      expect(preview).toMatchObject({
+        accounts: [{ email: bert.email, home: 'Freiburg', isHomeDown: false }],
+        skipped,
+      });
+      const unmatched = await world.until(running.rehome({ domain: `*.${selector.domain}` }, 'Lyon'));
+      expect(unmatched).toMatchObject({ moved: 0, selected: 0 });
       expect(listHomes()).toEqual(['Uppsala', 'Freiburg']);
 
       expect(await world.until(running.rehome(selector, 'Lyon'))).toMatchObject({ moved: 1, skipped });
       await scene.untilAt(bert, scene.node('Lyon'));
       expect(listHomes()).toEqual(['Uppsala', 'Lyon']);
+
+      scene.node('Uppsala').kill();
+      await world.pass(2000);
+      const { accounts } = await world.until(running.previewRehome({ login: anna.email }, 'Delft'));
+      expect(accounts).toEqual([{ email: anna.email, home: 'Uppsala', isHomeDown: true }]);
     },
   }));
 
@@ -87,7 +97,10 @@ it("lists accounts whose domain another institution names, and keeps that and a 
       const anna = await scene.user('anna', scene.node('Uppsala'));
       await scene.user('bert', lyon);
       await world.until(lyon.command('option', { name: 'accounts.emailDomains', value: [anna.email.split('@')[1]] }));
-      await world.until(world.coordinator.running.locate('Lyon', '1.5,2.5'));
+      await world.until(world.coordinator.running.locate('Lyon', '0.5,2.5'));
+      // One degree of latitude is 111 km.
+      const located = await world.until(world.coordinator.running.locate('Lyon', '1.5,2.5'));
+      expect(located).toMatchObject({ previous: { lat: 0.5, lon: 2.5 }, movedKm: 111 });
       await world.pass(5000);
 
       lyon.kill();

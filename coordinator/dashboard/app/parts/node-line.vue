@@ -2,12 +2,12 @@
 import { computed } from 'vue';
 import type { DashboardNodeRow } from '../../../watch/views.js';
 import { capitalise, formatBytes, formatCount } from '../format.js';
-import { formatAtRisk, getNodeStatus, getStatusReason, NODE_STATUS_STYLES } from '../node-status.js';
+import { getNodeStatus, getStatusReason, NODE_STATUS_STYLES } from '../node-status.js';
 import StateMark from './state-mark.vue';
 
 const props = defineProps<{ node: DashboardNodeRow }>();
-/** Whether the node is responding. If not, its last reported load is stale and is hidden. */
-const isResponding = computed(() => props.node.presence === 'alive');
+/** A load that is outdated, or has not been reported yet, is hidden. */
+const hasLoad = computed(() => props.node.presence === 'alive' && props.node.isLoadKnown !== false);
 </script>
 
 <template>
@@ -18,14 +18,15 @@ const isResponding = computed(() => props.node.presence === 'alive');
       <p v-if="getStatusReason(node)" class="quiet">{{ capitalise(getStatusReason(node)) }}</p>
     </th>
     <td><StateMark :mark="NODE_STATUS_STYLES[getNodeStatus(node)]" /></td>
-    <td class="number">{{ isResponding ? `${node.running} / ${node.slots}` : '–' }}</td>
-    <td class="number wide">{{ isResponding ? formatCount(node.queued) : '–' }}</td>
+    <td class="number">{{ hasLoad ? `${node.running} / ${node.slots}` : '–' }}</td>
+    <td class="number wide">{{ hasLoad ? formatCount(node.queued) : '–' }}</td>
     <td class="number wide">{{ formatCount(node.accounts) }}</td>
     <td class="number wide">
-      {{ node.atRiskBytes > 0 || node.isAtRiskKnown === false ? formatAtRisk(node) : '–' }}
+      {{ node.atRiskBytes > 0 ? formatBytes(node.atRiskBytes) : node.isAtRiskKnown === false ? 'Unknown' : '–' }}
+      <p v-if="node.atRiskBytes > 0 && node.isAtRiskKnown === false" class="quiet">when last seen</p>
       <p v-if="node.localOnlyBytes" class="quiet">{{ formatBytes(node.localOnlyBytes) }} local-only</p>
     </td>
-    <td class="number wide">{{ isResponding ? formatBytes(node.freeBytes) : '–' }}</td>
+    <td class="number wide">{{ hasLoad ? formatBytes(node.freeBytes) : '–' }}</td>
     <td class="wide version-column">{{ node.version || '–' }} <span v-if="node.isBehind" class="tag">behind</span></td>
   </tr>
 </template>

@@ -57,9 +57,9 @@ const facts = computed(() => {
   const { version, isBehind, location, publicUrl, urlVerified, urlReason, lastHeardMs, awayUntilMs, receipt } =
     node.value;
   const { presence, running, slots, queued } = node.value;
-  const isResponding = presence === 'alive';
+  const hasLoad = presence === 'alive' && node.value.isLoadKnown !== false;
   return [
-    ['Jobs', isResponding && `${running} running in ${slots} slots, ${formatCount(queued)} waiting`],
+    ['Jobs', hasLoad && `${running} running in ${slots} slots, ${formatCount(queued)} waiting`],
     [
       'Volunteers',
       node.value.volunteers &&
@@ -72,10 +72,10 @@ const facts = computed(() => {
       node.value.localOnlyBytes && `${formatBytes(node.value.localOnlyBytes)}, with too few nodes in its institution`,
     ],
     ['Entrance', node.value.isEntrance && 'Approved'],
-    ['Free', isResponding && formatBytes(node.value.freeBytes)],
+    ['Free', hasLoad && formatBytes(node.value.freeBytes)],
     ['Version', version && `${version}${isBehind ? ' (behind)' : ''}`],
     ['Location', location ? formatCoordinates(location) : 'Unknown'],
-    ['Access', urlVerified ? `At ${publicUrl}` : `Through the coordinator: ${urlReason}`],
+    ['Access', presence === 'alive' && (urlVerified ? `At ${publicUrl}` : `Through the coordinator: ${urlReason}`)],
     ['Last seen', lastHeardMs && formatDateTime(lastHeardMs)],
     ['Expected back', awayUntilMs && formatDateTime(awayUntilMs)],
     ['Receipt', receipt && `Number ${receipt}`],
@@ -171,7 +171,7 @@ const revoke = () => requestJson('POST', `nodes/${props.peer}/revoke`, revocatio
     <ConfirmDialog ref="dialog" :title="`Revoke ${node.name}?`" verb="Revoke permanently" :work="revoke">
       <p>
         The node is removed from the network immediately, and this cannot be undone. Data that only this node has stays
-        there. To keep that data, ask its administrator to drain it first.
+        there. To keep that data, ask its administrator to drain it first. The node must be running for that.
       </p>
       <ul v-if="response?.losses.length" class="note bad" data-losses>
         <li v-for="loss in response.losses" :key="loss">{{ loss }}</li>
