@@ -107,6 +107,8 @@ export abstract class SimMachine {
   readonly tasks = new TaskFaults();
   /** Range for the duration of one store write. */
   diskMs = { min: 0, max: 3 };
+  /** If set before a start, the lag that the process measures. Virtual timers are never late by themselves. */
+  lagMs: number | undefined;
   isFull = false;
   /** The added disks, by decreasing free space. A power cut loses nothing on them. */
   readonly disks: SimAddedDisk[] = [];
@@ -276,8 +278,9 @@ export abstract class SimMachine {
     runDuckDb: DuckDbRunner;
   } {
     const { network, trace } = this.world;
+    const lagMeter = this.lagMs === undefined ? {} : { lagMs: () => this.lagMs ?? 0 };
     return {
-      clock: process.clock,
+      clock: Object.assign(process.clock, lagMeter),
       random: this.chance,
       logger: withTaskMonitor(trace.logger(this.name, process.signal), this.tasks.createMonitor()),
       createHost: network.hosts(this.name, process.signal, () => this.exitNotifiesPeers),

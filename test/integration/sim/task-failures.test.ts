@@ -3,6 +3,7 @@
 import { mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { BUSY_LAG_MS } from '../../../node/peers/dial-pace.js';
 import { ROOT, readProjectFile } from '../../fixtures/docs/markdown.js';
 import { FaultInjector } from '../../sim/faults.js';
 import { RandomInstitutions } from '../../sim/institutions.js';
@@ -168,6 +169,16 @@ it('every background task is reported when it keeps failing, and then resumes an
   await world.until(pair.promote());
   await world.pass(60_000, () => world.coordinator !== former);
   await pair.untilFollowing();
+  await work(2);
+
+  // A node starts on a busy machine that cannot reach the coordinator, so that it waits before it dials.
+  fourth.kill();
+  fourth.lagMs = BUSY_LAG_MS;
+  faults.isolate(fourth);
+  await world.until(fourth.start());
+  await world.pass(10_000);
+  fourth.lagMs = undefined;
+  await world.until(faults.mendAll());
   await work(2);
 
   const names = listTaskNames();
