@@ -2,6 +2,7 @@
  * Measures a large network of real processes with default options: its cost at rest, its false verdicts, a restart of
  * everything, work during churn, and the recovery from a lack of processor time.
  */
+import { setMaxListeners } from 'node:events';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import { ensureReleaseBundled } from './bundled-release.js';
 import { workThroughChurn } from './network/churn.js';
@@ -37,6 +38,8 @@ const STARVED = { runsMs: 20, periodMs: 2000 };
 const POLL_MS = 1000;
 
 export async function benchNetwork(options: NetworkBenchOptions): Promise<BenchResultRow[]> {
+  // Every program and user waits on this signal.
+  setMaxListeners(0, options.signal);
   const figures = new BenchResults();
   const add: AddFigure = (name, metric, value, unit) => {
     options.say(`${name}, ${metric}: ${value.toFixed(2)} ${unit}`);

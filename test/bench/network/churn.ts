@@ -1,4 +1,5 @@
 /** Lets users work through a rolling restart, drains and crashes, and counts the data that they lose. */
+import { setMaxListeners } from 'node:events';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { BENCH_STEP_TIMEOUT_MS } from '../small-network.js';
@@ -34,6 +35,7 @@ export async function workThroughChurn(
 ): Promise<ChurnOutcome> {
   const finished = new AbortController();
   const signal = AbortSignal.any([finished.signal, network.signal]);
+  setMaxListeners(0, signal);
   const working = users.map((user, index) => user.work(index / users.length, signal));
   const windows = await disturb(network, say).finally(() => finished.abort());
   await Promise.all(working);
