@@ -94,7 +94,7 @@ function formatRelocation({ name, location, previous, movedKm }: NodeRelocation)
   return `${name} is now at ${location.lat},${location.lon}${before}.`;
 }
 
-const NONE_SELECTED = 'No account matches the selection. Check its spelling.';
+const NONE_SELECTED = 'No account matches the selection. If it is a domain, check its spelling.';
 const HOME_DOWN = 'A home that is down cannot hand over. What only it has stays out of reach until it returns.';
 const INSTITUTION_STAYS = 'An account keeps its institution, and with it the rules on where its data may be stored.';
 
