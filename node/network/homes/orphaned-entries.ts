@@ -101,8 +101,8 @@ export class LostNodeAccountLogForwarder implements LifecycleService {
   }
 
   /**
-   * Sends an account's log to the repository or, if placement rules forbid that, to its home. Returns false if that
-   * home is unreachable.
+   * Sends an account's log to the repository or, if that is not allowed, to its home. Returns false if it must be
+   * repeated, because that home is unknown or unreachable.
    */
   private async offer(account: string, signal: AbortSignal): Promise<boolean> {
     const { self, repository, courier, homeOf, logger } = this.deps;
@@ -111,9 +111,12 @@ export class LostNodeAccountLogForwarder implements LifecycleService {
     try {
       await offerTo(repository);
     } catch (error) {
-      if (!isDomainError(error, 'placement/forbidden')) throw error;
+      // While the home is up, the repository compares the log only with it and its log partners.
+      const isDenied = isDomainError(error, 'exchange/not-allowed');
+      if (!isDenied && !isDomainError(error, 'placement/forbidden')) throw error;
       const home = await homeOf(account);
-      if (home === undefined || home === self) return true;
+      if (home === undefined) return !isDenied;
+      if (home === self) return true;
       if (!this.reaches(home)) return false;
       await offerTo(home);
     }

@@ -1,6 +1,7 @@
-import { describe, expect, it } from 'vitest';
+import { assert, describe, expect, it } from 'vitest';
 import { PUSH_BURST } from '../../../protocol/log/push-allowance.js';
 import { runSimScenario } from '../../sim/mutations/scenario.js';
+import type { NodeMachine } from '../../sim/node-machine.js';
 import { RARE_LOG_TASKS } from '../../sim/task-faults.js';
 import { listAccountLogHolders, runLocalOnlyCommand } from '../../support/placement-scene.js';
 
@@ -103,6 +104,34 @@ describe('entries that only the log partners of a lost node have', () => {
       },
     }),
   );
+
+  it('reach a home that has other log partners', () =>
+    runSimScenario({
+      nodes: 7,
+      async play(scene) {
+        const { world } = scene;
+        const listPartners = ({ key }: NodeMachine) => {
+          const peers = world.coordinator.parts.registry.get(key.peerId)?.logPartners ?? [];
+          return world.nodes.filter((node) => peers.includes(node.key.peerId));
+        };
+        await scene.until('all have log partners', () => world.nodes.every((node) => listPartners(node).length === 2));
+        const areStrangers = (first: NodeMachine, second: NodeMachine) =>
+          [first, ...listPartners(first)].every((node) => ![second, ...listPartners(second)].includes(node));
+        const pairs = world.nodes.flatMap((first) => world.nodes.map((second) => [first, second] as const));
+        const [former, home] = pairs.find(([first, second]) => areStrangers(first, second)) ?? [];
+        assert(former && home, 'every two nodes share a log partner');
+        const anna = await scene.user('anna', former);
+        const partners = listPartners(former);
+        const others = world.nodes.filter((node) => node !== former && !partners.includes(node));
+        scene.cutOff(former, [...others, world.coordinator]);
+        await scene.rehome(anna, home);
+        await world.pass(60_000);
+        anna.staysAt = former;
+        await scene.dataset(anna);
+        await scene.untilSafe(anna, former);
+        scene.lose(former);
+      },
+    }));
 
   it('reach the home of a local-only account, and no node outside its institution', () =>
     runSimScenario({
