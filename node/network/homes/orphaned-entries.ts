@@ -2,6 +2,7 @@
  * Forwards the log entries of lost nodes. A writer normally sends its entries to the repository itself. If it is lost
  * before that, only its log partners have them, and the account's home may have queried those too early or not reached
  * them. So every holder offers such accounts to the repository, which forwards new entries to the home (decision 030).
+ * If the repository does not allow that, the holder offers them to the home itself.
  * No state is stored: after a restart the same nodes are found lost and their accounts are compared again.
  */
 import { tolerateFork } from '../../../protocol/log/forks.js';
@@ -40,7 +41,7 @@ export interface LostNodeAccountLogForwarderDeps {
 
 export class LostNodeAccountLogForwarder implements LifecycleService {
   private readonly background: BackgroundTasks;
-  /** The accounts that still have to be offered to the repository. */
+  /** The accounts that still have to be offered. */
   private readonly pending = new Set<string>();
   private knownLost = new Set<string>();
 
@@ -102,7 +103,7 @@ export class LostNodeAccountLogForwarder implements LifecycleService {
 
   /**
    * Sends an account's log to the repository or, if that is not allowed, to its home. Returns false if it must be
-   * repeated, because that home is unknown or unreachable.
+   * repeated, because that home is unknown, unreachable or forbidden.
    */
   private async offer(account: string, signal: AbortSignal): Promise<boolean> {
     const { self, repository, courier, homeOf, logger } = this.deps;
@@ -118,7 +119,13 @@ export class LostNodeAccountLogForwarder implements LifecycleService {
       if (home === undefined) return !isDenied;
       if (home === self) return true;
       if (!this.reaches(home)) return false;
-      await offerTo(home);
+      try {
+        await offerTo(home);
+      } catch (homeError) {
+        // An account does not stay at a home that its rules forbid, so that rejection is temporary.
+        if (isDenied && isDomainError(homeError, 'placement/forbidden')) return false;
+        throw homeError;
+      }
     }
     return true;
   }
