@@ -194,10 +194,7 @@ export class JobOutcomeOutbox implements LifecycleService {
     let outcome = made;
     const write = async (): Promise<void> => {
       try {
-        if (this.deps.leases.current(account) !== undefined) {
-          const found = await readDiscoveredOutputList(this.deps.blobs, outcome);
-          return await recordOutcome(this.deps, account, outcome, found, also);
-        }
+        if (this.deps.leases.current(account) !== undefined) return await this.record(account, outcome, also, isLoan);
       } catch (error) {
         if (!isNotHomeError(error)) {
           const replacement = outcome === made ? await this.replacementFor(account, outcome, error) : undefined;
@@ -210,6 +207,11 @@ export class JobOutcomeOutbox implements LifecycleService {
     };
     // The first attempt is not a background task, so that a job can still finish while the node stops.
     await write().catch((error: unknown) => this.retryWrite(made.id, error, write));
+  }
+
+  private async record(account: string, outcome: JobOutcome, also: readonly KeyValueWriteOp[], isLoan = false) {
+    const found = await readDiscoveredOutputList(this.deps.blobs, outcome);
+    await recordOutcome(this.deps, account, outcome, found, also, isLoan);
   }
 
   private async store(entry: PendingOutcome, also: readonly KeyValueWriteOp[]): Promise<void> {
@@ -277,7 +279,7 @@ export class JobOutcomeOutbox implements LifecycleService {
    * account's remaining outcomes.
    */
   private async repeat(keys: Set<string>, signal: AbortSignal): Promise<void> {
-    const { leases, blobs, home, store, logger } = this.deps;
+    const { leases, home, store, logger } = this.deps;
     const failed = new Set<string>();
     for (const key of [...keys]) {
       if (signal.aborted || this.repeating?.keys !== keys) return;
@@ -288,7 +290,7 @@ export class JobOutcomeOutbox implements LifecycleService {
       const { account, outcome } = one;
       try {
         if (leases.current(account) === undefined) await home.deliver(account, outcome, signal);
-        else await recordOutcome(this.deps, account, outcome, await readDiscoveredOutputList(blobs, outcome), []);
+        else await this.record(account, outcome, []);
         if (this.isExpired(one) && this.delivered.delete(key)) await store.commit([removal(key)]);
       } catch (error) {
         if (isDomainError(error) && PERMANENT_ERRORS.includes(error.code)) continue;
@@ -324,10 +326,8 @@ export class JobOutcomeOutbox implements LifecycleService {
     const { outcome } = delivery;
     const isHome = this.deps.leases.current(account) !== undefined;
     try {
-      if (isHome) {
-        const found = await readDiscoveredOutputList(this.deps.blobs, outcome);
-        await recordOutcome(this.deps, account, outcome, found, [removal(key)]);
-      } else await this.deps.home.deliver(account, outcome, signal);
+      if (isHome) await this.record(account, outcome, [removal(key)], isLoan);
+      else await this.deps.home.deliver(account, outcome, signal);
     } catch (error) {
       signal.throwIfAborted();
       const isPermanent = isDomainError(error) && PERMANENT_ERRORS.includes(error.code);

@@ -20,17 +20,21 @@ export async function recordOutcome(
   outcome: JobOutcome,
   found: DiscoveredOutputList | undefined,
   also: readonly KeyValueWriteOp[],
+  mayBeLoan = true,
 ): Promise<void> {
   const list = found && log.omitsPeeks?.() ? withoutListedPeeks(found) : found;
-  if (list === found) return appendOutcome(log, account, outcome, found, also);
+  if (list === found) return appendOutcome(log, account, outcome, found, also, mayBeLoan);
   const text = JSON.stringify(list);
   const stored = { blob: await storeText(blobs, text), size: Buffer.byteLength(text) };
-  return appendOutcome(log, account, { ...outcome, found: stored }, list, also);
+  return appendOutcome(log, account, { ...outcome, found: stored }, list, also, mayBeLoan);
 }
 
 /**
  * Appends a job outcome and its discovered datasets to the account log, unless the outcome is redundant. The store
  * operations in `also` are committed either way.
+ *
+ * A node that knows that its run was no loan passes `mayBeLoan` as false. The log cannot tell: while two nodes acted as
+ * the home, the other one may have offered this node a loan under the same attempt number.
  */
 export async function appendOutcome(
   log: AccountLog,
@@ -38,11 +42,13 @@ export async function appendOutcome(
   outcome: JobOutcome,
   found: DiscoveredOutputList | undefined,
   also: readonly KeyValueWriteOp[],
+  mayBeLoan = true,
 ): Promise<void> {
   await log.append(account, (view) => ({
-    drafts: isLentJobOutcomeStale(view.get('job', outcome.id), outcome)
-      ? []
-      : buildOutcomeEntries(view, outcome, found),
+    drafts:
+      mayBeLoan && isLentJobOutcomeStale(view.get('job', outcome.id), outcome)
+        ? []
+        : buildOutcomeEntries(view, outcome, found),
     also: [...also],
   }));
 }

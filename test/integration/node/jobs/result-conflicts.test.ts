@@ -125,6 +125,30 @@ const list = (id: string, elements: string[], job?: string) =>
     elements: elements.map((one) => ({ identifier: one, kind: 'dataset' as const, id: one })),
   });
 
+it.each(['at once', 'from the outbox'])(
+  "keeps a node's own result, recorded %s, although another home has offered it the same attempt as a loan",
+  async (when) => {
+    former.fake.grow(1);
+    const { job } = await former.submit('draw');
+    await former.fake.until(1);
+    await merge();
+    // The node refuses each offer, because it is running the job.
+    const offer = { id: job, executor: former.node, lender: 'former', startedAt: 1 };
+    await write(home, ...[1, 2].map((attempt) => createDraftEntry('job.started', { ...offer, attempt })));
+    const offers = await home.log.read({ account: ANNA_ACCOUNT_ID, epoch: 2, writer: home.log.writer }, 1, 2 ** 20);
+    if (offers) await former.log.receive(offers);
+    expect((await former.view()).get('job', job)?.attempts[1]?.lender).toBe('former');
+
+    if (when === 'from the outbox') former.leases.set(ANNA_ACCOUNT_ID, undefined);
+    else former.leases.set(ANNA_ACCOUNT_ID, 3);
+    former.fake.finish(job);
+    await expect.poll(() => former.jobs.local(job)).toBeUndefined();
+    former.leases.set(ANNA_ACCOUNT_ID, 3);
+    await former.jobs.across.adopt(ANNA_ACCOUNT_ID);
+    expect(await former.ended(job)).toMatchObject({ state: 'ok', attempt: 1, executor: former.node });
+  },
+);
+
 describe('a successful and a failed run of one job', () => {
   it('a later failure never replaces a successful result', async () => {
     const { job, output } = await runOnBothNodes('good', 'broken', { state: 'error' });
