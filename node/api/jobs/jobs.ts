@@ -18,6 +18,7 @@ import {
 } from '../../data/datasets/same-inputs.js';
 import { mayPrintUrlSecret } from '../../data/provenance/job-references.js';
 import { buildRerunParams, chooseRerunHistory } from '../../data/provenance/job-views.js';
+import { findRerunChoices } from '../../data/provenance/rerun-choices.js';
 import { isSuspectJob, SUSPECT_NOTICE } from '../../data/provenance/suspect-tag.js';
 import { ReaderView } from '../../data/sharing/reader-view.js';
 import { decodeTextRange } from '../../jobs/handler/run-log.js';
@@ -26,6 +27,7 @@ import { buildJobErrorReport } from '../../jobs/rules/error-report.js';
 import { describeJobPlace, withoutVolunteerName } from '../../jobs/rules/job-place.js';
 import { getJobRemapOption } from '../../jobs/submit/replacement.js';
 import { createToolParameterDataLookup, preloadToolFormDataOptions } from '../../jobs/submit/tool-context.js';
+import { createParameterFinder } from '../../toolbox/parameters/finder.js';
 import { shortToolId } from '../../toolbox/tool-address.js';
 import { createDisconnectSignal } from '../datasets/display.js';
 import { findExportJob } from '../exports/export-records.js';
@@ -343,7 +345,16 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     await toolbox.loadChoices?.(tool);
     const state = await buildRerunParams(owner, record, view, id);
     await deps.datasets.refreshMetadata(view, state);
-    const form = toolbox.form(tool, createToolParameterDataLookup(view, id, deps, request.caller), state);
+    const context = createToolParameterDataLookup(view, id, deps, request.caller);
+    const form = toolbox.form(tool, context, state);
+    const finder = createParameterFinder(tool.inputs, state);
+    const takesMany = (path: string) => finder(path).some(({ multiple }) => multiple);
+    const { params, lostIdentifiers } = await findRerunChoices(view, state, { job: record, history: id, takesMany });
+    // Scripts send back `state_inputs`, whose datasets have their identifiers. Only the fields need the choices.
+    if (params) form.inputs = toolbox.form(tool, context, params).inputs ?? [];
+    if (lostIdentifiers.length > 0) {
+      form.message = `This job read "${lostIdentifiers[0]}" from a collection that is not available. The tool will get each dataset's own name instead, unless you choose a collection.`;
+    }
     const remap = id === record.history && getJobRemapOption(view, record);
     if (toolbox.tool(record.tool, record.toolVersion) === undefined) {
       const where = await describeNodesThatHaveTool(deps, used, createDisconnectSignal(reply));

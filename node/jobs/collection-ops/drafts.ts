@@ -31,9 +31,12 @@ import {
   type CollectionOpElement,
   type CollectionOpLeafElement,
   type CollectionOpResult,
+  collectLeafDatasets,
   invalidCollectionOpError,
+  TAGS_MAX,
 } from './elements.js';
 import { findCollectionOperation } from './operations.js';
+import { listSourceTags, type PlacedTags, placeSourceTags } from './source-tags.js';
 
 export type CollectionOpOutcomeFields = Pick<JobOutcome, 'epoch' | 'attempt' | 'executor' | 'endedAt' | 'found'>;
 
@@ -69,7 +72,8 @@ export function buildCollectionOpLogEntries(
   // Tags that were read from a file reveal its content.
   const files = (findCollectionOperation(job.tool)?.files ?? []).flatMap((path) => job.inputs[path] ?? []);
   const fileRoles = files.flatMap(({ id }) => getRequiredRoles(now, now.get('dataset', id) ?? {}));
-  const copied = ({ dataset, tags, note }: CollectionOpLeafElement, key: string): string => {
+  const sourceTags = listSourceTags(now, job);
+  const copied = ({ dataset, tags, note }: CollectionOpLeafElement, key: string, addedTags: string[]): string => {
     const id = deriveDiscoveredDatasetId(job.id, key);
     copies += 1;
     if (copies > COPIES_MAX) throw invalidCollectionOpError(`it would create more than ${COPIES_MAX} datasets`);
@@ -86,24 +90,38 @@ export function buildCollectionOpLogEntries(
     });
     if (draft === undefined)
       throw invalidCollectionOpError(`dataset ${getHistoryItemNumber(dataset)} (${dataset.name}) has no content`);
-    const payload = { ...draft.payload, visible: false, made: run, ...(tags ? { tags: [...tags] } : {}) };
+    const allTags = addedTags.length > 0 ? [...new Set([...(tags ?? dataset.tags ?? []), ...addedTags])] : tags;
+    const payload = {
+      ...draft.payload,
+      visible: false,
+      made: run,
+      ...(allTags && { tags: allTags.slice(0, TAGS_MAX) }),
+    };
     const info = note && [note, dataset.info ?? getDatasetContent(now, dataset)?.info].filter(Boolean).join('\n');
     drafts.push({ ...draft, payload: info ? { ...payload, info } : payload });
     return id;
   };
-  const levelOf = (elements: readonly CollectionOpElement[], path: readonly string[]): CollectionElementTree =>
+  const levelOf = (
+    elements: readonly CollectionOpElement[],
+    path: readonly string[],
+    placed: PlacedTags,
+  ): CollectionElementTree =>
     elements.map((one) => {
       const { identifier } = one;
       const here = [...path, identifier];
-      if ('elements' in one) return { identifier, inner: levelOf(one.elements, here) };
-      return { identifier, kind: 'dataset', id: copied(one, JSON.stringify(here)) };
+      if ('elements' in one) return { identifier, inner: levelOf(one.elements, here, placed) };
+      return { identifier, kind: 'dataset', id: copied(one, JSON.stringify(here), placed.addedTo(one.dataset)) };
     });
   for (const [output, id] of Object.entries(job.outputCollections ?? {})) {
     const record = now.get('collection', id);
     if (record === undefined) continue;
     const elements = result.collections?.[output] ?? [];
     reserved = { next: record.hid - (reservedHids?.get(id) ?? 0), end: record.hid };
-    const level = levelOf(elements, [output]);
+    const { tags = [] } = record;
+    const placed = placeSourceTags(sourceTags, tags, collectLeafDatasets(elements));
+    if (placed.collectionTags.length < tags.length)
+      drafts.push(createDraftEntry('collection.updated', { id, tags: placed.collectionTags }));
+    const level = levelOf(elements, [output], placed);
     if (record.sheet) {
       drafts.push(
         ...buildSampleSheetRowLogEntries(

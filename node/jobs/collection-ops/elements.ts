@@ -17,7 +17,7 @@ import { collectionOpErrors } from './errors.js';
 
 const IDENTIFIER_CHARS_MAX = 1024;
 const TAG_CHARS_MAX = 255;
-const TAGS_MAX = 200;
+export const TAGS_MAX = 200;
 
 interface ElementBase {
   identifier: string;

@@ -26,7 +26,7 @@ import type {
 } from '../job.js';
 import { DISCOVERED_DATASETS_MAX, getDiscoveredDatasetIdSeed } from '../outputs/discovered-list.js';
 import { computeSmallestJobOutcomeBytes } from '../outputs/outcome.js';
-import { collectNameTags } from '../rules/name-tags.js';
+import { getSharedNameTags } from '../rules/name-tags.js';
 
 /** Number of jobs written to the account log per batch. A request up to this size is accepted atomically. */
 export const JOBS_PER_SUBMIT_BATCH = 200;
@@ -213,7 +213,7 @@ export function planImplicitCollections(
   const drafts: DraftLogEntry[] = [];
   const [first] = jobs;
   const history = submissions[0]?.history ?? '';
-  const tags = collectNameTags(submissions.map((submission) => submission.tags));
+  const tags = getSharedNameTags(submissions.map((submission) => submission.tags));
   for (const [index, { output, label, collectionType, hidden, identifiers, sheet, tags: own }] of implicit.entries()) {
     const id = first?.output(`implicit/${output}`) ?? '';
     ids[output] = id;

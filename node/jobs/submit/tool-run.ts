@@ -13,7 +13,7 @@ import type {
 } from '../../toolbox/tool.js';
 import { getCollectionOpOutputType } from '../collection-ops/output-type.js';
 import type { ImplicitCollection, JobSubmission } from '../job.js';
-import { collectNameTags } from '../rules/name-tags.js';
+import { collectNameTags, getPassedNameTags } from '../rules/name-tags.js';
 
 export type ToolRunPlan =
   | {
@@ -81,7 +81,7 @@ function* planning(
     const implicit = implicitOf(toolbox, tool, [pattern], [one], mapOver, context);
     return { submissions: [], implicit: implicit.map((collection) => ({ ...collection, identifiers: [] })) };
   }
-  const outer = (mapOver?.over ?? []).map(({ id }) => getTagsForAllElements(context.collection(id)));
+  const outer = (mapOver?.over ?? []).map(({ id }) => getPassedTags(context.collection(id)));
   const submissions: JobSubmission[] = [];
   for (const job of jobs) {
     if (submissions.length % JOBS_PER_YIELD === JOBS_PER_YIELD - 1) yield;
@@ -107,16 +107,10 @@ export function addOutputTags(
   return { submissions, implicit: plan.implicit.map((one) => ({ ...one, tags })) };
 }
 
-/**
- * Returns the tags that a mapped collection gives to the results of all its elements. An implicit collection has the
- * name tags of its elements, and that of a restricted element must not reach a result with fewer restrictions.
- */
-function getTagsForAllElements(collection: ToolInputCollection | undefined): readonly string[] | undefined {
+function getPassedTags(collection: ToolInputCollection | undefined): readonly string[] | undefined {
   if (!collection?.tags?.length) return undefined;
-  const records = collection.elements.map(({ dataset }) => dataset.record);
-  const common = records[0]?.access?.filter((role) => records.every(({ access }) => access?.includes(role))) ?? [];
-  const closed = new Set(records.flatMap(({ access = [], tags = [] }) => (access.length > common.length ? tags : [])));
-  return collection.tags.filter((tag) => !closed.has(tag));
+  const ownTags = collection.elements.map(({ dataset }) => dataset.record.tags);
+  return getPassedNameTags(collection.tags, ownTags);
 }
 
 /**
@@ -131,7 +125,7 @@ function tagsOf(
   return Object.values(inputs)
     .flat()
     .flatMap(({ kind, id }) => {
-      if (tool.action === 'operation') return kind === 'collection' ? [context.collection(id)?.tags] : [];
+      if (tool.action === 'operation') return kind === 'collection' ? [getPassedTags(context.collection(id))] : [];
       if (kind === 'dataset') return [context.dataset(id)?.record.tags];
       const collection = context.collection(id);
       return [collection?.tags, ...(collection?.elements ?? []).map(({ dataset }) => dataset.record.tags)];

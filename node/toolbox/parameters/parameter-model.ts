@@ -310,7 +310,8 @@ export class ToolFormParameterModelBuilder {
     if (src === 'hda' || !context) return this.reportMissing(path);
     const element = src === 'dce' ? context.element?.(id) : undefined;
     if (element && 'dataset' in element) {
-      return { ...toDatasetFormOption(element.dataset), id, name: element.identifier, src, map_over_type: mapOver };
+      const option = { ...toDatasetFormOption(element.dataset), id, name: element.identifier, src };
+      return { ...option, is_dataset: true, map_over_type: mapOver };
     }
     const collection = resolveCollectionReference(reference, context);
     if (!collection) return this.reportMissing(path);

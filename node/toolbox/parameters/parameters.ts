@@ -437,7 +437,12 @@ class Resolver {
       if (wrong !== undefined) return this.fail(path, wrong);
     }
     this.inputs[path] = [{ kind: 'collection', id: collection.id }];
-    return serializeDataReference({ ...only, id: collection.id });
+    const element = only.id === collection.id ? undefined : this.context.element?.(only.id);
+    return serializeDataReference({
+      ...(element && { elementIdentifier: element.identifier }),
+      ...only,
+      id: collection.id,
+    });
   }
 
   private checkColumns(parameter: LoadedToolParameter, value: JsonValue, path: string): void {

@@ -8,7 +8,7 @@ import type { OutputPostJobActions } from '../../../protocol/account/kinds/job.j
 import { normalizeTag } from '../../data/datasets/tag-text.js';
 import { findCollectionOperation } from '../../jobs/collection-ops/operations.js';
 import type { ImplicitCollection, JobSubmission } from '../../jobs/job.js';
-import { collectNameTags } from '../../jobs/rules/name-tags.js';
+import { getSharedNameTags } from '../../jobs/rules/name-tags.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import type { PostJobAction, WorkflowStep } from '../definition.js';
 
@@ -138,7 +138,7 @@ function laterChanges(
  * Moves the tags inherited from a job's inputs onto each output, so that they can be removed from individual outputs.
  */
 function withOwnTags({ submissions, implicit }: Planned): Planned {
-  const all = collectNameTags(submissions.map(({ tags }) => tags));
+  const shared = getSharedNameTags(submissions.map(({ tags }) => tags));
   return {
     submissions: submissions.map(({ tags, ...one }) => {
       if (tags === undefined) return one;
@@ -153,9 +153,9 @@ function withOwnTags({ submissions, implicit }: Planned): Planned {
       };
     }),
     implicit:
-      all.length === 0
+      shared.length === 0
         ? implicit
-        : implicit.map((one) => ({ ...one, tags: [...new Set([...all, ...(one.tags ?? [])])] })),
+        : implicit.map((one) => ({ ...one, tags: [...new Set([...shared, ...(one.tags ?? [])])] })),
   };
 }
 

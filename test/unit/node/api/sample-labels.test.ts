@@ -1,17 +1,24 @@
 /** Tests that the names and tags of samples reach collections, results, downloads and the pages that describe jobs. */
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import type { Toolbox } from '../../../../node/toolbox/tool.js';
+import type { JsonObject } from '../../../../protocol/account/entry.js';
 import { createCollectionToolbox, removeCollectionTools } from '../../../fixtures/node/api/collection-tools.js';
 import { closeTestApis, openTestApi, type TestApi } from '../../../fixtures/node/api/data-api.js';
 import { readZipTexts } from '../../../support/zip.js';
+
+const PAIR_OF = `<command>true</command>
+  <inputs><param name="one" type="data" format="txt"/></inputs>
+  <outputs>
+    <collection name="out" type="paired"><data name="forward" format="txt"/><data name="reverse" format="txt"/></collection>
+  </outputs>`;
 
 let toolbox: Toolbox;
 let usual: TestApi;
 let users = 0;
 
 beforeAll(async () => {
-  toolbox = await createCollectionToolbox();
+  toolbox = await createCollectionToolbox({ wrappers: { pair_of: PAIR_OF } });
   usual = await openTestApi({}, createDatatypes(), toolbox);
 });
 
@@ -54,6 +61,11 @@ async function setUp(isStrict = false) {
 
 const eachOf = (collection: object) => ({ batch: true, values: [collection] });
 
+const untilInvocationEnds = (api: TestApi) =>
+  new Promise<void>((resolve) =>
+    api.core.log.onApplied(({ entries }) => entries.some(({ type }) => type === 'invocation.ended') && resolve()),
+  );
+
 it.each([
   ['the web client', false, ['R1.fastq', 'R2.fastq']],
   ['a script', true, ['R1.fastq', 'R2.fastq']],
@@ -78,7 +90,111 @@ it("gives outputs the form's tags and the name tags of collections, but not thos
   await ana.put(`/api/datasets/${closed.id}/permissions`, { action: 'make_private' });
   expect(await run('double', { one: eachOf(many) }, { __tags: ['checked'] })).toMatchObject({
     outputs: [{ tags: ['name:liver', 'checked'] }, { tags: ['name:liver', 'name:patient', 'checked'] }],
-    implicit_collections: [{ tags: ['name:liver', 'name:patient', 'checked'] }],
+    implicit_collections: [{ tags: ['name:liver', 'checked'] }],
+  });
+});
+
+it.each([
+  ['tools', []],
+  ['a workflow that removes another tag', [{ remove_tags: ['other'] }]],
+])('gives no sample the name tag of its sibling in a chain of mapped steps, run by %s', async (_, actions) => {
+  const { api, ana, history, element, list, run } = await setUp();
+  const [liver, heart] = [await element('liver'), await element('heart')];
+  await ana.put(`/api/histories/${history}/contents/${liver.id}`, { tags: ['name:control'] });
+  await ana.put(`/api/histories/${history}/contents/${heart.id}`, { tags: ['name:treated'] });
+  let samples = await list([liver, heart], ['name:study']);
+  for (let step = 0; step < 3; step++) {
+    if (actions.length === 0) await run('double', { one: eachOf(samples) });
+    else {
+      const steps = { copy: { tool_id: 'double', in: { one: 'samples' }, out: { out: actions[0] } } };
+      const workflow = { class: 'GalaxyWorkflow', inputs: { samples: { type: 'collection' } }, steps };
+      const stored = (await ana.post('/api/workflows', { workflow })).body.id;
+      const scheduled = untilInvocationEnds(api);
+      await ana.post(`/api/workflows/${stored}/invocations`, { history_id: history, inputs: { 0: samples } });
+      await scheduled;
+    }
+    const made = (await ana.get(`/api/histories/${history}/contents?types=dataset_collection`)).body.at(-1);
+    samples = { src: 'hdca', id: made?.id ?? '' };
+    expect((await ana.get(`/api/dataset_collections/${samples.id}`)).body).toMatchObject({
+      tags: ['name:study'],
+      elements: [
+        { object: { tags: ['name:study', 'name:control'] } },
+        { object: { tags: ['name:study', 'name:treated'] } },
+      ],
+    });
+  }
+});
+
+describe('a rerun form that is sent back as the web client sends it', () => {
+  type Setup = Awaited<ReturnType<typeof setUp>>;
+  const samples = async ({ element, list }: Setup, ...names: string[]) =>
+    list(await Promise.all(names.map((name) => element(name, 'reads.fastq'))));
+  const nested = async ({ ana, history, element }: Setup) => {
+    const inner = { src: 'new_collection', collection_type: 'list' };
+    const elements = [
+      { ...inner, name: 'mouse', element_identifiers: [await element('liver', 'x'), await element('heart', 'y')] },
+    ];
+    const body = { history_id: history, name: 'mice', collection_type: 'list:list', element_identifiers: elements };
+    return { src: 'hdca', id: (await ana.post('/api/dataset_collections', body)).body.id };
+  };
+  const listsOfJobs = async (setup: Setup) => {
+    const { implicit_collections: made } = await setup.run('pair_of', { one: eachOf(await samples(setup, 'liver')) });
+    return { src: 'hdca', id: made[0].id, map_over_type: 'paired' };
+  };
+
+  /** Reruns the job in a history, and returns the form's selection and the new job's record. */
+  async function rerun({ api, ana, run }: Setup, job: string, history: string) {
+    const form = JSON.parse((await ana.get(`/api/jobs/${job}/build_for_rerun?history_id=${history}`)).text);
+    const { name, value, options } = form.inputs[0];
+    const values = value.values.map(({ id, src }: JsonObject) => ({ id, src, map_over_type: null }));
+    for (const { id, src } of values) expect(options[src]).toContainEqual(expect.objectContaining({ id }));
+    const { jobs } = await run(form.id, { [name]: { batch: false, product: false, values } }, { history_id: history });
+    const { params } = (await api.core.log.view(ana.account)).get('job', jobs[0].id) ?? {};
+    return { form, sources: values.map(({ src }: JsonObject) => src), params };
+  }
+
+  it.each<[string, string, (setup: Setup) => Promise<object>, string[]]>([
+    ['a list', 'all_of', async (setup) => ({ many: await samples(setup, 'liver', 'heart') }), ['hdca']],
+    [
+      'two lists',
+      'all_of',
+      async (setup) => ({ many: [await samples(setup, 'a'), await samples(setup, 'b', 'c')] }),
+      ['hdca', 'hdca'],
+    ],
+    [
+      'a list and a dataset',
+      'all_of',
+      async (setup) => ({ many: [await samples(setup, 'a'), await setup.element('b')] }),
+      ['dce', 'hda'],
+    ],
+    ['an inner list', 'all_of', async (setup) => ({ many: eachOf(await nested(setup)) }), ['dce']],
+    ['an element', 'double', async (setup) => ({ one: eachOf(await samples(setup, 'liver')) }), ['dce']],
+    ['a pair that a job made', 'join_pair', async (setup) => ({ pair: eachOf(await listsOfJobs(setup)) }), ['dce']],
+  ])('gives the same job for %s', async (_, tool, createInputs, sources) => {
+    const setup = await setUp();
+    const [{ id }] = (await setup.run(tool, await createInputs(setup))).jobs;
+    const { params } = (await setup.api.core.log.view(setup.ana.account)).get('job', id) ?? {};
+    expect(JSON.stringify(params)).toContain('element_identifier');
+    expect(await rerun(setup, id, setup.history)).toMatchObject({ sources, params, form: { message: '' } });
+  });
+
+  it('names the samples in a copy of the history, and still gives scripts the datasets', async () => {
+    const setup = await setUp();
+    const { jobs } = await setup.run('all_of', { many: await samples(setup, 'liver', 'heart') });
+    await setup.api.jobs.finish(setup.ana.account, jobs[0].id, { out: 'table\n' });
+    const copy = (await setup.ana.post('/api/histories', { history_id: setup.history })).body.id;
+    const named = ['liver', 'heart'].map((name) => ({ src: 'hda', element_identifier: name }));
+    expect(await rerun(setup, jobs[0].id, copy)).toMatchObject({
+      sources: ['hdca'],
+      params: { many: named },
+      form: { state_inputs: { many: { values: named } } },
+    });
+  });
+
+  it('warns if no collection has the identifiers', async () => {
+    const setup = await setUp();
+    const { jobs } = await setup.run('double', { one: { ...(await setup.element('a')), element_identifier: 'liver' } });
+    expect((await rerun(setup, jobs[0].id, setup.history)).form.message).toContain('"liver"');
   });
 });
 
@@ -149,9 +265,7 @@ it('a report covers all jobs of a mapped step, and the text for a page shares on
   };
   const stored = (await ana.post('/api/workflows', { workflow })).body.id;
   const inputs = { 0: await list([await element('a'), await element('b')]) };
-  const scheduled = new Promise<void>((resolve) =>
-    api.core.log.onApplied(({ entries }) => entries.some(({ type }) => type === 'invocation.ended') && resolve()),
-  );
+  const scheduled = untilInvocationEnds(api);
   const { id } = (await ana.post(`/api/workflows/${stored}/invocations`, { history_id: history, inputs })).body;
   await scheduled;
   const report = JSON.parse((await ana.get(`/api/invocations/${id}/report`)).text);

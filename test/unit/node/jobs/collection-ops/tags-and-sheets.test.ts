@@ -121,3 +121,46 @@ it('writes a sample sheet as a table, with its values unchanged', async () => {
   const table = JSON.stringify('a\tx & ü\t2.5\tTRUE\nb\t-\t1\tFALSE\n');
   await expect.poll(() => JSON.stringify(operations.fixture.fake.given)).toContain(table);
 });
+
+it('keeps the name tags of combined collections with their own samples', async () => {
+  const operations = await CollectionOpFixture.open();
+  const list = async (identifier: string, group: string) =>
+    toHdcaInput(
+      await operations.collection('list', { [identifier]: group }, { tags: ['name:study', `name:${group}`] }),
+    );
+  const [control, treated] = [await list('a', 'control'), await list('b', 'treated')];
+  const inputs = { 'inputs_0|input': control, 'inputs_1|input': treated };
+  const merged = await runForCollection(operations, '__MERGE_COLLECTION__', inputs);
+  expect(merged).toMatchObject({
+    tags: ['name:study', 'name:control', 'name:treated'],
+    elementTags: [['name:control'], ['name:treated']],
+  });
+  expect(
+    await runForCollection(operations, 'cat1', { input1: { batch: true, values: [toHdcaInput(merged.id ?? '')] } }),
+  ).toMatchObject({
+    tags: ['name:study'],
+    elementTags: [
+      ['name:study', 'name:control'],
+      ['name:study', 'name:treated'],
+    ],
+  });
+
+  const first = await runForCollection(operations, '__CROSS_PRODUCT_FLAT__', { input_a: control, input_b: treated });
+  expect(first).toMatchObject({ tags: ['name:study', 'name:control'], elementTags: [undefined] });
+});
+
+it("does not pass on an element's name tag that a collection of 0.5.0 has", async () => {
+  const operations = await CollectionOpFixture.open();
+  const a = await operations.dataset('a', { tags: ['name:control'] });
+  const b = await operations.dataset('b', { tags: ['name:treated'] });
+  const tags = ['name:study', 'name:control', 'name:treated'];
+  const input = toHdcaInput(await operations.collection('list', { a, b }, { tags, implicit: true }));
+  expect(await runForCollection(operations, 'cat1', { input1: { batch: true, values: [input] } })).toMatchObject({
+    tags: ['name:study'],
+    elementTags: [
+      ['name:study', 'name:control'],
+      ['name:study', 'name:treated'],
+    ],
+  });
+  expect(await runForCollection(operations, '__SORTLIST__', { input })).toMatchObject({ tags: ['name:study'] });
+});
