@@ -63,6 +63,7 @@ import type { JavaScriptIsolate } from './user-tool/evaluation.js';
 import { evaluateExpressionTool } from './user-tool/expression-tool.js';
 import { WorkerJsIsolate } from './user-tool/isolate.js';
 import { UserDefinedToolCache } from './user-tool/user-tool-cache.js';
+import { compareToolVersions } from './version-order.js';
 import { DATA_MANAGERS_SECTION, readDataManagerConfig } from './wrapper/data-manager-conf.js';
 import { ToolWrapperLoadCache } from './wrapper/load-cache.js';
 import { getMacroImportRootFolder, ToolXmlFileReadCache, type WrapperSourceFile } from './wrapper/sources.js';
@@ -365,6 +366,7 @@ async function loadCatalogue(
   const panel: Record<'bundled' | 'added', ToolboxSection[]> = { bundled: [], added: [] };
   const hiddenTools = new Set(layout?.hiddenTools);
   const sectionRequests = new Map<string, RequestedPanelSection | undefined>();
+  const revisionNumbers = new Map<LoadedTool, number>();
   const locations = [
     ...folders.map((folder) => ({ folder, repository: undefined })),
     ...repositories.map((repository) => ({ folder: repository.files, repository })),
@@ -395,6 +397,7 @@ async function loadCatalogue(
         }
         if (hiddenTools.has(tool.id) || hiddenTools.has(getVersionlessToolId(tool))) tool.hidden = true;
         if (repository) sectionRequests.set(getVersionlessToolId(tool), repository.section);
+        if (repository) revisionNumbers.set(tool, repository.number);
         tools.set(JSON.stringify([tool.id, tool.version]), tool);
       }
     } catch (error) {
@@ -408,7 +411,10 @@ async function loadCatalogue(
     if (list) list.push(tool);
     else versions.set(getVersionlessToolId(tool), [tool]);
   }
-  for (const list of versions.values()) list.sort((a, b) => compareToolVersions(b.version, a.version));
+  // The tools of one list come from one repository or from none. Its history knows the order better than their names.
+  const numberOf = (tool: LoadedTool) => revisionNumbers.get(tool) ?? 0;
+  for (const list of versions.values())
+    list.sort((a, b) => numberOf(b) - numberOf(a) || compareToolVersions(b.version, a.version));
   const managers = [...versions].filter(([, [newest]]) => newest?.dataManager).map(([id]) => id);
   for (const id of managers) sectionRequests.delete(id);
   const sections = arrangePanelSections(layout?.sections ?? [], panel.bundled, panel.added);
@@ -463,18 +469,4 @@ function assignSections(versions: Map<string, LoadedTool[]>, given: readonly Too
   return [...merged.values()]
     .map((section) => ({ ...section, tools: [...new Set(section.tools)].filter(shown) }))
     .filter(({ tools }) => tools.length > 0);
-}
-
-/** Compares tool versions for sorting: `1.0.10` is after `1.0.9`, and `1.0.0+galaxy1` after `1.0.0`. */
-export function compareToolVersions(a: string, b: string): number {
-  const parts = (version: string) => version.split(/[.+_-]/);
-  const [left, right] = [parts(a), parts(b)];
-  for (let i = 0; i < Math.max(left.length, right.length); i++) {
-    const [x, y] = [left[i], right[i]];
-    if (x === undefined || y === undefined) return x === undefined ? -1 : 1;
-    const [m, n] = [Number(x), Number(y)];
-    const order = Number.isNaN(m) || Number.isNaN(n) ? x.localeCompare(y, 'en', { numeric: true }) : m - n;
-    if (order !== 0) return order;
-  }
-  return 0;
 }

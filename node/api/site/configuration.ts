@@ -14,7 +14,7 @@ import { listUserSources } from '../../data/file-sources/own/source-resolver.js'
 import { getLegacyToolVersions } from '../../toolbox/parameters/former.js';
 import { getVersionlessToolId } from '../../toolbox/shed-tools.js';
 import type { Tool } from '../../toolbox/tool.js';
-import { compareToolVersions } from '../../toolbox/toolbox.js';
+import { compareToolVersions } from '../../toolbox/version-order.js';
 import { GALAXY_VERSION } from '../../version.js';
 import { requireAdmin } from '../http/auth.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
@@ -84,11 +84,13 @@ function lineages(tools: readonly Tool[]) {
   const versions = new Map<string, string[]>();
   for (const tool of tools) {
     const id = getVersionlessToolId(tool);
-    versions.set(id, [...new Set([...(versions.get(id) ?? []), tool.version, ...getLegacyToolVersions(tool)])]);
+    const all = [...new Set([tool.version, ...getLegacyToolVersions(tool), ...(versions.get(id) ?? [])])];
+    // The toolbox lists a repository's tools by revision, newest first.
+    versions.set(id, tool.repository ? all : all.sort(compareToolVersions));
   }
   return [...versions].map(([id, of]) => ({
     id,
-    lineage: { tool_id: id, tool_versions: of.sort(compareToolVersions), lineage_type: 'stock' },
+    lineage: { tool_id: id, tool_versions: of, lineage_type: 'stock' },
   }));
 }
 

@@ -13,7 +13,7 @@ import {
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import { shortToolId, stripToolIdVersion } from '../../toolbox/tool-address.js';
 import { computeNodeSpecificToolDigest } from '../../toolbox/tool-digest.js';
-import { compareToolVersions } from '../../toolbox/toolbox.js';
+import { compareToolVersions } from '../../toolbox/version-order.js';
 import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 import { toolOrDataBundleErrors } from './errors.js';
 import { loadTemporaryToolbox, type NodeToolboxAndDataTables } from './local-tools.js';
