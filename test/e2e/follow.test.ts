@@ -13,5 +13,9 @@ describe('an open page, with nodes at their own public URLs', () =>
         matches: /console error: .*\b(410|Network Error|Failed to fetch)\b/,
         because: 'the client logs these failures',
       },
+      {
+        matches: /(Access to fetch at '|net::ERR_FAILED GET )http:\/\/[\d.:]+\/api\/network\/home\?/,
+        because: "once a killed node's address has lost its verification, its page must ask again without cookies",
+      },
     ],
   }));
