@@ -11,6 +11,11 @@ export const toolErrors = defineErrors('toolbox', {
     say: 'The template at {file}, line {line}, cannot be rendered: {reason}.',
     mend: 'Check the tool parameters. If they are correct, the administrator needs to fix the wrapper and reload the tools.',
   },
+  'no-index': {
+    kind: 'bad-request',
+    say: 'The tool needs an index of dataset {hid}, and none could be built.',
+    mend: 'Check that the file is complete, sorted by position and of the right datatype. Sort it, and use the result.',
+  },
   expression: {
     kind: 'bad-request',
     say: 'The expression at {file}, line {line}, cannot be evaluated: {reason}.',

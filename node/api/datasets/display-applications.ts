@@ -182,9 +182,14 @@ async function prepareFile(
   if (['new', 'queued', 'running'].includes(source.state)) return undefined;
   if (source.state !== 'ok')
     throw notDisplayable(`its conversion to ${datatype} has the state "${source.state}"`, source.info);
-  if (index !== undefined && !source.content?.files.some(({ role, path }) => role === 'metadata' && path === index)) {
-    throw notDisplayable('it has no index', 'Sort it by position, and display the result.');
-  }
+  if (index === undefined) return source.id;
+  if (request.caller?.account === view.account) await deps.datasets.ensureIndex(view, source.id);
+  const { content } = deps.datasets.get(view, source.id);
+  if (!content?.files.some(({ role, path }) => role === 'metadata' && path === index))
+    throw notDisplayable(
+      'it has no index',
+      'Sort it by position, and display the result. A large sorted file is still being indexed, so try again later.',
+    );
   return source.id;
 }
 

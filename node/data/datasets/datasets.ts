@@ -173,6 +173,11 @@ export class Datasets {
     return this.write(account, id, {}, await inspectDatasetFile(this.deps, file, facts.extension, validates));
   }
 
+  /** Builds a dataset's index if it has none, and waits for that briefly. */
+  async ensureIndex(view: AccountView, id: string): Promise<void> {
+    await this.deps.refresher?.indexAfterEdit(view, [id]);
+  }
+
   /** Updates outdated metadata of the data that a tool's state or form selects. Returns whether there was any. */
   async refreshMetadata(view: AccountView, selection: JsonValue): Promise<boolean> {
     return (await this.deps.refresher?.refreshSelected(view, selection)) ?? false;

@@ -1,12 +1,18 @@
 /**
  * Brings existing datasets up to date when a form or job needs them: it detects the metadata that they lack, and builds
- * their metadata files, such as the index after an edit (decision 106). The user's edits are stored separately and stay.
+ * their metadata files, such as an index that their job could not make (decision 106). The user's edits are stored
+ * separately and stay.
  */
 
 import { Readable } from 'node:stream';
 import { isDeepStrictEqual } from 'node:util';
-import { createDraftEntry, type DatasetContent, getPrimaryFile } from '../../../protocol/account/entries.js';
-import type { DraftLogEntry, JsonValue } from '../../../protocol/account/entry.js';
+import {
+  createDraftEntry,
+  type DatasetContent,
+  getPrimaryFile,
+  type JobOutcome,
+} from '../../../protocol/account/entries.js';
+import type { AccountLogEntry, DraftLogEntry, JsonValue } from '../../../protocol/account/entry.js';
 import { isAccountReadOnly } from '../../../protocol/account/read-only.js';
 import {
   type AccountView,
@@ -15,7 +21,7 @@ import {
   getMergedMetadata,
 } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogEntriesAppliedEvent } from '../../../protocol/log/account-log.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -31,7 +37,7 @@ import { type DatasetFileOnDisk, type DatasetInspectionDeps, inspectDatasetFile 
 import { applyPeekCorrections, hasOutdatedMetadata, repairMetadata } from './outdated-metadata.js';
 
 export interface MetadataRefresherDeps extends DatasetContentReaderDeps, DatasetInspectionDeps {
-  log: Pick<AccountLog, 'append' | 'view'>;
+  log: Pick<AccountLog, 'append' | 'view' | 'onApplied'>;
   blobs: DatasetContentReaderDeps['blobs'] & Pick<BlobStore, 'put'>;
   logger: Logger;
 }
@@ -69,14 +75,22 @@ export class MetadataRefresher {
   private readonly running = new Map<string, Promise<void>>();
   /** How often each repair has not helped, for example on a malformed file. A restart resets the counts. */
   private readonly attempts = new Map<string, number>();
+  private unsubscribe = () => {};
 
   constructor(private readonly deps: MetadataRefresherDeps) {
     this.files = new DatasetContentReader(deps);
   }
 
-  async start(): Promise<void> {}
+  async start(): Promise<void> {
+    this.unsubscribe = this.deps.log.onApplied((applied) => {
+      this.indexNewDatasets(applied).catch((error: unknown) =>
+        this.deps.logger.info({ reason: describeError(error) }, 'left an index to the first job that needs it'),
+      );
+    });
+  }
 
   async stop(): Promise<void> {
+    this.unsubscribe();
     this.stopping.abort();
     await Promise.allSettled(this.running.values());
   }
@@ -124,24 +138,43 @@ export class MetadataRefresher {
 
   /** Indexes the datasets that lack the index of their datatype. Indexing continues after the request's wait. */
   async indexAfterEdit(view: AccountView, ids: Iterable<string>): Promise<void> {
-    const local = [...ids].flatMap((id) => {
-      const subject = subjectOf(this.deps, view, view.get('dataset', id));
-      const file = getPrimaryFile(subject?.content);
-      const isLocal = file && (file.linked || this.deps.blobs.has(file.id));
-      return isLocal && subject?.wanted?.use === 'index' && mayLackFile(subject) ? [subject] : [];
-    });
+    const local = this.listUnindexed(view, ids);
     if (local.length > 0)
       await this.withinRequest(() => Promise.all(local.map((subject) => this.begin(view.account, subject, 'file'))));
   }
 
+  /** Indexes what a machine without the indexing program has made, so that viewers and downloads find an index too. */
+  private async indexNewDatasets({ account, entries, own }: AccountLogEntriesAppliedEvent): Promise<void> {
+    const relevant = own ? entries.filter((entry) => listNewContents(entry).some((one) => this.lacksIndex(one))) : [];
+    if (relevant.length === 0) return;
+    const view = await this.deps.log.view(account);
+    const ids = relevant.flatMap(({ type, payload }) =>
+      type === 'job.outcome' ? Object.values(view.get('job', String(payload.id))?.outputs ?? {}) : String(payload.id),
+    );
+    for (const subject of this.listUnindexed(view, ids)) await this.begin(account, subject, 'file');
+  }
+
+  private lacksIndex({ extension, metadata, files }: DatasetContent): boolean {
+    const wanted = findMetadataFile(getBaseExtension(this.deps.datatypes, extension), () => metadata);
+    return wanted?.use === 'index' && !files.some(({ role }) => role === 'metadata');
+  }
+
+  /** Lists the datasets whose files are here and may lack their index. */
+  private listUnindexed(view: AccountView, ids: Iterable<string>): Subject[] {
+    if (isAccountReadOnly(view)) return [];
+    return [...ids].flatMap((id) => {
+      const subject = subjectOf(this.deps, view, view.get('dataset', id));
+      const file = getPrimaryFile(subject?.content);
+      const isLocal = file && (file.linked || this.deps.blobs.has(file.id));
+      return isLocal && subject?.wanted?.use === 'index' && this.listRepairs(subject).includes('file') ? [subject] : [];
+    });
+  }
+
   private listRepairs(subject: Subject | undefined): Repair[] {
     if (subject === undefined) return [];
-    const { record, content, extension, wanted } = subject;
+    const { content, extension } = subject;
     const repairs: Repair[] = hasOutdatedMetadata(extension, content) ? ['metadata'] : [];
-    // A file that was not edited got its index, if it could have one, from the job that created it.
-    const wasEdited = content.extension !== extension || record.moreFiles || Object.keys(record.metadata).length > 0;
-    // A copy stores its original's edits as detected metadata, so a stored index is checked even without an edit.
-    if ((wanted?.use !== 'index' || wasEdited || findStoredFile(subject)) && mayLackFile(subject)) repairs.push('file');
+    if (mayLackFile(subject)) repairs.push('file');
     return repairs.filter((repair) => (this.attempts.get(keyOf(subject, repair)) ?? 0) < ATTEMPTS_MAX);
   }
 
@@ -267,6 +300,21 @@ export async function findUnfitIndex(
 ): Promise<string | undefined> {
   const subject = subjectOf({ datatypes }, view, record);
   return subject && (await checkStoredFile(subject, blobs)) === false ? subject.wanted?.name : undefined;
+}
+
+/** Returns the name of the index that a dataset's datatype has, if the dataset has none. */
+export function findAbsentIndex(
+  view: AccountView,
+  record: DatasetRecord | undefined,
+  datatypes?: DatatypeFinder,
+): string | undefined {
+  const subject = subjectOf({ datatypes }, view, record);
+  return subject?.wanted?.use === 'index' && findStoredFile(subject) === undefined ? subject.wanted.name : undefined;
+}
+
+function listNewContents({ type, payload }: AccountLogEntry): DatasetContent[] {
+  if (type === 'job.outcome') return Object.values((payload as Partial<JobOutcome>).outputs ?? {});
+  return type === 'dataset.created' && payload.content ? [payload.content as DatasetContent] : [];
 }
 
 /** Returns whether the stored metadata file fits, or undefined if there is none that can be checked. */

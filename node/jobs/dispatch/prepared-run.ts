@@ -8,9 +8,10 @@ import { type AccountView, getDatasetContent, type JobRecord } from '../../../pr
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { ToolCredentials } from '../../accounts/tool-credentials/tool-credentials.js';
-import { findUnfitIndex } from '../../data/datasets/metadata-refresher.js';
+import { findAbsentIndex, findUnfitIndex } from '../../data/datasets/metadata-refresher.js';
 import type { LinkedDatasetFileReader } from '../../data/file-sources/linked-files.js';
 import { hasTemplateTableLookups } from '../../toolbox/data-tables/used-lines.js';
+import { toolErrors } from '../../toolbox/errors.js';
 import { asLoadedTool } from '../../toolbox/loaded.js';
 import { createParameterFinder, formatParameterName } from '../../toolbox/parameters/finder.js';
 import { migrateLegacyToolJobParameters, migrateLegacyToolOutputName } from '../../toolbox/parameters/former.js';
@@ -48,6 +49,7 @@ import {
   withDatasetsTreatedAsUnfinished,
 } from '../submit/tool-context.js';
 import { buildUploadWorkload } from '../upload/fetch-work.js';
+import { findUntestedIndex, type MissingIndex } from './missing-index.js';
 import {
   addEngineArguments,
   describeProgramsUsed,
@@ -146,6 +148,7 @@ export async function prepareJobRun(
   const linked = new Map<string, string>();
   const textFiles: string[] = [];
   const unfitIndexes = new Map<string, string | undefined>();
+  const missingIndexes: (MissingIndex & { hid: number })[] = [];
   const conversions = getRequiredConversions(deps, view, job);
   const datasets = listJobInputDatasets(view, job, createConvertedInputLookup(conversions));
   const inputs = datasets.flatMap(({ dataset }) => toFingerprintedInput(view, dataset));
@@ -155,6 +158,8 @@ export async function prepareJobRun(
     if (content === undefined || main === undefined) continue;
     inputBlobs[id] = main.id;
     unfitIndexes.set(id, await findUnfitIndex(view, dataset, deps.blobs, toolbox.siteDatatypes));
+    const index = unfitIndexes.get(id) ?? findAbsentIndex(view, dataset, toolbox.siteDatatypes);
+    if (dataset && index !== undefined) missingIndexes.push({ dataset: id, name: index, hid: dataset.hid });
     const extra = content.files.filter(({ role, path }) => role === 'extra' && isSafeRelativePath(path));
     const isText = !tool.bundled && mayHaveTextEncoding(content.extension);
     if (isText && !main.linked) textFiles.push(deps.blobs.path(main.id));
@@ -219,6 +224,14 @@ export async function prepareJobRun(
   const command =
     (await toolbox.evaluate?.(tool, expanded, context, { ...files, cores, memoryMb })) ??
     toolbox.prepare(tool, expanded, context, files);
+  const untested = findUntestedIndex(command, tool.confine ? [] : missingIndexes, (index, path) =>
+    toolbox.prepare(tool, expanded, context, {
+      ...files,
+      metadataPath: (dataset, name) =>
+        dataset === index.dataset && name === index.name ? path : files.metadataPath?.(dataset, name),
+    }),
+  );
+  if (untested) throw toolErrors('no-index', { hid: untested.hid });
   // A template may read an unrecorded data table row if its key comes from an input that was unfinished at submission.
   const [unforeseen] = hasTemplateTableLookups(tool)
     ? findUnpinnedTableRows(command, recorded.read, job.references ?? [])

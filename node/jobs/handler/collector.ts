@@ -24,6 +24,7 @@ import { addNoteToResult, findEncodingNote } from '../outputs/encoding-note.js';
 import { applyToolFailureRules, OUT_OF_MEMORY_MESSAGE } from '../outputs/failure-detection.js';
 import type { JobOutputFileIndexer } from '../outputs/index-files.js';
 import { checkLinkedInputsUnchanged } from '../outputs/linked-inputs.js';
+import { describeMissingProgram, findMissingProgram, MISSING_PROGRAM_NOTE } from '../outputs/missing-program.js';
 import { readToolProvidedMetadata, type ToolProvidedMetadata } from '../outputs/provided-metadata.js';
 import {
   appendJobRunStateLine,
@@ -166,7 +167,9 @@ export class JobRunResultCollector {
       const judged = await this.assessAndCollect(run, work, end, logs, context);
       if ('lost' in judged) return judged;
       result = { ...base, ...judged };
-      const stderr = () => `${logs.stderr.head}\n${readJobLogTail(logs.stderr)}`;
+      const stderr = () => readStderrEnds(logs);
+      if (result.state === 'ok' && findProgramMissedBy(work, logs))
+        result = addNoteToResult(result, MISSING_PROGRAM_NOTE);
       // grep exits with 1 if it matches no line, so the encoding can also be why a tool has failed.
       const mayBeAffected = result.state === 'ok' || (end.stopped === undefined && end.exitCode === 1);
       const note = mayBeAffected && (await findEncodingNote(spec, stderr, context.signal));
@@ -358,7 +361,11 @@ export class JobRunResultCollector {
       { exitCode, signal, stdout: await read(logs.stdout), stderr: await read(logs.stderr) },
       rules,
     );
-    if (assessment.state === 'ok') return assessment;
+    if (assessment.state === 'ok') {
+      const missing = findProgramMissedBy(work, logs);
+      if (!missing?.isInPipeline) return assessment;
+      return { state: 'error', message: describeMissingProgram(missing), failure: 'tool_detected_failure' };
+    }
     if (assessment.message?.includes(OUT_OF_MEMORY_MESSAGE)) return { ...assessment, failure: 'memory_limit_reached' };
     const isHeld = spec.bounds?.by === 'prlimit' && spec.limits.memoryMbMax !== undefined;
     if (isHeld && NO_MEMORY.test(readJobLogTail(logs.stderr))) {
@@ -370,6 +377,14 @@ export class JobRunResultCollector {
     }
     return { ...assessment, failure: exitCode === null ? 'unknown_error' : 'tool_detected_failure' };
   }
+}
+
+function readStderrEnds({ stderr }: Logs): string {
+  return `${stderr.head}\n${readJobLogTail(stderr)}`;
+}
+
+function findProgramMissedBy({ command }: ToolCommandWorkload, logs: Logs) {
+  return logs.stderr.head === '' ? undefined : findMissingProgram(command.script, readStderrEnds(logs));
 }
 
 function validating(datatypes: Datatypes): Datatypes {

@@ -1,6 +1,7 @@
 /**
  * Creates index files for sorted or block-compressed outputs, which tools read as `$input.metadata.bam_index` and
- * similar. If the indexing program is not on PATH, the dataset gets no index, which is not an error.
+ * similar. If the indexing program is not on PATH, the dataset's home builds the index later, more slowly
+ * (metadata-refresher.ts).
  */
 import { chmod, lstat, rm, stat, writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';

@@ -11,7 +11,6 @@ import { InFlightTaskAndByteLimiter } from '../../../protocol/blobs/window.js';
 import { validateDraftEntry } from '../../../protocol/log/draft-check.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { clipText, shrinkOutcomeToFit } from '../../data/datasets/outcome-size.js';
-import { type Datatypes, getBaseExtension } from '../../formats/datatypes/datatypes.js';
 import { buildOutcomeEntries } from '../handover/outcome-entries.js';
 import {
   DISCOVERED_OUTPUT_LIST_BYTES_MAX,
@@ -19,7 +18,6 @@ import {
   listDiscoveredFiles,
   readDiscoveredOutputList,
 } from '../outputs/discovered-list.js';
-import { findOutputIndex } from '../outputs/index-files.js';
 import type { VolunteerRun } from '../queue/queue.js';
 import { sumFileSizes } from '../rules/loan.js';
 import { isSafeRelativePath } from '../run-folder/work-files.js';
@@ -96,11 +94,7 @@ export interface ResultFileDeps {
 export async function receiveResultFiles(
   deps: ResultFileDeps,
   outcome: JobOutcome,
-  {
-    received,
-    outputBytesMax,
-    datatypes,
-  }: { received: Map<string, number>; outputBytesMax: number | null; datatypes?: Pick<Datatypes, 'get'> | undefined },
+  { received, outputBytesMax }: { received: Map<string, number>; outputBytesMax: number | null },
   signal: AbortSignal,
 ): Promise<DiscoveredOutputList | undefined> {
   const receive = async (blob: string, sizeMax: number) => {
@@ -116,11 +110,9 @@ export async function receiveResultFiles(
   const list = await readDiscoveredOutputList(deps.blobs, outcome);
   for (const { content, extension } of list?.datasets ?? []) {
     assertPlainContent(content);
-    assertIndexed(content, datatypes);
     if (!SAFE_EXTENSION.test(extension)) throw reject('a datatype has an invalid name');
   }
   for (const files of Object.values(list?.files ?? {})) assertSafePaths(files);
-  for (const content of Object.values(outcome.outputs)) assertIndexed(content, datatypes);
   const files = [...Object.values(outcome.outputs).flatMap((one) => one.files), ...listDiscoveredFiles(list)];
   const distinct = [...new Map(files.map((file) => [file.blob, file])).values()];
   if (files.some(({ size }) => size > (outputBytesMax ?? size))) throw reject('an output exceeds the size limit');
@@ -167,16 +159,6 @@ function assertPlainContent(content: DatasetContent): void {
   if (primary.length !== 1 || content.size !== sumFileSizes(primary))
     throw reject("an output's size is not its file's");
   assertSafePaths(content.files);
-}
-
-/** Rejects an output without the index that a run at a node may give it, because nothing adds that later. */
-function assertIndexed(
-  { state, extension, files }: DatasetContent,
-  datatypes: Pick<Datatypes, 'get'> | undefined,
-): void {
-  const index = state === 'ok' ? findOutputIndex(getBaseExtension(datatypes, extension)) : undefined;
-  if (index && !files.some(({ role, path }) => role === 'metadata' && path === index.name))
-    throw reject(`a ${extension} output has no index: ${index.program} is missing, or could not make one`);
 }
 
 function assertSafePaths(files: readonly DatasetContentFile[]): void {

@@ -270,7 +270,7 @@ export class VolunteerRuns implements LifecycleService {
       const list = await receiveResultFiles(
         { blobs, read },
         outcome,
-        { received, outputBytesMax: run.resources.outputBytesMax, datatypes: side.toolbox.siteDatatypes },
+        { received, outputBytesMax: run.resources.outputBytesMax },
         intake.abort.signal,
       );
       if (view) assertRecordable(view, outcome, list, run);

@@ -98,7 +98,7 @@ describe('a job on a volunteer', () => {
     expect(await at.outcome(job)).toMatchObject({ state: 'ok', attempt: 5 });
   });
 
-  it.each(['bam', 'bed_tabix.gz'])('runs at the node if its %s has no index', async (extension) => {
+  it.each(['bam', 'bed_tabix.gz'])('is accepted if its %s has no index, which the node builds', async (extension) => {
     const at = await SponsorFixture.create();
     const pc = await at.addProvenVolunteer('pc');
     const { job, output } = await at.assigned(pc);
@@ -106,9 +106,8 @@ describe('a job on a volunteer', () => {
       ...outcome,
       outputs: { out: { ...(out as DatasetContent), extension } },
     }));
-    await at.finishHere(job, 'indexed');
-    await at.outcome(job);
-    expect(String(await at.node.bytes(output))).toBe('indexed');
+    expect((await at.outcome(job)).metrics).toMatchObject({ volunteer_check: 'unchecked' });
+    expect(String(await at.node.bytes(output))).toBe('bare');
   });
 
   it('is accepted if its BAM output has an index', async () => {

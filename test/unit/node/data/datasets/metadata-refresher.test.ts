@@ -99,6 +99,13 @@ it('a form refreshes the dataset that it selects, and not those that it only off
   expect(await refresher.refreshSelected(view, form)).toBe(false);
 });
 
+it('a stored BAM without an index gets one before a job', async () => {
+  const { store, read, queueJobOn } = await openFixture();
+  const id = await store(readFileSync(join(packageRoot(), 'node/toolbox/tools/test-data/one.bam')), 'bam');
+  await queueJobOn(id);
+  expect(read(id).files).toMatchObject([{ role: 'primary' }, { role: 'metadata', path: 'bam_index' }]);
+});
+
 it('a file that becomes BAM gets an index after the edit, or else before a job', async () => {
   const { node, refresher, view, store, edit, read, queueJobOn } = await openFixture();
   const bam = readFileSync(join(packageRoot(), 'node/toolbox/tools/test-data/one.bam'));
