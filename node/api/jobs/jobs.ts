@@ -18,7 +18,7 @@ import {
 } from '../../data/datasets/same-inputs.js';
 import { mayPrintUrlSecret } from '../../data/provenance/job-references.js';
 import { buildRerunParams, chooseRerunHistory } from '../../data/provenance/job-views.js';
-import { findRerunChoices } from '../../data/provenance/rerun-choices.js';
+import { findRerunChoices, withOfferedDatasets } from '../../data/provenance/rerun-choices.js';
 import { isSuspectJob, SUSPECT_NOTICE } from '../../data/provenance/suspect-tag.js';
 import { ReaderView } from '../../data/sharing/reader-view.js';
 import { decodeTextRange } from '../../jobs/handler/run-log.js';
@@ -351,7 +351,7 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const takesMany = (path: string) => finder(path).some(({ multiple }) => multiple);
     const { params, lostIdentifiers } = await findRerunChoices(view, state, { job: record, history: id, takesMany });
     // Scripts send back `state_inputs`, whose datasets have their identifiers. Only the fields need the choices.
-    if (params) form.inputs = toolbox.form(tool, context, params).inputs ?? [];
+    if (params) form.inputs = withOfferedDatasets(toolbox.form(tool, context, params).inputs ?? [], form.inputs);
     if (lostIdentifiers.length > 0) {
       form.message = `This job read "${lostIdentifiers[0]}" from a collection that is not available. The tool will get each dataset's own name instead, unless you choose a collection.`;
     }

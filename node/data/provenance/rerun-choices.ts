@@ -62,6 +62,16 @@ export async function findRerunChoices(
   return { params: chosen.size > 0 ? mapDataReferences(params, replace) : undefined, lostIdentifiers };
 }
 
+/** Lets each field of a form still offer the job's own datasets, as the form without the choices does. */
+export function withOfferedDatasets(fields: JsonValue, plain: JsonValue | undefined): JsonValue {
+  if (typeof fields !== 'object' || fields === null || typeof plain !== 'object' || plain === null) return fields;
+  if (Array.isArray(fields))
+    return Array.isArray(plain) ? fields.map((one, index) => withOfferedDatasets(one, plain[index])) : fields;
+  if (Array.isArray(plain)) return fields;
+  if (fields.hda !== undefined && plain.hda !== undefined) return { ...fields, hda: plain.hda };
+  return Object.fromEntries(Object.entries(fields).map(([key, one]) => [key, withOfferedDatasets(one, plain[key])]));
+}
+
 function isElement(reference: JsonObject): boolean {
   return typeof reference.element_identifier === 'string';
 }
