@@ -173,6 +173,16 @@ function formatStatus(status: PoolStatus): string[] {
         sanitiseForDisplay(`${name} gets no jobs of ${tool}: its result differed from this node's.`),
       ),
     ),
+    ...volunteers.flatMap(({ name, doubtedTools = [], isAudited }) =>
+      [
+        ...doubtedTools.map(
+          (tool) => `${name} has differed from this node in ${tool}, so all those results are checked.`,
+        ),
+        ...(isAudited
+          ? [`The earlier results of ${name} are being checked. "pool suspect-jobs" lists those that fail.`]
+          : []),
+      ].map((line) => sanitiseForDisplay(line)),
+    ),
     ...status.unfitTools.map((id) =>
       sanitiseForDisplay(`The tool ${id} stays at nodes: it gave other results on two volunteers.`),
     ),

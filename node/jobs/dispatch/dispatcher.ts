@@ -55,6 +55,7 @@ import {
   mustRecordJobStart,
 } from './next.js';
 import { isUnrunnableOnThisNodeError, prepareJobRun } from './prepared-run.js';
+import { RepeatRuns } from './repeat-runs.js';
 import { JobRouter, type JobRouterDeps } from './router.js';
 import {
   FinishedJobFinalizer,
@@ -121,6 +122,7 @@ export class JobDispatcher {
   readonly throttle: JobStartThrottle;
   readonly router: JobRouter;
   readonly delegated: DelegatedRuns;
+  readonly repeats: RepeatRuns;
   /** Run times observed on this machine since the node started, used for wait estimates. */
   readonly runTimes = new RecentJobDurationStats();
   private readonly slots: JobSlotAllocator;
@@ -150,6 +152,13 @@ export class JobDispatcher {
     const parts = { ...deps, held, runEnd, router, runTimes, review };
     this.afterRun = new JobRunCompletionHandler(parts, options, this, events);
     this.delegated = new DelegatedRuns({ ...parts, afterRun: this.afterRun, dispatcher: this, events }, options);
+    this.repeats = new RepeatRuns(deps, {
+      router,
+      runEnd,
+      slots: this.slots,
+      intake: this.intake,
+      pump: () => this.pump(),
+    });
     deps.executor.onFree(() => this.pump());
   }
 

@@ -20,7 +20,7 @@ export interface JobPoolSide extends JobOffloadCheckDeps {
   /** PeerId of this node. */
   self: string;
   jobs: PooledJobs;
-  dispatcher: Pick<JobDispatcher, 'isTaking' | 'isWaitingForWork' | 'holds' | 'running' | 'freeBatchSlots'>;
+  dispatcher: Pick<JobDispatcher, 'isTaking' | 'isWaitingForWork' | 'holds' | 'running' | 'freeBatchSlots' | 'repeats'>;
   router: JobDispatcher['router'];
   needs: Pick<JobTracker['needs'], 'waiting' | 'lackOf'>;
   prospects: JobTracker['prospects'];

@@ -45,6 +45,11 @@ export class JobSlotAllocator {
     return item;
   }
 
+  /** Keeps the next slots that become free from the queue, until `prepared` is called. */
+  reserve(item: TrackedJob): void {
+    this.preparing.add(item);
+  }
+
   occupy(item: TrackedJob): void {
     this.deps.queue.occupy(item);
     if (item.lane === 'batch') this.inBatch.add(item);

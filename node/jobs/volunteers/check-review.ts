@@ -17,7 +17,7 @@ import type { TrackedJob } from '../queue/tracked.js';
 import { type ComparedRun, compareJobResults, type RunMachine } from '../rules/result-comparison.js';
 import { buildOfferedJob } from './assignment.js';
 import type { VolunteerProbes } from './probes.js';
-import type { VolunteerRegistry } from './registry.js';
+import { digestJobOptions, type VolunteerRegistry } from './registry.js';
 import type { VolunteerTrials } from './trials.js';
 import { type CheckFinding, EMPTINESS_SUFFIX, listStableDifferences, listUnexplainedParts } from './verdicts.js';
 
@@ -92,12 +92,14 @@ export class CheckReview {
       await registry.update(check.peer, () => ({ isProbed: false }));
       probes.startIfDue(check.peer);
     }
-    const [part] = listUnexplainedParts(registry.tool(check.tool), compared.different);
+    const options = await this.digestOptions(item);
+    const [part] = listUnexplainedParts(registry.tool(check.tool), compared.different, options);
     if (part !== undefined) {
-      await registry.addFinding(check, { is: 'doubt', part });
+      await registry.addFinding(check, { is: 'doubt', part, options });
       return undefined;
     }
-    await this.conclude(check, { is: 'explained', isConfirmed: isEqual || compared.same.length > 0, varyingParts: [] });
+    const isConfirmed = isEqual || compared.same.length > 0;
+    await this.conclude(check, { is: 'explained', isConfirmed, varyingParts: [], options });
     return isEqual ? 'passed' : 'inconclusive';
   }
 
@@ -113,12 +115,13 @@ export class CheckReview {
     const betweenOwn = await this.compare(item, first, second);
     if (!withFirst || !withSecond || !betweenOwn) return 'inconclusive';
     const stable = listStableDifferences({ withFirst, withSecond, betweenOwn });
-    const parts = listUnexplainedParts(registry.tool(check.tool), stable);
+    const options = await this.digestOptions(item);
+    const parts = listUnexplainedParts(registry.tool(check.tool), stable, options);
     const [firstPart] = parts;
     if (firstPart === undefined) {
       const isEqual = withSecond.different.length === 0;
       const isConfirmed = isEqual || withFirst.same.length > 0;
-      await this.conclude(check, { is: 'explained', isConfirmed, varyingParts: betweenOwn.different });
+      await this.conclude(check, { is: 'explained', isConfirmed, varyingParts: betweenOwn.different, options });
       return isEqual ? 'passed' : 'inconclusive';
     }
     // A restart loses the repetition. From here on, it may outlast its job.
@@ -130,7 +133,14 @@ export class CheckReview {
       const compared = repetition.result && (await this.compare(item, repetition.result, second));
       const again = new Set(compared?.different);
       const part = parts.find((one) => again.has(one));
-      await this.conclude(check, { is: part === undefined ? 'difference' : 'strike', part: part ?? firstPart });
+      // The audit is stored first, so that no crash leaves a strike without it.
+      if (part !== undefined)
+        await registry.oweAudit(check.peer, { tool: check.tool, account: item.account, job: item.job, options, part });
+      await this.conclude(check, {
+        is: part === undefined ? 'difference' : 'strike',
+        part: part ?? firstPart,
+        options,
+      });
       judged.end();
     });
     await waitAtMost(
@@ -166,6 +176,11 @@ export class CheckReview {
       }
     });
     return repetition;
+  }
+
+  private async digestOptions(item: TrackedJob): Promise<string | undefined> {
+    const job = (await this.deps.side.jobs.viewOf(item)).get('job', item.job);
+    return job && digestJobOptions(job);
   }
 
   private async conclude(check: VolunteerCheck, finding: CheckFinding): Promise<void> {

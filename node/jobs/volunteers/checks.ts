@@ -17,9 +17,9 @@ import type { TrackedJob } from '../queue/tracked.js';
 import type { ComparedRun } from '../rules/result-comparison.js';
 import { decideResultHandling } from './check-policy.js';
 import { CheckReview, type CheckReviewDeps, VERDICT_WAIT_MS } from './check-review.js';
-import type { VolunteerRecord } from './registry.js';
+import { digestJobOptions, type VolunteerRecord } from './registry.js';
 import type { VolunteerTrial, VolunteerTrials } from './trials.js';
-import { isVarying } from './verdicts.js';
+import { isVarying, narrowToOptions } from './verdicts.js';
 import { buildUncheckedResultRow } from './warnings.js';
 
 /** A result that is held back for this long is checked itself. */
@@ -85,7 +85,7 @@ export class VolunteerChecks {
       claim.report(`ran on the volunteer ${name}; waiting until this node has checked an earlier result`);
       return false;
     }
-    if (handling === 'accept') this.accept(claim, result);
+    if (handling === 'accept') this.accept(claim, result, view);
     else await this.start(claim, result, undefined);
     return true;
   }
@@ -129,7 +129,7 @@ export class VolunteerChecks {
       side.dispatcher.holds(item.job) || side.clock.monotonic() - (this.open.get(item)?.since ?? 0) < SLOT_WAIT_MS;
     return decideResultHandling({
       volunteer,
-      tool: registry.tool(tool),
+      tool: narrowToOptions(registry.tool(tool), job && digestJobOptions(job)),
       bundledResults: isBundled ? (this.acceptedCounts.get(tool) ?? 0) : undefined,
       hasEmptyOutput,
       hasInputs: claim.hasInputs(view),
@@ -154,14 +154,20 @@ export class VolunteerChecks {
     await this.deps.registry.update(peer, () => ({ isCheckOwed: true }));
   }
 
-  private accept({ item, run: { peer, tool }, finish }: VolunteerClaim, { outcome, folders }: ComparedRun): void {
+  private accept(
+    { item, run, finish }: VolunteerClaim,
+    { outcome, folders, host }: ComparedRun,
+    view: AccountView,
+  ): void {
     const { side, registry } = this.deps;
+    const { peer, tool, inputsDigest } = run;
+    const job = view.get('job', item.job);
     // The paths may contain the name of the machine's owner.
     const commandLine = folders.reduce((line, folder) => line.replaceAll(folder, '/volunteer'), outcome.commandLine);
-    const record = registry.tool(tool);
+    const record = narrowToOptions(registry.tool(tool), job && digestJobOptions(job));
     if (record.state === undefined) this.acceptedCounts.set(tool, (this.acceptedCounts.get(tool) ?? 0) + 1);
     const metrics = { ...outcome.metrics, ...(isVarying(record) && { tool_varies: 'yes' }) };
-    const row = buildUncheckedResultRow(peer, item, side.clock.now());
+    const row = buildUncheckedResultRow(peer, item, side.clock.now(), { tool, inputsDigest, folders, host });
     finish(shrinkOutcomeToFit({ ...outcome, metrics, commandLine: commandLine.slice(0, 16_384) }), () =>
       // A suspension may have overtaken this result.
       registry.update(peer, ({ standing }) => (standing === 'suspended' ? { owesWarnings: true } : {}), [row]),

@@ -5,7 +5,10 @@
  * A backup may predate a revocation, so after a restore invitations are void and volunteers are suspended.
  */
 
+import { hash } from 'node:crypto';
+import type { JobRecord } from '../../../protocol/account/records.js';
 import type { VolunteerStanding } from '../../../protocol/calls/volunteer.js';
+import { canonicalJson } from '../../../protocol/log/canonical.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
@@ -13,6 +16,7 @@ import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../..
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { hashInvitationSecret } from '../../../protocol/trust/invitation.js';
+import { mapDataReferences } from '../../data/provenance/job-references.js';
 import { JOB_DB_NAMESPACES } from '../namespaces.js';
 import { sponsorErrors } from './errors.js';
 import {
@@ -37,6 +41,17 @@ export interface InvitationRecord {
   storeId: string;
 }
 
+/** A repeated difference, after which the machine's accepted results of that tool must be checked. */
+export interface OwedAudit {
+  /** The tool's key. */
+  tool: string;
+  /** The job that has differed, with the digest of its options and the part of its result. */
+  account: string;
+  job: string;
+  options: string | undefined;
+  part: string;
+}
+
 export interface VolunteerRecord {
   peer: string;
   name: string;
@@ -53,6 +68,9 @@ export interface VolunteerRecord {
   isProbed?: boolean | undefined;
   /** Whether the owners of its unchecked results are still to be told that it was faulty. */
   owesWarnings?: boolean | undefined;
+  /** The same for only those results that an audit has not confirmed. */
+  hasSuspectResults?: boolean | undefined;
+  audits?: OwedAudit[] | undefined;
   checks: number;
   jobs: number;
   coreSeconds: number;
@@ -71,6 +89,11 @@ export function getCheckedToolKey(job: { tool: string; toolVersion: string; tool
   return JSON.stringify([job.tool, job.toolVersion, job.toolCode]);
 }
 
+/** Identifies a job's parameters, apart from which data it reads. */
+export function digestJobOptions({ params }: Pick<JobRecord, 'params'>): string {
+  return hash('sha256', canonicalJson(mapDataReferences(params, () => 'data')), 'base64url').slice(0, 16);
+}
+
 function getToolId(key: string): string {
   return JSON.parse(key)[0];
 }
@@ -78,6 +101,8 @@ function getToolId(key: string): string {
 export class VolunteerRegistry {
   /** Tells of a volunteer that was enrolled or whose standing has changed. */
   readonly changes = new Listeners<VolunteerRecord>();
+  /** Tells that an audit is owed. */
+  readonly audited = new Listeners();
   /** Volunteers drop their users' files when this changes. */
   filesRevision = 0;
   private readonly invitations = new Map<string, InvitationRecord>();
@@ -189,7 +214,7 @@ export class VolunteerRegistry {
       const next = { ...known, ...change(known), ...(known.standing === 'revoked' && { standing: known.standing }) };
       await this.deps.store.commit([toRow(`volunteer/${peer}`, next), ...also]);
       this.volunteers.set(peer, next);
-      if (next.standing !== known.standing || next.owesWarnings) this.changes.tell(next);
+      if (next.standing !== known.standing || next.owesWarnings || next.hasSuspectResults) this.changes.tell(next);
     });
   }
 
@@ -236,6 +261,20 @@ export class VolunteerRegistry {
       const reason = `it differs from a node in several jobs of tools that other machines get right, last in ${id}, ${doubt?.part}`;
       if (faults >= STRIKES_MAX) await this.suspend(suspect, reason);
     }
+  }
+
+  async oweAudit(peer: string, audit: OwedAudit): Promise<void> {
+    await this.update(peer, ({ audits = [] }) => ({
+      audits: [...audits.filter(({ tool }) => tool !== audit.tool), audit],
+    }));
+    this.audited.tell();
+  }
+
+  /** Returns the ids of the tools in which a machine has differed from two runs at this node, but which it still gets. */
+  listDoubtedTools(peer: string): string[] {
+    return [...this.tools].flatMap(([key, tool]) =>
+      tool.machines?.[peer]?.doubt?.differences && !isBarred(tool, peer) ? getToolId(key) : [],
+    );
   }
 
   /** Returns the ids of the tools that each machine no longer gets, by its PeerId. */

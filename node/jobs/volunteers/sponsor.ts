@@ -26,6 +26,7 @@ import type { TrackedJob } from '../queue/tracked.js';
 import { listJobInputDatasets } from '../rules/job-inputs.js';
 import type { ComparedRun, RunMachine } from '../rules/result-comparison.js';
 import { VolunteerAssigner } from './assigner.js';
+import { ResultAudits } from './audits.js';
 import { VolunteerChecks } from './checks.js';
 import { checkVolunteerRelease } from './compatibility.js';
 import { sponsorErrors } from './errors.js';
@@ -73,6 +74,10 @@ export interface VolunteerStatus
   running: number;
   /** The tools that it no longer gets, because its results differ and nobody knows whose fault that is. */
   barredTools: string[];
+  /** The tools in which it has differed, and of which all its results are checked. */
+  doubtedTools: string[];
+  /** Whether this node is still checking results that it had accepted from the machine. */
+  isAudited: boolean;
 }
 
 const NO_CONSENT_FROM_HOME = 'its home node does not allow volunteers to run it';
@@ -89,6 +94,7 @@ export class VolunteerSponsor implements LifecycleService {
   private readonly checks: VolunteerChecks;
   private readonly runs: VolunteerRuns;
   private readonly warnings: ResultWarnings;
+  private readonly audits: ResultAudits;
   private readonly parts: ServiceLifecycleManager;
   private readonly releases: (() => void)[] = [];
   private isActive = false;
@@ -123,6 +129,7 @@ export class VolunteerSponsor implements LifecycleService {
     this.assigner = new VolunteerAssigner({ ...shared, probes, runs: this.runs });
     probes.ends.add(() => this.runs.look());
     this.warnings = new ResultWarnings({ ...shared, send: deps.warn, clock, logger });
+    this.audits = new ResultAudits({ ...shared, warnings: this.warnings });
     this.parts = new ServiceLifecycleManager({ log: logger });
     // Set before the job manager starts, because a check from before a restart may end at once.
     deps.side.jobs.atVolunteers.supervisor = {
@@ -203,6 +210,7 @@ export class VolunteerSponsor implements LifecycleService {
   async erase(account: string): Promise<void> {
     for (const trial of this.trials.list()) if (trial.item?.account === account) trial.release();
     await this.warnings.erase(account);
+    this.audits.erase(account);
     await this.registry.dropFiles();
   }
 
@@ -214,12 +222,13 @@ export class VolunteerSponsor implements LifecycleService {
       if (item && !hasEnded) running.set(run.peer, (running.get(run.peer) ?? 0) + 1);
     return this.registry
       .list()
-      .map(({ peer, name, group, enrolledAt, standing, reason, checks, jobs, coreSeconds }) => {
+      .map(({ peer, name, group, enrolledAt, standing, reason, checks, jobs, coreSeconds, audits = [] }) => {
         const report = standing === 'revoked' ? undefined : present.get(peer);
         return {
           ...{ peer, name, group, enrolledAt, standing, reason: standing === 'suspended' ? reason : report?.pause },
           ...{ isConnected: report !== undefined, cores: report?.slots ?? 0, running: running.get(peer) ?? 0 },
           ...{ checks, jobs, coreSeconds, barredTools: barred.get(peer) ?? [] },
+          ...{ doubtedTools: this.registry.listDoubtedTools(peer), isAudited: audits.length > 0 },
         };
       });
   }
@@ -240,6 +249,7 @@ export class VolunteerSponsor implements LifecycleService {
       this.parts.add('volunteer runs', this.runs);
       this.parts.add('volunteer assigner', this.assigner);
       this.parts.add('result warnings', this.warnings);
+      this.parts.add('result audits', this.audits);
     }
     await this.parts.start();
   }

@@ -20,6 +20,9 @@ const AGREEMENTS_OWED = 10;
 /** The agreeing results of other machines that make a tool stable. */
 const AGREEMENTS_MIN = 2;
 const VARYING_PARTS_MAX = 64;
+const VARYING_OPTIONS_MAX = 200;
+/** A tool that has varied with this many sets of options is expected to vary with new ones too. */
+const VARYING_OPTIONS_TYPICAL = 3;
 
 /** A part that is empty on one side only. No variation of the content explains that. */
 export const EMPTINESS_SUFFIX = ': emptiness';
@@ -27,6 +30,8 @@ export const EMPTINESS_SUFFIX = ': emptiness';
 /** Differences that nothing has explained. */
 interface Doubt {
   part: string;
+  /** The digest of the options of the jobs that have differed, if all had the same. */
+  options?: string | undefined;
   /** The results that have differed from two equal runs at the node, and those of them that did so twice. */
   differences: number;
   strikes: number;
@@ -44,22 +49,42 @@ export interface CheckedToolRecord {
   state?: 'passed' | 'varies' | 'unfit' | undefined;
   /** The parts of a result in which two runs at this node have differed. */
   varyingParts?: string[] | undefined;
+  /** The same, by the digest of the jobs' options. Only these excuse a difference. Absent up to 0.5.0. */
+  variations?: Record<string, string[]> | undefined;
   /** By PeerId. */
   machines?: Record<string, MachineEvidence> | undefined;
 }
 
-export type CheckFinding =
-  /** The result differs only where the tool varies, if at all. `isConfirmed`: something could be compared. */
-  | { is: 'explained'; isConfirmed: boolean; varyingParts: string[] }
+/** Without `options`, a finding holds for all jobs of its tool. */
+export type CheckFinding = {
+  options?: string | undefined;
+} /** The result differs only where the tool varies, if at all. `isConfirmed`: something could be compared. */ & (
+  | { is: 'explained'; isConfirmed: boolean; varyingParts: readonly string[] }
   /** It differs from one run at the node (`doubt`) or from two (`difference`), and its repetition too (`strike`). */
-  | { is: 'doubt' | 'difference' | 'strike'; part: string };
+  | { is: 'doubt' | 'difference' | 'strike'; part: string }
+);
 
 export function isVarying({ state, varyingParts = [] }: CheckedToolRecord): boolean {
   return state === 'varies' || varyingParts.length > 0;
 }
 
-/** Lists the differences in parts that have never varied at this node. */
-export function listUnexplainedParts({ varyingParts = [] }: CheckedToolRecord, different: readonly string[]): string[] {
+/** Returns what is known of the tool's jobs with these options. One random option says nothing about the others. */
+export function narrowToOptions(tool: CheckedToolRecord, options: string | undefined): CheckedToolRecord {
+  if (options === undefined) return tool;
+  const { state, variations = {} } = tool;
+  const varyingParts = variations[options] ?? [];
+  const isOpen =
+    state === 'varies' && varyingParts.length === 0 && Object.keys(variations).length < VARYING_OPTIONS_TYPICAL;
+  return { ...tool, varyingParts, state: isOpen ? undefined : state };
+}
+
+/** Lists the differences in parts that have never varied at this node with these options. */
+export function listUnexplainedParts(
+  tool: CheckedToolRecord,
+  different: readonly string[],
+  options?: string,
+): string[] {
+  const { varyingParts = [] } = narrowToOptions(tool, options);
   return different.filter((part) => !varyingParts.includes(part));
 }
 
@@ -81,22 +106,48 @@ export function listStableDifferences(compared: {
 export function addFinding(tool: CheckedToolRecord, peer: string, finding: CheckFinding): CheckedToolRecord {
   const { agreements = 0, doubt } = tool.machines?.[peer] ?? {};
   const isConfirmed = finding.is === 'explained' && finding.isConfirmed;
-  const evidence = { agreements: agreements + Number(isConfirmed), doubt: updateDoubt(doubt, finding) };
+  const counted = isCountedAnew(tool, doubt, finding) ? undefined : doubt;
+  const evidence = { agreements: agreements + Number(isConfirmed), doubt: updateDoubt(counted, finding) };
   const machines = { ...tool.machines, [peer]: evidence };
   if (finding.is !== 'explained') return drawConclusions({ ...tool, machines });
   return drawConclusions({
     state: isConfirmed && tool.state !== 'unfit' ? 'passed' : (tool.state ?? 'varies'),
-    varyingParts: [...new Set([...(tool.varyingParts ?? []), ...finding.varyingParts])].slice(0, VARYING_PARTS_MAX),
+    varyingParts: addParts(tool.varyingParts, finding.varyingParts),
+    variations: addVariation(tool, finding.options, finding.varyingParts),
     machines,
   });
 }
 
+/**
+ * In a part that has varied with other options, differences add up only among jobs with the same options. Otherwise a
+ * random tool would collect strikes by chance, as long as each job has new options.
+ */
+function isCountedAnew(
+  { varyingParts = [] }: CheckedToolRecord,
+  doubt: Doubt | undefined,
+  finding: CheckFinding,
+): boolean {
+  const isCounted = finding.is === 'difference' || finding.is === 'strike';
+  return isCounted && varyingParts.includes(finding.part) && doubt?.options !== finding.options;
+}
+
+function addParts(known: readonly string[] = [], added: readonly string[]): string[] {
+  return [...new Set([...known, ...added])].slice(0, VARYING_PARTS_MAX);
+}
+
+function addVariation({ variations }: CheckedToolRecord, options: string | undefined, parts: readonly string[]) {
+  if (options === undefined || parts.length === 0) return variations;
+  const all = { ...variations, [options]: addParts(variations?.[options], parts) };
+  return Object.fromEntries(Object.entries(all).slice(-VARYING_OPTIONS_MAX));
+}
+
 function updateDoubt(doubt: Doubt | undefined, finding: CheckFinding): Doubt | undefined {
   const { differences = 0, strikes = 0, agreementsOwed = 0 } = doubt ?? {};
-  if (finding.is === 'doubt') return doubt ?? { part: finding.part, differences, strikes, agreementsOwed };
+  const options = differences === 0 || doubt?.options === finding.options ? finding.options : undefined;
+  if (finding.is === 'doubt') return doubt ?? { part: finding.part, options, differences, strikes, agreementsOwed };
   if (finding.is !== 'explained') {
     const counts = { differences: differences + 1, strikes: strikes + Number(finding.is === 'strike') };
-    return { part: finding.part, ...counts, agreementsOwed: AGREEMENTS_OWED };
+    return { part: finding.part, options, ...counts, agreementsOwed: AGREEMENTS_OWED };
   }
   const agreed = Number(finding.isConfirmed);
   if (doubt === undefined || agreementsOwed <= agreed) return undefined;
@@ -107,7 +158,7 @@ function updateDoubt(doubt: Doubt | undefined, finding: CheckFinding): Doubt | u
 function drawConclusions(tool: CheckedToolRecord): CheckedToolRecord {
   const machines = { ...tool.machines };
   for (const [peer, { agreements, doubt }] of Object.entries(machines))
-    if (doubt && tool.varyingParts?.includes(doubt.part)) machines[peer] = { agreements };
+    if (doubt && listUnexplainedParts(tool, [doubt.part], doubt.options).length === 0) machines[peer] = { agreements };
   const next = { ...tool, machines };
   const barred = Object.keys(machines).filter((peer) => isBarred(next, peer) && !isStableWithout(next, peer));
   return barred.length > 1 ? { ...next, state: 'unfit' } : next;

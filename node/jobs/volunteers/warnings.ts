@@ -14,6 +14,8 @@ import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import type { NewNotification } from '../../accounts/notifications/notifications.js';
 import { SUSPECT_RESULTS_PATH, SUSPECT_TAG } from '../../data/provenance/suspect-tag.js';
 import { JOB_DB_NAMESPACES } from '../namespaces.js';
+import type { VolunteerRun } from '../queue/queue.js';
+import type { RunMachine } from '../rules/result-comparison.js';
 import type { VolunteerRecord, VolunteerRegistry } from './registry.js';
 
 const DAY_MS = 24 * 3_600_000;
@@ -26,11 +28,15 @@ const LISTED_DATASETS_MAX = 20;
 interface UncheckedResult {
   account: string;
   at: number;
+  /** What a later check needs. Absent up to 0.5.0. */
+  run?: (RunMachine & Pick<VolunteerRun, 'tool' | 'inputsDigest'>) | undefined;
+  /** Set once an audit has found that its owner must be warned. */
+  isSuspect?: true | undefined;
 }
 
-type JobResult = UncheckedResult & { job: string };
+export type AcceptedResult = UncheckedResult & { job: string };
 
-export interface SuspectJob extends JobResult {
+export interface SuspectJob extends Pick<AcceptedResult, 'account' | 'at' | 'job'> {
   volunteer: string;
   /** False while the owner's home node has not been reached. */
   isOwnerWarned: boolean;
@@ -55,8 +61,9 @@ export function buildUncheckedResultRow(
   peer: string,
   { job, account }: { job: string; account: string },
   at: number,
+  run?: UncheckedResult['run'],
 ): KeyValueWriteOp {
-  return { ns: JOB_DB_NAMESPACES.unchecked, key: `${peer}/${job}`, value: JSON.stringify({ account, at }) };
+  return { ns: JOB_DB_NAMESPACES.unchecked, key: `${peer}/${job}`, value: JSON.stringify({ account, at, run }) };
 }
 
 export class ResultWarnings implements LifecycleService {
@@ -71,12 +78,12 @@ export class ResultWarnings implements LifecycleService {
     let misses = 0;
     this.background.repeat("warning of a faulty volunteer's results", {
       clock,
-      wakeOn: [(wake) => registry.changes.add(({ owesWarnings }) => owesWarnings && wake())],
+      wakeOn: [(wake) => registry.changes.add((volunteer) => isWarningDue(volunteer) && wake())],
       pass: async () => {
         const oldest = clock.now() - REMEMBERED_MS;
         await this.forget(({ at }) => at < oldest);
-        for (const volunteer of registry.list()) if (volunteer.owesWarnings) await this.warnOwners(volunteer);
-        misses = registry.list().some(({ owesWarnings }) => owesWarnings) ? misses + 1 : 0;
+        for (const volunteer of registry.list()) if (isWarningDue(volunteer)) await this.warnOwners(volunteer);
+        misses = registry.list().some(isWarningDue) ? misses + 1 : 0;
         return misses > 0 ? getExponentialDelayMs(misses - 1, RETRY_BACKOFF) : DAY_MS;
       },
     });
@@ -90,6 +97,24 @@ export class ResultWarnings implements LifecycleService {
     return this.forget((result) => result.account === account);
   }
 
+  /** Yields a machine's results on which no audit has decided. */
+  async *listUnchecked(peer: string): AsyncIterable<AcceptedResult> {
+    for await (const result of iterateResults(this.deps.store, JOB_DB_NAMESPACES.unchecked, peer))
+      if (!result.isSuspect) yield result;
+  }
+
+  /** Forgets a result that an audit has confirmed, or has its owner warned. */
+  async settle(peer: string, { job, account, at }: AcceptedResult, verdict: 'confirmed' | 'suspect'): Promise<void> {
+    const { store, registry } = this.deps;
+    const { ns, key } = buildUncheckedResultRow(peer, { job, account }, at);
+    if (verdict === 'confirmed') return store.commit([{ ns, key, delete: true }]);
+    // The row is gone if the account was erased or its owner has been warned meanwhile.
+    for await (const _ of store.iterate(ns, { gte: key, lt: `${key}~` }))
+      await registry.update(peer, () => ({ hasSuspectResults: true }), [
+        { ns, key, value: JSON.stringify({ account, at, isSuspect: true }) },
+      ]);
+  }
+
   private async forget(matches: (result: UncheckedResult) => boolean): Promise<void> {
     for (const ns of [JOB_DB_NAMESPACES.unchecked, JOB_DB_NAMESPACES.reported])
       await deleteRows(this.deps.store, ns, {}, (_key, row) => matches(JSON.parse(row)));
@@ -98,9 +123,11 @@ export class ResultWarnings implements LifecycleService {
   private async warnOwners(volunteer: VolunteerRecord): Promise<void> {
     const { store, registry, send, logger } = this.deps;
     const { peer, name } = volunteer;
-    const owners = new Map<string, JobResult[]>();
-    for await (const result of iterateResults(store, JOB_DB_NAMESPACES.unchecked, peer))
+    const owners = new Map<string, AcceptedResult[]>();
+    for await (const result of iterateResults(store, JOB_DB_NAMESPACES.unchecked, peer)) {
+      if (!volunteer.owesWarnings && !result.isSuspect) continue;
       if (owners.get(result.account)?.push(result) === undefined) owners.set(result.account, [result]);
+    }
     let isComplete = true;
     for (const [account, all] of owners) {
       try {
@@ -126,18 +153,24 @@ export class ResultWarnings implements LifecycleService {
       }
     }
     // A record that has changed meanwhile may stand for a further result, and has woken the loop again.
-    if (isComplete) await registry.update(peer, (now) => (now === volunteer ? { owesWarnings: false } : {}));
+    if (isComplete)
+      await registry.update(peer, (now) =>
+        now === volunteer ? { owesWarnings: false, hasSuspectResults: false } : {},
+      );
   }
+}
+
+function isWarningDue({ owesWarnings, hasSuspectResults }: VolunteerRecord): boolean {
+  return owesWarnings === true || hasSuspectResults === true;
 }
 
 async function* iterateResults(
   store: Pick<KeyValueStore, 'iterate'>,
   ns: string,
   peer: string,
-): AsyncIterable<JobResult> {
+): AsyncIterable<AcceptedResult> {
   for await (const [key, bytes] of store.iterate(ns, keyRangeForId(peer))) {
-    const { account = '', at = 0 } = parseStoredJson<UncheckedResult>(bytes) ?? {};
-    yield { job: key.slice(peer.length + 1), account, at };
+    yield { account: '', at: 0, ...parseStoredJson<UncheckedResult>(bytes), job: key.slice(peer.length + 1) };
   }
 }
 
@@ -149,9 +182,11 @@ export async function listSuspectJobs(
   const { unchecked, reported } = JOB_DB_NAMESPACES;
   const jobs = new Map<string, SuspectJob>();
   for (const { peer, name: volunteer, owesWarnings } of volunteers) {
-    for (const ns of owesWarnings ? [unchecked, reported] : [reported])
-      for await (const result of iterateResults(store, ns, peer))
-        jobs.set(result.job, { ...result, volunteer, isOwnerWarned: ns === reported });
+    for (const ns of [unchecked, reported]) {
+      for await (const { job, account, at, isSuspect } of iterateResults(store, ns, peer))
+        if (ns === reported || owesWarnings || isSuspect)
+          jobs.set(job, { job, account, at, volunteer, isOwnerWarned: ns === reported });
+    }
   }
   return [...jobs.values()].sort((a, b) => a.at - b.at);
 }
@@ -164,8 +199,8 @@ export function buildResultWarningNotification(view: AccountView, { volunteer, j
     return `- Job ${id}${describePlace(view, job?.history, outputs)}`;
   });
   const cause =
-    `The volunteer's computer "${volunteer}" turned out to be faulty, and is no longer used. ` +
-    `It had run ${pluralise(jobs.length, 'job')} of yours without a check.`;
+    `The volunteer's computer "${volunteer}" turned out to be faulty. ` +
+    `It had run ${pluralise(jobs.length, 'job')} of yours that no check has confirmed.`;
   return buildNotification(
     deriveEntityId(view.account, 'volunteer warning', ...jobs),
     'Some of your results may be wrong',

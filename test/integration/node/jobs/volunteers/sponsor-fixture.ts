@@ -26,7 +26,7 @@ import {
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { LendingNodePair } from '../lending/pair.js';
 
-const DETAILS = { extension: 'txt', peek: '', blurb: '', info: '', metadata: {} };
+export const OUTPUT_DETAILS = { extension: 'txt', peek: '', blurb: '', info: '', metadata: {} };
 const fixtures: SponsorFixture[] = [];
 
 export interface PlayedVolunteer {
@@ -235,7 +235,7 @@ export class SponsorFixture {
     writeFileSync(file, text);
     fake.slotCount = 1;
     const endedAt = this.clock.now();
-    fake.finish(job, { startedAt: endedAt - 5000, endedAt, outputs: [{ name, file, state: 'ok', ...DETAILS }] });
+    fake.finish(job, { startedAt: endedAt - 5000, endedAt, outputs: [{ name, file, state: 'ok', ...OUTPUT_DETAILS }] });
   }
 
   /** Plays a checked job, in which each side writes its texts in turn. Returns the job and its verdict. */
@@ -264,5 +264,5 @@ export class SponsorFixture {
 }
 
 export function toContent(file: BlobRef): DatasetContent {
-  return { state: 'ok', files: [{ role: 'primary', path: '', ...file }], size: file.size, ...DETAILS };
+  return { state: 'ok', files: [{ role: 'primary', path: '', ...file }], size: file.size, ...OUTPUT_DETAILS };
 }

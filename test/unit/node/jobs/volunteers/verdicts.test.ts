@@ -6,6 +6,7 @@ import {
   countFaults,
   isBarred,
   listStableDifferences,
+  listUnexplainedParts,
 } from '../../../../../node/jobs/volunteers/verdicts.js';
 
 describe('a difference', () => {
@@ -62,5 +63,21 @@ describe('machine a', () => {
   ])('%s', (_case, checks, ...expected) => {
     const tool = replay(checks);
     expect([countFaults(tool, 'a'), isBarred(tool, 'a'), tool.state]).toEqual(expected);
+  });
+});
+
+describe('a tool that has varied with one option', () => {
+  const varied = addFinding({}, 'a', { is: 'explained', isConfirmed: false, varyingParts: ['out'], options: 'random' });
+  const strike = (...all: string[]) =>
+    all.reduce((tool, options) => addFinding(tool, 'a', { is: 'strike', part: 'out', options }), varied);
+
+  it('excuses only jobs with that option', () => {
+    expect(listUnexplainedParts(varied, ['out'], 'random')).toEqual([]);
+    expect(listUnexplainedParts(varied, ['out'], 'plain')).toEqual(['out']);
+    expect(isBarred(strike('plain', 'plain', 'plain'), 'a')).toBe(true);
+  });
+
+  it('does not add up the strikes of jobs with different options', () => {
+    expect(isBarred(strike('one', 'two', 'three'), 'a')).toBe(false);
   });
 });
