@@ -168,7 +168,19 @@ export const NODE_OPTIONS = {
   'reuse.excludedTools': defineLiveOption(
     z.array(z.string().min(1).max(255)).max(10_000),
     [],
-    'Ids of tools that never take a published result, because their results vary in a way that their wrappers do not show.\nA Tool Shed id may omit the version.',
+    'Ids of tools that never take an earlier result, because their results vary in a way that their wrappers do not show.\nA Tool Shed id may omit the version.',
+  ),
+  'reuse.repeatableTools': defineLiveOption(
+    z
+      .array(
+        z
+          .string()
+          .max(512)
+          .regex(/^.+\/[^/]+$/, 'must be ID/VERSION, such as edger/3.24.1'),
+      )
+      .max(10_000),
+    [],
+    'Tool versions, as ID/VERSION, whose jobs may take an earlier result despite signs of the network, the clock or chance.\nA Tool Shed id already ends with its version.',
   ),
   'api.strictGalaxy': defineOption(
     z.boolean(),

@@ -4,6 +4,7 @@ import type { CourseDescription } from '../../node/accounts/courses/courses.js';
 import type { CheckedCourse, ShownCourse } from '../../node/commands/courses.js';
 import type { NodeOptions } from '../../node/options.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
+import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { collectRepeatedFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
 import { formatColumns } from '../cli/columns.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
@@ -150,5 +151,13 @@ function formatShown(course: ShownCourse): string[] {
     return [name, node ?? 'this node', not_shown ?? (jobs.join(', ') || 'none')];
   });
   const table = rows.length === 0 ? [] : ['', ...formatColumns([['participant', 'home', 'jobs'], ...rows])];
-  return [...formatCourse(course), ...table];
+  return [...formatCourse(course), ...formatVerdicts(course), ...table];
+}
+
+function formatVerdicts({ reuse_verdicts: verdicts }: CheckedCourse): string[] {
+  if (verdicts === undefined) return [];
+  const rows = verdicts.map(({ history, hid, tool, reason }) =>
+    [history, String(hid ?? ''), tool, reason ?? 'It can be reused.'].map(withoutControlCharacters),
+  );
+  return ['', ...formatColumns([['history', 'item', 'tool', 'verdict'], ...rows])];
 }

@@ -3,11 +3,17 @@ import type { Courses } from '../accounts/courses/courses.js';
 import { SharedItemOwnerLookup } from '../data/sharing/owners.js';
 import { PublishedResults } from '../jobs/reuse/published-results.js';
 import type { PublishedResultSource } from '../jobs/reuse/reuser.js';
+import type { Toolbox } from '../toolbox/tool.js';
+import { computeNodeSpecificToolDigest } from '../toolbox/tool-digest.js';
 import type { NodeCore } from './core.js';
 import { createShareableItemDeps } from './data-services.js';
 
 /** `courses` is a function, because courses are built after the jobs. */
-export function createPublishedResultSource(core: NodeCore, courses: () => Courses): PublishedResultSource {
+export function createPublishedResultSource(
+  core: NodeCore,
+  courses: () => Courses,
+  toolbox?: Pick<Toolbox, 'tool'>,
+): PublishedResultSource {
   const { options, live, key, membership, institutions, neighbours, placement } = core;
   const sharing = createShareableItemDeps(core);
   const results = new PublishedResults(
@@ -16,6 +22,10 @@ export function createPublishedResultSource(core: NodeCore, courses: () => Cours
       owners: new SharedItemOwnerLookup(sharing),
       listCourseHistories: (user) => courses().listReusedHistories(user),
       findWriter: (account, stamp) => institutions.affiliations.findWriter(account, stamp),
+      findToolDigest(job) {
+        const tool = toolbox?.tool(job.tool, job.toolVersion);
+        return tool && computeNodeSpecificToolDigest(tool);
+      },
       findInstitution(peer) {
         const own = membership.record?.name ?? options.name;
         const name = peer === key.peerId ? own : membership.members?.institutionOf(peer);
@@ -29,6 +39,7 @@ export function createPublishedResultSource(core: NodeCore, courses: () => Cours
       trustedInstitutions: options['reuse.trustedInstitutions'],
       histories: options['reuse.histories'],
       excludedTools: options['reuse.excludedTools'],
+      repeatableTools: options['reuse.repeatableTools'],
     })),
   );
   return {

@@ -75,7 +75,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
   const { datatypes, toolbox, userTools, dynamicTools, tables, sheds } = tools;
   const refresher = createMetadataRefresher(core, { datatypes, bringBlob });
   const exportTransfers = createExportTransfers(core);
-  const reuse = createPublishedResultSource(core, (): Courses => courseServices.courses);
+  const reuse = createPublishedResultSource(core, (): Courses => courseServices.courses, toolbox);
   const jobs = await createJobManager(core, tools, fetchBlob, refresher, {
     exportTransfers,
     reuse,

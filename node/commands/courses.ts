@@ -4,17 +4,17 @@ import type { AuditLog } from '../accounts/audit-log.js';
 import type { CourseDescription, Courses, FoundCourse } from '../accounts/courses/courses.js';
 import type { CourseReport, CourseReports } from '../accounts/courses/reports.js';
 import { courseChangeSchema, newCourseSchema } from '../accounts/courses/rules.js';
-import type { PublishedResults } from '../jobs/reuse/published-results.js';
+import type { PublishedResults, ReuseVerdict } from '../jobs/reuse/published-results.js';
 import { parseControlCommandArguments } from './users.js';
 
 export interface CourseCommandDeps {
   courses: Courses;
   courseReports: Pick<CourseReports, 'get'>;
   audit: Pick<AuditLog, 'record'>;
-  publishedResults: Pick<PublishedResults, 'listWarnings'> | undefined;
+  publishedResults: Pick<PublishedResults, 'listWarnings' | 'listVerdicts'> | undefined;
 }
 
-export type CheckedCourse = CourseDescription & { warnings?: string[] };
+export type CheckedCourse = CourseDescription & { warnings?: string[]; reuse_verdicts?: ReuseVerdict[] };
 
 /** `jobs` is null unless the course is running. */
 export type ShownCourse = CheckedCourse & { jobs: CourseReport | null };
@@ -26,8 +26,20 @@ export function createCourseCommandHandlers({ courses, courseReports, audit, pub
   // These are only warnings, because a teacher may publish the history later.
   const describe = async (found: FoundCourse): Promise<CheckedCourse> => {
     const course = await courses.describe(found);
-    const warnings = course.state === 'ended' ? [] : await publishedResults?.listWarnings(course.reuse_histories);
-    return warnings?.length ? { ...course, warnings } : course;
+    if (course.state === 'ended' || publishedResults === undefined) return course;
+    const histories = course.reuse_histories;
+    const [warnings, verdicts] = await Promise.all([
+      publishedResults.listWarnings(histories),
+      publishedResults.listVerdicts(histories),
+    ]);
+    const refused = verdicts.filter(({ reason }) => reason !== null).length;
+    if (refused > 0)
+      warnings.push(`${refused} of the ${verdicts.length} published jobs cannot be reused. "course show" says why.`);
+    return {
+      ...course,
+      ...(warnings.length > 0 && { warnings }),
+      ...(verdicts.length > 0 && { reuse_verdicts: verdicts }),
+    };
   };
   const finish = async (action: string, found: FoundCourse) => {
     await audit.record({ type: 'admin', action, kind: 'course', id: found.course.id });

@@ -113,14 +113,14 @@ function explainReuse(job: JobRecord, isEnabled: boolean): string[] {
     return [`The result is that of job ${outcome.reusedFrom.job} in the history ${outcome.reusedFrom.history}.`];
   if (notReused) return notReused;
   if (isUploadJob(job) || job.copiedFrom !== undefined) return [];
-  if (!isEnabled) return useCached ? ['The option reuse.enabled is off at this node.'] : [];
+  if (!isEnabled && !useCached) return [];
   if (!useCached) {
     const obstacle = outcome?.digests?.obstacle;
     const asOriginal = obstacle ? [`Others cannot reuse this result, because ${describeReuseObstacle(obstacle)}.`] : [];
     return ['The job did not ask for the job cache (use_cached_job).', ...asOriginal];
   }
   if (Object.keys(attempts).length > 0)
-    return ["There was no search: reuse was off at the owner's home node, or that node lacked the tool."];
+    return ["There was no search: the owner's home node lacked the tool, or ran 0.5.0 with reuse off."];
   return [outcome ? 'The job ended without a search.' : 'The search takes place once the job is ready to run.'];
 }
 

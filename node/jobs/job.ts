@@ -11,7 +11,7 @@ import type { CopyControl } from '../../protocol/account/copy-control.js';
 import type { FileHash, JobOutcome, LinkedFile, SampleSheet } from '../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../../protocol/account/entry.js';
 import type { LibraryUpload } from '../../protocol/account/kinds/job.js';
-import type { JobRecord } from '../../protocol/account/records.js';
+import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import type { JobStateSource } from '../data/datasets/job-state.js';
 import type { ContentScan } from '../formats/datatypes/content-scan.js';
 import type { RemoteFileRequest } from '../remote/download.js';
@@ -46,6 +46,8 @@ export interface JobService extends JobStateSource {
    * `since` are repeated.
    */
   download?(account: string, wanted: DeferredContentRequest): Promise<void>;
+  /** Whether a finished job would run in the same way now, with the same programs, and may be reused. */
+  isCurrent?(view: AccountView, job: JobRecord): Promise<boolean>;
   cancel(account: string, job: string, reason?: string): Promise<void>;
   /** Re-checks the inputs of a paused job. Has no effect on a job in another state. */
   resume?(account: string, job: string): Promise<void>;

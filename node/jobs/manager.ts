@@ -328,6 +328,10 @@ export class JobManager implements JobService, LifecycleService {
     return item && this.keeper.prospects.of(item);
   }
 
+  async isCurrent(view: AccountView, job: JobRecord): Promise<boolean> {
+    return (await this.keeper.searches?.isCurrent(view, job)) ?? true;
+  }
+
   /** Explains why an unfinished job was or was not offloaded to another node. */
   lendingOf(job: string): string[] {
     const item = this.keeper.get(job);

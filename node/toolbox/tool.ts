@@ -409,6 +409,8 @@ export interface RenderedJobCommand {
   dataManager?: DataManagerConfig;
   /** Requires a sandbox, like `Tool.confine`. Setting either is sufficient. */
   confine?: 'sandbox';
+  /** Set if a template has read the time, or drawn a random number without a seed. */
+  isVarying?: true;
 }
 
 export type ToolFailureRule =

@@ -88,8 +88,12 @@ async function createUser(node: string, name: string) {
     paste,
     read,
     run,
-    /** Repeats the teacher's job on a new upload, which the user's own jobs cannot match. */
-    repeat: async () => run('label', { input: hda(await paste(SAMPLES.a, 'fruit')) }),
+    /** Repeats the teacher's job on a new upload. A result that it computed is deleted, so that the next one runs too. */
+    async repeat() {
+      const job = await run('label', { input: hda(await paste(SAMPLES.a, 'fruit')) });
+      if (!job.reused_from) await send('PUT', `/api/datasets/${job.output}`, { deleted: true });
+      return job;
+    },
     async runWorkflow(use_cached_job: boolean) {
       const { id } = await visitor.importWorkflow(WORKFLOW);
       const elements = [];

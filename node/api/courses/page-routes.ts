@@ -53,7 +53,7 @@ export function installCourseReturn(app: FastifyInstance, deps: Pick<ApiDeps, 'a
 }
 
 export const coursePageRoutes: ApiRouteModuleInstaller = (app, context) => {
-  const { courses, enrolments, options, clock, server } = context;
+  const { courses, enrolments, options, clock, server, publishedResults } = context;
 
   const signIn = (request: FastifyRequest, reply: FastifyReply) => {
     if (!isPageLoad(request)) throw apiErrors('sign-in-needed');
@@ -143,7 +143,13 @@ export const coursePageRoutes: ApiRouteModuleInstaller = (app, context) => {
       if (isAnonymousCaller(request.caller)) return signIn(request, reply);
       const found = await courses.getSupervised(entityIdParam(request.params), request.caller);
       const { state, join_url: link } = await courses.describe(found);
-      return sendCoursePage(reply, renderTrainerPage(found.course, state === 'ended' ? undefined : link));
+      if (state === 'ended') return sendCoursePage(reply, renderTrainerPage(found.course, undefined));
+      const histories = found.course.reusedHistories ?? [];
+      const [warnings = [], verdicts = []] = await Promise.all([
+        publishedResults?.listWarnings(histories),
+        publishedResults?.listVerdicts(histories),
+      ]);
+      return sendCoursePage(reply, renderTrainerPage(found.course, link, { warnings, verdicts }));
     }),
   );
 };

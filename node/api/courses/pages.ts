@@ -2,6 +2,7 @@
 import type { CourseRecord } from '../../../protocol/account/kinds/course.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import { formatCourseTime, getCourseEnd } from '../../accounts/courses/rules.js';
+import type { ReuseVerdict } from '../../jobs/reuse/published-results.js';
 
 export interface JoinPage {
   course: CourseRecord;
@@ -12,6 +13,11 @@ export interface JoinPage {
   isHostedElsewhere: boolean;
   /** Undefined before sign-in. `isListed` without `hasJoined` remains after an attempt to leave that failed halfway. */
   user: { name: string; csrf: string; hasJoined: boolean; isListed: boolean } | undefined;
+}
+
+export interface CourseReuse {
+  warnings: readonly string[];
+  verdicts: readonly ReuseVerdict[];
 }
 
 export function renderJoinPage({ course, path, obstacle, isHostedElsewhere, user }: JoinPage): string {
@@ -58,7 +64,7 @@ export function renderCourseMessage(title: string, text: string): string {
 }
 
 /** `link` is undefined once the course has ended. */
-export function renderTrainerPage(course: CourseRecord, link: string | undefined): string {
+export function renderTrainerPage(course: CourseRecord, link: string | undefined, reuse?: CourseReuse): string {
   if (link === undefined) {
     const text = "This course has ended, so its participants' jobs are no longer shown.";
     return renderPage(course.name, formatDates(course), `<section><p class="lead">${text}</p></section>`);
@@ -71,6 +77,7 @@ export function renderTrainerPage(course: CourseRecord, link: string | undefined
   const content = `<p id="notice" role="status"></p>
 <section aria-labelledby="link-title"><h2 id="link-title">Link for participants</h2>
 <p class="name"><a href="${escapeHtml(link)}">${escapeHtml(link)}</a></p></section>
+${reuse ? renderReuse(reuse) : ''}
 <div id="report" data-course="${course.id}" data-places="${course.places ?? ''}" hidden>
 <section aria-labelledby="states-title"><h2 id="states-title">Jobs</h2>
 <div id="states-bar"></div><dl id="states" class="figures small"></dl><ul id="missing" class="plain spaced"></ul></section>
@@ -82,6 +89,22 @@ ${table('recent', 'Recent jobs', ['Submitted', 'Participant', 'Tool', 'State', '
 <noscript><p>This page needs JavaScript. The same is available as <a href="/api/courses/${course.id}/jobs">JSON</a>.</p></noscript>
 <script src="/static/galaxy-node/course.js" type="module"></script>`;
   return renderPage(course.name, formatDates(course), content, 'course');
+}
+
+function renderReuse({ warnings, verdicts }: CourseReuse): string {
+  if (warnings.length + verdicts.length === 0) return '';
+  const rows = verdicts.map(({ history, hid, tool, reason }) => {
+    const item = `<a href="/published/history?id=${escapeHtml(history)}">${hid ?? 'History'}</a>`;
+    const verdict = reason === null ? 'It can be reused.' : `<strong>${escapeHtml(reason)}</strong>`;
+    return `<tr><td>${item}</td><td>${escapeHtml(tool)}</td><td>${verdict}</td></tr>`;
+  });
+  const reusable = verdicts.filter(({ reason }) => reason === null).length;
+  const table = `<p>${reusable} of ${verdicts.length} jobs can be reused at this node, by participants with the same data, parameters and programs.</p>
+<div class="scroll long" tabindex="0" role="group" aria-labelledby="reuse-title"><table>
+<thead><tr><th scope="col">Item</th><th scope="col">Tool</th><th scope="col">Verdict</th></tr></thead>
+<tbody>${rows.join('')}</tbody></table></div>`;
+  return `<section aria-labelledby="reuse-title"><h2 id="reuse-title">Published results</h2>
+${warnings.map((warning) => `<p>${escapeHtml(warning)}</p>`).join('')}${rows.length > 0 ? table : ''}</section>`;
 }
 
 function renderLeaveButton({ id }: CourseRecord, csrf: string): string {

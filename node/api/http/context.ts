@@ -93,7 +93,7 @@ export interface ApiDeps {
   enrolments: Enrolments;
   courseReports: Pick<CourseReports, 'get'>;
   /** Programs written against 0.4.0 omit this. */
-  publishedResults: Pick<PublishedResults, 'findName'> | undefined;
+  publishedResults: Pick<PublishedResults, 'findName' | 'listWarnings' | 'listVerdicts'> | undefined;
   notifications: Notifications;
   broadcasts: BroadcastNotifications;
   mail: Pick<OutgoingMailQueue, 'isOn' | 'send'>;

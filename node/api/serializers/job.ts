@@ -17,6 +17,7 @@ import { RUN_AFRESH_ADVICE } from '../../data/provenance/reused-result.js';
 import type { JobQueueEstimate } from '../../jobs/job.js';
 import { withoutEncodingNote } from '../../jobs/outputs/encoding-note.js';
 import { describeVolunteerCheck, type JobPlaceDescription } from '../../jobs/rules/job-place.js';
+import { parseReuseReason } from '../../jobs/rules/reuse-reasons.js';
 import type { Tool, Toolbox, ToolParameter } from '../../toolbox/tool.js';
 import { GALAXY_VERSION } from '../../version.js';
 import { formatGalaxyTime } from './time.js';
@@ -143,18 +144,18 @@ export function addPlaceToJobMessages(
   place: JobPlaceDescription | undefined,
   warning?: string,
 ): object[] {
-  const { outcome } = facts.record;
+  const { outcome, notReused } = facts.record;
   const messages = [...(warning ? [{ Warning: warning }] : []), ...(jobMessages(outcome) ?? [])];
   if (place === undefined) return messages;
   if (outcome?.reusedFrom) return [...messages, { Origin: `${place.text} ${RUN_AFRESH_ADVICE}` }];
   // The client presents all messages of a failed job as errors. The metrics give the place of every finished job.
-  const isShown = outcome === undefined || (outcome.state === 'ok' && place.isPooled);
+  const isShown = outcome === undefined || (outcome.state === 'ok' && (place.isPooled || notReused !== undefined));
   return isShown ? [...messages, { Place: place.text }] : messages;
 }
 
-/** Returns the non-Galaxy `reused_from` field for a job that took a published result. */
-export function serializeReusedFrom({ outcome }: JobRecord, historyName: string | undefined) {
-  if (outcome?.reusedFrom === undefined) return {};
+/** Returns the non-Galaxy field `reused_from` for a job that took a published result, or `not_reused` if it found none. */
+export function serializeReusedFrom({ outcome, notReused }: JobRecord, historyName: string | undefined) {
+  if (outcome?.reusedFrom === undefined) return notReused ? { not_reused: notReused.map(parseReuseReason) } : {};
   const { history, job, institution, endedAt } = outcome.reusedFrom;
   const source = { history_id: history, history_name: historyName ?? null, job_id: job };
   return { reused_from: { ...source, institution, end_time: formatGalaxyTime(endedAt) } };

@@ -19,7 +19,7 @@ import {
 import { surveyCollectionElements } from '../collections/element-survey.js';
 import { type CollectionPopulatedState, countMissingSheetRows, getPopulatedState } from '../collections/traversal.js';
 import { findProducingJob } from '../provenance/lineage.js';
-import { describeReusedResult } from '../provenance/reused-result.js';
+import { CACHED_RESULT_NOTE, describeReusedResult } from '../provenance/reused-result.js';
 import { getCopyAccess, toClosedCopy } from '../sharing/copy-control.js';
 import { withoutForeignSecrets } from '../sharing/foreign-copies.js';
 import { getJobState, type InMemoryActiveJobState, isUploadJob, type JobState } from './job-state.js';
@@ -243,7 +243,8 @@ function infoOf(content: DatasetContent | undefined, job: JobRecord | undefined)
     return content.info;
   const info = getJobOutcomeMessage(job) || content?.info || '';
   const origin = job?.outcome?.reusedFrom;
-  return origin ? `${describeReusedResult(origin)}\n${info}`.trimEnd() : info;
+  const note = origin ? describeReusedResult(origin) : job?.outcome && job.copiedFrom && CACHED_RESULT_NOTE;
+  return note ? `${note}\n${info}`.trimEnd() : info;
 }
 
 /** Returns the reason why a job is blocked or paused, so that the user can resolve it; otherwise an empty string. */

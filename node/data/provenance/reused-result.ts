@@ -1,4 +1,4 @@
-/** Tells users where a result came from that a job took from a published history (jobs/reuse/). */
+/** Tells users where a result came from that a job took from another (jobs/reuse/). */
 import type { JobOutcome } from '../../../protocol/account/entries.js';
 
 /** `historyName` is known only while the history is published. */
@@ -9,3 +9,5 @@ export function describeReusedResult(origin: NonNullable<JobOutcome['reusedFrom'
 }
 
 export const RUN_AFRESH_ADVICE = 'To compute it afresh, choose "Run Job Again" and leave "Attempt to re-use jobs" off.';
+
+export const CACHED_RESULT_NOTE = 'This result was reused from an earlier, equal job by the job cache.';

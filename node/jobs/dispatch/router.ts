@@ -132,7 +132,9 @@ export class JobRouter {
     return { lane: 'local', cost: Math.max(1, Math.min(slots, this.deps.executor.slots())) };
   }
 
-  provision(item: TrackedJob): JobRunResources {
+  provision(
+    item: Pick<TrackedJob, 'destination' | 'cost'> & { note: Pick<TrackedJob['note'], 'loan'> },
+  ): JobRunResources {
     const { destination, cost = 1 } = item;
     const { cores, memoryMb, limits } = this.options;
     if (destination === undefined) return { cores, memoryMb, limits };

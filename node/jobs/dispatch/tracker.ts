@@ -54,6 +54,8 @@ export interface JobTrackerOptions extends JobDispatcherOptions {
 /** Looks for published results that jobs can take instead of running. */
 export interface ResultSearches {
   isDue(item: TrackedJob, job: JobRecord): boolean;
+  /** Whether a finished job would run in the same way now, and may be reused. */
+  isCurrent(view: AccountView, job: JobRecord): Promise<boolean>;
   begin(item: TrackedJob): void;
   /** Finds out whether a match is likely enough to fetch the job's inputs for, and then wakes the job. */
   screen(item: TrackedJob): void;

@@ -13,28 +13,20 @@ import {
   type JobRecord,
 } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import { computeInputsDigest, findChangedParameter, normalizeJobInputs } from '../../data/datasets/same-inputs.js';
+import { isUploadJob } from '../../data/datasets/job-state.js';
+import { computeInputsDigest } from '../../data/datasets/same-inputs.js';
 import { mayPrintUrlSecret } from '../../data/provenance/job-references.js';
 import { isSuspectJob } from '../../data/provenance/suspect-tag.js';
 import { isPublishedOrLinkAccessible } from '../../data/sharing/access.js';
 import { getCopyControl } from '../../data/sharing/copy-control.js';
 import { getRequiredRoles } from '../../data/sharing/restrictions.js';
 import { listJobInputDatasets } from '../rules/job-inputs.js';
-import { describeReuseObstacle } from '../rules/reuse-obstacles.js';
+import { withReasonCode } from '../rules/reuse-reasons.js';
+import { findRunDifference, findStandingObstacle, type JobInAccount, type WantedResult } from './equal-runs.js';
 
-export interface JobInAccount {
-  view: AccountView;
-  job: JobRecord;
-}
-
-/** A job that looks for a result, with the digests that its run would record. */
-export interface WantedResult extends JobInAccount {
-  toolDigest: string;
-  fingerprint: JobFingerprint;
-}
+export type { JobInAccount, WantedResult };
 
 const CANDIDATES_MAX = 50;
-const PATH_CHARS_MAX = 80;
 
 type ComparedJob = Pick<JobRecord, 'history' | 'tool'> & { fingerprint: Partial<JobFingerprint> | undefined };
 
@@ -88,6 +80,20 @@ export async function hasWithheldJob(view: AccountView, history: string): Promis
   return false;
 }
 
+const TOOL_JOBS: RecordGrouping<'job'> = {
+  kind: 'job',
+  keyOf: (job) =>
+    job.outcome?.state === 'ok' && !isUploadJob(job) && job.outcome.commandLine ? job.history : undefined,
+};
+
+/** Lists the successful jobs of a history that ran a command, oldest first. */
+export async function listToolJobs(view: AccountView, history: string): Promise<JobRecord[]> {
+  const slices = new EventLoopYielder('checking published results');
+  const index = view.groupsBy?.(TOOL_JOBS);
+  while (index?.indexNext()) if (slices.isDue()) await slices.pause();
+  return index?.idsOf(history).flatMap((id) => view.get('job', id) ?? []) ?? [];
+}
+
 /** Whether everyone may read the history, without a link or a role. */
 export function isHistoryPublished(view: AccountView, id: string): boolean {
   const history = view.get('history', id);
@@ -130,40 +136,34 @@ export function listDiscoveredDatasets({ view, job }: JobInAccount): DatasetReco
   return records.filter(({ output, copiedFrom }) => output === undefined && copiedFrom === undefined);
 }
 
-/** Returns why a published job's result is not the wanted one, as a clause about the published job. */
-export function findDifference(original: JobInAccount, wanted: WantedResult): string | undefined {
-  const { view, job } = original;
+/** Returns why nobody can take a published job's result, as a clause about that job. */
+export function findObjection({ view, job }: JobInAccount, isDeclared = false): string | undefined {
   const { outcome } = job;
-  if (outcome?.state !== 'ok') return 'did not succeed';
-  if (outcome.metrics?.volunteer_check === 'unchecked') return 'is an unchecked result of a volunteer';
-  if (job.copiedFrom !== undefined || outcome.reusedFrom) return 'did not run, but reused a result itself';
-  if (Object.keys(job.attempts).length === 0) return 'was imported or copied, and did not run in this history';
-  if (isSuspectJob(view, job)) return 'has a result that may be wrong';
-  if (job.outcomeRivals?.length || job.submittedInputs) return 'or a job before it ran twice with different results';
-  const { tool, inputs, fingerprint, obstacle } = outcome.digests ?? {};
-  if (obstacle !== undefined) return `cannot be reused, because ${describeReuseObstacle(obstacle)}`;
-  if (fingerprint === undefined) return 'ran without a record of its command and programs';
+  if (outcome?.state !== 'ok') return withReasonCode('not-run', 'did not succeed');
+  if (outcome.metrics?.volunteer_check === 'unchecked')
+    return withReasonCode('unchecked', 'is an unchecked result of a volunteer');
+  if (job.copiedFrom !== undefined || outcome.reusedFrom)
+    return withReasonCode('not-run', 'did not run, but reused a result itself');
+  if (Object.keys(job.attempts).length === 0)
+    return withReasonCode('not-run', 'was imported or copied, and did not run in this history');
+  if (isSuspectJob(view, job)) return withReasonCode('suspect', 'has a result that may be wrong');
+  if (job.outcomeRivals?.length || job.submittedInputs)
+    return withReasonCode('conflict', 'or a job before it ran twice with different results');
+  const obstacle = findStandingObstacle(outcome.digests, isDeclared);
+  if (obstacle !== undefined) return `cannot be reused, because ${obstacle}`;
+  if (outcome.digests?.fingerprint === undefined)
+    return withReasonCode('unrecorded', 'ran without a record of its command and programs');
   // A match would also confirm the name that an input had before it was published.
-  if (inputs !== computeInputsDigest(view, job.params)) return 'has an input that was renamed or edited after the run';
-  if (job.toolVersion !== wanted.job.toolVersion) return 'used another version of the tool';
-  if (tool !== wanted.toolDigest) return "ran with other tool files, or another release of the node's software";
-  const own = wanted.fingerprint;
-  if (fingerprint.data !== own.data) return 'had inputs with other content or datatypes';
-  if (fingerprint.references !== own.references) return 'used other reference data';
-  if (fingerprint.programs !== own.programs) return 'ran with other versions of the programs';
-  if (fingerprint.command !== own.command) return `had another command: ${explainOtherCommand(original, wanted)}`;
-  if (fingerprint.cores !== own.cores) return 'ran with another number of cores, which the command uses';
-  return hasIntactOutputs(original, wanted)
-    ? undefined
-    : 'has an output that is incomplete or was edited after the run';
+  if (outcome.digests.inputs !== computeInputsDigest(view, job.params))
+    return withReasonCode('edited-input', 'has an input that was renamed or edited after the run');
+  return undefined;
 }
 
-function explainOtherCommand(original: JobInAccount, wanted: JobInAccount): string {
-  const listParameters = ({ view, job }: JobInAccount) => normalizeJobInputs(view, job.params);
-  const path = findChangedParameter(listParameters(wanted), listParameters(original));
-  return path === undefined
-    ? "a parameter, an input's name or metadata, an output's datatype or an environment variable differs"
-    : `the parameter "${path.slice(-PATH_CHARS_MAX)}" differs`;
+/** Returns why a published job's result is not the wanted one, as a clause about the published job. */
+export function findDifference(original: JobInAccount, wanted: WantedResult): string | undefined {
+  const difference = findObjection(original, wanted.isDeclared) ?? findRunDifference(original, wanted);
+  if (difference !== undefined || hasIntactOutputs(original, wanted)) return difference;
+  return withReasonCode('edited-output', 'has an output that is incomplete or was edited after the run');
 }
 
 /** A workflow step may set an output's datatype and columns, so edits show as differences from the wanted outputs. */

@@ -2,18 +2,22 @@
  * Finds a published job whose result another job may take. The node fetches the logs of the publishing accounts, as it
  * does for any reader, and compares on its own. No request contains an id, a name or a digest of the user's data.
  */
-import type { AccountView } from '../../../protocol/account/records.js';
+import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import { mayRead, type UserDataAccessSettings, type UserRequestingDataAccess } from '../../data/sharing/access.js';
 import type { SharedItemOwnerLookup } from '../../data/sharing/owners.js';
 import { stripToolIdVersion } from '../../toolbox/tool-address.js';
 import { listJobInputDatasets } from '../rules/job-inputs.js';
+import { withReasonCode } from '../rules/reuse-reasons.js';
+import { OTHER_TOOL } from './equal-runs.js';
 import {
   findDifference,
+  findObjection,
   hasWithheldJob,
   isHistoryPublished,
   isWhollyPublished,
@@ -23,6 +27,7 @@ import {
   JOBS_BY_TOOL,
   type JobInAccount,
   listCandidates,
+  listToolJobs,
   type WantedResult,
 } from './originals.js';
 
@@ -36,6 +41,8 @@ export interface PublishedResultsDeps {
   findWriter(account: string, stamp: string): Promise<string | undefined>;
   /** Returns undefined for an unknown or revoked node. */
   findInstitution(peer: string): { name: string; isOwn: boolean } | undefined;
+  /** Returns the digest that this node's runs of a job's tool record, if it has that version. */
+  findToolDigest(job: JobRecord): string | undefined;
   clock: Clock;
 }
 
@@ -44,6 +51,18 @@ export interface PublishedResultsOptions {
   trustedInstitutions: readonly string[];
   histories: readonly string[];
   excludedTools: readonly string[];
+  repeatableTools: readonly string[];
+}
+
+/** Whether this node's users can take the result of a published job, as far as that job alone decides it. */
+export interface ReuseVerdict {
+  history: string;
+  job: string;
+  tool: string;
+  /** The number of its first output in the history. */
+  hid: number | null;
+  /** Null if it can be reused. */
+  reason: string | null;
 }
 
 export interface PublishedResult extends JobInAccount {
@@ -61,13 +80,23 @@ const FRESH_MS = 3000;
 const NAME_WAIT_MS = 1000;
 const WARNINGS_WAIT_MS = 15_000;
 
-const UNPUBLISHED = 'It is not published for everyone, or does not exist.';
-const NO_RESPONSE = 'The nodes that have it did not respond.';
+const VERDICTS_PER_HISTORY_MAX = 2000;
+
+const UNPUBLISHED = withReasonCode('unpublished', 'It is not published for everyone, or does not exist.');
+const NO_RESPONSE = withReasonCode('unreachable', 'The nodes that have it did not respond.');
 const LOCAL_OWNER = 'Its owner is local-only, so only local-only users of that institution can reuse its results.';
-const NO_JOB =
-  'It has no successful job of this tool whose inputs and outputs are all published, unrestricted and not deleted.';
+const NO_JOB = withReasonCode(
+  'no-job',
+  'It has no successful job of this tool whose inputs and outputs are all published, unrestricted and not deleted.',
+);
+const NO_HISTORY = withReasonCode(
+  'no-history',
+  "No input came from a published history, and neither reuse.histories nor a course of the job's owner lists one.",
+);
+const WITHHELD_JOB = withReasonCode('withheld', 'has an input or output that is deleted, restricted or not published');
 const WITHHELD_JOBS =
   'Some of its jobs cannot be reused, because an input or output is deleted, restricted or not published.';
+export const EXCLUDED_TOOL = withReasonCode('excluded', 'the tool is in reuse.excludedTools');
 
 export class PublishedResults {
   private readonly failures = new LruCache<string, { until: number; reason: string }>(1000);
@@ -86,6 +115,10 @@ export class PublishedResults {
     return this.options.excludedTools.some((id) => id === tool || id === stripToolIdVersion(tool));
   }
 
+  isDeclared({ tool, toolVersion }: Pick<JobRecord, 'tool' | 'toolVersion'>): boolean {
+    return this.options.repeatableTools?.includes(`${stripToolIdVersion(tool)}/${toolVersion}`) === true;
+  }
+
   /** Returns a matching result, or else a reason for each history that was searched. */
   find(wanted: WantedResult, signal: AbortSignal): Promise<PublishedResult | string[]> {
     return this.visit(wanted, signal, (view, history) => this.search(view, history, wanted));
@@ -99,7 +132,9 @@ export class PublishedResults {
         tool: own.job.tool,
         fingerprint: { data },
       }).next();
-      return first.done ? 'It has no reusable job of this tool with the same inputs.' : first.value;
+      return first.done
+        ? withReasonCode('no-job', 'It has no reusable job of this tool with the same inputs.')
+        : first.value;
     });
   }
 
@@ -124,9 +159,7 @@ export class PublishedResults {
       }
     }
     if (reasons.size > 0) return Array.from(reasons, ([history, reason]) => `History ${history}: ${reason}`);
-    return [
-      "No input came from a published history, and neither reuse.histories nor a course of the job's owner lists one.",
-    ];
+    return [NO_HISTORY];
   }
 
   /** Whether the result may still be taken. Its files may have taken long to arrive. */
@@ -175,6 +208,38 @@ export class PublishedResults {
     return warnings;
   }
 
+  /** Judges each job of these histories before anybody asks for it. A history that cannot be read has no verdicts. */
+  async listVerdicts(histories: readonly string[]): Promise<ReuseVerdict[]> {
+    const verdicts = new Map(histories.map((history): [string, ReuseVerdict[]] => [history, []]));
+    const inspect = async (history: string) => {
+      const view = await this.open(history, { view: undefined, admin: true });
+      if (typeof view === 'string') return;
+      const slices = new EventLoopYielder('checking published results');
+      for (const job of (await listToolJobs(view, history)).slice(0, VERDICTS_PER_HISTORY_MAX)) {
+        if (slices.isDue()) await slices.pause();
+        const objection = await this.findStandingObjection({ view, job });
+        const [output = ''] = Object.values(job.outputs);
+        const [collection = ''] = Object.values(job.outputCollections ?? {});
+        const hid = (view.get('dataset', output) ?? view.get('collection', collection))?.hid ?? null;
+        const reason = objection === undefined ? null : `It ${objection}.`;
+        verdicts.get(history)?.push({ history, job: job.id, tool: job.tool, hid, reason });
+      }
+    };
+    await waitAtMost(this.deps.clock, WARNINGS_WAIT_MS, Promise.all(histories.map(inspect)));
+    return [...verdicts.values()].flat();
+  }
+
+  private async findStandingObjection(original: JobInAccount): Promise<string | undefined> {
+    const { job } = original;
+    if (!isWhollyPublished(original)) return WITHHELD_JOB;
+    if (this.isExcluded(job.tool)) return `cannot be reused, because ${EXCLUDED_TOOL}`;
+    const objection = findObjection(original, this.isDeclared(job));
+    if (objection !== undefined) return objection;
+    if (this.deps.findToolDigest(job) !== job.outcome?.digests?.tool) return OTHER_TOOL;
+    const trusted = await this.judgeOrigin(original, false);
+    return typeof trusted === 'string' ? trusted : undefined;
+  }
+
   private async search(view: AccountView, history: string, wanted: WantedResult): Promise<PublishedResult | string> {
     const like = { history, tool: wanted.job.tool, fingerprint: wanted.fingerprint };
     // Only the first group can have a match. The others give the most similar job, to explain why there is none.
@@ -192,21 +257,27 @@ export class PublishedResults {
   }
 
   private async judge(original: JobInAccount, wanted: WantedResult): Promise<PublishedResult | string> {
+    const isLocalOnly = this.deps.community.isLocalOnly(wanted.view.account);
+    return findDifference(original, wanted) ?? this.judgeOrigin(original, isLocalOnly);
+  }
+
+  private async judgeOrigin({ view, job }: JobInAccount, isForLocalOnly: boolean): Promise<PublishedResult | string> {
     const { community, findInstitution, findWriter } = this.deps;
-    const { view, job } = original;
-    const difference = findDifference(original, wanted);
-    if (difference !== undefined) return difference;
     // The node that recorded the outcome could have named any executor.
     const writer = await findWriter(view.account, view.stampOf?.('job', job.id, 'outcome') ?? '');
     const [ran, recorded] = [job.outcome?.executor, writer].map((peer) => (peer ? findInstitution(peer) : undefined));
     if (ran === undefined || recorded === undefined)
-      return 'was run or recorded by a node that is unknown or was revoked';
+      return withReasonCode('unknown-node', 'was run or recorded by a node that is unknown or was revoked');
     const others = [ran, recorded].filter(({ isOwn }) => !isOwn);
-    if (community.isLocalOnly(wanted.view.account) && (others.length > 0 || community.isForeign(view.account)))
-      return 'belongs to another institution, and a local-only account reuses results only within its own';
+    if (isForLocalOnly && (others.length > 0 || community.isForeign(view.account)))
+      return withReasonCode(
+        'local-only',
+        'belongs to another institution, and a local-only account reuses results only within its own',
+      );
     const untrusted = others.find(({ name }) => !this.options.trustedInstitutions.includes(name));
     if (untrusted === undefined) return { view, job, institution: ran.name };
-    return `${untrusted === ran ? 'ran' : 'was recorded'} at ${untrusted.name}, which is not in reuse.trustedInstitutions`;
+    const verb = untrusted === ran ? 'ran' : 'was recorded';
+    return withReasonCode('untrusted', `${verb} at ${untrusted.name}, which is not in reuse.trustedInstitutions`);
   }
 
   /** Returns the current view of a published history's account, or why there is none. */
@@ -224,7 +295,8 @@ export class PublishedResults {
         : UNPUBLISHED;
     } catch (error) {
       if (!isDomainError(error)) throw error;
-      if (error.code === 'placement/forbidden') return "Its owner's placement rules keep it from this node.";
+      if (error.code === 'placement/forbidden')
+        return withReasonCode('placement', "Its owner's placement rules keep it from this node.");
       return this.pause(history);
     }
   }

@@ -1,5 +1,5 @@
 /**
- * This folder extends the job cache to published results. See docs/design/decisions/131-published-results.md.
+ * This folder finds equal jobs among the user's own and the published ones. See docs/design/decisions/131-published-results.md.
  *
  * A job that asks for the cache comes here once its inputs are ready, instead of entering the queue. The search ends
  * with one write: the job's outcome, or `job.not_reused`, after which the job is queued. Nothing else is stored, so
@@ -16,6 +16,7 @@ import { describeError, isDomainError } from '../../../protocol/runtime/errors.j
 import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { clipText, shrinkOutcomeToFit } from '../../data/datasets/outcome-size.js';
+import { hasIdenticalInputs } from '../../data/datasets/same-inputs.js';
 import { hasControlledCopies, refreshCopyControls } from '../../data/sharing/copy-control.js';
 import { withoutUrlSecrets } from '../../data/sharing/url-secrets.js';
 import { listUsedTableNames, usesDataTables } from '../../toolbox/data-tables/used-lines.js';
@@ -25,11 +26,14 @@ import { buildOutcomeEntries } from '../handover/outcome-entries.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { getEpochForRankingJobOutcomes } from '../rules/failover-jobs.js';
 import { listJobInputDatasets } from '../rules/job-inputs.js';
-import { describeReuseObstacle } from '../rules/reuse-obstacles.js';
+import { describeReuseObstacle, type ReuseObstacle } from '../rules/reuse-obstacles.js';
+import { withReasonCode } from '../rules/reuse-reasons.js';
 import { createConvertedInputLookup, findJobTool, getRequiredConversions } from '../submit/conversions.js';
 import { computeDataDigest, toFingerprintedInput } from '../submit/fingerprint.js';
-import type { PublishedResult, PublishedResults } from './published-results.js';
-import { type TakenResult, takeResult } from './taken-result.js';
+import { findRunDifference, findStandingObstacle, type WantedResult } from './equal-runs.js';
+import { findOwnResult, hasOwnJobWithData, isOwnResultIntact } from './own-results.js';
+import { EXCLUDED_TOOL, type PublishedResult, type PublishedResults } from './published-results.js';
+import { type TakenResult, type TakenResultDeps, takeOwnResult, takeResult } from './taken-result.js';
 
 export interface PublishedResultSource {
   results: PublishedResults;
@@ -42,12 +46,21 @@ export interface ResultReuserDeps extends JobTrackerDeps, PublishedResultSource 
   tracker: JobTracker;
 }
 
-type Match = TakenResult & { prepared: PreparedJobRun; original: PublishedResult };
+type PreparedSearch = WantedResult & { prepared: PreparedJobRun };
+
+type Match = TakenResult & { prepared: PreparedJobRun } & ({ original: PublishedResult } | { copiedFrom: string });
 
 /** Returns a result whose files are all here, the reasons why the job must run, or undefined if it is too early to say. */
 type Search = (signal: AbortSignal) => Promise<Match | string[] | undefined>;
 
-const EXCLUDED = 'the tool is in reuse.excludedTools';
+const OFF = withReasonCode(
+  'off',
+  "None of the owner's jobs is equal, and the option reuse.enabled is off at this node.",
+);
+const RENAMED = withReasonCode('edited-output', 'an output with discovered datasets was renamed.');
+const WITHDRAWN = withReasonCode('withdrawn', 'it was withdrawn or changed while its files were fetched.');
+/** Leaves room for the rest of a reason, which ends with its code. */
+const ERROR_CHARS_MAX = 250;
 const SEARCH_MS = 30_000;
 const SEARCHES_PER_ACCOUNT_MAX = 8;
 
@@ -62,7 +75,13 @@ export class ResultReuser implements ResultSearches {
   ) {}
 
   isDue({ note, attempt }: TrackedJob, job: JobRecord): boolean {
-    return job.useCached === true && !job.notReused && attempt === 0 && !note.loan && this.deps.results.isEnabled;
+    return job.useCached === true && !job.notReused && attempt === 0 && !note.loan;
+  }
+
+  async isCurrent(view: AccountView, job: JobRecord): Promise<boolean> {
+    // Preparing fails if an input is not on this node. The new job is then compared once it is.
+    const wanted = await this.prepare(view, job).catch(() => undefined);
+    return typeof wanted === 'object' && findRunDifference({ view, job }, wanted) === undefined;
   }
 
   begin(item: TrackedJob): void {
@@ -74,15 +93,18 @@ export class ResultReuser implements ResultSearches {
       const { log, results } = this.deps;
       const view = await log.view(item.account);
       const job = view.get('job', item.job) as JobRecord;
-      if (results.isExcluded(job.tool)) return [`No result can be reused, because ${EXCLUDED}.`];
+      if (results.isExcluded(job.tool)) return [`No result can be reused, because ${EXCLUDED_TOOL}.`];
       const read = listJobInputDatasets(
         view,
         job,
         createConvertedInputLookup(getRequiredConversions(this.deps, view, job)),
       );
       const data = computeDataDigest(read.flatMap(({ dataset }) => toFingerprintedInput(view, dataset)));
-      const found = await this.withDeadline(signal, (limit) => results.findByData({ view, job }, data, limit));
-      if (Array.isArray(found)) return found;
+      if (!(await hasOwnJobWithData({ view, job }, data))) {
+        if (!results.isEnabled) return [OFF];
+        const found = await this.withDeadline(signal, (limit) => results.findByData({ view, job }, data, limit));
+        if (Array.isArray(found)) return found;
+      }
       item.inputFetch = 'settled';
       return undefined;
     });
@@ -101,7 +123,7 @@ export class ResultReuser implements ResultSearches {
     }
     const search = new AbortController();
     this.searches.set(item.job, search);
-    tracker.move(item, 'waiting', 'looking for a published result');
+    tracker.move(item, 'waiting', 'looking for an earlier result');
     background.repeat('reusing a published result', {
       clock,
       until: search.signal,
@@ -136,74 +158,121 @@ export class ResultReuser implements ResultSearches {
   private async search(item: TrackedJob, find: Search, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     await yieldToEventLoop();
-    const found = await find(signal).catch((err: unknown) => {
-      signal.throwIfAborted();
-      this.deps.logger.info({ job: item.job, err }, 'failed to search for a published result');
-      return [`The search failed: ${withoutUrlSecrets(describeError(err))}`];
-    });
+    const found = await find(signal).catch((error: unknown) => this.explainFailure(item, error, signal));
     if (found !== undefined) await this.record(item, found, signal);
   }
 
   private async findMatch(item: TrackedJob, signal: AbortSignal): Promise<Match | string[]> {
-    const { log, results, tracker, blobs, clock, background } = this.deps;
-    const view = await log.view(item.account);
-    const job = view.get('job', item.job) as JobRecord;
-    const prepared = await this.prepare(item, view, job);
-    if (typeof prepared === 'string') return [`No result can be reused, because ${prepared}.`];
-    const { tool: toolDigest = '', fingerprint, obstacle = 'reference' } = prepared.digests ?? {};
-    if (fingerprint === undefined) return [`No result can be reused, because ${describeReuseObstacle(obstacle)}.`];
-    const wanted = { view, job, toolDigest, fingerprint };
+    const view = await this.deps.log.view(item.account);
+    const wanted = await this.prepare(view, view.get('job', item.job) as JobRecord, item.note);
+    if (typeof wanted === 'string') return [`No result can be reused, because ${wanted}.`];
+    const own = await findOwnResult(wanted);
+    const takeOwn = async () => (typeof own === 'object' ? this.takeOwn(item, own, wanted, signal) : own ? [own] : []);
+    const takePublished = async () => (this.deps.results.isEnabled ? this.takePublished(item, wanted, signal) : []);
+    // A repetition keeps what the user has had computed. For other datasets, a published result has precedence.
+    const isRepetition = typeof own === 'object' && hasIdenticalInputs(view, own, wanted.job.params);
+    const reasons: string[] = [];
+    for (const take of isRepetition ? [takeOwn, takePublished] : [takePublished, takeOwn]) {
+      const found = await take().catch((error: unknown) => this.explainFailure(item, error, signal));
+      if (!Array.isArray(found)) return found;
+      reasons.push(...found);
+    }
+    return reasons.length > 0 ? reasons : [OFF];
+  }
+
+  private explainFailure({ job }: TrackedJob, err: unknown, signal: AbortSignal): string[] {
+    signal.throwIfAborted();
+    this.deps.logger.info({ job, err }, 'failed to search for an earlier result');
+    return [describeFailure('The search failed', err)];
+  }
+
+  private async takeOwn(
+    item: TrackedJob,
+    job: JobRecord,
+    wanted: PreparedSearch,
+    signal: AbortSignal,
+  ): Promise<Match | string[]> {
+    const { view, prepared } = wanted;
+    const reject = (why: string) => [`The owner's job ${job.id} matched, but ${why}`];
+    let taken: TakenResult | undefined;
+    try {
+      taken = await takeOwnResult(this.buildTransfer(item, 'an earlier result'), { view, job }, wanted, signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      return reject(describeFailure('its files could not be fetched', error));
+    }
+    if (taken === undefined) return reject(RENAMED);
+    const isKept = isOwnResultIntact({ view, job }) && (await this.keepFiles(taken));
+    return isKept ? { ...taken, prepared, copiedFrom: job.id } : reject(WITHDRAWN);
+  }
+
+  private async takePublished(
+    item: TrackedJob,
+    wanted: PreparedSearch,
+    signal: AbortSignal,
+  ): Promise<Match | string[]> {
+    const { results } = this.deps;
+    const { view, prepared } = wanted;
     const original = await this.withDeadline(signal, (limit) => results.find(wanted, limit));
     if (Array.isArray(original)) return original;
     const reject = (why: string) => [`History ${original.job.history}: Its job ${original.job.id} matched, but ${why}`];
-    const fetch = (blob: string, size: number | undefined, limit: AbortSignal) => {
-      limit.throwIfAborted();
-      tracker.move(item, 'waiting', 'fetching a published result');
-      return this.deps.fetch(item.account, blob, size, limit);
-    };
     let taken: TakenResult | undefined;
     try {
-      const omitsPeeks = this.deps.log.omitsPeeks?.() ?? false;
-      taken = await takeResult(
-        { blobs, fetch, omitsPeeks, clock, stopped: background.signal },
-        original,
-        wanted,
-        signal,
-      );
+      taken = await takeResult(this.buildTransfer(item, 'a published result'), original, wanted, signal);
     } catch (error) {
       signal.throwIfAborted();
       if ((error as Error).name === 'TimeoutError') results.pause(original.job.history);
-      return reject(`its files could not be fetched: ${describeError(error)}`);
+      return reject(describeFailure('its files could not be fetched', error));
     }
-    if (taken === undefined) return reject('an output with discovered datasets was renamed.');
+    if (taken === undefined) return reject(RENAMED);
     if (hasControlledCopies(view)) await refreshCopyControls(view);
     // `keep` comes last, because it protects the files of an erased account for only a few seconds.
-    const isKept =
-      (await results.confirm(original, wanted)) && (await blobs.keep(taken.blobs)).size === taken.blobs.length;
-    return isKept
-      ? { ...taken, prepared, original }
-      : reject('it was withdrawn or changed while its files were fetched.');
+    const isKept = (await results.confirm(original, wanted)) && (await this.keepFiles(taken));
+    return isKept ? { ...taken, prepared, original } : reject(WITHDRAWN);
+  }
+
+  private buildTransfer(item: TrackedJob, what: string): TakenResultDeps {
+    const { log, tracker, blobs, clock, background } = this.deps;
+    const fetch = (blob: string, size: number | undefined, limit: AbortSignal) => {
+      limit.throwIfAborted();
+      tracker.move(item, 'waiting', `fetching ${what}`);
+      return this.deps.fetch(item.account, blob, size, limit);
+    };
+    return { blobs, fetch, omitsPeeks: log.omitsPeeks?.() ?? false, clock, stopped: background.signal };
+  }
+
+  private async keepFiles({ blobs }: TakenResult): Promise<boolean> {
+    return (await this.deps.blobs.keep(blobs)).size === blobs.length;
   }
 
   /** Builds the run that the job would have here, without starting it. Returns a clause if there is none to compare. */
-  private async prepare(item: TrackedJob, view: AccountView, job: JobRecord): Promise<PreparedJobRun | string> {
+  private async prepare(
+    view: AccountView,
+    job: JobRecord,
+    note?: TrackedJob['note'],
+  ): Promise<PreparedSearch | string> {
     const { tracker, results, tables, capabilities } = this.deps;
     const { router } = tracker.dispatcher;
     const tool = findJobTool(this.deps, view, job);
-    if (results.isExcluded(job.tool)) return EXCLUDED;
-    if (tool?.credentials) return describeReuseObstacle('credentials');
-    if (tool?.confine) return describeReuseObstacle('user-tool');
-    const route = router.route(view, job, item.note);
+    if (results.isExcluded(job.tool)) return EXCLUDED_TOOL;
+    if (tool?.credentials) return describeObstacle('credentials');
+    if (tool?.confine) return describeObstacle('user-tool');
+    const route = router.route(view, job, note);
     if (route.is !== 'placed' || route.destination.institution !== undefined)
-      return 'the routing rules do not let the job run at this node';
+      return withReasonCode('routing', 'the routing rules do not let the job run at this node');
     if (tool && usesDataTables(tool) && (await tables.untilCurrent?.(listUsedTableNames(tool))) === false)
-      return describeReuseObstacle('reference');
+      return describeObstacle('reference');
     for (const reference of job.references ?? []) await capabilities?.references.verify(reference);
     const { destination } = route;
     const folder = join(this.options.jobsFolder, `${job.id}-1`);
-    const run = { ...router.provision({ ...item, destination }), attempt: 1, folder };
+    const run = { ...router.provision({ note: {}, destination }), attempt: 1, folder };
     const request = { job, view, fetch: undefined, run, sharedHome: folder, destination };
-    return prepareJobRun({ ...this.deps, isolation: undefined }, request);
+    const prepared = await prepareJobRun({ ...this.deps, isolation: undefined }, request);
+    const isDeclared = results.isDeclared(job);
+    const { tool: toolDigest = '', fingerprint } = prepared.digests ?? {};
+    const obstacle = findStandingObstacle(prepared.digests, isDeclared);
+    if (obstacle !== undefined || fingerprint === undefined) return obstacle ?? describeObstacle('reference');
+    return { view, job, toolDigest, fingerprint, isDeclared, prepared };
   }
 
   private async record(item: TrackedJob, found: Match | string[], signal: AbortSignal): Promise<void> {
@@ -213,22 +282,26 @@ export class ResultReuser implements ResultSearches {
       // The job may have been cancelled, or have lost an input.
       if (signal.aborted || (!Array.isArray(found) && tracker.placeOf(item, view).in !== 'reuse')) return [];
       if (Array.isArray(found) || !found.blobs.every((blob) => blobs.has(blob))) {
-        const all = Array.isArray(found) ? found : ['A file of the matching result was deleted.'];
+        const all = Array.isArray(found)
+          ? found
+          : [withReasonCode('withdrawn', 'A file of the matching result was deleted.')];
         const reasons = all.slice(0, NOT_REUSED_REASONS_MAX).map((one) => clipText(one, NOT_REUSED_REASON_CHARS_MAX));
         return [createDraftEntry('job.not_reused', { id: item.job, reasons })];
       }
       isFinished = true;
+      const origin =
+        'copiedFrom' in found ? [createDraftEntry('job.reused', { id: item.job, copiedFrom: found.copiedFrom })] : [];
       return {
-        drafts: buildOutcomeEntries(view, this.buildOutcome(item, found), found.list),
+        drafts: [...origin, ...buildOutcomeEntries(view, this.buildOutcome(item, found), found.list)],
         also: [queue.forget(item.job)],
       };
     });
     if (!isFinished || Array.isArray(found)) return;
-    this.deps.results.auditReuse(found.original, item.account);
+    if ('original' in found) this.deps.results.auditReuse(found.original, item.account);
     tracker.forget(item);
   }
 
-  /** The outcome has no fingerprint, so only its owner's job cache can pass the result on. */
+  /** The digests serve its owner's job cache. Nobody else takes the result of a job that did not run. */
   private buildOutcome({ job, account, note }: TrackedJob, { outcome, prepared }: Match): JobOutcome {
     const { leases, clock } = this.deps;
     const { commandLine, inputBlobs, programs, digests } = prepared;
@@ -240,7 +313,15 @@ export class ResultReuser implements ResultSearches {
       commandLine: clipText(commandLine, 16_384),
       inputBlobs,
       programs,
-      digests: digests && { tool: digests.tool, inputs: digests.inputs },
+      digests,
     });
   }
+}
+
+function describeObstacle(obstacle: Exclude<ReuseObstacle, `program ${string}`>): string {
+  return withReasonCode(obstacle, describeReuseObstacle(obstacle));
+}
+
+function describeFailure(what: string, error: unknown): string {
+  return withReasonCode('failed', `${what}: ${clipText(withoutUrlSecrets(describeError(error)), ERROR_CHARS_MAX)}`);
 }

@@ -1,4 +1,4 @@
-/** Turns a published job's outcome into another job's own, with every file on this node. */
+/** Turns an earlier job's outcome into another job's own, with every file on this node. */
 
 import { Readable } from 'node:stream';
 import { createDraftEntry, getReferencedBlobs, type JobOutcome } from '../../../protocol/account/entries.js';
@@ -53,15 +53,10 @@ export async function takeResult(
   const { job, institution } = original;
   const shown = withholdJobText(job, true).outcome;
   if (job.outcome === undefined || shown === undefined) return undefined;
-  const { outputs, found } = job.outcome;
-  const named = getReferencedBlobs(createDraftEntry('job.outcome', { ...shown, outputs, id: job.id }));
-  await fetchFiles(deps, named, signal);
-  const theirs = await readDiscoveredOutputList(deps.blobs, { found });
-  const list = theirs && relabel(deps.omitsPeeks ? withoutListedPeeks(theirs) : theirs, original, own);
-  if (theirs && !list) return undefined;
-  const discovered = listDiscoveredFiles(list);
-  await fetchFiles(deps, discovered, signal);
-  const stored = list && (await deps.blobs.put(Readable.from([Buffer.from(JSON.stringify(list))])));
+  const { outputs } = job.outcome;
+  const taken = await takeFiles(deps, original, own, { ...shown, outputs, found: job.outcome.found }, signal);
+  if (taken === undefined) return undefined;
+  const { found, list, blobs } = taken;
   const { exitCode, message, matchedRules, stdout, stderr, stdoutBlob, stderrBlob, toolVersion } = shown;
   return {
     outcome: {
@@ -78,12 +73,44 @@ export async function takeResult(
       outputs: Object.fromEntries(
         Object.entries(outputs).map(([name, content]) => [name, { ...content, info: withoutUrlSecrets(content.info) }]),
       ),
-      found: stored && { blob: stored.blob, size: stored.size },
+      found,
       reusedFrom: { history: job.history, job: job.id, institution, endedAt: shown.endedAt },
     },
     list,
-    blobs: [...new Set([...named, ...discovered].map(({ blob }) => blob))],
+    blobs,
   };
+}
+
+/** Like `takeResult`, for a job of the same account. Nothing is withheld, and the metrics say where it ran. */
+export async function takeOwnResult(
+  deps: TakenResultDeps,
+  original: JobInAccount,
+  own: JobInAccount,
+  signal: AbortSignal,
+): Promise<TakenResult | undefined> {
+  const { outcome } = original.job;
+  const taken = outcome && (await takeFiles(deps, original, own, outcome, signal));
+  return taken && { outcome: { ...outcome, found: taken.found }, list: taken.list, blobs: taken.blobs };
+}
+
+/** Fetches the files that `outcome` names, and stores the list of discovered datasets under the new job's names. */
+async function takeFiles(
+  deps: TakenResultDeps,
+  original: JobInAccount,
+  own: JobInAccount,
+  outcome: Omit<JobOutcome, 'id'>,
+  signal: AbortSignal,
+) {
+  const named = getReferencedBlobs(createDraftEntry('job.outcome', { ...outcome, id: original.job.id }));
+  await fetchFiles(deps, named, signal);
+  const theirs = await readDiscoveredOutputList(deps.blobs, outcome);
+  const list = theirs && relabel(deps.omitsPeeks ? withoutListedPeeks(theirs) : theirs, original, own);
+  if (theirs && !list) return undefined;
+  const discovered = listDiscoveredFiles(list);
+  await fetchFiles(deps, discovered, signal);
+  const stored = list && (await deps.blobs.put(Readable.from([Buffer.from(JSON.stringify(list))])));
+  const found = stored && { blob: stored.blob, size: stored.size };
+  return { found, list, blobs: [...new Set([...named, ...discovered].map(({ blob }) => blob))] };
 }
 
 async function fetchFiles(

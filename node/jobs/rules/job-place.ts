@@ -31,6 +31,8 @@ export function describeVolunteerCheck({ volunteer_check: check, tool_varies }: 
   return typeof check === 'string' ? VOLUNTEER_CHECKS.get(check) : undefined;
 }
 
+const REASONS_SHOWN_MAX = 5;
+
 /** Returns undefined for a job that is waiting or has ended without a result. `here` is this node's name. */
 export function describeJobPlace(
   job: JobRecord,
@@ -42,8 +44,9 @@ export function describeJobPlace(
   if (origin)
     return { text: withoutControlCharacters(describeReusedResult(origin, reusedHistoryName)), isPooled: false };
   const place = job.outcome === undefined ? describeCurrentRun(job, local, here) : describeFinishedRun(job);
+  const reasons = job.notReused ? ['It reused no earlier result.', ...job.notReused.slice(0, REASONS_SHOWN_MAX)] : [];
   // Other nodes wrote the names.
-  return place && { ...place, text: withoutControlCharacters(place.text) };
+  return place && { ...place, text: withoutControlCharacters([place.text, ...reasons].join(' ')) };
 }
 
 function describeCurrentRun(

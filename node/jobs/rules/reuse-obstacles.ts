@@ -16,6 +16,15 @@ const OBSTACLES = {
 
 export type ReuseObstacle = keyof typeof OBSTACLES | `program ${string}`;
 
+type ObstacleCode = keyof typeof OBSTACLES;
+
+export const OBSTACLE_CODES = Object.keys(OBSTACLES) as ObstacleCode[];
+
+/** An obstacle that only a later release knows counts as `unreadable`. */
+export function getObstacleCode(obstacle: string): ObstacleCode {
+  return OBSTACLE_CODES.find((code) => code === obstacle.split(' ')[0]) ?? 'unreadable';
+}
+
 /** Returns a clause. */
 export function describeReuseObstacle(obstacle: string): string {
   const [code = '', name] = obstacle.split(' ');

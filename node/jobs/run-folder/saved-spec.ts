@@ -73,6 +73,7 @@ const command: z.ZodType<RenderedJobCommand> = z.looseObject({
   entryPoints: z.array(entryPoint).optional(),
   dataManager: dataManagerConfigSchema.optional(),
   confine: z.literal('sandbox').optional(),
+  isVarying: z.literal(true).optional(),
 });
 
 const discoverRule: z.ZodType<DatasetDiscoveryRule> = z.looseObject({

@@ -19,9 +19,13 @@ import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { resolveDatasetExtension } from '../../data/datasets/item-info.js';
 import { type DataTableLookup, findDataTable, groupRowsByKey } from '../../toolbox/data-tables/line-files.js';
 import { asLoadedTool } from '../../toolbox/loaded.js';
-import { mayUseNetwork, mayVaryBetweenRuns } from '../../toolbox/repeatability.js';
-import { listProgramCalls, type ProgramCall } from '../../toolbox/requirements/called-programs.js';
-import { identifyPrograms } from '../../toolbox/requirements/program-identity.js';
+import { mayUseNetwork, mayVaryBetweenRuns, withoutShownLinks } from '../../toolbox/repeatability.js';
+import {
+  listPossiblePrograms,
+  listProgramCalls,
+  type ProgramCall,
+} from '../../toolbox/requirements/called-programs.js';
+import { filterProgramNames, identifyPrograms } from '../../toolbox/requirements/program-identity.js';
 import type { ToolDependencyResolution } from '../../toolbox/requirements/requirements.js';
 import { getTabularToolsLaunchCommand } from '../../toolbox/table-program/launch.js';
 import type { Tool } from '../../toolbox/tool.js';
@@ -58,14 +62,21 @@ const TOOL_FILE = /\0tool\0['"]?\/([\w./+-]*)/g;
 const ABSOLUTE_PATH = /(?<=^|[\s=<(,:]['"]?|\s-\w)(?!\/dev\/|\/(?:usr\/)?bin\/)\/[\w.-]+(?=\/)/g;
 const CODE_CHARS_MAX = 2 * 2 ** 20;
 
+/** The variables with which a command can bring in other programs or libraries. */
+const SEARCH_PATH = /\b(?:LD_LIBRARY_|DYLD_\w+|PYTHON|CLASS|NODE_|GEM_|JULIA_LOAD_)?PATH[=\n]/;
+/** A listing that only goes to the job's log. */
+const FINAL_LISTING = /(?:&&|;)\s*ls(?:\s+-\w+)*\s*$/;
+
+/** A fingerprint comes with an obstacle if that is only a guess, which an administrator may overrule. */
+export type FingerprintOrObstacle =
+  | { fingerprint: JobFingerprint; obstacle?: 'network' | 'random' }
+  | { obstacle: ReuseObstacle };
+
 /** Returns the fields that the run's outcome adds to the job cache's digests. */
-export async function computeFingerprint(
-  deps: FingerprintDeps,
-  run: FingerprintedRun,
-): Promise<{ fingerprint: JobFingerprint } | { obstacle: ReuseObstacle }> {
+export async function computeFingerprint(deps: FingerprintDeps, run: FingerprintedRun): Promise<FingerprintOrObstacle> {
   // A job must not fail because it cannot be reused.
   const found = findDeclaredObstacle(run) ?? (await inspectRun(deps, run).catch((): ReuseObstacle => 'unreadable'));
-  return typeof found === 'string' ? { obstacle: found } : { fingerprint: found };
+  return typeof found === 'string' ? { obstacle: found } : found;
 }
 
 function findDeclaredObstacle({ tool, job, inputs, destination }: FingerprintedRun): ReuseObstacle | undefined {
@@ -82,10 +93,14 @@ function findDeclaredObstacle({ tool, job, inputs, destination }: FingerprintedR
   return destination?.setUp || changesPrograms ? 'set-up' : undefined;
 }
 
-async function inspectRun(deps: FingerprintDeps, given: FingerprintedRun): Promise<JobFingerprint | ReuseObstacle> {
+async function inspectRun(
+  deps: FingerprintDeps,
+  given: FingerprintedRun,
+): Promise<FingerprintOrObstacle | ReuseObstacle> {
   const { tool, job, inputs, run, work, resolution } = given;
-  const { script, commandLine = script, configFiles, environment } = work.command;
-  const texts = [commandLine, ...configFiles.map(({ text }) => text), ...Object.entries(environment).flat()];
+  const { script, commandLine = script, configFiles, environment, isVarying } = work.command;
+  const configs = configFiles.map(({ text }) => withoutShownLinks(text));
+  const texts = [commandLine.replace(FINAL_LISTING, ''), ...configs, ...Object.entries(environment).flat()];
   const rendered = texts.join('\n');
   const own = readToolCode(tool, given.toolDigest);
   if (own === undefined || rendered.length > CODE_CHARS_MAX) return 'size';
@@ -97,15 +112,18 @@ async function inspectRun(deps: FingerprintDeps, given: FingerprintedRun): Promi
 
   const mask = createMask(given, inputPaths, referencePaths);
   const code = `${mask(rendered)}\n${own.scripts}`;
-  const calls = [...listProgramCalls(mask(commandLine)).filter((call) => !isOwnShellScript(call)), ...own.calls];
-  const inspected = { tool, state: job.params, code, programs: calls.map(({ program }) => basename(program)) };
-  if (mayUseNetwork(inspected)) return 'network';
-  if (own.hasVaryingTemplate || mayVaryBetweenRuns(inspected)) return 'random';
-  if (!tool.bundled && readsOtherFiles(code, given, own.files)) return 'file';
-  if (!tool.bundled && /\b\w*PATH[=\n]/.test(code)) return 'program PATH';
+  const calls = [...listCommandCalls(work.command, mask), ...own.calls];
+  const names = calls.map(({ program }) => basename(program));
+  const inspected = { tool, state: job.params, code, programs: names, drawsSeeds: own.drawsSeeds };
+  // Installing other programs would not make a download reusable, so that is the reason to report.
+  const network = mayUseNetwork(inspected) ? 'network' : undefined;
+  if (!tool.bundled && readsOtherFiles(code, given, own.files)) return network ?? 'file';
+  if (!tool.bundled && SEARCH_PATH.test(code)) return network ?? 'program PATH';
+  const indirect = tool.bundled ? [] : filterProgramNames(listPossiblePrograms(code), given.searchPath);
   const searchPath = run.batch ? undefined : given.searchPath;
-  const programs = await identifyPrograms({ resolution, calls, searchPath, isBundled: tool.bundled === true });
-  if ('unknown' in programs) return `program ${programs.unknown.replace(/[^\w.+:$-]/g, '').slice(0, 50)}`;
+  const isBundled = tool.bundled === true;
+  const programs = await identifyPrograms({ resolution, calls, indirect, searchPath, isBundled });
+  if ('unknown' in programs) return network ?? `program ${programs.unknown.replace(/[^\w.+:$-]/g, '').slice(0, 50)}`;
 
   const command = [
     mask(script),
@@ -115,7 +133,7 @@ async function inspectRun(deps: FingerprintDeps, given: FingerprintedRun): Promi
     listUsedSiteDatatypes(given),
     [work.collections, work.validates, work.place?.kind === 'container' ? work.place.arguments : undefined],
   ];
-  return {
+  const fingerprint = {
     data: computeDataDigest(inputs),
     programs: digestOf(programs),
     command: digestOf(command),
@@ -124,6 +142,8 @@ async function inspectRun(deps: FingerprintDeps, given: FingerprintedRun): Promi
     }),
     ...(code.includes('GALAXY_SLOTS') && { cores: run.cores }),
   };
+  if (network) return { fingerprint, obstacle: network };
+  return isVarying || mayVaryBetweenRuns(inspected) ? { fingerprint, obstacle: 'random' } : { fingerprint };
 }
 
 export function computeDataDigest(inputs: FingerprintedRun['inputs']): string {
@@ -195,10 +215,19 @@ function createMask({ tool, job, inputs, run }: FingerprintedRun, blobs: Iterabl
       .replace(DATASET_FILE, (id) => MARK + (names.get(id) ?? id) + MARK);
 }
 
-/** Whether the call starts a shell script of the tool, whose own calls are listed instead. */
-function isOwnShellScript({ program, firstArgument = '' }: ProgramCall): boolean {
-  const script = /^(?:ba)?sh$/.test(program) ? firstArgument : program;
-  return script.startsWith(TOOL_FOLDER) && script.endsWith('.sh');
+/** Lists the command's calls. A shell script of the tool or the job counts through its own calls. */
+function listCommandCalls(
+  { script, commandLine = script, configFiles }: FingerprintedRun['work']['command'],
+  mask: (text: string) => string,
+): ProgramCall[] {
+  const configs = new Map(configFiles.map(({ path, text }) => [mask(path), text]));
+  return listProgramCalls(mask(commandLine)).flatMap((call) => {
+    const isShell = /^(?:ba)?sh$/.test(call.program);
+    const file = isShell ? (call.firstArgument ?? '') : call.program;
+    const config = isShell ? configs.get(file) : undefined;
+    if (config !== undefined) return listProgramCalls(mask(config));
+    return file.startsWith(TOOL_FOLDER) && file.endsWith('.sh') ? [] : call;
+  });
 }
 
 /** Whether the code names a path on this machine, or a file beside the wrapper that the tool's digest does not cover. */
@@ -217,10 +246,10 @@ interface ToolCode {
   /** The text of the tool's scripts, without comment lines. */
   scripts: string;
   calls: ProgramCall[];
-  hasVaryingTemplate: boolean;
+  drawsSeeds: boolean;
 }
 
-const BUNDLED_CODE: ToolCode = { files: new Set(), scripts: '', calls: [], hasVaryingTemplate: false };
+const BUNDLED_CODE: ToolCode = { files: new Set(), scripts: '', calls: [], drawsSeeds: false };
 const toolCodes = new WeakMap<Tool, { digest: string; code: ToolCode | undefined }>();
 
 /** Returns undefined if the files are too large. The bundled tools show all that matters in their commands. */
@@ -235,11 +264,9 @@ function readToolCode(tool: Tool, digest: string): ToolCode | undefined {
   const code = isSmall
     ? {
         files: new Set(files),
-        scripts: scripts.map(read).join('\n'),
+        scripts: scripts.map((file) => withoutShownLinks(read(file))).join('\n'),
         calls: scripts.filter((file) => file.endsWith('.sh')).flatMap((file) => listProgramCalls(read(file))),
-        hasVaryingTemplate: /\b(?:import|from) [\w, ]*\b(?:random|uuid|time|datetime)\b/.test(
-          asLoadedTool(tool).templateText ?? '',
-        ),
+        drawsSeeds: /\bseed\w*\s*=\s*\$?random\.rand/i.test(asLoadedTool(tool).templateText ?? ''),
       }
     : undefined;
   toolCodes.set(tool, { digest, code });

@@ -1,4 +1,4 @@
-/** Galaxy's job cache: reuses the outcome of an earlier job with the same tool and inputs. */
+/** Galaxy's job cache at submission: a repetition of an earlier job gets its outcome at once, if that is still right. */
 
 import type { JobOutcome } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
@@ -14,7 +14,7 @@ import { areAllJobOutputsUndeleted, computeInputsDigest, hasIdenticalInputs } fr
 import { isSuspectJob } from '../../data/provenance/suspect-tag.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { computeNodeSpecificToolDigest } from '../../toolbox/tool-digest.js';
-import type { JobSubmission } from '../job.js';
+import type { JobService, JobSubmission } from '../job.js';
 
 /**
  * Computes the digests of a job's tool and inputs. A run records them when its command is rendered, so that the job
@@ -27,12 +27,13 @@ export function computeJobCacheDigests(view: AccountView, tool: Tool, params: Js
 /**
  * Gives each submission the outcome of an equal earlier job, if there is one. Jobs without digests (those of earlier
  * releases, and collection operations) are never reused. Without `tool`, only its id and version are compared.
- * The other submissions are marked, and may take a published result once their inputs are ready (../reuse/).
+ * The other submissions are marked, and are compared by their commands once their inputs are ready (../reuse/).
  */
 export async function applyJobCache(
   view: AccountView,
   submissions: readonly JobSubmission[],
   tool?: Tool,
+  service?: Pick<JobService, 'isCurrent'>,
 ): Promise<JobSubmission[]> {
   const digest = tool && computeNodeSpecificToolDigest(tool);
   const isReusable = (job: JobRecord) =>
@@ -57,7 +58,8 @@ export async function applyJobCache(
     for (const job of jobsByInputs.get(inputs) ?? []) {
       if (slices.isDue()) await slices.pause();
       if (job.outcome?.digests?.inputs === inputs && isSame(view, job, submission)) {
-        return { ...submission, known: job.outcome, copiedFrom: job.id };
+        const isCurrent = (await service?.isCurrent?.(view, job)) ?? true;
+        return isCurrent ? { ...submission, known: job.outcome, copiedFrom: job.id } : submission;
       }
     }
     return submission;

@@ -24,7 +24,7 @@ export interface ToolRunResult {
 
 export interface ToolRunDeps extends ReferenceDataPinningDeps {
   toolbox: Toolbox;
-  jobs: Pick<JobService, 'submit'>;
+  jobs: Pick<JobService, 'submit' | 'isCurrent'>;
   collections: Pick<DatasetCollectionService, 'create' | 'update' | 'waitUntilPopulated'>;
   notices: Pick<JobEmailNotifier, 'ask'>;
   mail: Pick<OutgoingMailQueue, 'isOn'>;
@@ -105,7 +105,7 @@ export async function submitToolRun(
   const replaces = request.replacedJob();
   const isReused = request.usesJobCache && replaces === undefined && tool.dataManager === undefined;
   const submissions = isReused
-    ? await applyJobCache(caller.view, await pinReferenceData(deps, caller.view, plan.submissions), tool)
+    ? await applyJobCache(caller.view, await pinReferenceData(deps, caller.view, plan.submissions), tool, deps.jobs)
     : plan.submissions;
   const jobs = await deps.jobs.submit(caller.account, submissions, plan.implicit, {
     replaces,

@@ -44,7 +44,8 @@ export const RANDOM_MODULE: readonly [string, PyValue][] = [
   [
     'seed',
     defineBuiltin('seed', 'a? version?', ([text], { scratch }) => {
-      scratch.seed(text === undefined ? '' : str(text));
+      // Without a value, Python seeds from the system, as the run's own seed already does.
+      if (text !== undefined && text !== null) scratch.seed(str(text));
       return null;
     }),
   ],

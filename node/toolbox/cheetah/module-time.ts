@@ -202,6 +202,7 @@ const timedelta = defineBuiltin(
 function now({ scratch }: TemplateEvaluationMeter): number {
   if (scratch.now === undefined)
     throw createUnsupportedCheetahError('the current time outside a command or a configuration file');
+  scratch.isVarying = true;
   return Math.floor(scratch.now);
 }
 

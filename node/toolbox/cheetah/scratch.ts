@@ -13,6 +13,9 @@ export class CheetahTemplateScratchSpace {
   /** The contents of the temporary files, by path. */
   readonly files = new Map<string, string>();
   readonly folders = new Set<string>();
+  /** Whether a template has read the time, or drawn a random number without a seed of its own. */
+  isVarying = false;
+  private isSeeded = false;
   private state: number;
   private count = 0;
 
@@ -32,10 +35,12 @@ export class CheetahTemplateScratchSpace {
   /** Reseeds the random number generator. */
   seed(text: string): void {
     this.state = hash(text);
+    this.isSeeded = true;
   }
 
   /** Returns the next pseudo-random number in [0, 1). */
   next(): number {
+    this.isVarying ||= !this.isSeeded;
     this.state = (this.state + 0x6d2b79f5) | 0;
     let mixed = this.state;
     mixed = Math.imul(mixed ^ (mixed >>> 15), mixed | 1);

@@ -166,6 +166,7 @@ function renderTemplates(
     ...(entryPoints ? { entryPoints } : {}),
     ...(dataManager ? { dataManager } : {}),
     ...(tool.confine ? { confine: tool.confine } : {}),
+    ...(scratch.isVarying ? { isVarying: true } : {}),
     providedMetadataFile: tool.providedMetadataFile,
     ...(tool.versionCommand ? { versionScript: versionScript(tool.versionCommand, tool.file) } : {}),
   };

@@ -1,12 +1,20 @@
-/** Lists the programs that a shell script calls. It reads only enough of the syntax to find where commands begin. Pure. */
+/** Lists the programs that a script calls. It reads only enough of the syntax to find where commands begin. Pure. */
 
 const REDIRECTION = String.raw`\d*(?:[<>]&|&?>>?|<{1,3})`;
 const SEPARATOR = String.raw`;;|[$<>]\(|[;&|()\n\x60]`;
-const WORD = String.raw`(?:'[^']*'|"(?:[^"\\]|\\.)*"|\$\(\([^()]*\)\)|\\.|\$(?!\()|[^\s;&|()<>\x60'"\\$])+`;
-const TOKEN = new RegExp(String.raw`#[^\n]*|\\\n|(${SEPARATOR})(?<!&(?=>))|(${REDIRECTION})|(${WORD})`, 'gs');
+const ARITHMETIC = String.raw`\(\((?:[^()]|\([^()]*\))*\)\)`;
+const WORD = String.raw`(?:'[^']*'|"(?:[^"\\]|\\.)*"|\$${ARITHMETIC}|\\.|\$(?!\()|[^\s;&|()<>\x60'"\\$])+`;
+const TOKEN = new RegExp(
+  String.raw`#[^\n]*|\\\n|(?!\$?${ARITHMETIC})(${SEPARATOR})(?<!&(?=>))|(${REDIRECTION})|(${ARITHMETIC}|${WORD})`,
+  'gs',
+);
 const QUOTED_SUBSTITUTION = /'[^']*'|"[^"]*?(?:\$\((?!\()|`)([^"]*)|"[^"]*"/gs;
-/** Words after which a command still follows. */
-const PREFIX = /^(?:if|then|elif|else|while|until|do|time|exec|command|[!{]|\w+=.*)$/s;
+const ARITHMETIC_SUBSTITUTION = /(?<=\(\(.*)(?:\$\((?!\()([^()]*)|`([^`]*)`)/gs;
+/** Words after which a command still follows. A program that `which` locates counts as called. */
+const PREFIX = /^(?:if|then|elif|else|while|until|do|time|exec|command|which|-[pvV]|[!{]|\w+=.*)$/s;
+const LOCATOR = /^\s*(?:which|command -v) [\w.+-]+\s*[)`]/;
+/** Stands for a program whose name another command prints. */
+const COMPUTED_PROGRAM = '$(…)';
 
 export interface ProgramCall {
   /** Without quotes, but otherwise as written, so it may be a path or a variable. */
@@ -14,33 +22,82 @@ export interface ProgramCall {
   firstArgument?: string;
 }
 
+interface OpenParenthesis {
+  opener: string;
+  /** The command that continues after it. */
+  outer: ProgramCall | undefined;
+}
+
 export function listProgramCalls(script: string): ProgramCall[] {
   const calls: ProgramCall[] = [];
   let current: ProgramCall | undefined;
-  /** The commands that continue after the open parentheses. */
-  const outer: (ProgramCall | undefined)[] = [];
+  const open: OpenParenthesis[] = [];
   let isFileName = false;
   let isCasePattern = false;
-  for (const [, separator, redirection, word] of script.matchAll(TOKEN)) {
+  /** Where the last word or substitution ended. What starts there belongs to the same word. */
+  let wordEnd = -1;
+  for (const { 0: text, 1: separator, 2: redirection, 3: word, index } of script.matchAll(TOKEN)) {
+    const end = index + text.length;
+    const isContinuation = index === wordEnd;
     if (isCasePattern || separator === ';;' || (word === 'in' && current?.program === 'case')) {
       isCasePattern = separator !== ')' && word !== 'esac';
       current = undefined;
       continue;
     }
-    if (separator?.endsWith('(')) outer.push(current);
-    if (separator !== undefined) current = separator === ')' ? outer.pop() : undefined;
-    if (word?.includes('"'))
-      for (const [, inner] of word.matchAll(QUOTED_SUBSTITUTION)) calls.push(...listProgramCalls(inner ?? ''));
-    if (word !== undefined && !isFileName) {
-      if (current) current.firstArgument ??= unquote(word);
-      else if (!PREFIX.test(word)) {
-        current = { program: unquote(word) };
-        calls.push(current);
+    if (separator === ')' || (separator === '`' && open.at(-1)?.opener === '`')) {
+      const closed = open.pop();
+      current = closed?.outer;
+      if (closed && closed.opener !== '(') wordEnd = end;
+    } else if (separator !== undefined) {
+      if (['$(', '`'].includes(separator) && !current && !isContinuation && !isFileName) {
+        current = { program: COMPUTED_PROGRAM };
+        if (!LOCATOR.test(script.slice(end, end + 300))) calls.push(current);
       }
+      if (separator.endsWith('(') || separator === '`') open.push({ opener: separator, outer: current });
+      current = undefined;
+    } else if (word !== undefined) {
+      wordEnd = end;
+      calls.push(...listSubstitutedCalls(word));
+      if (!isFileName && !isContinuation) current = readWord(word, current, calls);
     }
     isFileName = redirection !== undefined;
   }
   return calls;
 }
 
+/** Returns the command to which the word belongs, and adds it to `calls` if the word begins it. */
+function readWord(word: string, current: ProgramCall | undefined, calls: ProgramCall[]): ProgramCall | undefined {
+  if (current) {
+    current.firstArgument ??= unquote(word);
+    return current;
+  }
+  if (PREFIX.test(word) || word.startsWith('((')) return undefined;
+  const call = { program: unquote(word) };
+  calls.push(call);
+  return call;
+}
+
+function listSubstitutedCalls(word: string): ProgramCall[] {
+  const pattern = word.includes('"') ? QUOTED_SUBSTITUTION : /^[^']{0,200}\(\(/.test(word) && ARITHMETIC_SUBSTITUTION;
+  if (!pattern) return [];
+  return Array.from(word.matchAll(pattern)).flatMap(([, inner, quoted]) =>
+    // The inner text goes on after the substitution, and an assignment keeps that rest from counting as a program.
+    inner === undefined && quoted === undefined ? [] : listProgramCalls(`_=$(${inner ?? quoted}`),
+  );
+}
+
 const unquote = (word: string) => word.replace(/['"\\]/g, '');
+
+/** How Python, R, Perl, Ruby and awk start a program. */
+const PROCESS_START =
+  /\b(?:subprocess|system2?\s*\(|[pP]open\b|exec[lv]p?e?\s*\(|spawn\w*\s*\(|qx\s*\W|pipe\s*\()|\$\w+\s*=\s*`/;
+const QUOTED_COMMAND = /(?:['"`|;&]|\bqx\s*\W)\s*([A-Za-z][\w.+-]*)(?=[\s'"`])/g;
+
+/**
+ * Lists the words that may name programs which code in another language starts: those at the start of a text or of a
+ * command in it. Most name no program, so the caller looks them up.
+ */
+export function listPossiblePrograms(code: string): string[] {
+  if (!PROCESS_START.test(code)) return [];
+  return [...new Set(Array.from(code.matchAll(QUOTED_COMMAND), ([, word = '']) => word))];
+}

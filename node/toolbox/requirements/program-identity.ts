@@ -16,7 +16,9 @@ const toSet = (words: string) => new Set(words.split(/\s+/));
 /** The shell's own commands, and utilities whose output is the same in every version. */
 const NEUTRAL = toSet(`: [ [[ } fi done for case esac break continue exit return set unset export local shift read
   wait cd true false test echo printf cat head tail tee cut paste tr wc seq ln mv cp rm mkdir rmdir touch chmod mkfifo
-  sleep basename dirname`);
+  sleep basename dirname pwd ls which let declare shopt`);
+/** Packages that come with most environments, are updated often and compute nothing. */
+const IGNORED_PACKAGE = /^(?:ca-certificates|certifi|openssl|pip|setuptools|wheel)-[^-]+-[^-]+$/;
 /** Programs that run code whose version their own does not identify. */
 const LAUNCHER =
   /^(?:(?:ba|da|z)?sh|env|find|xargs|parallel|make|nice|nohup|timeout|stdbuf|(?:python|perl|ruby|php)[\d.]*|R|Rscript|java|node|julia)$/;
@@ -28,6 +30,8 @@ const identities = new LruCache<string, { identity: string | undefined }>(2000);
 export interface JobPrograms {
   resolution: Pick<ToolDependencyResolution, 'packages' | 'container' | 'imageFrom'>;
   calls: readonly ProgramCall[];
+  /** Programs on this node's PATH that the tool's scripts may start. */
+  indirect?: readonly string[] | undefined;
   /** The job's PATH. Undefined if the job runs on another machine, whose programs this node cannot inspect. */
   searchPath: string | undefined;
   /** Whether the tool is part of this release, which identifies the scripts that it starts. */
@@ -56,7 +60,9 @@ export async function identifyPrograms(job: JobPrograms): Promise<string[] | { u
     if (one.by !== 'path' || one.programs.length === 0 || isLanguageLibrary(one)) return { unknown: one.name };
     for (const program of one.programs) declared.set(program, one.name);
   }
-  const called = job.calls.map(({ program }) => program).filter((program) => !NEUTRAL.has(program));
+  const called = [...job.calls.map(({ program }) => program), ...(job.indirect ?? [])].filter(
+    (program) => !NEUTRAL.has(program),
+  );
   const condaFolders = prefixes.map((prefix) => join(prefix, 'bin'));
   const folders = job.searchPath?.split(delimiter).filter(isAbsolute) ?? [];
   for (const name of [...new Set([...declared.keys(), ...called])].sort()) {
@@ -70,6 +76,12 @@ export async function identifyPrograms(job: JobPrograms): Promise<string[] | { u
     lines.push(`${name} ${identity}`);
   }
   return lines;
+}
+
+/** Returns the words that name a program in the folders of a PATH. */
+export function filterProgramNames(words: readonly string[], searchPath: string): string[] {
+  const folders = searchPath.split(delimiter).filter(isAbsolute);
+  return words.filter((word) => findProgram(folders, word));
 }
 
 const tryStat = (path: string): Stats | undefined => statSync(path, { throwIfNoEntry: false });
@@ -97,7 +109,8 @@ async function remember(path: string, identify: (path: string) => Promise<string
 /** Covers the version and build of every package, because a library can change a result as well. */
 async function identifyEnvironment(records: string): Promise<string | undefined> {
   const names = (await readdir(records)).filter((name) => name.endsWith('.json'));
-  return names.length === 0 ? undefined : hash('sha256', names.sort().join('\n'));
+  const relevant = names.filter((name) => !IGNORED_PACKAGE.test(name));
+  return names.length === 0 ? undefined : hash('sha256', relevant.sort().join('\n'));
 }
 
 /** Without a record of its version, a compiled program of the operating system is identified by its content. */

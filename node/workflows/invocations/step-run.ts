@@ -65,7 +65,7 @@ import { evaluateStepCondition } from './when.js';
 
 export interface WorkflowStepRunnerDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
-  jobs: Pick<JobService, 'submit' | 'download'>;
+  jobs: Pick<JobService, 'submit' | 'download' | 'isCurrent'>;
   toolbox: Pick<Toolbox, 'tool' | 'ofUser' | 'expand' | 'outputPlan'>;
   blobs: Pick<BlobStore, 'path' | 'has' | 'read' | 'put' | 'verify'>;
   /**
@@ -158,7 +158,9 @@ export class WorkflowStepRunner {
     });
     const wanted = await pinReferenceData(this.deps, view, planned, this.deps.needs?.referencesOf(invocation));
     const submissions =
-      record.useCached && tool.action !== 'operation' ? await applyJobCache(view, wanted, tool) : wanted;
+      record.useCached && tool.action !== 'operation'
+        ? await applyJobCache(view, wanted, tool, this.deps.jobs)
+        : wanted;
     const jobs = submissions.map((_, number) => deriveStepJobId(base, step, number));
     const isPlain = submissions.length === 1 && implicit.length === 0;
     const progress = {

@@ -64,7 +64,7 @@ const submitted = z.object({
   createdAt: timestampSchema,
   /** The earlier job whose cached result this job reused instead of running. */
   copiedFrom: entityId.optional(),
-  /** Whether the user asked for the job cache, and none of the user's own jobs matched. Absent up to 0.4.0. */
+  /** Whether the user asked for the job cache, and no job matched at submission. Absent up to 0.4.0. */
   useCached: z.literal(true).optional(),
   /** The datasets from which a workflow read parameter values. The outputs inherit their restrictions. */
   valuesFrom: z.array(entityId).optional(),
@@ -172,7 +172,7 @@ const outcome = z.object({
     .object({
       tool: digest,
       inputs: digest,
-      /** Since 0.5.0, a run has either this or an `obstacle` to its reuse by other users. */
+      /** Since 0.5.0, a run has this or an `obstacle` to its reuse. Since 0.6.0, it has both if that is only a guess. */
       fingerprint: fingerprint.optional(),
       obstacle: z.string().max(64).optional(),
     })
@@ -251,8 +251,15 @@ export const jobRecordKind = defineRecordKind<JobRecord, Submitted>()({
       thing: 'nothing',
       blobs: 'none',
     }),
+    'job.reused': defineLogEntryType({
+      said: "names the owner's earlier job whose result a job has taken after its submission",
+      schema: z.object({ id: entityId, copiedFrom: entityId }),
+      patches: (payload) => [createUpsertPatch('job', payload)],
+      thing: 'nothing',
+      blobs: 'none',
+    }),
     'job.not_reused': defineLogEntryType({
-      said: 'records why a job that asked for the job cache takes no published result, and so runs',
+      said: 'records why a job that asked for the job cache takes no earlier result, and so runs',
       schema: z.object({
         id: entityId,
         reasons: z.array(z.string().max(NOT_REUSED_REASON_CHARS_MAX)).max(NOT_REUSED_REASONS_MAX),

@@ -4,6 +4,7 @@ import { expect, it, vi } from 'vitest';
 import { assessReuse } from '../../../bin/doctor/reuse.js';
 import type { CheckedCourse } from '../../../node/commands/courses.js';
 import type { JobExplanation } from '../../../node/commands/jobs.js';
+import { parseReuseReason } from '../../../node/jobs/rules/reuse-reasons.js';
 import type { NodeOptions } from '../../../node/options.js';
 import { createDraftEntry, type JobOutcome } from '../../../protocol/account/entries.js';
 import { computeTextBlobId } from '../../sim/executor.js';
@@ -44,7 +45,14 @@ async function prepare(scene: SimScenarioDriver) {
   };
   const attempt = async (user = student, input?: string) => {
     await world.pass(5000);
-    return explain(user, await submit(user, input));
+    const submitted = await submit(user, input);
+    const explanation = await explain(user, submitted);
+    // Otherwise the next attempt would take this result.
+    const send = await createSimApiClient(scene, user);
+    await send('PUT', `/api/histories/${getFirstHistoryId(user)}/contents/${submitted.output}`, undefined, {
+      deleted: true,
+    });
+    return explanation;
   };
   return { scene, world, uppsala, freiburg, teacher, student, history, original, set, submit, explain, attempt };
 }
@@ -67,6 +75,7 @@ it(
     expect(await attempt()).toContain('reuse.histories');
     await set('reuse.excludedTools', ['align']);
     expect(await attempt()).toContain('reuse.excludedTools');
+    await set('reuse.excludedTools', []);
     await set('reuse.enabled', false);
     expect(await attempt()).toContain('reuse.enabled');
   }),
@@ -118,6 +127,27 @@ it(
     await send('PUT', `/api/histories/${history}/unpublish`, undefined, {});
     await set('reuse.enabled', false);
     expect(await getWarnings()).toMatch(/not published for everyone.*reuse.enabled is off/);
+  }),
+);
+
+it(
+  "gives each published job's verdict before the lesson",
+  inLesson(async ({ scene, world, freiburg, teacher, history, original, set }) => {
+    const course = { name: 'Phage', end: '2999-01-01', reuse_histories: [history] };
+    await world.until(freiburg.command('course-create', course));
+    const getVerdicts = async () => {
+      await world.pass(5000);
+      const shown = (await world.until(freiburg.command('course-show', { course: 'Phage' }))) as CheckedCourse;
+      return shown.reuse_verdicts?.map(({ job, reason }) => [job, reason && parseReuseReason(reason).code]);
+    };
+    expect(await getVerdicts()).toEqual([[original.job, null]]);
+    await set('reuse.trustedInstitutions', []);
+    expect(await getVerdicts()).toEqual([[original.job, 'untrusted']]);
+    await set('reuse.excludedTools', ['align']);
+    expect(await getVerdicts()).toEqual([[original.job, 'excluded']]);
+    const send = await createSimApiClient(scene, teacher);
+    await send('PUT', `/api/histories/${history}/contents/${original.output}`, undefined, { deleted: true });
+    expect(await getVerdicts()).toEqual([[original.job, 'withheld']]);
   }),
 );
 

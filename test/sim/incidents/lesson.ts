@@ -209,7 +209,7 @@ class Lesson {
         if (record?.outcome)
           this.judge(exercise, record, view?.get('dataset', record.outputs.out_file1 ?? '')?.name ?? '');
         const isLate = world.time.now > end;
-        if (isLate && home?.parts.jobs.local(job)?.reason.includes('published result'))
+        if (isLate && /(earlier|published) result/.test(home?.parts.jobs.local(job)?.reason ?? '') && home)
           throw new InvariantViolation('a search for a result ends', `job ${job} of ${user.name} still waits`, [
             home.name,
           ]);

@@ -16,6 +16,9 @@ interface Variation {
   command?: string;
   /** Relative to the machine's folder. */
   files?: Record<string, string>;
+  /** The text of a configuration file, whose path is `CONFIG`. */
+  config?: string;
+  isVarying?: true;
   blob?: string;
   version?: string;
   by?: string;
@@ -44,8 +47,14 @@ function fingerprintOn({
   const [input, output] = ['a', 'b'].map((digit) => String(machines).padStart(16, digit));
   const path = (id: string) => `${machine}/blobs/re/${id}`;
   const file = `${machine}/job/outputs/dataset_${output}.dat`;
-  const paths: Record<string, string> = { IN: path(blob), OUT: file, TOOL: `${machine}/tool` };
-  const script = command.replace(/\b(?:IN|OUT|TOOL)\b/g, (word) => paths[word] ?? '');
+  const paths: Record<string, string> = {
+    IN: path(blob),
+    OUT: file,
+    TOOL: `${machine}/tool`,
+    CONFIG: `${machine}/job/run`,
+  };
+  const configFiles = more.config ? [{ path: paths.CONFIG, text: more.config }] : [];
+  const script = command.replace(/\b(?:IN|OUT|TOOL|CONFIG)\b/g, (word) => paths[word] ?? '');
   const inputs = 'seed' in more ? [{ name: 'seed', type: 'integer', label: '' }] : [];
   const run = {
     tool: { id: 'align', file: `${machine}/tool/align.xml`, source: command, requirements: [], inputs, ...more.tool },
@@ -53,7 +62,10 @@ function fingerprintOn({
     inputs: [{ id: input, extension: 'txt', content: { files: [{ role: 'primary', path: '', blob }] } }],
     reads: new Set([path(blob)]),
     run: { folder: `${machine}/job`, cores: 1, ...more.run },
-    work: { command: { script, configFiles: [], environment: {} }, outputs: [{ name: 'out', file, label: machine }] },
+    work: {
+      command: { script, configFiles, environment: {}, isVarying: more.isVarying },
+      outputs: [{ name: 'out', file, label: machine }],
+    },
     destination: more.destination,
     resolution: {
       packages: [{ name: 'align', version: '1.0', by, prefix: `${machine}/env`, programs: ['align'] }],
@@ -69,6 +81,10 @@ function fingerprintOn({
 }
 
 const BIOCONTAINER = 'quay.io/biocontainers/align:1.0--h1';
+const hiddenSeed = (name: string, seed: object) => {
+  const inputs = [{ name: 'seed', type: 'integer', label: '', help: '', ...seed }];
+  return { inputs: [{ name, test: { name: 'choice', label: '' }, cases: [{ inputs }] }] };
+};
 const peaks = (parent: string) => ({ datatypes: [{ extension: 'peaks', parent }] });
 const genome = (digest: string) => [{ table: 'all_fasta', key: 'hg38', digest }];
 
@@ -99,6 +115,32 @@ it.each<[string, Variation]>([
   ['user-tool', { tool: { confine: 'sandbox' } }],
   ['credentials', { tool: { credentials: [] } }],
   ['side-effects', { tool: { entryPoints: [] } }],
+  ['file', { destination: { env: { BLASTDB: '/data/blast' } } }],
+  ['file', { command: 'align /on-the-cluster/db', by: 'conda', run: { batch: {} } }],
+  ['program own', { command: "align 'IN' | own" }],
+  ['program own', { command: "sh 'TOOL/run.sh'", files: { 'tool/run.sh': 'own' } }],
+  ['program python', { command: 'python -c "print(1)"' }],
+  ['program align', { files: { 'bin/align': 'built by hand' } }],
+  ['program align', { by: 'environment' }],
+  ['program align', { run: { batch: {} } }],
+  ['program align:latest', { image: 'example.org/align:latest' }],
+  ['program own', { command: "align 'TOOL/run.py'", files: { 'tool/run.py': 'subprocess.run(["own", "-v"])' } }],
+  ['program own', { command: "align 'TOOL/run.R'", files: { 'tool/run.R': 'system("align x | own > y")' } }],
+  ['program own', { command: 'sh CONFIG', config: 'own' }],
+  ['program $', { command: "$(align --path) 'IN'" }],
+  ['network', { command: 'python get.py https://example.org/db' }],
+  ['program PATH', { command: 'PYTHONPATH=lib align' }],
+  ['program PATH', { command: 'PATH=bin align' }],
+  ['set-up', { destination: { setUp: 'module load align' } }],
+  ['set-up', { destination: { env: { PATH: 'bin' } } }],
+  ['reference', { references: genome('local:a') }],
+  ['file', { command: `align --db '${root}/db'` }],
+  ['file', { command: "align 'TOOL/test-data/db'", files: { 'tool/test-data/db': '' } }],
+])('gives the obstacle "%s" for %j', async (obstacle, variation) => {
+  expect(await fingerprintOn(variation)).toEqual({ obstacle });
+});
+
+it.each<[string, Variation]>([
   ['network', { command: 'align --db https://example.org/db' }],
   ['network', { command: "align 'TOOL/get.py'", files: { 'tool/get.py': 'import urllib.request' } }],
   ['network', { tool: { requirements: [{ name: 'sra-tools' }] } }],
@@ -118,25 +160,42 @@ it.each<[string, Variation]>([
   ['random', { seed: -1 }],
   ['random', { seed: 4 }],
   ['random', { command: 'align -s4 | sort -R', seed: 4 }],
-  ['file', { destination: { env: { BLASTDB: '/data/blast' } } }],
-  ['file', { command: 'align /on-the-cluster/db', by: 'conda', run: { batch: {} } }],
   ['random', { seed: undefined as never }],
   ['random', { tool: { name: 'Subsample reads' } }],
-  ['program own', { command: "align 'IN' | own" }],
-  ['program own', { command: "sh 'TOOL/run.sh'", files: { 'tool/run.sh': 'own' } }],
-  ['program python', { command: 'python -c "print(1)"' }],
-  ['program align', { files: { 'bin/align': 'built by hand' } }],
-  ['program align', { by: 'environment' }],
-  ['program align', { run: { batch: {} } }],
-  ['program align:latest', { image: 'example.org/align:latest' }],
-  ['program PATH', { command: 'PATH=bin align' }],
-  ['set-up', { destination: { setUp: 'module load align' } }],
-  ['set-up', { destination: { env: { PATH: 'bin' } } }],
-  ['reference', { references: genome('local:a') }],
-  ['file', { command: `align --db '${root}/db'` }],
-  ['file', { command: "align 'TOOL/test-data/db'", files: { 'tool/test-data/db': '' } }],
-])('gives the obstacle "%s" for %j', async (obstacle, variation) => {
-  expect(await fingerprintOn(variation)).toEqual({ obstacle });
+  ['network', { command: 'align --update-data' }],
+  ['network', { tool: { name: 'Search ENA data' } }],
+  ['network', { command: "align 'TOOL/a.R'", files: { 'tool/a.R': 'read.csv("https://example.org/a.csv")' } }],
+  ['network', { command: "align 'TOOL/a.py'", files: { 'tool/a.py': 'a = """\n"""\nb = """http://example.org"""' } }],
+  ['random', { command: "ls -l > 'OUT'" }],
+  ['random', { isVarying: true }],
+  ['random', { seed: 10, tool: { inputs: [{ name: 'seed', type: 'select', label: 'Number of random starts' }] } }],
+  ['random', { tool: hiddenSeed('use_seed', { value: 1 }) }],
+  ['random', { tool: hiddenSeed('advanced', { value: 0, help: 'The default is the current time.' }) }],
+  ['random', { tool: hiddenSeed('advanced', { value: null }) }],
+])('guesses the obstacle "%s" for %j, and keeps the fingerprint for a declaration', async (obstacle, variation) => {
+  const found = await fingerprintOn({ image: BIOCONTAINER, ...variation });
+  expect(found).toEqual({ obstacle, fingerprint: expect.any(Object) });
+});
+
+it.each<Variation>([
+  { command: `n=2 && (( n-- )) && align -@ $n -m $((\${GALAXY_MEMORY_MB:-0}*1000))` },
+  { command: 'export CACHE=`pwd` ALIGN_PATH=$(dirname $(which align))/lib && align && ls -lah' },
+  { command: 'ls -1 *.bed | wc -l' },
+  { command: 'sh CONFIG', config: 'align' },
+  { tool: hiddenSeed('advanced', { value: 0 }) },
+  { seed: null, tool: { name: 'Subsample', templateText: '#set $seed = random.randrange(9)' } },
+  { command: "align 'TOOL/a.py'", files: { 'tool/a.py': '"""See https://example.org/paper."""\nprint("own")' } },
+  {
+    command: "align 'TOOL/a.R'",
+    files: { 'tool/a.R': 'timeStart <- Sys.time()\ncat("<a href=\'http://example.org\'>")' },
+  },
+])('finds no obstacle in %j', async (variation) => {
+  expect(await fingerprintOn(variation)).toEqual({ fingerprint: expect.any(Object) });
+});
+
+it("ignores an environment's certificates", async () => {
+  const files = { 'env/conda-meta/ca-certificates-2026.9.1-h1.json': '' };
+  expect(await fingerprintOn({ by: 'conda', files })).toEqual(await fingerprintOn({ by: 'conda' }));
 });
 
 it('knows every bundled script that uses chance, the clock or the network, as only their commands are inspected', () => {
@@ -158,6 +217,9 @@ it.each([
   ['n=$(( 1 + 2 )) && a $(b c) d <(e) "f $(g)"', 'a b e g'],
   ['case $x in a|b) c ;; *) d ;; esac && e', 'case c d e'],
   ['x=$(a) b', 'a b'],
+  ['(( n-- )) && for ((i=0; i<$(a); i++)); do b $(( (1+2)/3 )); done', 'for a b done'],
+  ['a `b` --c; x=$(d)/e f', 'a b d f'],
+  ['$(which a) -n p; `command -v b` c; $(d) e', 'a b $(…) d'],
   ['if a; then b; else c; fi # d; e', 'a b c fi'],
   ['a \\\n b\nc', 'a c'],
 ])('finds the programs of %j', (script, programs) => {

@@ -506,6 +506,7 @@ export const entryPayloadArbitraries: { [T in LogEntryType]: fc.Arbitrary<LogEnt
   'job.started': fc.record({ id: job, attempt: fc.integer({ min: 1, max: 3 }), executor: name, startedAt: time }),
   'job.pinned': fc.record({ id: job, references: fc.subarray([{ table: 'all_fasta', key: 'hg38', digest: 'a' }]) }),
   'job.cancelled': fc.record({ id: job, reason: optional(name) }),
+  'job.reused': fc.record({ id: job, copiedFrom: job }),
   'job.not_reused': fc.record({ id: job, reasons: fc.array(name, { maxLength: 2 }) }),
   'job.result_kept': fc.record({ id: job, result: name }),
   'job.inputs': fc.record({ id: job, inputs: fc.constant({}), params: jsonObject, submittedInputs: fc.constant({}) }),

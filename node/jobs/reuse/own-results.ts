@@ -1,0 +1,70 @@
+/**
+ * Searches the user's own jobs once a job's inputs are ready. It finds what the comparison at submission cannot
+ * (../submit/job-cache.ts): jobs whose inputs were unfinished or are named differently, and discovered outputs.
+ */
+import type { JobFingerprint } from '../../../protocol/account/kinds/job.js';
+import type { RecordGrouping } from '../../../protocol/account/record-groups.js';
+import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { areAllJobOutputsUndeleted } from '../../data/datasets/same-inputs.js';
+import { isSuspectJob } from '../../data/provenance/suspect-tag.js';
+import { findRunDifference, type JobInAccount, type WantedResult } from './equal-runs.js';
+import { listDiscoveredDatasets } from './originals.js';
+
+const CANDIDATES_MAX = 50;
+
+function groupOwnJobsBy(...parts: (keyof JobFingerprint)[]) {
+  const getKey = (tool: string, fingerprint: Partial<JobFingerprint>) =>
+    [tool, ...parts.map((part) => fingerprint[part])].join(' ');
+  const grouping: RecordGrouping<'job'> = {
+    kind: 'job',
+    keyOf: ({ tool, outcome }) => {
+      const fingerprint = outcome?.state === 'ok' ? outcome.digests?.fingerprint : undefined;
+      // A published result is taken from its publisher again, so that a withdrawal or a loss of trust applies.
+      return fingerprint && !outcome?.reusedFrom ? getKey(tool, fingerprint) : undefined;
+    },
+  };
+  return { grouping, getKey };
+}
+
+const BY_COMMAND = groupOwnJobsBy('data', 'command');
+const BY_DATA = groupOwnJobsBy('data');
+
+/** Returns an equal job, or else how the newest job with the same inputs differs, if there is one. */
+export async function findOwnResult(wanted: WantedResult): Promise<JobRecord | string | undefined> {
+  const { view, job, fingerprint } = wanted;
+  const candidates = await listCandidates(view, BY_COMMAND, job.tool, fingerprint);
+  const found = candidates.find((one) => findRunDifference({ view, job: one }, wanted) === undefined);
+  if (found) return found;
+  const similar = candidates[0] ?? (await listCandidates(view, BY_DATA, job.tool, fingerprint))[0];
+  return similar && `The owner's job ${similar.id} ${findRunDifference({ view, job: similar }, wanted)}.`;
+}
+
+/** Compares only the tool and the digest of the inputs, which needs none of their files. */
+export async function hasOwnJobWithData({ view, job }: JobInAccount, data: string): Promise<boolean> {
+  return (await listCandidates(view, BY_DATA, job.tool, { data })).length > 0;
+}
+
+/** Whether a job's result is sound, and its owner still has all of it. */
+export function isOwnResultIntact({ view, job }: JobInAccount): boolean {
+  if (job.outcome?.state !== 'ok' || isSuspectJob(view, job) || !areAllJobOutputsUndeleted(view, job)) return false;
+  return listDiscoveredDatasets({ view, job }).every(({ deleted, purged }) => !deleted && !purged);
+}
+
+/** Lists the newest jobs of a group first. */
+async function listCandidates(
+  view: AccountView,
+  { grouping, getKey }: typeof BY_DATA,
+  tool: string,
+  fingerprint: Partial<JobFingerprint>,
+): Promise<JobRecord[]> {
+  const slices = new EventLoopYielder('searching the job cache');
+  const index = view.groupsBy?.(grouping);
+  while (index?.indexNext()) if (slices.isDue()) await slices.pause();
+  const candidates: JobRecord[] = [];
+  await slices.each(index?.idsOf(getKey(tool, fingerprint)).slice(-CANDIDATES_MAX).reverse() ?? [], (id) => {
+    const job = view.get('job', id);
+    if (job !== undefined && isOwnResultIntact({ view, job })) candidates.push(job);
+  });
+  return candidates;
+}
