@@ -17,8 +17,9 @@ const REPORTS = [
   /^Error: Unable to access jarfile (.+)$/gm,
 ];
 const QUOTED_SEPARATORS = /'[^']*'|"(?:[^"\\]|\\.)*"/g;
-/** A pipeline with the separator that follows it. */
-const PIPELINE = /((?:[^;&|\n]|\|(?!\|)|(?<=[<>|])&|&(?=>))+)(\|\|)?/g;
+/** A pipeline, and whether a fallback follows that does more than fail. */
+const PIPELINE = /((?:[^;&|\n]|\|(?!\|)|(?<=[<>|])&|&(?=>))+)(\|\|(?!\s*(?:false\b|exit\b(?!\s+0))))?/g;
+const PROCESS_SUBSTITUTION = /<\([^()]*/g;
 const VERSION_QUERY = /\s(?:--?version|version|-[vV])\s*(?:2>&1\s*)?\|/;
 
 export interface MissingProgram {
@@ -45,7 +46,8 @@ function listPipedWords(commandLine: string): Set<string> {
   const plain = commandLine.replace(QUOTED_SEPARATORS, (quoted) => quoted.replace(/[;&|\n]/g, ' '));
   const words = Array.from(plain.matchAll(PIPELINE)).flatMap(([, pipeline = '', fallback]) => {
     if (fallback !== undefined || VERSION_QUERY.test(pipeline)) return [];
-    return pipeline.slice(0, pipeline.lastIndexOf('|') + 1).split(/[\s'"/()`|]+/);
+    const feeding = [pipeline.slice(0, pipeline.lastIndexOf('|') + 1), ...(pipeline.match(PROCESS_SUBSTITUTION) ?? [])];
+    return feeding.join(' ').split(/[\s'"/()`|]+/);
   });
   return new Set(words);
 }
