@@ -75,6 +75,7 @@ export async function createVolunteerServices(
       },
       nodeName: () => membership.record?.name ?? options.name,
       isDraining: () => core.gate.refusal('accounts') !== undefined,
+      isLeaving: () => core.gate.isClosedForGood,
       machine: () => ({
         host: hostname(),
         folders: [

@@ -27,8 +27,11 @@ export interface RepeatRunParts {
 
 /** Far above the attempts that a job can have, so that no folder is shared with a real run. */
 const FIRST_ATTEMPT = 1000;
-const SLOT_WAIT_MS_MAX = 60 * 60 * 1000;
+const SLOT_WAIT_MS_MAX = 10 * 60 * 1000;
 const SLOT_POLL_MS = 200;
+
+/** The node could not run the job just now, which says nothing about the job. */
+export class RepeatPostponedError extends Error {}
 
 export class RepeatRuns {
   private count = 0;
@@ -72,7 +75,8 @@ export class RepeatRuns {
     const deadline = clock.monotonic() + SLOT_WAIT_MS_MAX;
     // The reservation is already subtracted from the free slots.
     while (slots.free < 0 || executor.free() === 0 || intake.takes !== 'all') {
-      if (clock.monotonic() > deadline) throw new Error('no job slot became free within an hour');
+      if (intake.isLocked) throw new RepeatPostponedError('jobs are locked');
+      if (clock.monotonic() > deadline) throw new RepeatPostponedError('no job slot became free');
       await sleep(clock, SLOT_POLL_MS, signal);
     }
   }
@@ -83,7 +87,7 @@ export class RepeatRuns {
     const cancel = () => executor.cancel(spec.job, spec.attempt);
     signal.addEventListener('abort', cancel);
     return new Promise<JobRunResult>((finished, reject) => {
-      const lost = (reason: string) => reject(new Error(reason));
+      const lost = (reason: string) => reject(new RepeatPostponedError(reason));
       if (!executor.run(spec, { started() {}, waiting() {}, finished, lost })) lost('no job handler accepted it');
       this.parts.slots.prepared(item);
     }).finally(() => signal.removeEventListener('abort', cancel));

@@ -7,6 +7,7 @@ import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { computeInputsDigest } from '../../data/datasets/same-inputs.js';
+import { RepeatPostponedError } from '../dispatch/repeat-runs.js';
 import type { JobPoolSide } from '../lending/job-side.js';
 import { listJobInputDatasets } from '../rules/job-inputs.js';
 import { type ComparedRun, compareJobResults, type RunMachine } from '../rules/result-comparison.js';
@@ -20,7 +21,7 @@ export interface ResultAuditsDeps {
   warnings: Pick<ResultWarnings, 'listUnchecked' | 'settle'>;
   blobs: Pick<BlobStore, 'read'>;
   machine(): RunMachine;
-  isDraining(): boolean;
+  isLeaving(): boolean;
 }
 
 /**
@@ -29,10 +30,15 @@ export interface ResultAuditsDeps {
  */
 const CONFIRMING_RUNS = 6;
 const RETRY_MS = 1000;
+/** Leaves the slots to the queue for as long as a run has waited for them. */
+const POSTPONED_MS = 10 * 60_000;
+/** After this time without a run, the owners are warned instead. */
+const POSTPONED_MS_MAX = 24 * 3_600_000;
 
 export class ResultAudits implements LifecycleService {
   private readonly background: BackgroundTasks;
   private current: { account: string; unwanted: AbortController } | undefined;
+  private postponedSince: number | undefined;
 
   constructor(private readonly deps: ResultAuditsDeps) {
     this.background = new BackgroundTasks({ log: deps.side.logger });
@@ -48,7 +54,15 @@ export class ResultAudits implements LifecycleService {
         for (const { peer, audit } of listOwed()) {
           // The job that has differed is still being recorded.
           if (side.jobs.get(audit.job) !== undefined) continue;
-          await this.audit(peer, audit, signal);
+          try {
+            await this.audit(peer, audit, signal);
+          } catch (error) {
+            if (!(error instanceof RepeatPostponedError)) throw error;
+            this.postponedSince ??= side.clock.monotonic();
+            side.logger.info({ reason: error.message }, "postponed the check of a volunteer's results");
+            return POSTPONED_MS;
+          }
+          this.postponedSince = undefined;
           await registry.update(peer, ({ audits = [] }) => ({ audits: audits.filter((one) => one !== audit) }));
         }
         return listOwed().length > 0 ? RETRY_MS : 'idle';
@@ -75,6 +89,7 @@ export class ResultAudits implements LifecycleService {
       if (registry.get(peer)?.standing === 'suspended' || registry.tool(audit.tool).state === 'unfit') return;
       const fault = await this.findFault(result, audit.tool, signal).catch((error: unknown) => {
         signal.throwIfAborted();
+        if (error instanceof RepeatPostponedError) throw error;
         return `it could not be checked: ${describeError(error)}`;
       });
       if (fault !== undefined)
@@ -109,6 +124,7 @@ export class ResultAudits implements LifecycleService {
       }
     } catch (error) {
       signal.throwIfAborted();
+      if (error instanceof RepeatPostponedError) throw error;
       this.deps.side.logger.info({ job: audit.job, reason: describeError(error) }, 'could not confirm a difference');
     }
     return false;
@@ -144,13 +160,16 @@ export class ResultAudits implements LifecycleService {
   }
 
   private async repeat(view: AccountView, job: JobRecord, stopped: AbortSignal): Promise<ComparedRun> {
-    const { side, machine, isDraining } = this.deps;
-    if (isDraining()) throw new Error('this node is leaving');
+    const { side, machine, isLeaving } = this.deps;
+    if (isLeaving()) throw new Error('this node is leaving');
+    if (side.clock.monotonic() - (this.postponedSince ?? Infinity) > POSTPONED_MS_MAX)
+      throw new Error('this node could not run it for a day');
     if (listJobInputDatasets(view, job).some(({ dataset }) => !dataset || dataset.purged))
       throw new Error('an input was purged');
     const unwanted = new AbortController();
     this.current = { account: view.account, unwanted };
     const outcome = await side.dispatcher.repeats.run(view, job, AbortSignal.any([stopped, unwanted.signal]));
+    this.postponedSince = undefined;
     if (outcome.state !== 'ok') throw new Error('it has failed at this node');
     return { outcome, ...machine() };
   }

@@ -55,6 +55,8 @@ export interface VolunteerSponsorDeps {
   /** Describes this node's machine, whose traces in an output a check ignores. */
   machine(): RunMachine;
   isDraining(): boolean;
+  /** Unlike `isDraining`, this is false for a node that only goes offline. */
+  isLeaving(): boolean;
   random: Random;
 }
 

@@ -161,7 +161,7 @@ export class TemporaryNodeShutdown {
     const { signal } = this.controller;
     const endMs = clock.monotonic() + TEMPORARY_SHUTDOWN_TIMEOUT_MS;
     report({ step: 'tell', say: 'notifying the coordinator that this node is going offline temporarily' });
-    gate.close();
+    gate.close({ temporarily: true });
     this.deps.endPause();
     jobs.stopTaking({ keepUploads: true });
     const announcement = await this.notifyCoordinator(forMs, signal);

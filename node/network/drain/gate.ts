@@ -9,9 +9,12 @@ export type DrainGateIncomingDataKind = 'accounts' | 'replicas' | 'entries';
 
 export class DrainIncomingDataGate {
   private level: 'open' | 'closing' | 'frozen' = 'open';
+  private isTemporary = false;
   private readonly listeners = new Listeners();
 
-  close(): void {
+  /** `temporarily` is for a node that will start again with its data. */
+  close({ temporarily = false } = {}): void {
+    this.isTemporary = temporarily && (this.isTemporary || this.level === 'open');
     if (this.level === 'open') this.level = 'closing';
   }
 
@@ -22,12 +25,17 @@ export class DrainIncomingDataGate {
 
   open(): void {
     this.level = 'open';
+    this.isTemporary = false;
     this.listeners.tell();
   }
 
   /** Registers a listener that is called when `frozen` may have changed. */
   onChange(listener: () => void): () => void {
     return this.listeners.add(listener);
+  }
+
+  get isClosedForGood(): boolean {
+    return this.level !== 'open' && !this.isTemporary;
   }
 
   get frozen(): boolean {

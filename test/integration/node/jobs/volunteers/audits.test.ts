@@ -38,7 +38,7 @@ async function finishAudit(at: SponsorFixture, write: () => string): Promise<str
     }
     const { audits, hasSuspectResults } = at.sponsor.registry.get('pc') ?? {};
     return audits?.length === 0 && !hasSuspectResults;
-  });
+  }, 5000);
   return at.warnings.flatMap(({ jobs }) => jobs).sort();
 }
 
@@ -58,7 +58,14 @@ it('warns nobody if further runs at the node show that the tool varies', async (
   expect(at.sponsor.list()).toMatchObject([{ standing: 'active', doubtedTools: [] }]);
 });
 
-it('warns of a result for which no slot becomes free', async () => {
+it('waits for a busy node, and warns nobody of a result that it then confirms', async () => {
+  const { at } = await strikeAfter('right');
+  const later = at.clock.monotonic() + 3 * 3_600_000;
+  await at.until(() => at.clock.monotonic() > later, 600_000);
+  expect(await finishAudit(at, () => 'right')).toEqual([]);
+});
+
+it('warns of a result for which no slot becomes free in a day', async () => {
   const { at, accepted } = await strikeAfter('right');
   await at.until(() => at.warnings.length > 0, 600_000);
   expect(at.warnings).toMatchObject([{ jobs: [accepted[0]?.job] }]);

@@ -115,6 +115,7 @@ export class SponsorFixture {
         nodeName: () => 'Uppsala',
         machine: () => ({ folders: [node.folder], host: 'galaxy.example.org' }),
         isDraining: () => false,
+        isLeaving: () => false,
         random: { bytes: systemRandom.bytes, float: () => this.draw },
       },
       this.options,
