@@ -30,7 +30,7 @@ export function createCourseCommandHandlers({ courses, courseReports, audit, pub
     const histories = course.reuse_histories;
     const [warnings, verdicts] = await Promise.all([
       publishedResults.listWarnings(histories),
-      publishedResults.listVerdicts(histories),
+      publishedResults.listVerdicts(histories, { view: undefined, admin: true }),
     ]);
     const refused = verdicts.filter(({ reason }) => reason !== null).length;
     if (refused > 0)

@@ -15,9 +15,11 @@ const NETWORK_TOPIC =
   /download|fetch|retriev|remote|online|web ?service|sra-?tool|entrez|ncbi-datasets|biomart|kegg|pathview|rnalien|jupyter|curl|wget|requests/i;
 const ARCHIVE_TOPIC =
   /\b(?:search|query|get|from)\b.{0,20}\b(?:ENA|EBI|SRA|NCBI|GEO|Ensembl|UniProt|KEGG|PubMed|PubChem|ChEMBL|ChEBI)\b/i;
-/** A link for a reader: in a page, as the name of an XML namespace, or to a paper or manual. */
-const SHOWN_LINK =
-  /\b(?:href|xmlns(?::\w+)?)\s*=\s*\\?['"]?https?:\/\/|\bhttps?:\/\/(?:[\w-]+\.)?(?:doi\.org|readthedocs\.\w+|wikipedia\.org|bioconductor\.org\/packages)\//g;
+/** A link in a page, or the name of an XML namespace. */
+const MARKUP_LINK = /(?:<a\s[^<>]{0,200}?href|\bxmlns(?::\w+)?)=\\?['"]?https?:\/\//g;
+/** A link to a paper or manual within a sentence, or to a Bioconductor guide. A whole text could be an address to fetch. */
+const CITED_LINK =
+  /(?<=[\w.,:] |\()https?:\/\/(?:[\w-]+\.)?(?:doi\.org|readthedocs\.\w+|wikipedia\.org)\/|\bhttps?:\/\/(?:www\.)?bioconductor\.org\/packages\/[\w.]+\/bioc\/(?!src|bin)/g;
 /** A reading of the clock that times the run for a report, which then has the times of the original run. */
 const STOPWATCH =
   /\b(?:time_?(?:start|end)|(?:start|end)_?time)\s*(?:=|<-)\s*(?:as\.character\()?(?:Sys|time)\.time\(\)\)?[ \t]*$/gim;
@@ -36,13 +38,14 @@ const ENTROPY = [
   /\bls\s+(?:-[1aAdp]+\s+)*-[1aAdp]*[^1aAdp\s]/,
   // Libraries' random numbers.
   /\b(?:urandom|SystemRandom|uuid[14]|getpid|(?:import|from) secrets)\b/,
-  /\b(?:srand|seed|default_rng)\(\s*(?:\)|None|NULL|time)/,
+  /\b(?:srand|seed|default_rng)\(\s*(?:\)|None|NULL)/,
+  /\b(?:srand|seed|default_rng|random_state) ?[(=][^\n,)]{0,60}time/i,
   // Libraries' clocks.
   /\b(?:(?:sys|local|gm|strf)time|Sys\.(?:time|Date)|time\.c?time(?:_ns)?|from time import|new Date)\b/,
   /\.(?:now|utcnow|today)\(/,
 ];
 const VARYING_PROGRAM = /^(?:shuf|date|uuidgen|mcookie|openssl|hostname|uname|whoami|id|nproc|printenv|stat|ps|df)$/;
-const CHANCE = /\b(?:random\w*|shuffle\w*|s?rand[n]?|rnorm|runif)\b|\bsample\(/i;
+const CHANCE = /\b(?:random\w*|shuffle\w*|s?rand[n]?|rnorm|runif)\b|\b(?:sample|set\.seed|default_rng)\(/i;
 const CHANCE_TOPIC =
   /random|shuffl|(?:sub|down|re)-?sampl|bootstrap|permut|stochastic|monte.carlo|mcmc|rarefa|\bsimulat|nmds|t-?sne|k-?means/i;
 /** Matched against the label of a number or switch that the job has set. */
@@ -52,7 +55,8 @@ const LITERAL_SEED = /(?:seed|srand|random[_-]state|default_rng)[\s(='"]{1,4}[1-
 const SEED_NAME = /^(?:\w*_|rand(?:om)?|rng)?seed(?:_?val(?:ue)?)?$|random_state/i;
 const SEED_LABEL = /(?:random|RNG)\b.*\bseed|\bseed\b.*\b(?:random|RNG)/i;
 /** How a form says that a run without a seed of its own gets a new one. */
-const FRESH_SEED = /\b(?:clock|time|different|auto\w*|generated?|chosen?|picked)\b|\b0\b[^.]{0,40}\brandom/i;
+const FRESH_SEED =
+  /\b(?:clock|time|different|auto\w*|generated?|chosen?|picked|no seed|unseeded)\b|\b0\b[^.]{0,40}\b(?:random|none|disabl)/i;
 
 export interface InspectedJob {
   tool: Pick<Tool, 'id' | 'name' | 'description' | 'requirements' | 'inputs' | 'bundled'>;
@@ -67,9 +71,13 @@ export interface InspectedJob {
 /** Removes the links in a script that it cannot fetch, because they are in docstrings or meant for a reader. */
 export function withoutShownLinks(script: string): string {
   const isDocstring = (start: number) => BEFORE_DOCSTRING.test(script.slice(Math.max(0, start - 200), start));
-  return script
+  return withoutMarkupLinks(script)
     .replace(TRIPLE_QUOTED, (text, _, start) => (isDocstring(start) ? text.replaceAll('://', ' ') : text))
-    .replace(SHOWN_LINK, '');
+    .replace(CITED_LINK, '');
+}
+
+export function withoutMarkupLinks(text: string): string {
+  return text.replace(MARKUP_LINK, '');
 }
 
 export function mayUseNetwork({ tool, code, programs }: InspectedJob): boolean {
@@ -83,8 +91,9 @@ export function mayVaryBetweenRuns({ tool, state, code, programs, drawsSeeds }: 
   const fields = listFields(tool.inputs, state);
   // The bundled tools hide their seed only together with the random step.
   const seeds = fields.filter((field) => isSeed(field) && (field.isUsed || !(tool.bundled || hasFixedDefault(field))));
-  if (seeds.length > 0 && drawsSeeds) return CHANCE.test(code);
   // Many programs take 0 or -1 as the request to choose a seed. Those of the bundled tools do not.
+  if (seeds.length > 0 && drawsSeeds)
+    return CHANCE.test(code) || seeds.some(({ value }) => value !== '' && Number(value) <= 0);
   const isSet = ({ value: seed }: FormField) =>
     tool.bundled ? seed !== '' : Number(seed) > 0 && new RegExp(`(?<![\\w.])(?:-\\w)?${Number(seed)}\\b`).test(code);
   if (seeds.length > 0) return !seeds.every(isSet);

@@ -147,7 +147,7 @@ export const coursePageRoutes: ApiRouteModuleInstaller = (app, context) => {
       const histories = found.course.reusedHistories ?? [];
       const [warnings = [], verdicts = []] = await Promise.all([
         publishedResults?.listWarnings(histories),
-        publishedResults?.listVerdicts(histories),
+        publishedResults?.listVerdicts(histories, request.caller),
       ]);
       return sendCoursePage(reply, renderTrainerPage(found.course, link, { warnings, verdicts }));
     }),

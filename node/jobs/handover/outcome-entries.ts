@@ -53,10 +53,12 @@ export async function appendOutcome(
   }));
 }
 
+/** `copiedFrom` is the owner's job whose result this is. The outputs inherit the restrictions of its outputs. */
 export function buildOutcomeEntries(
   view: AccountView,
   reported: JobOutcome,
   found: DiscoveredOutputList | undefined,
+  copiedFrom?: string,
 ): DraftLogEntry[] {
   const job = view.get('job', reported.id);
   const outcome = assignOutcomeRank(reported, job);
@@ -66,7 +68,7 @@ export function buildOutcomeEntries(
   const made = isJobOutcomeOutranked(outcome, job?.outcome)
     ? []
     : [
-        ...(job ? buildLateRestrictionDrafts(view, job) : []),
+        ...(job ? buildLateRestrictionDrafts(view, copiedFrom ? { ...job, copiedFrom } : job) : []),
         ...addInheritedDatasetPermissions(view, buildDiscoveredOutputEntries(view, outcome, found)),
         ...(job && outcome.state === 'error' ? buildFailedOutputUnhideEntries(job) : []),
       ];

@@ -208,16 +208,18 @@ export class PublishedResults {
     return warnings;
   }
 
-  /** Judges each job of these histories before anybody asks for it. A history that cannot be read has no verdicts. */
-  async listVerdicts(histories: readonly string[]): Promise<ReuseVerdict[]> {
+  /** Judges each job of these histories that the reader may see, before anybody asks for it. */
+  async listVerdicts(histories: readonly string[], reader: UserRequestingDataAccess): Promise<ReuseVerdict[]> {
     const verdicts = new Map(histories.map((history): [string, ReuseVerdict[]] => [history, []]));
     const inspect = async (history: string) => {
-      const view = await this.open(history, { view: undefined, admin: true });
+      const view = await this.open(history, reader);
       if (typeof view === 'string') return;
+      const seesWithheld = reader.admin || reader.view?.account === view.account;
       const slices = new EventLoopYielder('checking published results');
       for (const job of (await listToolJobs(view, history)).slice(0, VERDICTS_PER_HISTORY_MAX)) {
         if (slices.isDue()) await slices.pause();
         const objection = await this.findStandingObjection({ view, job });
+        if (objection === WITHHELD_JOB && !seesWithheld) continue;
         const [output = ''] = Object.values(job.outputs);
         const [collection = ''] = Object.values(job.outputCollections ?? {});
         const hid = (view.get('dataset', output) ?? view.get('collection', collection))?.hid ?? null;

@@ -61,6 +61,8 @@ const RENAMED = withReasonCode('edited-output', 'an output with discovered datas
 const WITHDRAWN = withReasonCode('withdrawn', 'it was withdrawn or changed while its files were fetched.');
 /** Leaves room for the rest of a reason, which ends with its code. */
 const ERROR_CHARS_MAX = 250;
+/** A request waits for this comparison, which may have to hash reference data. */
+const SUBMISSION_WAIT_MS = 5000;
 const SEARCH_MS = 30_000;
 const SEARCHES_PER_ACCOUNT_MAX = 8;
 
@@ -80,7 +82,10 @@ export class ResultReuser implements ResultSearches {
 
   async isCurrent(view: AccountView, job: JobRecord): Promise<boolean> {
     // Preparing fails if an input is not on this node. The new job is then compared once it is.
-    const wanted = await this.prepare(view, job).catch(() => undefined);
+    const { clock, background } = this.deps;
+    const wanted = await runWithTimeout(clock, SUBMISSION_WAIT_MS, background.signal, (limit) =>
+      raceWithAbortSignal(this.prepare(view, job), limit),
+    ).catch(() => undefined);
     return typeof wanted === 'object' && findRunDifference({ view, job }, wanted) === undefined;
   }
 
@@ -289,10 +294,10 @@ export class ResultReuser implements ResultSearches {
         return [createDraftEntry('job.not_reused', { id: item.job, reasons })];
       }
       isFinished = true;
-      const origin =
-        'copiedFrom' in found ? [createDraftEntry('job.reused', { id: item.job, copiedFrom: found.copiedFrom })] : [];
+      const copiedFrom = 'copiedFrom' in found ? found.copiedFrom : undefined;
+      const origin = copiedFrom ? [createDraftEntry('job.reused', { id: item.job, copiedFrom })] : [];
       return {
-        drafts: [...origin, ...buildOutcomeEntries(view, this.buildOutcome(item, found), found.list)],
+        drafts: [...origin, ...buildOutcomeEntries(view, this.buildOutcome(item, found), found.list, copiedFrom)],
         also: [queue.forget(item.job)],
       };
     });

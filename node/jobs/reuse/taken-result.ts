@@ -81,7 +81,7 @@ export async function takeResult(
   };
 }
 
-/** Like `takeResult`, for a job of the same account. Nothing is withheld, and the metrics say where it ran. */
+/** Like `takeResult`, for a job of the same account. Nothing is withheld. */
 export async function takeOwnResult(
   deps: TakenResultDeps,
   original: JobInAccount,
@@ -90,7 +90,9 @@ export async function takeOwnResult(
 ): Promise<TakenResult | undefined> {
   const { outcome } = original.job;
   const taken = outcome && (await takeFiles(deps, original, own, outcome, signal));
-  return taken && { outcome: { ...outcome, found: taken.found }, list: taken.list, blobs: taken.blobs };
+  return (
+    taken && { outcome: { ...outcome, startedAt: null, found: taken.found }, list: taken.list, blobs: taken.blobs }
+  );
 }
 
 /** Fetches the files that `outcome` names, and stores the list of discovered datasets under the new job's names. */

@@ -19,7 +19,12 @@ import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { resolveDatasetExtension } from '../../data/datasets/item-info.js';
 import { type DataTableLookup, findDataTable, groupRowsByKey } from '../../toolbox/data-tables/line-files.js';
 import { asLoadedTool } from '../../toolbox/loaded.js';
-import { mayUseNetwork, mayVaryBetweenRuns, withoutShownLinks } from '../../toolbox/repeatability.js';
+import {
+  mayUseNetwork,
+  mayVaryBetweenRuns,
+  withoutMarkupLinks,
+  withoutShownLinks,
+} from '../../toolbox/repeatability.js';
 import {
   listPossiblePrograms,
   listProgramCalls,
@@ -64,6 +69,8 @@ const CODE_CHARS_MAX = 2 * 2 ** 20;
 
 /** The variables with which a command can bring in other programs or libraries. */
 const SEARCH_PATH = /\b(?:LD_LIBRARY_|DYLD_\w+|PYTHON|CLASS|NODE_|GEM_|JULIA_LOAD_)?PATH[=\n]/;
+/** Names of programs that scripts quote far more often as keys. */
+const COMMON_KEY = /^(?:id|host|stat|df|ps)$/;
 /** A listing that only goes to the job's log. */
 const FINAL_LISTING = /(?:&&|;)\s*ls(?:\s+-\w+)*\s*$/;
 
@@ -99,7 +106,7 @@ async function inspectRun(
 ): Promise<FingerprintOrObstacle | ReuseObstacle> {
   const { tool, job, inputs, run, work, resolution } = given;
   const { script, commandLine = script, configFiles, environment, isVarying } = work.command;
-  const configs = configFiles.map(({ text }) => withoutShownLinks(text));
+  const configs = configFiles.map(({ text }) => withoutMarkupLinks(text));
   const texts = [commandLine.replace(FINAL_LISTING, ''), ...configs, ...Object.entries(environment).flat()];
   const rendered = texts.join('\n');
   const own = readToolCode(tool, given.toolDigest);
@@ -113,13 +120,16 @@ async function inspectRun(
   const mask = createMask(given, inputPaths, referencePaths);
   const code = `${mask(rendered)}\n${own.scripts}`;
   const calls = [...listCommandCalls(work.command, mask), ...own.calls];
-  const names = calls.map(({ program }) => basename(program));
+  const possible = tool.bundled ? [] : listPossiblePrograms(code);
+  const names = [...calls.map(({ program }) => basename(program)), ...possible.filter((one) => !COMMON_KEY.test(one))];
   const inspected = { tool, state: job.params, code, programs: names, drawsSeeds: own.drawsSeeds };
   // Installing other programs would not make a download reusable, so that is the reason to report.
   const network = mayUseNetwork(inspected) ? 'network' : undefined;
+  // That the template has read the clock or drawn a number is no guess.
+  if (isVarying) return network ?? 'random';
   if (!tool.bundled && readsOtherFiles(code, given, own.files)) return network ?? 'file';
   if (!tool.bundled && SEARCH_PATH.test(code)) return network ?? 'program PATH';
-  const indirect = tool.bundled ? [] : filterProgramNames(listPossiblePrograms(code), given.searchPath);
+  const indirect = filterProgramNames(possible, given.searchPath);
   const searchPath = run.batch ? undefined : given.searchPath;
   const isBundled = tool.bundled === true;
   const programs = await identifyPrograms({ resolution, calls, indirect, searchPath, isBundled });
@@ -143,7 +153,7 @@ async function inspectRun(
     ...(code.includes('GALAXY_SLOTS') && { cores: run.cores }),
   };
   if (network) return { fingerprint, obstacle: network };
-  return isVarying || mayVaryBetweenRuns(inspected) ? { fingerprint, obstacle: 'random' } : { fingerprint };
+  return mayVaryBetweenRuns(inspected) ? { fingerprint, obstacle: 'random' } : { fingerprint };
 }
 
 export function computeDataDigest(inputs: FingerprintedRun['inputs']): string {

@@ -16,6 +16,9 @@ import type { Tool } from '../../toolbox/tool.js';
 import { computeNodeSpecificToolDigest } from '../../toolbox/tool-digest.js';
 import type { JobService, JobSubmission } from '../job.js';
 
+/** Each renders a command. The jobs beyond are compared after the response. */
+const COMPARISONS_PER_REQUEST_MAX = 200;
+
 /**
  * Computes the digests of a job's tool and inputs. A run records them when its command is rendered, so that the job
  * cache can compare later jobs with it.
@@ -51,6 +54,14 @@ export async function applyJobCache(
     const inputs = job.outcome?.digests?.inputs;
     if (jobsByInputs.get(inputs)?.push(job) === undefined) jobsByInputs.set(inputs, [job]);
   });
+  let comparisonsLeft = COMPARISONS_PER_REQUEST_MAX;
+  const isCurrent = async (job: JobRecord) => {
+    if (service?.isCurrent === undefined) return true;
+    if (comparisonsLeft-- > 0 && (await service.isCurrent(view, job))) return true;
+    // The tool's other jobs would most likely fail too, or take as long.
+    comparisonsLeft = 0;
+    return false;
+  };
   const reusing = async (submission: JobSubmission): Promise<JobSubmission> => {
     if (submission.known || jobs.length === 0) return submission;
     const inputs = computeInputsDigest(view, submission.state);
@@ -58,8 +69,7 @@ export async function applyJobCache(
     for (const job of jobsByInputs.get(inputs) ?? []) {
       if (slices.isDue()) await slices.pause();
       if (job.outcome?.digests?.inputs === inputs && isSame(view, job, submission)) {
-        const isCurrent = (await service?.isCurrent?.(view, job)) ?? true;
-        return isCurrent ? { ...submission, known: job.outcome, copiedFrom: job.id } : submission;
+        return (await isCurrent(job)) ? { ...submission, known: job.outcome, copiedFrom: job.id } : submission;
       }
     }
     return submission;

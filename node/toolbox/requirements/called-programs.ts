@@ -9,7 +9,7 @@ const TOKEN = new RegExp(
   'gs',
 );
 const QUOTED_SUBSTITUTION = /'[^']*'|"[^"]*?(?:\$\((?!\()|`)([^"]*)|"[^"]*"/gs;
-const ARITHMETIC_SUBSTITUTION = /(?<=\(\(.*)(?:\$\((?!\()([^()]*)|`([^`]*)`)/gs;
+const ARITHMETIC_SUBSTITUTION = /\$\((?!\()([^()]*)|`([^`]*)`/g;
 /** Words after which a command still follows. A program that `which` locates counts as called. */
 const PREFIX = /^(?:if|then|elif|else|while|until|do|time|exec|command|which|-[pvV]|[!{]|\w+=.*)$/s;
 const LOCATOR = /^\s*(?:which|command -v) [\w.+-]+\s*[)`]/;
@@ -80,7 +80,8 @@ function readWord(word: string, current: ProgramCall | undefined, calls: Program
 function listSubstitutedCalls(word: string): ProgramCall[] {
   const pattern = word.includes('"') ? QUOTED_SUBSTITUTION : /^[^']{0,200}\(\(/.test(word) && ARITHMETIC_SUBSTITUTION;
   if (!pattern) return [];
-  return Array.from(word.matchAll(pattern)).flatMap(([, inner, quoted]) =>
+  const text = pattern === ARITHMETIC_SUBSTITUTION ? word.slice(word.indexOf('((')) : word;
+  return Array.from(text.matchAll(pattern)).flatMap(([, inner, quoted]) =>
     // The inner text goes on after the substitution, and an assignment keeps that rest from counting as a program.
     inner === undefined && quoted === undefined ? [] : listProgramCalls(`_=$(${inner ?? quoted}`),
   );
@@ -89,15 +90,18 @@ function listSubstitutedCalls(word: string): ProgramCall[] {
 const unquote = (word: string) => word.replace(/['"\\]/g, '');
 
 /** How Python, R, Perl, Ruby and awk start a program. */
-const PROCESS_START =
-  /\b(?:subprocess|system2?\s*\(|[pP]open\b|exec[lv]p?e?\s*\(|spawn\w*\s*\(|qx\s*\W|pipe\s*\()|\$\w+\s*=\s*`/;
-const QUOTED_COMMAND = /(?:['"`|;&]|\bqx\s*\W)\s*([A-Za-z][\w.+-]*)(?=[\s'"`])/g;
+const PROCESS_STARTS = [
+  /\b(?:subprocess|[pP]open\b|(?:system2?|exec[lv]p?e?|spawn\w*|pipe)\s*\(|qx\s?[^\w\s]|cmd\s*=)/,
+  // Perl needs no parentheses, and also starts programs with backticks and by opening a pipe.
+  /\b(?:system|exec)\s+['"$]|[=(,]\s*`|\bopen\b[^;\n]{0,200}(?:\|-?['"]|['"]\|)/,
+];
+const QUOTED_COMMAND = /(?:['"`|;&]|\bqx\s?[^\w\s])[ \t]*(?:(?:\/usr)?\/bin\/)?([A-Za-z][\w.+-]*)(?=[\s'"`])/g;
 
 /**
  * Lists the words that may name programs which code in another language starts: those at the start of a text or of a
  * command in it. Most name no program, so the caller looks them up.
  */
 export function listPossiblePrograms(code: string): string[] {
-  if (!PROCESS_START.test(code)) return [];
+  if (!PROCESS_STARTS.some((sign) => sign.test(code))) return [];
   return [...new Set(Array.from(code.matchAll(QUOTED_COMMAND), ([, word = '']) => word))];
 }

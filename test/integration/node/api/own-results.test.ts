@@ -93,6 +93,16 @@ it('reuses each step of a chain although the names differ, and says so in the In
   });
 });
 
+it('keeps a private result private when it is taken for another upload', async () => {
+  const { id } = (await run('copy', await paste('private\n'))).outputs.out;
+  await user.visitor.api(`/api/datasets/${id}/permissions`, { method: 'PUT', json: { action: 'make_private' } });
+  const second = await run('copy', await paste('private\n'));
+  expect(second.copied_from_job_id).not.toBeNull();
+  expect(await user.visitor.api(`/api/datasets/${second.outputs.out.id}`)).toMatchObject({
+    permissions: { access: [expect.any(String)] },
+  });
+});
+
 it('runs a job again after its program was upgraded, and tells its owner why', async () => {
   const input = await paste('measured\n');
   const first = await run('measure', input);

@@ -85,6 +85,7 @@ const hiddenSeed = (name: string, seed: object) => {
   const inputs = [{ name: 'seed', type: 'integer', label: '', help: '', ...seed }];
   return { inputs: [{ name, test: { name: 'choice', label: '' }, cases: [{ inputs }] }] };
 };
+const withScript = (text: string) => ({ command: "align 'TOOL/run'", files: { 'tool/run': text } });
 const peaks = (parent: string) => ({ datatypes: [{ extension: 'peaks', parent }] });
 const genome = (digest: string) => [{ table: 'all_fasta', key: 'hg38', digest }];
 
@@ -126,6 +127,10 @@ it.each<[string, Variation]>([
   ['program align:latest', { image: 'example.org/align:latest' }],
   ['program own', { command: "align 'TOOL/run.py'", files: { 'tool/run.py': 'subprocess.run(["own", "-v"])' } }],
   ['program own', { command: "align 'TOOL/run.R'", files: { 'tool/run.R': 'system("align x | own > y")' } }],
+  ['program own', withScript('system "own $file";')],
+  ['program own', withScript('open(my $in, "own $file |");')],
+  ['program own', withScript('fread(cmd = "/usr/bin/own x")')],
+  ['random', { isVarying: true }],
   ['program own', { command: 'sh CONFIG', config: 'own' }],
   ['program $', { command: "$(align --path) 'IN'" }],
   ['network', { command: 'python get.py https://example.org/db' }],
@@ -167,7 +172,14 @@ it.each<[string, Variation]>([
   ['network', { command: "align 'TOOL/a.R'", files: { 'tool/a.R': 'read.csv("https://example.org/a.csv")' } }],
   ['network', { command: "align 'TOOL/a.py'", files: { 'tool/a.py': 'a = """\n"""\nb = """http://example.org"""' } }],
   ['random', { command: "ls -l > 'OUT'" }],
-  ['random', { isVarying: true }],
+  ['random', withScript('start_time = time.time()\nrng = np.default_rng(int(start_time))')],
+  ['random', withScript('subprocess.run(["hostname"])')],
+  ['random', { command: 'align --seed -1', seed: -1, tool: { templateText: '#set $seed = random.randrange(9)' } }],
+  ['random', { tool: hiddenSeed('advanced', { value: 0, help: 'Use 0 for no seed.' }) }],
+  ['network', withScript('subprocess.run(["git", "pull"])')],
+  ['network', withScript('pd.read_csv("https://doi.org/10.5281/zenodo.1")')],
+  ['network', withScript('href = "https://example.org/a.csv"')],
+  ['network', { command: 'align CONFIG', config: 'source: https://doi.org/10.5281/zenodo.1' }],
   ['random', { seed: 10, tool: { inputs: [{ name: 'seed', type: 'select', label: 'Number of random starts' }] } }],
   ['random', { tool: hiddenSeed('use_seed', { value: 1 }) }],
   ['random', { tool: hiddenSeed('advanced', { value: 0, help: 'The default is the current time.' }) }],
