@@ -164,6 +164,7 @@ export class JobDispatcher {
 
   /** Dispatches queued jobs until the queue is empty or no slot is free. */
   pump(): void {
+    this.repeats.notice();
     while (!this.stopped) {
       const { takes } = this.intake;
       const item = this.slots.take(takes === 'all' && this.throttle.isPausing ? 'uploads' : takes);

@@ -5,8 +5,9 @@
 import { dirname, join } from 'node:path';
 import type { JobOutcome } from '../../../protocol/account/entries.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import { sleep } from '../../../protocol/runtime/clock.js';
-import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
+import { createDeferred } from '../../../protocol/runtime/waiting/deferred.js';
+import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import type { JobStartGate } from '../queue/intake.js';
 import type { JobSlotAllocator } from '../queue/slots.js';
 import { createTrackedJob, type TrackedJob } from '../queue/tracked.js';
@@ -28,13 +29,13 @@ export interface RepeatRunParts {
 /** Far above the attempts that a job can have, so that no folder is shared with a real run. */
 const FIRST_ATTEMPT = 1000;
 const SLOT_WAIT_MS_MAX = 10 * 60 * 1000;
-const SLOT_POLL_MS = 200;
 
 /** The node could not run the job just now, which says nothing about the job. */
 export class RepeatPostponedError extends Error {}
 
 export class RepeatRuns {
   private count = 0;
+  private readonly changes = new Listeners();
 
   constructor(
     private readonly deps: JobDispatcherDeps,
@@ -69,16 +70,23 @@ export class RepeatRuns {
     }
   }
 
+  /** Tells a waiting run that slots may have become free, or that the rules for starting jobs have changed. */
+  notice(): void {
+    this.changes.tell();
+  }
+
   private async waitForSlot(signal: AbortSignal): Promise<void> {
     const { clock, executor } = this.deps;
     const { slots, intake } = this.parts;
-    const deadline = clock.monotonic() + SLOT_WAIT_MS_MAX;
     // The reservation is already subtracted from the free slots.
-    while (slots.free < 0 || executor.free() === 0 || intake.takes !== 'all') {
-      if (intake.isLocked) throw new RepeatPostponedError('jobs are locked');
-      if (clock.monotonic() > deadline) throw new RepeatPostponedError('no job slot became free');
-      await sleep(clock, SLOT_POLL_MS, signal);
-    }
+    const isFree = () => slots.free >= 0 && executor.free() > 0 && intake.takes === 'all';
+    const { ended, end } = createDeferred();
+    const check = () => (isFree() || intake.isLocked) && end();
+    const stopListening = this.changes.add(check);
+    check();
+    await waitAtMost(clock, SLOT_WAIT_MS_MAX, raceWithAbortSignal(ended, signal)).finally(stopListening);
+    signal.throwIfAborted();
+    if (!isFree()) throw new RepeatPostponedError(intake.isLocked ? 'jobs are locked' : 'no job slot became free');
   }
 
   private execute(item: TrackedJob, spec: JobRunSpec, signal: AbortSignal): Promise<JobRunResult> {

@@ -18,6 +18,7 @@ import {
   listDiscoveredFiles,
   readDiscoveredOutputList,
 } from '../outputs/discovered-list.js';
+import { findMissingProgram } from '../outputs/missing-program.js';
 import type { VolunteerRun } from '../queue/queue.js';
 import { sumFileSizes } from '../rules/loan.js';
 import { isSafeRelativePath } from '../run-folder/work-files.js';
@@ -59,6 +60,9 @@ export function buildVolunteerOutcome(
   for (const content of Object.values(reported.outputs)) assertPlainContent(content);
   const { attempt, exitCode, matchedRules, commandLine, stdout, stderr, stdoutBlob, stderrBlob } = reported;
   const { outputs, toolVersion, found, programs, message } = reported;
+  // A volunteer of 0.5.0 lets such a run succeed.
+  const missing = findMissingProgram(commandLine, stderr);
+  if (missing?.isInPipeline) throw reject('a program of its pipeline could not be started');
   // The volunteer's clock may be wrong, so only the run's length is taken from it.
   const claimedMs = reported.endedAt - (reported.startedAt ?? reported.endedAt);
   const ranMs = Math.max(0, Math.min(claimedMs, now - run.startedAt) - pausedMs);

@@ -110,6 +110,17 @@ describe('a job on a volunteer', () => {
     expect(String(await at.node.bytes(output))).toBe('bare');
   });
 
+  it('runs at the node if an older volunteer has overlooked a missing program', async () => {
+    const at = await SponsorFixture.create();
+    const pc = await at.addProvenVolunteer('pc');
+    const { job, output } = await at.assigned(pc);
+    const logs = { commandLine: 'tidy in | sort > out', stderr: 'sh: 1: tidy: not found\n' };
+    await at.finishThere(pc, job, '', (outcome) => ({ ...outcome, ...logs }));
+    await at.finishHere(job, 'sorted');
+    await at.outcome(job);
+    expect(String(await at.node.bytes(output))).toBe('sorted');
+  });
+
   it('is accepted if its BAM output has an index', async () => {
     const at = await SponsorFixture.create();
     const pc = await at.addProvenVolunteer('pc');
