@@ -14,7 +14,7 @@ import { REUSE_TASK } from '../../sim/task-faults.js';
 import type { SimUser } from '../../sim/user.js';
 import { createSimApiClient } from '../../support/placement-scene.js';
 
-const tools = [{ id: 'align' }];
+const tools = [{ id: 'align' }, { id: 'subsample' }];
 const READS = 'reads\n';
 const REUSED = 'The result is that of job';
 
@@ -78,6 +78,23 @@ it(
     await set('reuse.excludedTools', []);
     await set('reuse.enabled', false);
     expect(await attempt()).toContain('reuse.enabled');
+  }),
+);
+
+it(
+  'reuses a published result of a tool that looks random once its version is declared',
+  inLesson(async ({ scene, world, teacher, student, set, explain }) => {
+    const sample = async (user: SimUser) => {
+      await world.pass(5000);
+      return explain(
+        user,
+        await scene.run(user, 'subsample', await scene.dataset(user, READS), { usesJobCache: true }),
+      );
+    };
+    await sample(teacher);
+    expect(await sample(student)).toContain('[random]');
+    await set('reuse.repeatableTools', ['subsample/1.0']);
+    expect(await sample(student)).toContain(REUSED);
   }),
 );
 

@@ -229,7 +229,11 @@ export class SponsorFixture {
     const { fake } = this.node;
     await this.until(() => this.node.jobs.jobSide.queue.has(job));
     fake.grow(2);
-    await this.until(() => fake.runs.some(({ spec }) => spec.job === job));
+    await this.until(() => {
+      // The check of earlier results takes the slot first. Losing its run postpones it.
+      for (const { spec } of fake.runs.filter((run) => run.spec.attempt >= 1000)) fake.lose(spec.job);
+      return fake.runs.some(({ spec }) => spec.job === job);
+    });
     const spec = fake.runs.find((run) => run.spec.job === job)?.spec;
     const [{ name = '', file = '' } = {}] = spec ? getDeclaredRunOutputs(spec) : [];
     mkdirSync(dirname(file), { recursive: true });
