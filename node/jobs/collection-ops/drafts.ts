@@ -144,12 +144,14 @@ export function buildCollectionOpLogEntries(
     outputs[output] = content
       ? { ...content, metadata: getMergedMetadata(content, dataset) }
       : discardedContent(dataset.extension);
-    const { extension, genomeBuild, tags = [], info } = dataset;
+    const record = now.get('dataset', id);
+    const { extension, tags = [], info } = dataset;
+    // The output was planned with the build of any of the input's elements.
+    const genomeBuild = dataset.genomeBuild ?? (record?.genomeBuild && '?');
     const update: JsonObject = { id, name, extension };
     for (const [field, value] of Object.entries({ genomeBuild, tags, info })) {
       if (value !== undefined) update[field] = value as JsonValue;
     }
-    const record = now.get('dataset', id);
     // The output is a further copy of the element, and so is a copy of it that was made while the job waited.
     const inherited = { control: dataset.control ?? undefined, quotaSource: getQuotaSource(dataset) };
     for (const made of inherited.control || inherited.quotaSource !== undefined ? now.madeBy(job.id) : []) {

@@ -172,6 +172,9 @@ function submissionOf(
   };
 }
 
+/** What `on_string` puts into a label. */
+const ITEM_LIST = /\b(?:data|collection) \d+(?:,? (?:and )?(?:(?:data|collection) \d+|others))*/g;
+
 /** Builds one implicit collection per output name. It includes only the jobs that have that output. */
 function implicitOf(
   toolbox: Planner,
@@ -182,6 +185,7 @@ function implicitOf(
   context: ToolParameterDataLookup,
 ): ImplicitCollection[] {
   const found = new Map<string, ImplicitCollection>();
+  const varying = listVaryingLabels(submissions);
   for (const [index, { outputs, collections = [] }] of submissions.entries()) {
     const items = [
       ...outputs.filter(({ element }) => element === undefined).map((output) => ({ ...output, inner: '' })),
@@ -195,7 +199,9 @@ function implicitOf(
       let one = found.get(name);
       if (one === undefined) {
         labels ??= job ? labelsOver(toolbox, tool, job, mapOver.over, context) : new Map();
-        const label = labels.get(name) ?? name;
+        const label = varying.has(name)
+          ? `${tool.name} across ${formatMappedInputs(mapOver, context)}${varying.size > 1 ? `: ${name}` : ''}`
+          : (labels.get(name) ?? name);
         one = { output: name, label, collectionType: type, hidden, identifiers: submissions.map(() => undefined) };
         if (emptyLists) one.emptyLists = emptyLists;
         found.set(name, one);
@@ -205,6 +211,24 @@ function implicitOf(
   }
   const sheets = mapOver.over.flatMap(({ id }) => context.collection(id)?.sheet ?? []);
   return [...found.values()].map((one) => withRows(one, sheets));
+}
+
+/** Lists the outputs whose label describes each job's own sample, and so must not name the collection of all. */
+function listVaryingLabels(submissions: readonly JobSubmission[]): Set<string> {
+  const first = new Map<string, string>();
+  const varying = new Set<string>();
+  for (const { outputs, collections = [] } of submissions) {
+    for (const { name, label } of [...outputs.filter(({ element }) => element === undefined), ...collections]) {
+      const text = label.replace(ITEM_LIST, '');
+      if (!first.has(name)) first.set(name, text);
+      else if (first.get(name) !== text) varying.add(name);
+    }
+  }
+  return varying;
+}
+
+function formatMappedInputs({ over }: MapOverStructure, context: ToolParameterDataLookup): string {
+  return [...new Set(over.map(({ id }) => `collection ${context.collection(id)?.hid ?? ''}`))].join(' and ');
 }
 
 /** Converts an implicit collection to a sample sheet with the input's rows, if their identifiers match. */
