@@ -121,6 +121,8 @@ export interface JobOutputDeclaration {
   genomeBuild?: string | undefined;
   /** The output's position in one of the job's output collections, if it is a collection element. */
   element?: { collection: string; identifiers: string[] } | undefined;
+  /** The id of the input dataset at the same position, if the collection is structured like an input. */
+  counterpart?: string | undefined;
   /** Tags for this output, in addition to the submission's tags. */
   tags?: string[];
   /** Datatype metadata that overrides the values detected from the content. */

@@ -362,6 +362,8 @@ export interface PlannedJobOutputDataset {
   genomeBuild?: string | undefined;
   /** The position of this output in a planned collection, if it is an element. */
   element?: { collection: string; identifiers: string[] } | undefined;
+  /** The id of the input dataset at the same position, if the collection is structured like an input. */
+  counterpart?: string | undefined;
   /** Metadata set by `<actions>`, which overrides metadata detected from the content. */
   metadata?: JsonObject | undefined;
   discover?: DatasetDiscoveryRule[] | undefined;

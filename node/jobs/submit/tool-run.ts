@@ -13,7 +13,7 @@ import type {
 } from '../../toolbox/tool.js';
 import { getCollectionOpOutputType } from '../collection-ops/output-type.js';
 import type { ImplicitCollection, JobSubmission } from '../job.js';
-import { collectNameTags, getPassedNameTags } from '../rules/name-tags.js';
+import { collectNameTags, getPassedNameTags, getSharedNameTags } from '../rules/name-tags.js';
 
 export type ToolRunPlan =
   | {
@@ -85,8 +85,7 @@ function* planning(
   const submissions: JobSubmission[] = [];
   for (const job of jobs) {
     if (submissions.length % JOBS_PER_YIELD === JOBS_PER_YIELD - 1) yield;
-    const tags = collectNameTags([...outer, ...tagsOf(tool, job, context), job.collectionTags]);
-    submissions.push({ ...submissionOf(toolbox, tool, job, context), ...(tags.length > 0 ? { tags } : {}) });
+    submissions.push(addInputTags(submissionOf(toolbox, tool, job, context), tool, job, context, outer));
   }
   const implicit = mapOver ? implicitOf(toolbox, tool, jobs, submissions, mapOver, context) : [];
   return { submissions, implicit };
@@ -107,6 +106,31 @@ export function addOutputTags(
   return { submissions, implicit: plan.implicit.map((one) => ({ ...one, tags })) };
 }
 
+/** Gives every output the name tags of all inputs, except that an element with a counterpart gets no other sample's. */
+function addInputTags(
+  submission: JobSubmission,
+  tool: Tool,
+  job: ExpandedJobParameters,
+  context: ToolParameterDataLookup,
+  outer: readonly (readonly string[] | undefined)[],
+): JobSubmission {
+  const collect = (samples?: ReadonlySet<string>) =>
+    collectNameTags([...outer, ...tagsOf(tool, job, context, samples), job.collectionTags]);
+  const all = collect();
+  if (all.length === 0) return submission;
+  const { outputs, collections = [] } = submission;
+  const samples = new Set(outputs.flatMap(({ counterpart }) => counterpart ?? []));
+  if (samples.size === 0) return { ...submission, tags: all };
+  const getOwnTags = (id: string) => collectNameTags([context.dataset(id)?.record.tags]);
+  const structured = new Set(outputs.flatMap(({ counterpart, element }) => (counterpart && element?.collection) ?? []));
+  return {
+    ...submission,
+    tags: collectNameTags([collect(samples), getSharedNameTags([...samples].map(getOwnTags))]),
+    outputs: outputs.map((one) => ({ ...one, tags: one.counterpart ? getOwnTags(one.counterpart) : all })),
+    collections: collections.map((one) => (structured.has(one.name) ? one : { ...one, tags: all })),
+  };
+}
+
 function getPassedTags(collection: ToolInputCollection | undefined): readonly string[] | undefined {
   if (!collection?.tags?.length) return undefined;
   const ownTags = collection.elements.map(({ dataset }) => dataset.record.tags);
@@ -121,6 +145,7 @@ function tagsOf(
   tool: Tool,
   { inputs }: ExpandedJobParameters,
   context: ToolParameterDataLookup,
+  leftOut?: ReadonlySet<string>,
 ): (readonly string[] | undefined)[] {
   return Object.values(inputs)
     .flat()
@@ -128,7 +153,12 @@ function tagsOf(
       if (tool.action === 'operation') return kind === 'collection' ? [getPassedTags(context.collection(id))] : [];
       if (kind === 'dataset') return [context.dataset(id)?.record.tags];
       const collection = context.collection(id);
-      return [collection?.tags, ...(collection?.elements ?? []).map(({ dataset }) => dataset.record.tags)];
+      const records = (collection?.elements ?? []).map(({ dataset }) => dataset.record);
+      const kept = records.filter((record) => !leftOut?.has(record.id));
+      return [
+        kept.length < records.length ? getPassedTags(collection) : collection?.tags,
+        ...kept.map(({ tags }) => tags),
+      ];
     });
 }
 
@@ -149,13 +179,14 @@ function submissionOf(
     history: context.historyId,
     state: job.state,
     inputs: job.inputs,
-    outputs: outputs.map(({ name, label, extension, hidden, genomeBuild, element }) => ({
+    outputs: outputs.map(({ name, label, extension, hidden, genomeBuild, element, counterpart }) => ({
       name,
       label,
       extension,
       hidden,
       ...(genomeBuild === undefined ? {} : { genomeBuild }),
       ...(element === undefined ? {} : { element }),
+      ...(counterpart === undefined ? {} : { counterpart }),
     })),
     ...(collections.length === 0
       ? {}

@@ -9,12 +9,17 @@ import { PythonInterpreterStepBudget } from '../cheetah/pattern.js';
 import { type CompiledCheetahTemplate, str, TemplateError, type TemplateRenderOptions } from '../cheetah/template.js';
 import type { PyValue } from '../cheetah/values.js';
 import { isTruthy } from '../cheetah/values.js';
-import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
+import { getEffectiveExtension } from '../dataset-attributes.js';
 import { translateTemplateErrors } from '../errors.js';
 import type { CompiledToolOutputDefinition, LoadedTool } from '../loaded.js';
 import { passThroughParameterSanitizer } from '../parameters/sanitizer.js';
 import { runOutputHooks } from '../rendering/code-hooks.js';
-import { buildTemplateVariables, findInputGenomeBuild, resolveJobDatasets } from '../rendering/names.js';
+import {
+  buildTemplateVariables,
+  findInputGenomeBuild,
+  findKnownBuild,
+  resolveJobDatasets,
+} from '../rendering/names.js';
 import {
   type DatatypeMatcher,
   jsonToPyValue,
@@ -125,7 +130,7 @@ class Planner {
    */
   private resolveAttributes(output: CompiledToolOutputDefinition): {
     own: Unlabelled;
-    inheriting(dataset: ToolInputDataset): Unlabelled;
+    inheriting(dataset: ToolInputDataset, otherBuild: string | undefined): Unlabelled;
   } {
     const changed = this.changedFormat(output);
     const extension = changed ?? this.baseFormat(output);
@@ -137,16 +142,16 @@ class Planner {
       extension: format ?? extension,
       hidden: output.hidden,
       fromWorkDir: output.fromWorkDir,
-      genomeBuild: set.genomeBuild ?? this.build(output, undefined),
+      genomeBuild: set.genomeBuild ?? this.build(output),
       metadata: Object.keys(metadata).length > 0 ? metadata : undefined,
       precreateFolder: output.precreateFolder || undefined,
     };
     return {
       own,
-      inheriting: (dataset) => ({
+      inheriting: (dataset, otherBuild) => ({
         ...own,
         extension: format ?? getEffectiveExtension(dataset),
-        genomeBuild: set.genomeBuild ?? this.build(output, dataset),
+        genomeBuild: set.genomeBuild ?? findKnownBuild([dataset]) ?? otherBuild,
       }),
     };
   }
@@ -167,7 +172,7 @@ class Planner {
       collectionType: output.collectionType ?? typeFrom?.collectionType ?? 'list',
       hidden: output.hidden,
       extension,
-      genomeBuild: this.build(output, undefined),
+      genomeBuild: this.build(output),
       discover: output.discover.map((rule) => this.rule(rule, output)),
     });
     const part = (identifiers: string[], planned: Unlabelled): PlannedJobOutputDataset => ({
@@ -187,13 +192,19 @@ class Planner {
     const { own, inheriting } = this.resolveAttributes(output);
     // A paired collection always has two elements, even if the wrapper does not declare them.
     if (leaves.length === 0) for (const one of PAIR) plan.outputs.push(part([one], own));
+    // An element without a build may take that of another input, such as a reference, but not that of another sample.
+    const samples = new Set(leaves.map(({ dataset }) => dataset.record.id));
+    const otherBuild = findKnownBuild(
+      resolveJobDatasets(this.job, context).filter(({ record }) => !samples.has(record.id)),
+    );
     for (const { identifiers, dataset } of leaves) {
-      plan.outputs.push(part(identifiers, output.inheritFormat ? inheriting(dataset) : own));
+      const planned = part(identifiers, output.inheritFormat ? inheriting(dataset, otherBuild) : own);
+      plan.outputs.push({ ...planned, counterpart: dataset.record.id });
     }
   }
 
   private rule(rule: DatasetDiscoveryRule, output: CompiledToolOutputDefinition): DatasetDiscoveryRule {
-    const build = rule.genomeBuild ?? this.build(output, undefined);
+    const build = rule.genomeBuild ?? this.build(output);
     return {
       ...rule,
       format: this.discoveredFormat(rule, output),
@@ -298,12 +309,10 @@ class Planner {
     return Object.fromEntries(known.filter(([name, column]) => name.endsWith('Col') && column));
   }
 
-  private build(output: CompiledToolOutputDefinition, inherited: ToolInputDataset | undefined): string | undefined {
+  private build(output: CompiledToolOutputDefinition): string | undefined {
     const { metadataSource } = output;
-    const source =
-      inherited ?? (metadataSource && findInputDatasetForOutput(metadataSource, this.job, this.deps.context));
-    const build = source ? getEffectiveGenomeBuild(source) : '?';
-    return build === '?' ? this.genomeBuild : build;
+    const source = metadataSource && findInputDatasetForOutput(metadataSource, this.job, this.deps.context);
+    return findKnownBuild(source ? [source] : []) ?? this.genomeBuild;
   }
 }
 

@@ -91,9 +91,11 @@ export function buildTemplateVariables(
 
 /** Returns the genome build of the first input that has one. */
 export function findInputGenomeBuild(job: ExpandedJobParameters, context: ToolParameterDataLookup): string | undefined {
-  return resolveJobDatasets(job, context)
-    .map(getEffectiveGenomeBuild)
-    .find((build) => build !== '?');
+  return findKnownBuild(resolveJobDatasets(job, context));
+}
+
+export function findKnownBuild(datasets: readonly ToolInputDataset[]): string | undefined {
+  return datasets.map(getEffectiveGenomeBuild).find((build) => build !== '?');
 }
 
 /** Returns the path of a build's chromosome lengths file, from the user's custom builds or `__dbkeys__`, or ''. */
