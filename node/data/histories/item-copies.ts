@@ -102,6 +102,7 @@ export function* generateHistoryItemCopySteps(
       ...(collection.visible === undefined ? {} : { visible: collection.visible }),
     });
     yield* generateElementTreeDrafts(copy, linked.level, base);
+    if (collection.deleted) yield { type: 'collection.updated', payload: { id: copy, deleted: true } };
   }
   yield* links.jobDrafts();
 }
