@@ -18,8 +18,9 @@ const REPORTS = [
 ];
 const QUOTED_SEPARATORS = /'[^']*'|"(?:[^"\\]|\\.)*"/g;
 /** A pipeline, and whether a fallback follows that does more than fail. */
-const PIPELINE = /((?:[^;&|\n]|\|(?!\|)|(?<=[<>|])&|&(?=>))+)(\|\|(?!\s*(?:false\b|exit\b(?!\s+0))))?/g;
-const PROCESS_SUBSTITUTION = /<\([^()]*/g;
+const PIPELINE =
+  /((?:[^;&|\n]|\|(?!\|)|(?<=[<>|])&|&(?=>))+)(\|\|(?!\s*(?:[{(][^{}()]{0,500}?)?\b(?:false\b|exit\b(?!\s+0))))?/g;
+const PROCESS_SUBSTITUTION = /[<>]\([^()]*/g;
 const VERSION_QUERY = /\s(?:--?version|version|-[vV])\s*(?:2>&1\s*)?\|/;
 
 export interface MissingProgram {

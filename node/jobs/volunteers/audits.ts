@@ -38,6 +38,9 @@ const POSTPONED_MS_MAX = 24 * 3_600_000;
 export class ResultAudits implements LifecycleService {
   private readonly background: BackgroundTasks;
   private current: { account: string; unwanted: AbortController } | undefined;
+  /** How many confirming runs each audit has had, so that a postponement loses none. */
+  private readonly confirmations = new WeakMap<OwedAudit, number>();
+  /** Reset only by progress, so that a job which can never run does not hold up the others for ever. */
   private postponedSince: number | undefined;
 
   constructor(private readonly deps: ResultAuditsDeps) {
@@ -78,6 +81,10 @@ export class ResultAudits implements LifecycleService {
     if (this.current?.account === account) this.current.unwanted.abort();
   }
 
+  private get isOverdue(): boolean {
+    return this.deps.side.clock.monotonic() - (this.postponedSince ?? Infinity) > POSTPONED_MS_MAX;
+  }
+
   private async audit(peer: string, audit: OwedAudit, signal: AbortSignal): Promise<void> {
     const { registry, warnings, side } = this.deps;
     const results: AcceptedResult[] = [];
@@ -92,6 +99,7 @@ export class ResultAudits implements LifecycleService {
         if (error instanceof RepeatPostponedError) throw error;
         return `it could not be checked: ${describeError(error)}`;
       });
+      if (!this.isOverdue) this.postponedSince = undefined;
       if (fault !== undefined)
         side.logger.warn({ job: result.job, volunteer: registry.get(peer)?.name, fault }, 'a result may be wrong');
       await warnings.settle(peer, result, fault === undefined ? 'confirmed' : 'suspect');
@@ -110,13 +118,15 @@ export class ResultAudits implements LifecycleService {
     const { tool, part, options } = audit;
     try {
       const { view, job, recorded } = await this.open(audit, this.deps.machine());
-      for (let runs = 0; runs < CONFIRMING_RUNS; runs++) {
+      for (let runs = this.confirmations.get(audit) ?? 0; runs < CONFIRMING_RUNS; runs++) {
         const { different } = await compareJobResults(
           this.deps,
           recorded,
           await this.repeat(view, job, signal),
           signal,
         );
+        this.confirmations.set(audit, runs + 1);
+        this.postponedSince = undefined;
         if (!different.includes(part)) continue;
         const finding = { is: 'explained', isConfirmed: false, varyingParts: different, options } as const;
         await this.deps.registry.addFinding({ peer, tool }, finding);
@@ -162,14 +172,12 @@ export class ResultAudits implements LifecycleService {
   private async repeat(view: AccountView, job: JobRecord, stopped: AbortSignal): Promise<ComparedRun> {
     const { side, machine, isLeaving } = this.deps;
     if (isLeaving()) throw new Error('this node is leaving');
-    if (side.clock.monotonic() - (this.postponedSince ?? Infinity) > POSTPONED_MS_MAX)
-      throw new Error('this node could not run it for a day');
+    if (this.isOverdue) throw new Error('this node could not run it for a day');
     if (listJobInputDatasets(view, job).some(({ dataset }) => !dataset || dataset.purged))
       throw new Error('an input was purged');
     const unwanted = new AbortController();
     this.current = { account: view.account, unwanted };
     const outcome = await side.dispatcher.repeats.run(view, job, AbortSignal.any([stopped, unwanted.signal]));
-    this.postponedSince = undefined;
     if (outcome.state !== 'ok') throw new Error('it has failed at this node');
     return { outcome, ...machine() };
   }

@@ -8,6 +8,8 @@ it.each([
   ['cat in | tidy | sort > out', BASH],
   ['cat in | tidy 2>&1 | sort > out', '/jobs/1/script.sh: 4: tidy: not found\n'],
   ['tidy in | sort > out || exit 1', BASH],
+  ['tidy in | sort > out || { echo failed; exit 1; }', BASH],
+  ['tee >(tidy > other) < in > out', BASH],
   ['sort <(tidy in) > out', BASH],
   ['tidy -e "a;b||c" in | sort > out', BASH],
   ['tidy in | sort', 'tidy: error while loading shared libraries: libz.so.1: cannot open shared object file\n'],
