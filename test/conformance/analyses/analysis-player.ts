@@ -1,5 +1,6 @@
 /** Plays the steps of one analysis on one server, with the requests that the web client sends. */
 import { GalaxyApiRequestError } from '../../../bin/node-commands/api-client.js';
+import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { eventually } from '../../support/stand-alone.js';
 import type { BrowserSession } from './browser-session.js';
 import { type ApiItem, type HistoryItem, HistoryReader, type HistoryView, toHistoryItem } from './history-view.js';
@@ -16,6 +17,8 @@ type MadeItems = Record<string, HistoryItem>;
 type Outputs = { id: string; output_name: string }[];
 
 const ACTIVE_STATES = new Set(['new', 'upload', 'waiting', 'queued', 'running', 'ready', 'setting_metadata']);
+/** Galaxy spends more on frequent polls than on the jobs. */
+const POLL_MS = 200;
 const SETTLE_MS = 60_000;
 
 /** A step names an item that this history lacks, as happens while an analysis is shrunk. */
@@ -274,14 +277,16 @@ export class AnalysisPlayer {
   }
 
   private async settle(): Promise<void> {
-    const isSettled = async (path: string) =>
-      !(await this.session.get<{ state: string }[]>(path)).some(({ state }) => ACTIVE_STATES.has(state));
-    await eventually(
-      'all jobs have ended or paused',
-      async () =>
-        (await isSettled(`/api/jobs?history_id=${this.history}`)) &&
-        isSettled(`${this.contents}?v=dev&q=deleted&qv=false`),
-      SETTLE_MS,
-    );
+    const isBusy = async (path: string, ignored = '') =>
+      (await this.session.get<{ state: string }[]>(path)).some(
+        ({ state }) => state !== ignored && ACTIVE_STATES.has(state),
+      );
+    const isSettled = async () => {
+      await sleep(systemClock, POLL_MS);
+      if (await isBusy(`/api/jobs?history_id=${this.history}`)) return false;
+      // Galaxy leaves some outputs of a failed job new for ever.
+      return !(await isBusy(`${this.contents}?v=dev&q=deleted&qv=false`, 'new'));
+    };
+    await eventually('all jobs have ended or paused', isSettled, SETTLE_MS);
   }
 }

@@ -49,7 +49,7 @@ class Comparison {
     this.last = expected;
     for (const difference of listDifferences(expected, actual, this.ignored)) {
       const kind = getDifferenceKind(step, difference);
-      const listed = findListedDifference({ ...difference, step, steps: this.steps, before, shown: actual })?.id;
+      const listed = findListedDifference({ ...difference, step, steps: this.steps, before, shown: actual });
       if (!this.findings.some((one) => one.kind === kind && one.listed === listed))
         this.findings.push({ kind, listed, difference, steps: [...this.steps], expected });
       if (!(await this.align(difference))) this.ignored.add(difference.item);

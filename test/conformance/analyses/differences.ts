@@ -19,6 +19,8 @@ export interface Difference {
  */
 const INPUT_LIST = /\b(?:data|collection) \d+(?:,? (?:and )?(?:(?:data|collection) \d+|others))*/g;
 
+const SERVER_ERROR = /^\w+ \S+: 5\d\d /;
+
 const toText = (value: unknown) => JSON.stringify(value ?? null).replace(INPUT_LIST, 'INPUTS');
 export const isSameText = (one: unknown, other: unknown) => toText(one) === toText(other);
 /** The servers replace different characters in a file's name. */
@@ -29,7 +31,7 @@ export function listDifferences(galaxy: StepResult, node: StepResult, ignored: R
   const whole = (field: string, theirs: unknown, ours: unknown) => [
     { item: '', field, path: [], galaxy: theirs, node: ours },
   ];
-  if (Boolean(galaxy.rejection) !== Boolean(node.rejection))
+  if (Boolean(galaxy.rejection) !== Boolean(node.rejection) || SERVER_ERROR.test(node.rejection ?? ''))
     return whole('rejection', galaxy.rejection, node.rejection);
   const names = [...new Set([galaxy, node].flatMap(({ items }) => Object.keys(items)))].filter(
     (one) => !ignored.has(one),

@@ -1,6 +1,6 @@
 /** Recognises the differences from Galaxy that stay. Each has a row in docs/reference/collections.md. Pure. */
 import { type Difference, isSameText } from './differences.js';
-import { type HistoryView, type ItemView, type Leaf, listLeaves } from './history-view.js';
+import { type HistoryView, type ItemView, listLeaves } from './history-view.js';
 import { type AnalysisStep, type DataChoice, listNamedItems } from './steps.js';
 
 export interface DifferenceInContext extends Difference {
@@ -12,87 +12,162 @@ export interface DifferenceInContext extends Difference {
   shown: HistoryView;
 }
 
-interface ListedDifference {
-  id: string;
-  matches(difference: DifferenceInContext): boolean;
+/** Each rule also checks that the node shows what the manual says, so that it cannot excuse a fault. */
+export const LISTED_DIFFERENCES: Record<string, (difference: DifferenceInContext) => boolean> = {
+  'element-names': ({ field, path, node, galaxy }) =>
+    field === 'element name' && node === path.at(-1) && /^(?:Mirror|Halve) on /.test(String(galaxy)),
+
+  'mapped-names': (one) =>
+    one.field === 'name' &&
+    /^Couple across /.test(String(one.galaxy)) &&
+    listMadeLeaves(one).every(({ name }) => isSameText(name, one.node)),
+
+  'harmonized-name': ({ field, item, step, before, node }) => {
+    if (field !== 'name' || !item.endsWith('.output2') || step.action !== 'tool') return false;
+    const [first, second] = [step.inputs.input1, step.inputs.input2].map(
+      (one) => before.items[(one as DataChoice).item],
+    );
+    return isSameText(node, `${second?.name} (harmonized with ${first?.name})`);
+  },
+
+  'renamed-reduction': (one) => {
+    const link = one.step.action === 'workflow' && one.item.endsWith('.out2') ? one.step.links[1] : undefined;
+    const isRenamed =
+      link?.tool === 'gather' && link.actions.some((action) => action.arguments.newname?.includes('#{'));
+    // The parts of a mapped result have one name, apart from the number of their input.
+    return (
+      one.field === 'element name' && isRenamed && listMadeLeaves(one).every(({ name }) => isSameText(name, one.node))
+    );
+  },
+
+  'changed-datatype': ({ field, step, galaxy, node }) => {
+    const link = step.action === 'workflow' ? step.links[0] : undefined;
+    const isChanged = link?.tool === 'scatter' && link.actions.some((action) => action.arguments.newtype === 'tabular');
+    const withoutType = (value: unknown) => String(value).replaceAll('tabular', 'txt');
+    return (
+      isChanged &&
+      /^element (?:datatype|bytes|download name)$/.test(field) &&
+      isSameText(withoutType(galaxy), withoutType(node))
+    );
+  },
+
+  'visible-copies': ({ field, step, node }) =>
+    field === 'visible' && node === true && (step.action === 'copy' || getTool(step) === '__UNZIP_COLLECTION__'),
+
+  'imported-collection': ({ field, item, step, before, node }) => {
+    const original = before.items[item];
+    if (step.action !== 'export-import' || original === undefined || !('elements' in original)) return false;
+    return (field === 'visible' || field === 'tags') && isSameText(node, original[field]);
+  },
+
+  'failed-elements': ({ field, step, before, node }) => {
+    if (field !== 'rejection' || node !== undefined || !/^__(?:RELABEL|TAG|FILTER)_FROM_FILE__$/.test(getTool(step)))
+      return false;
+    const inputs = listNamedItems(step).flatMap((name) => before.items[name] ?? []);
+    return inputs.some((input) => listLeaves(input).some(({ state }) => state !== 'ok'));
+  },
+
+  'linked-types': ({ field, step, before, node }) => {
+    if (field !== 'rejection' || node !== undefined || getTool(step) !== 'couple') return false;
+    const inputs = listNamedItems(step).flatMap((name) => before.items[name] ?? []);
+    const types = new Set(inputs.map((one) => 'type' in one && one.type));
+    return types.size === 2 && new Set(inputs.map((one) => listLeaves(one).length)).size === 1;
+  },
+
+  'rerun-identifier': ({ field, step, before, node }) => {
+    const original = step.action === 'rerun' ? before.items[step.target.item] : undefined;
+    if (field !== 'bytes' || step.action !== 'rerun' || original === undefined) return false;
+    return listLeaves(original).some(({ at, download }) => isSameText([at, download?.text], [step.target.path, node]));
+  },
+
+  'extraction-error': ({ field, step, galaxy, node }) =>
+    field === 'rejection' &&
+    step.action === 'extract' &&
+    node === undefined &&
+    /^POST \/api\/workflows: 500 /.test(String(galaxy)),
+
+  'own-structure': (one) => {
+    const input = findMirroredInput(one);
+    if (input === undefined || !/^(?:tags|element (?:identifiers|build|datatype|tags))$/.test(one.field)) return false;
+    const [own, made] = [listLeaves(input), listMadeLeaves(one)];
+    const isLike = ({ at, build, datatype, tags }: (typeof own)[number], index: number) => {
+      const result = made[index];
+      const required = tags.filter((tag) => tag.startsWith('name:'));
+      const isAllowed = (tag: string) => required.includes(tag) || isPassedOn(input, tag);
+      const hasOwnTags = required.every((tag) => result?.tags.includes(tag)) && result?.tags.every(isAllowed);
+      return hasOwnTags && isSameText([at, build, datatype], [result?.at, result?.build, result?.datatype]);
+    };
+    return own.length === made.length && own.every(isLike) && (one.field !== 'tags' || hasOnlySharedTags(one, []));
+  },
+
+  'shared-tags': (one) =>
+    one.field === 'tags' &&
+    isNew(one) &&
+    isCollection(one) &&
+    hasAllTags(one) &&
+    hasOnlySharedTags(one, one.galaxy as string[]),
+
+  'inherited-tags': (one) => {
+    const isOfDataset = one.field === 'element tags' || (one.field === 'tags' && !isCollection(one));
+    if (!isOfDataset || !isNew(one) || !hasAllTags(one)) return false;
+    return (one.node as string[]).every((tag) => (one.galaxy as string[]).includes(tag) || isInherited(one, tag));
+  },
+};
+
+export function findListedDifference(difference: DifferenceInContext): string | undefined {
+  return Object.entries(LISTED_DIFFERENCES).find(([, matches]) => matches(difference))?.[0];
 }
 
-export const LISTED_DIFFERENCES: ListedDifference[] = [
-  {
-    id: 'element-names',
-    matches: ({ field, path, node, galaxy }) =>
-      field === 'element name' && node === path.at(-1) && /^(?:Mirror|Halve) on /.test(String(galaxy)),
-  },
-  {
-    id: 'mapped-names',
-    matches: ({ field, galaxy, node }) =>
-      field === 'name' && /^Couple across /.test(String(galaxy)) && /^Names of /.test(String(node)),
-  },
-  {
-    id: 'harmonized-name',
-    matches: ({ field, item, step, before, node }) => {
-      const input = step.action === 'tool' ? (step.inputs.input2 as DataChoice | undefined) : undefined;
-      const name = input && before.items[input.item]?.name;
-      return (
-        field === 'name' &&
-        item.endsWith('.output2') &&
-        isSameText(String(node).split(' (harm')[0], name?.split(' (harm')[0])
-      );
-    },
-  },
-  {
-    id: 'own-structure',
-    matches: (one) => {
-      if (!/^element (?:identifiers|build|datatype)$/.test(one.field)) return false;
-      const [input, made] = [findMirroredInput(one), one.shown.items[one.item]];
-      const describe = (view: ItemView) => listLeaves(view).map(({ at, build, datatype }) => [at, build, datatype]);
-      return input !== undefined && made !== undefined && isSameText(describe(input), describe(made));
-    },
-  },
-  {
-    id: 'renamed-reduction',
-    matches: ({ field, item, step }) =>
-      field === 'element name' &&
-      step.action === 'workflow' &&
-      item.endsWith('.out2') &&
-      step.links[1]?.tool === 'gather' &&
-      step.links[1].actions.some((one) => one.arguments.newname?.includes('#{')),
-  },
-  {
-    id: 'unzipped-visible',
-    matches: ({ field, step, node }) =>
-      field === 'visible' && node === true && step.action === 'tool' && step.tool === '__UNZIP_COLLECTION__',
-  },
-  {
-    id: 'imported-collection',
-    matches: ({ field, item, step, before, node }) => {
-      const original = before.items[item];
-      if (step.action !== 'export-import' || original === undefined || !('elements' in original)) return false;
-      return (field === 'visible' || field === 'tags') && isSameText(node, original[field]);
-    },
-  },
-  {
-    id: 'failed-elements',
-    matches: ({ field, step, before, node }) => {
-      if (field !== 'rejection' || node !== undefined || step.action !== 'tool' || !step.tool.startsWith('__'))
-        return false;
-      const inputs = listNamedItems(step).flatMap((name) => before.items[name] ?? []);
-      return inputs.some((input) => listLeaves(input).some(({ state }) => state !== 'ok'));
-    },
-  },
-  {
-    id: 'shared-tags',
-    matches: (one) => {
-      const made = one.shown.items[one.item];
-      if (one.field !== 'tags' || made === undefined || !('elements' in made)) return false;
-      return hasOnlyMoreTags(one, (tag) => listLeaves(made).every(({ tags }) => tags.includes(tag)));
-    },
-  },
-  {
-    id: 'inherited-tags',
-    matches: (one) => /^(?:element )?tags$/.test(one.field) && hasOnlyMoreTags(one, (tag) => isOwnTag(one, tag)),
-  },
-];
+const getTool = (step: AnalysisStep) => (step.action === 'tool' ? step.tool : '');
+const isCollection = ({ shown, item }: DifferenceInContext) => 'elements' in (shown.items[item] ?? {});
+/** A rerun that replaces a failed job also makes the results of the jobs that waited for it. */
+const isNew = ({ item, step }: DifferenceInContext) =>
+  item.startsWith(`${step.id}.`) || (step.action === 'rerun' && step.replaces === true);
+const hasAllTags = ({ galaxy, node }: Difference) =>
+  (galaxy as string[]).every((tag) => (node as string[]).includes(tag));
+
+function listMadeLeaves({ shown, item }: DifferenceInContext) {
+  const made = shown.items[item];
+  return made ? listLeaves(made) : [];
+}
+
+function hasOnlySharedTags(difference: DifferenceInContext, accepted: readonly string[]): boolean {
+  const leaves = listMadeLeaves(difference);
+  return (difference.node as string[]).every(
+    (tag) => accepted.includes(tag) || leaves.every(({ tags }) => tags.includes(tag)),
+  );
+}
+
+/** Whether a tag describes a whole input, and not only some of its samples. */
+function isPassedOn(input: ItemView, tag: string): boolean {
+  const marks = listLeaves(input).map(({ tags }) => tags.includes(tag));
+  return input.tags.includes(tag) && new Set(marks).size <= 1;
+}
+
+/** Whether a dataset's tag is that of a whole input, or of the input's element with the dataset's own identifiers. */
+function isInherited({ step, steps, before, shown, item, path }: DifferenceInContext, tag: string): boolean {
+  const [first, ...rest] = step.action === 'workflow' ? step.links.slice(0, Number(item.at(-1))) : [];
+  const isRemoved = (link = first) =>
+    link?.actions.some(({ type, arguments: { tags } }) => type === 'RemoveTagDatasetAction' && tags === tag);
+  if (!tag.startsWith('name:') || isRemoved(rest.at(-1))) return false;
+  if (rest.length > 0 && shown.items[`${step.id}.out1`]?.tags.includes(tag)) return true;
+  const own = step.action === 'rerun' && !step.replaces ? (step.target.path ?? []) : path;
+  // A rerun reads the inputs of the step that it repeats.
+  const source = step.action === 'rerun' ? (findRepeatedStep(step, steps) ?? step) : step;
+  const text = listLeaves(shown.items[item] as ItemView).find(({ at }) => isSameText(at, path))?.download?.text;
+  return listNamedItems(source).some((name) => {
+    const input = before.items[name];
+    if (input === undefined) return false;
+    const leaves = listLeaves(input);
+    // An operation copies its datasets, so their content tells which input they are from.
+    if (getTool(step).startsWith('__'))
+      return isPassedOn(input, tag) && leaves.some(({ download }) => download?.text === text);
+    return (
+      isPassedOn(input, tag) ||
+      leaves.some(({ at, tags }) => tags.includes(tag) && at.every((part, depth) => own[depth] === part))
+    );
+  });
+}
 
 /** Returns the collection after which the tool `mirror` has structured its output. */
 function findMirroredInput({ step, steps, before }: DifferenceInContext): ItemView | undefined {
@@ -107,28 +182,4 @@ function findMirroredInput({ step, steps, before }: DifferenceInContext): ItemVi
 function findRepeatedStep(step: AnalysisStep, steps: readonly AnalysisStep[]): AnalysisStep | undefined {
   if (step.action !== 'rerun' && step.action !== 'extract') return undefined;
   return steps.find(({ id }) => step.target.item.startsWith(`${id}.`));
-}
-
-function hasOnlyMoreTags({ galaxy, node }: Difference, isAllowed: (tag: string) => boolean): boolean {
-  const [theirs, ours] = [galaxy, node] as [string[], string[]];
-  const extra = ours.filter((tag) => !theirs.includes(tag));
-  return theirs.every((tag) => ours.includes(tag)) && extra.every((tag) => tag.startsWith('name:') && isAllowed(tag));
-}
-
-/** Whether a dataset's tag is that of a whole input, or of the input's element with the dataset's own identifiers. */
-function isOwnTag({ step, steps, before, shown, item, path }: DifferenceInContext, tag: string): boolean {
-  const made = shown.items[item];
-  if (made === undefined || ('elements' in made && path.length === 0)) return false;
-  // A rerun reads the inputs of the step that it repeats.
-  const repeated = (step.action === 'rerun' && findRepeatedStep(step, steps)) || step;
-  return listNamedItems(repeated).some((name) => {
-    const input = before.items[name];
-    if (input === undefined) return false;
-    const isOwn = ({ at }: Leaf) => step.action === 'rerun' || at.every((one, depth) => path[depth] === one);
-    return input.tags.includes(tag) || listLeaves(input).some((leaf) => isOwn(leaf) && leaf.tags.includes(tag));
-  });
-}
-
-export function findListedDifference(difference: DifferenceInContext): ListedDifference | undefined {
-  return LISTED_DIFFERENCES.find(({ matches }) => matches(difference));
 }

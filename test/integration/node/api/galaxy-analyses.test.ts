@@ -45,6 +45,23 @@ it.each(readdirSync(join(FOLDER, 'cases')))('shows what Galaxy shows after %s', 
   expect(found.filter((one) => !findListedDifference({ ...one, ...context }))).toEqual([]);
 });
 
-it.each(LISTED_DIFFERENCES.map(({ id }) => id))('has the difference %s in the manual', (id) => {
+it("gives an element that is structured like a sample that sample's tags and build, and no other's", async () => {
+  const player = await AnalysisPlayer.begin(session);
+  const elements = [
+    { name: 'liver', text: 'a\n', ext: 'txt', tags: ['name:control'] },
+    { name: 'heart', text: 'b\n', ext: 'txt', tags: ['name:treated'], dbkey: 'hg19' },
+  ];
+  await player.play({ id: 1, action: 'upload', type: 'list', file: { name: 'samples', elements } });
+  const { items } = await player.play({ id: 2, action: 'tool', tool: 'mirror', inputs: { input: { item: '1.out' } } });
+  expect(items['2.out']).toMatchObject({
+    tags: [],
+    elements: [
+      { content: { tags: ['name:control'], build: '?' } },
+      { content: { tags: ['name:treated'], build: 'hg19' } },
+    ],
+  });
+});
+
+it.each(Object.keys(LISTED_DIFFERENCES))('has the difference %s in the manual', (id) => {
   expect(readFileSync(join(packageRoot(), 'docs/reference/collections.md'), 'utf8')).toContain(`| \`${id}\` |`);
 });
