@@ -156,8 +156,8 @@ function formatShown(course: ShownCourse): string[] {
 
 function formatVerdicts({ reuse_verdicts: verdicts }: CheckedCourse): string[] {
   if (verdicts === undefined) return [];
-  const rows = verdicts.map(({ history, hid, tool, reason }) =>
-    [history, String(hid ?? ''), tool, reason ?? 'It can be reused.'].map(withoutControlCharacters),
+  const rows = verdicts.map(({ history, hid, tool, version, reason }) =>
+    [history, String(hid ?? ''), tool, version, reason ?? 'It can be reused.'].map(withoutControlCharacters),
   );
-  return ['', ...formatColumns([['history', 'item', 'tool', 'verdict'], ...rows])];
+  return ['', ...formatColumns([['history', 'item', 'tool', 'version', 'verdict'], ...rows])];
 }

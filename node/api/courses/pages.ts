@@ -93,15 +93,15 @@ ${table('recent', 'Recent jobs', ['Submitted', 'Participant', 'Tool', 'State', '
 
 function renderReuse({ warnings, verdicts }: CourseReuse): string {
   if (warnings.length + verdicts.length === 0) return '';
-  const rows = verdicts.map(({ history, hid, tool, reason }) => {
+  const rows = verdicts.map(({ history, hid, tool, version, reason }) => {
     const item = `<a href="/published/history?id=${escapeHtml(history)}">${hid ?? 'History'}</a>`;
     const verdict = reason === null ? 'It can be reused.' : `<strong>${escapeHtml(reason)}</strong>`;
-    return `<tr><td>${item}</td><td>${escapeHtml(tool)}</td><td>${verdict}</td></tr>`;
+    return `<tr><td>${item}</td><td>${escapeHtml(tool)}</td><td>${escapeHtml(version)}</td><td>${verdict}</td></tr>`;
   });
   const reusable = verdicts.filter(({ reason }) => reason === null).length;
-  const table = `<p>${reusable} of ${verdicts.length} jobs can be reused at this node, by participants with the same data, parameters and programs.</p>
+  const table = `<p>${reusable} of ${verdicts.length} jobs can be reused at this node, by participants with the same data, names, tool versions, parameters and programs.</p>
 <div class="scroll long" tabindex="0" role="group" aria-labelledby="reuse-title"><table>
-<thead><tr><th scope="col">Item</th><th scope="col">Tool</th><th scope="col">Verdict</th></tr></thead>
+<thead><tr><th scope="col">Item</th><th scope="col">Tool</th><th scope="col">Version</th><th scope="col">Verdict</th></tr></thead>
 <tbody>${rows.join('')}</tbody></table></div>`;
   return `<section aria-labelledby="reuse-title"><h2 id="reuse-title">Published results</h2>
 ${warnings.map((warning) => `<p>${escapeHtml(warning)}</p>`).join('')}${rows.length > 0 ? table : ''}</section>`;

@@ -60,7 +60,8 @@ export function buildOutcomeEntries(
   found: DiscoveredOutputList | undefined,
   copiedFrom?: string,
 ): DraftLogEntry[] {
-  const job = view.get('job', reported.id);
+  const stored = view.get('job', reported.id);
+  const job = stored && copiedFrom ? { ...stored, copiedFrom } : stored;
   const outcome = assignOutcomeRank(reported, job);
   if (outcome === undefined) return [];
   // Create no datasets if the job already has a higher-ranked outcome. If both runs succeeded, result-conflicts.ts
@@ -68,8 +69,8 @@ export function buildOutcomeEntries(
   const made = isJobOutcomeOutranked(outcome, job?.outcome)
     ? []
     : [
-        ...(job ? buildLateRestrictionDrafts(view, copiedFrom ? { ...job, copiedFrom } : job) : []),
-        ...addInheritedDatasetPermissions(view, buildDiscoveredOutputEntries(view, outcome, found)),
+        ...(job ? buildLateRestrictionDrafts(view, job) : []),
+        ...addInheritedDatasetPermissions(view, buildDiscoveredOutputEntries(view, outcome, found), job),
         ...(job && outcome.state === 'error' ? buildFailedOutputUnhideEntries(job) : []),
       ];
   // The outcome comes last, so that a node with only a part of the log never shows the job as ended without its

@@ -37,7 +37,7 @@ export function findRunDifference(original: JobInAccount, wanted: WantedResult):
   const [theirs, own] = [digests?.fingerprint, wanted.fingerprint];
   if (theirs === undefined) return withReasonCode('unrecorded', 'ran without a record of its command and programs');
   if (job.toolVersion !== wanted.job.toolVersion)
-    return withReasonCode('other-version', 'used another version of the tool');
+    return withReasonCode('other-version', `used version ${job.toolVersion.slice(0, PATH_CHARS_MAX)} of the tool`);
   if (digests?.tool !== wanted.toolDigest) return OTHER_TOOL;
   if (theirs.data !== own.data) return withReasonCode('other-data', 'had inputs with other content or datatypes');
   if (theirs.references !== own.references) return withReasonCode('other-reference', 'used other reference data');
@@ -59,6 +59,6 @@ function explainOtherCommand(original: JobInAccount, wanted: JobInAccount): stri
   const listParameters = ({ view, job }: JobInAccount) => normalizeJobInputs(view, job.params);
   const path = findChangedParameter(listParameters(wanted), listParameters(original));
   return path === undefined
-    ? "a parameter, an input's name or metadata, an output's datatype or an environment variable differs"
+    ? 'an input\'s name (such as the numbers in "on data 3") or metadata, an output\'s datatype or an environment variable differs'
     : `the parameter "${path.slice(-PATH_CHARS_MAX)}" differs`;
 }

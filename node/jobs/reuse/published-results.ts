@@ -59,6 +59,7 @@ export interface ReuseVerdict {
   history: string;
   job: string;
   tool: string;
+  version: string;
   /** The number of its first output in the history. */
   hid: number | null;
   /** Null if it can be reused. */
@@ -224,7 +225,7 @@ export class PublishedResults {
         const [collection = ''] = Object.values(job.outputCollections ?? {});
         const hid = (view.get('dataset', output) ?? view.get('collection', collection))?.hid ?? null;
         const reason = objection === undefined ? null : `It ${objection}.`;
-        verdicts.get(history)?.push({ history, job: job.id, tool: job.tool, hid, reason });
+        verdicts.get(history)?.push({ history, job: job.id, tool: job.tool, version: job.toolVersion, hid, reason });
       }
     };
     await waitAtMost(this.deps.clock, WARNINGS_WAIT_MS, Promise.all(histories.map(inspect)));

@@ -17,9 +17,16 @@ import { getRequiredRoles } from '../../data/sharing/restrictions.js';
 
 type Job = Partial<Pick<JobRecord, 'tool' | 'inputs' | 'library' | 'copiedFrom' | 'valuesFrom'>>;
 
-/** Adds access restrictions to the drafts that create datasets. An existing dataset only gains roles. */
-export function addInheritedDatasetPermissions(view: AccountView, drafts: readonly DraftLogEntry[]): DraftLogEntry[] {
-  const submitted = new Map<unknown, Job>();
+/**
+ * Adds access restrictions to the drafts that create datasets. An existing dataset only gains roles.
+ * `pending` stands for the drafts' job, if the log does not have all of it yet.
+ */
+export function addInheritedDatasetPermissions(
+  view: AccountView,
+  drafts: readonly DraftLogEntry[],
+  pending?: JobRecord,
+): DraftLogEntry[] {
+  const submitted = new Map<unknown, Job>(pending && [[pending.id, pending]]);
   for (const { type, payload } of drafts) {
     if (type === 'job.submitted') submitted.set(payload.id, payload as Job);
   }
@@ -101,7 +108,10 @@ export function createJobSourceLookup(view: AccountView): (job: Job) => readonly
   return (job) =>
     distinct(job, () => {
       const cached = job.copiedFrom === undefined ? undefined : view.get('job', job.copiedFrom);
-      const others = [...Object.values(cached?.outputs ?? {}), ...(job.valuesFrom ?? [])];
+      const discovered = cached?.outcome?.found
+        ? [...view.madeBy(cached.id)].filter((id) => view.get('dataset', id)?.copiedFrom === undefined)
+        : [];
+      const others = [...Object.values(cached?.outputs ?? {}), ...discovered, ...(job.valuesFrom ?? [])];
       const inputs = Object.values(job.inputs ?? {}).flat();
       return [...inputs.flatMap(datasetsOf), ...others.map((id) => view.get('dataset', id))];
     });

@@ -93,9 +93,9 @@ const unquote = (word: string) => word.replace(/['"\\]/g, '');
 const PROCESS_STARTS = [
   /\b(?:subprocess|[pP]open\b|(?:system2?|exec[lv]p?e?|spawn\w*|pipe)\s*\(|qx\s?[^\w\s]|cmd\s*=)/,
   // Perl needs no parentheses, and also starts programs with backticks and by opening a pipe.
-  /\b(?:system|exec)\s+['"$]|[=(,]\s*`|\bopen\b[^;\n]{0,200}(?:\|-?['"]|['"]\|)/,
+  /\b(?:system|exec)\s+['"$q]|(?:[=(,]|\bprint)\s*`|\bopen\b[^;\n]{0,200}(?:\|-?['"]|['"]\|)/,
 ];
-const QUOTED_COMMAND = /(?:['"`|;&]|\bqx\s?[^\w\s])[ \t]*(?:(?:\/usr)?\/bin\/)?([A-Za-z][\w.+-]*)(?=[\s'"`])/g;
+const QUOTED_COMMAND = /(?:['"`|;&]|\bq[qx]?\s?[^\w\s])\s{0,80}(?:(?:\/usr)?\/bin\/)?([A-Za-z][\w.+-]*)(?=[\s'"`])/g;
 
 /**
  * Lists the words that may name programs which code in another language starts: those at the start of a text or of a

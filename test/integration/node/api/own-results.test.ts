@@ -103,6 +103,17 @@ it('keeps a private result private when it is taken for another upload', async (
   });
 });
 
+it('keeps a private discovered dataset private too', async () => {
+  const input = await paste('discovered\n');
+  const findPart = async () => {
+    const { id } = (await run('split', input)).output_collections.parts;
+    const parts = await user.visitor.api<{ elements: { object: { id: string } }[] }>(`/api/dataset_collections/${id}`);
+    return `/api/datasets/${parts.elements[0]?.object.id}`;
+  };
+  await user.visitor.api(`${await findPart()}/permissions`, { method: 'PUT', json: { action: 'make_private' } });
+  expect(await user.visitor.api(await findPart())).toMatchObject({ permissions: { access: [expect.any(String)] } });
+});
+
 it('runs a job again after its program was upgraded, and tells its owner why', async () => {
   const input = await paste('measured\n');
   const first = await run('measure', input);

@@ -127,6 +127,8 @@ it.each<[string, Variation]>([
   ['program align:latest', { image: 'example.org/align:latest' }],
   ['program own', { command: "align 'TOOL/run.py'", files: { 'tool/run.py': 'subprocess.run(["own", "-v"])' } }],
   ['program own', { command: "align 'TOOL/run.R'", files: { 'tool/run.R': 'system("align x | own > y")' } }],
+  ['program own', withScript('system("align x |\n  own view")')],
+  ['program own', withScript('system(qq{own $file});')],
   ['program own', withScript('system "own $file";')],
   ['program own', withScript('open(my $in, "own $file |");')],
   ['program own', withScript('fread(cmd = "/usr/bin/own x")')],
