@@ -83,6 +83,7 @@ export function buildDiscoveredOutputEntries(
     const known = view.get('dataset', id);
     // If an earlier outcome created the dataset, preserve the user's edits and replace only the content.
     const attributes = known ?? { name: found.name, extension: found.extension, visible: found.visible };
+    const { removedTags = [] } = job.outputChanges?.[found.key.split('/')[0] ?? ''] ?? {};
     const created = createDraftEntry('dataset.created', {
       id,
       history: job.history,
@@ -94,7 +95,7 @@ export function buildDiscoveredOutputEntries(
       extension: attributes.extension,
       ...((known?.visible ?? found.visible) ? {} : { visible: false }),
       ...(found.genomeBuild === undefined || known ? {} : { genomeBuild: found.genomeBuild }),
-      ...(known ? {} : tagged([...tags, ...(found.tags ?? [])])),
+      ...(known ? {} : tagged([...tags, ...(found.tags ?? [])].filter((tag) => !removedTags.includes(tag)))),
       content: found.content,
       made,
     });

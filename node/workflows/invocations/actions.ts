@@ -129,7 +129,10 @@ function laterChanges(
     const isCopy = findCollectionOperation(job.tool) !== undefined && own.length > 0;
     const ofCopy = isCopy && { ...(label && { name: label }), addedTags: tags, removedTags };
     const hiding = hidden && !isHiddenByTool && !isMapped && { hidden };
-    if (ofCopy || extension || hiding) changes.set(name, { ...ofCopy, ...hiding, ...(extension && { extension }) });
+    // Discovered datasets get their inputs' tags only once the job has ended.
+    const removal = removedTags.length > 0 && { removedTags };
+    if (ofCopy || removal || extension || hiding)
+      changes.set(name, { ...removal, ...ofCopy, ...hiding, ...(extension && { extension }) });
   }
   return changes.size > 0 ? { outputChanges: Object.fromEntries(changes) } : {};
 }

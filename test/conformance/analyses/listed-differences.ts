@@ -1,7 +1,7 @@
 /** Recognises the differences from Galaxy that stay. Each has a row in docs/reference/collections.md. Pure. */
 import { type Difference, isSameText } from './differences.js';
 import { type HistoryView, type ItemView, listLeaves } from './history-view.js';
-import { type AnalysisStep, type DataChoice, listNamedItems } from './steps.js';
+import { type AnalysisStep, type DataChoice, listNamedItems, listSourceSteps } from './steps.js';
 
 export interface DifferenceInContext extends Difference {
   step: AnalysisStep;
@@ -155,7 +155,9 @@ function isInherited({ step, steps, before, shown, item, path }: DifferenceInCon
   // A rerun reads the inputs of the step that it repeats.
   const source = step.action === 'rerun' ? (findRepeatedStep(step, steps) ?? step) : step;
   const text = listLeaves(shown.items[item] as ItemView).find(({ at }) => isSameText(at, path))?.download?.text;
-  return listNamedItems(source).some((name) => {
+  // The nested parts of a collection keep a sample's tag, even if it has been taken from their datasets.
+  const names = getTool(step).startsWith('__') ? listNamedItems(source) : listAncestorItems(source, steps);
+  return names.some((name) => {
     const input = before.items[name];
     if (input === undefined) return false;
     const leaves = listLeaves(input);
@@ -167,6 +169,11 @@ function isInherited({ step, steps, before, shown, item, path }: DifferenceInCon
       leaves.some(({ at, tags }) => tags.includes(tag) && at.every((part, depth) => own[depth] === part))
     );
   });
+}
+
+function listAncestorItems(step: AnalysisStep, steps: readonly AnalysisStep[]): string[] {
+  const sources = steps.filter(({ id }) => listSourceSteps(step).includes(id));
+  return [...listNamedItems(step), ...sources.flatMap((one) => listAncestorItems(one, steps))];
 }
 
 /** Returns the collection after which the tool `mirror` has structured its output. */
