@@ -57,6 +57,7 @@ export const LISTED_DIFFERENCES: Record<string, (difference: DifferenceInContext
   'imported-collection': ({ field, item, step, before, node }) => {
     const original = before.items[item];
     if (step.action !== 'export-import' || original === undefined || !('elements' in original)) return false;
+    if (field === 'presence') return node === true && original.deleted;
     return (field === 'visible' || field === 'tags') && isSameText(node, original[field]);
   },
 
@@ -74,17 +75,40 @@ export const LISTED_DIFFERENCES: Record<string, (difference: DifferenceInContext
     return types.size === 2 && new Set(inputs.map((one) => listLeaves(one).length)).size === 1;
   },
 
-  'rerun-identifier': ({ field, step, before, node }) => {
-    const original = step.action === 'rerun' ? before.items[step.target.item] : undefined;
-    if (field !== 'bytes' || step.action !== 'rerun' || original === undefined) return false;
-    return listLeaves(original).some(({ at, download }) => isSameText([at, download?.text], [step.target.path, node]));
+  'rerun-identifier': ({ field, item, step, before, node }) => {
+    if (step.action !== 'rerun' || !['bytes', 'name'].includes(field)) return false;
+    const original = before.items[item.replace(/^\d+/, step.target.item.split('.')[0] ?? '')];
+    const leaf = original && listLeaves(original).find(({ at }) => isSameText(at, step.target.path));
+    return isSameText(node, field === 'name' ? leaf?.name : leaf?.download?.text);
+  },
+
+  'independent-copies': ({ field, item, path, step, before, shown }) => {
+    if ((step.action !== 'edit' && step.action !== 'delete') || step.target.item === item) return false;
+    const [earlier, now] = [before, shown].map(({ items }) => {
+      const { download: _, ...leaf } = listLeaves(items[item] as ItemView).find(({ at }) => isSameText(at, path)) ?? {};
+      return leaf;
+    });
+    return field.startsWith('element ') && isSameText(earlier, now);
+  },
+
+  'contributed-tags': (one) => {
+    if (one.field !== 'tags' || !getTool(one.step).startsWith('__') || !isNew(one) || !isCollection(one)) return false;
+    const texts = listMadeLeaves(one).map(({ download }) => download?.text);
+    const inputs = listNamedItems(one.step).flatMap((name) => one.before.items[name] ?? []);
+    const hasAllMade = (input: ItemView) =>
+      texts.every((text) => listLeaves(input).some(({ download }) => download?.text === text));
+    const isDue = (tag: string) =>
+      inputs.some((input) => isPassedOn(input, tag)) &&
+      !inputs.some((input) => !isPassedOn(input, tag) && hasAllMade(input));
+    const lacking = (one.galaxy as string[]).filter((tag) => !(one.node as string[]).includes(tag));
+    return !lacking.some(isDue) && hasOnlySharedTags(one, one.galaxy as string[]);
   },
 
   'extraction-error': ({ field, step, galaxy, node }) =>
     field === 'rejection' &&
     step.action === 'extract' &&
     node === undefined &&
-    /^POST \/api\/workflows: 500 /.test(String(galaxy)),
+    /^POST \/api\/workflows: (?:500 |400 .*does not appear to be)/.test(String(galaxy)),
 
   'own-structure': (one) => {
     const input = findMirroredInput(one);

@@ -42,7 +42,7 @@ export class StepChooser {
       [1, () => ({ action: 'delete', target: this.anyItem(), isRecursive: this.random.is(0.3) })],
       [2, () => this.runWorkflow()],
       [2, () => this.extract()],
-      [1, () => this.moveOn()],
+      [1, () => ({ action: this.pick(['copy-history', 'export-import'] as const) })],
     ];
     const weighted = choices.flatMap(([weight, choose]) => Array.from({ length: weight }, () => choose));
     for (;;) {
@@ -231,17 +231,6 @@ export class StepChooser {
     };
     const rerun: AnalysisAction = { action: 'rerun', target: at, change: { lenient: true }, replaces: true };
     return this.random.is(0.5) ? [waiting, rerun] : [rerun];
-  }
-
-  private moveOn(): AnalysisAction {
-    const action = this.pick(['copy-history', 'export-import'] as const);
-    // Galaxy's export waits for ever for a dataset that has not ended, and a mapped `mirror` may leave some new.
-    const mayWait = this.history.some(
-      (step) => step.action === 'tool' && 'each' in Object(step.inputs.input) && step.tool === 'mirror',
-    );
-    const isPaused = this.listDatasets().some(({ state }) => state === 'paused');
-    if (action === 'export-import' && (mayWait || isPaused)) throw new NoChoiceError();
-    return { action };
   }
 
   private runWorkflow(): AnalysisAction {
