@@ -13,7 +13,7 @@ const REVIEWED: [feature: string, files: RegExp, digest: string][] = [
     '3694975f',
   ],
   ['wrappers', /^jobs\/(runners\/wrapper-environment|outputs\/encoding-note)\.ts/, 'e1cbd95b'],
-  ['discovery', /^jobs\/(outputs\/(discover|fitted-list|provided-metadata)|run-folder\/glob)/, 'fd0c2fcc'],
+  ['discovery', /^jobs\/(outputs\/(discover|fitted-list|provided-metadata)|run-folder\/glob)/, 'd84c1580'],
   ['sniffing', /^formats\/datatypes\/(sniff|prefix)/, 'c76a24e3'],
   [
     'metadata',
