@@ -200,7 +200,7 @@ it('reuses an implicit conversion and the job that reads it', async () => {
 
 it.each([
   ['other content', 'label', 'kiwi\n', 'fruit', {}, 'other content'],
-  ['a name that reaches the command', 'label', SAMPLES.a, 'mine', {}, "another command: a parameter, an input's name"],
+  ['a name that reaches the command', 'label', SAMPLES.a, 'mine', {}, "another command: an input's name"],
   ['another parameter', 'label', SAMPLES.a, 'fruit', { text: 'from' }, 'another command: the parameter "text" differs'],
   ['no seed', 'random_lines1', SAMPLES.a, 'fruit', {}, 'without a seed'],
 ])('runs a job with %s, and says why', async (_, tool, text, name, more, reason) => {
