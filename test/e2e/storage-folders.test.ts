@@ -236,7 +236,10 @@ describe.skipIf(!canRun)('a member that loses a disk', () => {
     );
 
     unplug('d');
-    await eventually('the other node knows that its copy is gone', async () => !(await isSafe('two')));
+    // Its file is at risk too briefly for a poll, because it sends a new copy at once.
+    await eventually('the other node knows that its copy is gone', () =>
+      readFileSync(at('network/logs/two.log'), 'utf8').includes('a holder has lost blobs that it had confirmed'),
+    );
     expect((await ada.visitor.download(own.id)).sha256).toBe(sha256(own.bytes));
     expect(readdirSync(at('d'))).toEqual([]);
     plugIn('d');
