@@ -56,13 +56,13 @@ export interface CheckedToolRecord {
 }
 
 /** Without `options`, a finding holds for all jobs of its tool. */
-export type CheckFinding = {
-  options?: string | undefined;
-} /** The result differs only where the tool varies, if at all. `isConfirmed`: something could be compared. */ & (
+export type CheckFinding = CheckedDifference & { options?: string | undefined };
+
+type CheckedDifference =
+  /** The result differs only where the tool varies, if at all. `isConfirmed`: something could be compared. */
   | { is: 'explained'; isConfirmed: boolean; varyingParts: readonly string[] }
   /** It differs from one run at the node (`doubt`) or from two (`difference`), and its repetition too (`strike`). */
-  | { is: 'doubt' | 'difference' | 'strike'; part: string }
-);
+  | { is: 'doubt' | 'difference' | 'strike'; part: string };
 
 export function isVarying({ state, varyingParts = [] }: CheckedToolRecord): boolean {
   return state === 'varies' || varyingParts.length > 0;
