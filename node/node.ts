@@ -46,6 +46,7 @@ import { type AuditCommands, withAudit } from './commands/audit.js';
 import type { GalaxyImportCommands } from './commands/import.js';
 import type { StorageCommands } from './commands/storage.js';
 import { rejectDataFolderOverlap } from './data/file-sources/source-folder.js';
+import { JOB_DB_NAMESPACES } from './jobs/namespaces.js';
 import { isBlobDeletionPaused } from './network/deletion/pause.js';
 import type { JoinedNetworkRecord } from './network/network-record.js';
 import { NodeShutdownController } from './network/shutdown.js';
@@ -247,6 +248,7 @@ export interface OpenedOfflineNodeDataFolder {
   /** Also starts moving files between storage folders, until `close`. */
   openStorageCommands(): Promise<StorageCommands | undefined>;
   isMember: boolean;
+  hasUnfinishedJobs(): Promise<boolean>;
   join(line: string, onProgress: (progress: Record<string, unknown>) => void): Promise<NetworkJoinResult>;
   close(): Promise<void>;
 }
@@ -269,6 +271,10 @@ export async function openCore(
       return commands && withAudit(core, commands);
     },
     isMember: core.membership.record !== undefined,
+    async hasUnfinishedJobs() {
+      for await (const _ of core.store.iterate(JOB_DB_NAMESPACES.queue, { limit: 1 })) return true;
+      return false;
+    },
     async join(line, onProgress) {
       if (core.membership.record === undefined) await imports.assertFinished('join a network');
       return joinNetworkAndSaveRecord(core, line, onProgress);

@@ -41,9 +41,14 @@ export async function promptPassword(options: { fromStdin: boolean; confirm: boo
  * @throws `prompt/unconfirmed` if the user declines or there is no terminal
  */
 export async function promptConfirmation(question: string, signal: AbortSignal): Promise<void> {
-  if (!process.stdin.isTTY) throw promptErrors('unconfirmed');
+  if (!(await promptYesOrNo(question, signal))) throw promptErrors('unconfirmed');
+}
+
+/** Asks whether the user accepts an offer. Without a terminal, the answer is no. */
+export async function promptYesOrNo(question: string, signal: AbortSignal): Promise<boolean> {
+  if (!process.stdin.isTTY) return false;
   process.stderr.write(`${question} [y/N] `);
-  if (!/^\s*y(?:es)?\s*$/i.test(await raceWithAbortSignal(readFirstLine(), signal))) throw promptErrors('unconfirmed');
+  return /^\s*y(?:es)?\s*$/i.test(await raceWithAbortSignal(readFirstLine(), signal));
 }
 
 async function readFirstLine(): Promise<string> {

@@ -207,7 +207,7 @@ export function assessToolRequirements(tools: readonly { missing: string[] }[], 
     return createDoctorOkResult(`The required programs of all ${tools.length} tools are available.`);
   return createDoctorWarning(
     lines.join(' '),
-    '`galaxy-node tool list` shows the affected tools. Install the programs, or set tools.conda or tools.container.',
+    '`galaxy-node tool list` shows the affected tools. `galaxy-node tool programs [ID]` installs their programs.',
   );
 }
 
@@ -231,7 +231,7 @@ export function formatDoctorFindings(findings: readonly DoctorFinding[]): string
   return [...lines, '', `${pluralise(count('failed'), 'check')} failed, ${pluralise(count('warning'), 'warning')}.`];
 }
 
-function formatNames(names: readonly string[]): string {
+export function formatNames(names: readonly string[]): string {
   const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : '';
   return `${names.slice(0, NAMED_MAX).join(', ')}${more}`;
 }

@@ -52,6 +52,7 @@ import { PUBLIC_NODE_CHECKLIST, type PublicNodeChecklistInput } from './public-c
 import { checkRclone } from './rclone.js';
 import { assessReuse } from './reuse.js';
 import { checkStorageFolders } from './storage.js';
+import { checkConda, checkProgramVersions } from './tool-programs.js';
 
 export async function createNodeDoctorChecks(options: NodeOptions, folder: DataFolder): Promise<DoctorChecks> {
   const probe = new DoctorServerProbe(folder.path);
@@ -119,6 +120,8 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
       const { tools, problems } = listTools(await openTools());
       return assessToolRequirements(tools, problems.length);
     },
+    'program versions': async () => checkProgramVersions(await openTools()),
+    conda: async () => checkConda({ options, folder: folder.path }, await openTools()),
     tutorials: async () => {
       const { toolbox, resolver } = await openTools();
       return assessTutorialTools({ tool: toolbox.tool, lacks: (tool) => resolver.lacks(tool) });

@@ -31,6 +31,7 @@ import {
 } from '../../node/toolbox/shed/sets/tool-sets.js';
 import type { EphemerisToolListEntry } from '../../node/toolbox/shed/tool-list-file.js';
 import type { Toolbox } from '../../node/toolbox/tool.js';
+import { stripToolIdVersion } from '../../node/toolbox/tool-address.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
@@ -41,13 +42,22 @@ import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { formatColumns } from '../cli/columns.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { runCommandAndExit, runInterruptible } from '../cli/run.js';
+import { ensurePrerequisites, INSTALL_CONDA_FLAG, type PrerequisiteFlags } from './tool-prerequisites.js';
 
-export interface ToolInstallFlags extends CommonCliFlags {
+export interface ToolInstallFlags extends CommonCliFlags, PrerequisiteFlags {
   shed?: string;
   section?: string;
   list?: boolean;
   programs?: boolean;
   dependencies: boolean;
+}
+
+interface Installation {
+  place: NodeOptionsAndDataFolder;
+  flags: ToolInstallFlags;
+  signal: AbortSignal;
+  /** For an update without a flag for programs: the versionless ids of the tools that get theirs. */
+  supplied?: ReadonlySet<string> | undefined;
 }
 
 const PROGRESS_MS = 3000;
@@ -103,12 +113,10 @@ export function installFromShed(
       if (named === undefined) {
         throw toolShedErrors('bad-name', { text: target, sets: ` The tool sets are ${TOOL_SET_NAMES.join(', ')}.` });
       }
-      const { wanted, added } = await installer.install(
-        { ...defaults, ...named },
-        createShedDownloadProgressPrinter(signal),
-      );
-      const state = added.length > 0 ? 'installed' : 'already-installed';
-      return finishAndReport([{ repository: formatRepositoryLabel(wanted), state, added }], place, flags, signal);
+      const request = { ...defaults, ...named };
+      await prepareMachine(installer, [request], { place, flags, signal });
+      const result = await installer.install(request, createShedDownloadProgressPrinter(signal));
+      return finishAndReport(installer, [(await loadAdmin()).toInstallOutcome(result)], { place, flags, signal });
     },
     { ...flags, interrupted: TOOL_INSTALL_INTERRUPTED_MESSAGE },
   );
@@ -121,12 +129,15 @@ export function addShedCommands(tool: Command, optionsOf: OptionsResolver<NodeOp
     .option('--shed <url>', 'only repositories of this Tool Shed')
     .option('--check', 'only list the repositories that have a newer revision')
     .option('--no-dependencies', 'do not install repository dependencies')
+    .option('--programs', 'install the programs of all updated tools, and not only of those that had theirs installed')
+    .option('--no-programs', 'install no programs')
+    .option(...INSTALL_CONDA_FLAG)
     .addHelpText('after', '\nExample:\n  $ galaxy-node tool update devteam/fastqc\n')
     .action((names: string[], flags: ToolInstallFlags & { check?: boolean }) =>
       runInterruptible(
         async (signal) => {
           const { place, installer } = await openShedInstaller(optionsOf(flags));
-          const { findInstalledRevisions, buildShedUpdateRequests } = await loadAdmin();
+          const { findInstalledRevisions, buildShedUpdateRequests, listToolsWithOwnPrograms } = await loadAdmin();
           const host = flags.shed === undefined ? undefined : shedHost(parseShedOrigin(flags.shed));
           const all = (await installer.folder.all()).filter(({ shed }) => (host ?? shedHost(shed)) === shedHost(shed));
           const chosen =
@@ -134,7 +145,8 @@ export function addShedCommands(tool: Command, optionsOf: OptionsResolver<NodeOp
           const requests = buildShedUpdateRequests(chosen, flags.dependencies);
           if (flags.check) return checkUpdates(installer, requests, flags, signal);
           const entries = requests.map((request) => ({ wish: request }));
-          return installAll(installer, entries, { place, flags, signal });
+          const supplied = flags.programs === undefined ? await listToolsWithOwnPrograms(place) : undefined;
+          return installAll(installer, entries, { place, flags, signal, supplied });
         },
         { ...flags, interrupted: TOOL_INSTALL_INTERRUPTED_MESSAGE },
       ),
@@ -229,11 +241,41 @@ async function readListFile(
   return entries;
 }
 
+/** Checks the prerequisites for these requests. Each new repository is expected to need one environment. */
+async function prepareMachine(
+  installer: ToolShedInstaller,
+  requests: readonly ToolShedInstallRequest[],
+  { place, flags, signal, supplied }: Installation,
+  { needsPackages = false } = {},
+): Promise<void> {
+  const installed = await installer.folder.all();
+  const isInstalled = (request: ToolShedInstallRequest) =>
+    installed.some(
+      (one) =>
+        getShedRepositoryKey(one) === getShedRepositoryKey(request) &&
+        (request.revision ?? one.revision) === one.revision,
+    );
+  const fresh = requests.filter((request) => !isInstalled(request));
+  const withPrograms = flags.programs ?? (supplied?.size ?? 0) > 0;
+  const needs = {
+    needsMercurial: fresh.some(({ shed }) => shed === MAIN_TOOL_SHED_URL),
+    environments: withPrograms ? Math.max(1, new Set(fresh.map(getShedRepositoryKey)).size) : 0,
+    needsPackages,
+  };
+  await ensurePrerequisites(place, needs, flags, signal);
+}
+
 async function installAll(
   installer: ToolShedInstaller,
   entries: readonly EphemerisToolListEntry[],
-  { place, flags, signal }: { place: NodeOptionsAndDataFolder; flags: ToolInstallFlags; signal: AbortSignal },
+  installation: Installation,
 ): Promise<number> {
+  const { place, signal } = installation;
+  await prepareMachine(
+    installer,
+    entries.flatMap((entry) => ('wish' in entry ? entry.wish : [])),
+    installation,
+  );
   const { installShedRepositories } = await loadAdmin();
   const outcomes = await installShedRepositories(installer, entries, createShedDownloadProgressPrinter(signal)).catch(
     async (error: unknown) => {
@@ -241,15 +283,18 @@ async function installAll(
       throw error;
     },
   );
-  return finishAndReport(outcomes, place, flags, signal);
+  return finishAndReport(installer, outcomes, installation);
 }
 
 async function installSet(
   installer: ToolShedInstaller,
   set: ToolSet,
   defaults: Pick<ToolShedInstallRequest, 'shed' | 'section' | 'withDependencies'>,
-  { place, flags, signal }: { place: NodeOptionsAndDataFolder; flags: ToolInstallFlags; signal: AbortSignal },
+  { place, flags, signal }: Installation,
 ): Promise<number> {
+  const requests = set.members.map(({ owner, name }) => ({ ...defaults, owner, name }));
+  const installation = { place, flags: { programs: true, ...flags }, signal };
+  await prepareMachine(installer, requests, installation, { needsPackages: true });
   const { installToolSet } = await import('../../node/commands/tool-admin/tool-set-install.js');
   const { formatToolSetReport, hasToolSetFailure } = await import('../../node/commands/tool-admin/tool-set-report.js');
   const result = await installToolSet(
@@ -269,31 +314,30 @@ async function installSet(
   return hasToolSetFailure(result) ? 1 : 0;
 }
 
-function describeReload(reloaded: boolean): string {
+export function describeReload(reloaded: boolean): string {
   return reloaded
     ? 'The running node has loaded the new tools.'
     : 'The node will load the new tools at its next start.';
 }
 
 async function finishAndReport(
+  installer: ToolShedInstaller,
   outcomes: ShedRepositoryInstallOutcome[],
-  place: NodeOptionsAndDataFolder,
-  flags: ToolInstallFlags,
-  signal: AbortSignal,
+  { place, flags, signal, supplied }: Installation,
 ): Promise<number> {
-  const { formatCondaOutcomes, installToolCondaEnvironments, buildShedInstallReport, formatShedInstallReport } =
+  const { createOutcomeToolFinder, installToolCondaEnvironments, buildShedInstallReport, formatShedInstallReport } =
     await loadAdmin();
-  const labels = new Set(
-    outcomes.flatMap(({ repository, added }) => [repository, ...added.map(formatRepositoryLabel)]),
-  );
+  const { formatCondaOutcomes } = await import('../../node/commands/tool-admin/tool-programs.js');
+  const findTools = await createOutcomeToolFinder(installer, outcomes);
   const chosen = (toolbox: Toolbox) =>
-    toolbox.tools().filter(({ repository }) => repository && labels.has(formatRepositoryLabel(repository)));
-  const environments = flags.programs
-    ? await installToolCondaEnvironments(systemClock, place, chosen, createShedDownloadProgressPrinter(signal))
-    : [];
+    findTools(toolbox).filter(({ id }) => supplied?.has(stripToolIdVersion(id)) ?? true);
+  const environments =
+    flags.programs || supplied?.size
+      ? await installToolCondaEnvironments(systemClock, place, chosen, createShedDownloadProgressPrinter(signal))
+      : [];
   // Reload even if nothing new was installed: an earlier command may have exited before notifying the node.
   const reloaded = await reloadToolsIfRunning(place.folder);
-  const report = await buildShedInstallReport(outcomes, place);
+  const report = await buildShedInstallReport(outcomes, place, findTools);
   printResult(flags, { ...report, environments, reloaded }, () => [
     ...(outcomes.length === 0
       ? ['There is nothing to install.']

@@ -2,19 +2,18 @@
 
 import { existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
-import { findToolSet, TOOL_SET_NAMES } from '../../node/toolbox/shed/sets/tool-sets.js';
-import { TOOL_PATHS_IN_DATA_FOLDER } from '../../node/toolbox/tool-folders.js';
-import { sendControlCommand } from '../../protocol/runtime/control.js';
-import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
 import { collectRepeatedFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { runCommandAndExit, runInterruptible } from '../cli/run.js';
 import { addShedCommands, installFromShed, isToolShedReference, type ToolInstallFlags } from './shed-commands.js';
+import { installFromFolder } from './tool-folder-install.js';
+import { INSTALL_CONDA_FLAG } from './tool-prerequisites.js';
+import { addToolProgramsCommand } from './tool-programs.js';
 
 const toolCommandErrors = defineErrors('tool-command', {
   'no-tool': {
@@ -74,8 +73,9 @@ export function addToolCommands(program: Command, optionsOf: OptionsResolver<Nod
     )
     .option('--shed <url>', 'the Tool Shed; by default the first of tools.sheds, or else the main one')
     .option('--list', '<what> is a YAML file that lists tools, as for Ephemeris')
-    .option('--programs', 'also create the conda environments of tools from a Tool Shed')
-    .option('--no-programs', 'do not create conda environments when installing a tool set')
+    .option('--programs', "also install the tools' programs, with conda or as container images")
+    .option('--no-programs', 'do not install the programs of a tool set')
+    .option(...INSTALL_CONDA_FLAG)
     .option('--no-dependencies', 'do not install repository dependencies')
     .option('--section <name>', 'the tool panel section to add the tools to')
     .addHelpText(
@@ -93,49 +93,13 @@ Example:
   $ galaxy-node tool install tools/seqtk --section "FASTA/FASTQ"
 `,
     )
-    .action((path: string, flags: ToolInstallFlags) => {
-      if (isToolShedReference(path, flags)) return installFromShed(path, flags, optionsOf);
-      return runCommandAndExit(async () => {
-        const { options, folder } = optionsOf(flags);
-        DataFolder.open(folder, 'node');
-        if (findToolSet(path)) {
-          process.stderr.write(`Installing ./${path}. For the tool set ${path}, run the command in another folder.\n`);
-        } else if (/^[\w-]+$/.test(path) && !existsSync(path)) {
-          const reason = `there is no such file or folder, and the tool sets are ${TOOL_SET_NAMES.join(', ')}`;
-          throw (await import('../../node/toolbox/errors.js')).toolErrors('install', { path, reason });
-        }
-        const { installLocalWrappers } = await import('../../node/commands/tool-admin/toolbox-offline.js');
-        const { InvalidWrappersError } = await import('../../node/toolbox/wrapper/install.js');
-        const tools = join(folder, TOOL_PATHS_IN_DATA_FOLDER.installed);
-        const toolData = join(folder, TOOL_PATHS_IN_DATA_FOLDER.tables);
-        const installed = await installLocalWrappers(path, tools, flags.section, silentLogger, {
-          options,
-          toolData,
-        }).catch((error: unknown) => {
-          const cause = error instanceof Error ? error.cause : undefined;
-          if (cause instanceof InvalidWrappersError) process.stderr.write(`${cause.message}\n`);
-          throw error;
-        });
-        const reloaded = DataFolder.running(folder) !== undefined;
-        if (reloaded) await sendControlCommand(folder, 'reload-tools', {});
-        printResult(flags, { ...installed, reloaded }, () => [
-          ...installed.tools.map(
-            ({ id, version, section }) => `${id} ${version} is in the section "${section}" of the tool panel.`,
-          ),
-          installed.replaced
-            ? `Replaced the previous installation in ${installed.folder}.`
-            : `Installed in ${installed.folder}.`,
-          reloaded
-            ? 'The running node has loaded the new tools.'
-            : 'The node will load the new tools at its next start.',
-          ...installed.tables.map((table) => `Added the data table ${table}.`),
-          ...installed.refused.map(({ message }) => `Skipped: ${message}`),
-          ...installed.lacking.map(({ message, tools: ids }) => `Still missing for ${ids.join(', ')}: ${message}`),
-        ]);
-        return 0;
-      }, flags);
-    });
+    .action((path: string, flags: ToolInstallFlags) =>
+      isToolShedReference(path, flags)
+        ? installFromShed(path, flags, optionsOf)
+        : runInterruptible((signal) => installFromFolder(path, optionsOf(flags), flags, signal), flags),
+    );
 
+  addToolProgramsCommand(tool, optionsOf, (id) => toolCommandErrors('no-tool', { id }));
   addShedCommands(tool, optionsOf);
 
   tool

@@ -15,6 +15,7 @@ import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult 
 import { createProgressBar } from '../cli/progress.js';
 import { runCommandAndExit, runInterruptible } from '../cli/run.js';
 import { TOOL_INSTALL_INTERRUPTED_MESSAGE } from './shed-commands.js';
+import { INSTALL_CONDA_FLAG } from './tool-prerequisites.js';
 import { workflowCommandErrors } from './workflow/errors.js';
 import type { WorkflowInputFileSystem } from './workflow/inputs.js';
 import type { WorkflowToolsInstallFlags } from './workflow/install.js';
@@ -113,6 +114,7 @@ Example:
     .option('--yes', 'install without asking')
     .option('--shed <url>', 'use this Tool Shed instead of those the workflow names (except any in tools.sheds)')
     .option('--no-programs', 'do not create conda environments')
+    .option(...INSTALL_CONDA_FLAG)
     .addHelpText(
       'after',
       '\nExit code 1 when a tool or a program is still missing.\n\nExample:\n  $ galaxy-node workflow install rnaseq.ga\n',

@@ -10,6 +10,7 @@ import { createJobAdminHandlers, type JobAdminDeps } from '../commands/job-admin
 import { createJobCliCommandHandlers } from '../commands/jobs.js';
 import { findLostFiles } from '../commands/lost-files.js';
 import { createPoolCommandHandlers } from '../commands/pool.js';
+import { listJobEnvironments } from '../commands/tool-admin/environment-use.js';
 import { createUserAdminHandlers } from '../commands/user-admin.js';
 import { createPasswordResetLinkCommands, createUserCommandHandlers } from '../commands/users.js';
 import { checkWorkflowOnNode } from '../commands/workflow-check.js';
@@ -166,6 +167,7 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
       await toolbox.reload();
       return { tools: toolbox.tools().length, problems: toolbox.problems() };
     },
+    'job-environments': () => listJobEnvironments({ jobs, log: core.log, toolbox }),
     'lost-files': (_args, _progress, signal) =>
       findLostFiles(
         { log: core.log, store, blobs, missingFiles: domain.missingFiles, isServed: isServedBy(core) },

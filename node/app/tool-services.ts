@@ -7,9 +7,9 @@ import type { NodeToolboxAndDataTables } from '../network/bundles/local-tools.js
 import { ToolAndDataRequirementChecker } from '../toolbox/capabilities.js';
 import { PrefetchedTables } from '../toolbox/data-tables/prefetched-tables.js';
 import { ReferenceDataDigests } from '../toolbox/data-tables/reference-data.js';
-import { CondaEnvironmentCreator, needsCondaEnvironment } from '../toolbox/requirements/conda-create.js';
 import { getJobSearchPath } from '../toolbox/requirements/job-path.js';
-import { condaFolder, createRequirementResolver } from '../toolbox/requirements/programs.js';
+import { createProgramInstaller } from '../toolbox/requirements/program-installer.js';
+import { createRequirementResolver } from '../toolbox/requirements/programs.js';
 import { ToolShedInstallService } from '../toolbox/shed/shed-service.js';
 import type { Tool } from '../toolbox/tool.js';
 import { TOOL_PATHS_IN_DATA_FOLDER } from '../toolbox/tool-folders.js';
@@ -62,14 +62,15 @@ export async function createToolServices(core: NodeCore) {
     'capabilities',
     new ToolAndDataRequirementChecker({ toolbox, tables, references, clock, log: logger }),
   );
-  const conda = new CondaEnvironmentCreator(
-    { clock, random: core.runtime.random },
-    { ...machine, folder: condaFolder(options, folder.path), channels: options['tools.condaChannels'] },
+  // The first call may join a listing that began before the change.
+  const refreshPrograms = () => stock.look().then(() => stock.look());
+  const { installer } = createProgramInstaller(
+    { clock, random: core.runtime.random, toolbox, resolver: programs, refresh: refreshPrograms },
+    { ...machine, options, storeId: folder.info.storeId },
   );
   const createProgramsOf = async (tools: readonly Tool[], signal: AbortSignal) => {
-    const lacking = tools.filter((tool) => needsCondaEnvironment(tool, programs));
-    const outcomes = await conda.provide(lacking, { signal, say: () => {} });
-    await stock.look();
+    const outcomes = await installer.install(tools, { signal, say: () => {} });
+    capabilities.refresh();
     return outcomes;
   };
   const createEnvironments = async (toolIds: readonly string[], signal: AbortSignal) => {
@@ -128,7 +129,6 @@ export async function createToolServices(core: NodeCore) {
     programs,
     dataManagers,
     path: machine.path,
-    // The first call may join a listing that began before the change.
-    refreshPrograms: () => stock.look().then(() => stock.look()),
+    refreshPrograms,
   };
 }

@@ -1,4 +1,5 @@
 /** The implicit datatype conversions, and the bundled tools that make them. */
+import type { ToolParameter } from './tool.js';
 
 export const DECOMPRESS_GZIP = 'CONVERTER_gz_to_uncompressed';
 export const DECOMPRESS_BZIP2 = 'CONVERTER_bz2_to_uncompressed';
@@ -98,3 +99,17 @@ export const OPTIONAL_CONVERTERS: readonly Conversion[] = [
     targets.split(' ').map((to): Conversion => [from, to, MOLECULES]),
   ),
 ];
+
+/**
+ * Lists the converters to the datatypes that a tool's inputs name. A general type such as `txt` is also reached from
+ * molecules and BIOM files, whose programs few sites need.
+ */
+export function listInputConverters(parameters: readonly ToolParameter[]): string[] {
+  return parameters.flatMap(({ formats = [], inputs = [], cases = [] }) => [
+    ...[...CONVERTERS, ...OPTIONAL_CONVERTERS].flatMap(([from, to, tool]) =>
+      formats.includes(to) && !formats.includes(from) ? tool : [],
+    ),
+    ...(formats.some((one) => /^fastq\w*$/.test(one) && !formats.includes(`${one}.bz2`)) ? [DECOMPRESS_BZIP2] : []),
+    ...listInputConverters([...inputs, ...cases.flatMap((one) => one.inputs)]),
+  ]);
+}

@@ -207,6 +207,8 @@ export interface Tool {
   repository?: { shed: string; owner: string; name: string; revision: string };
   /** Set for the tools that come with this product. */
   bundled?: true;
+  /** Whether the tool's revision was installed beside an earlier one. */
+  isUpdate?: true;
   /** Set for untrusted tools, which must run in a sandbox (jobs/run-spec.ts) and are rejected if none is available. */
   confine?: 'sandbox';
   /** The wrapper's text, for GET /api/tools/{id}/raw_tool_source. */
@@ -455,8 +457,8 @@ export interface Toolbox {
   /** Returns the BioContainers image that provides the tool's packages on this node. */
   packageImage?(tool: Tool): ChosenContainerImage | undefined;
   /**
-   * Looks up a tool in the given version, by default the newest that is not an `optInVersion`. Ids may contain spaces
-   * and slashes. A full Tool Shed id is also accepted, and its version is preferred (shed-tools.ts).
+   * Looks up a tool in the given version, by default the newest that is ready (readiness.ts) and is not an `optInVersion`.
+   * Ids may contain spaces and slashes. A full Tool Shed id is also accepted, and its version is preferred (shed-tools.ts).
    */
   tool(id: string, version?: string): Tool | undefined;
   /** Wrappers that were not loaded, with the reason: shown at start, in the log and by `galaxy-node status`. */

@@ -41,6 +41,7 @@ import { createToolRequestInterpreterBudget } from './parameters/scope.js';
 import { type ToolLoadProblem, toToolLoadProblem } from './problem.js';
 import { runValidationHooks } from './rendering/code-hooks.js';
 import { renderJobCommand } from './rendering/command.js';
+import { chooseDefaultVersion } from './requirements/readiness.js';
 import { addMissingSoftwareNotice } from './requirements/requirement-notice.js';
 import type { ToolDependencyResolver } from './requirements/requirements.js';
 import {
@@ -195,6 +196,11 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
 
   const isInstalled = (tool: string) => catalogue.versions.has(tool);
   const hasPrograms = (id: string) => catalogue.versions.get(id)?.some((one) => !deps.programs?.lacks(one)) === true;
+  const findDefault = (matches: readonly LoadedTool[]) => {
+    const newest = matches.find((tool) => !isOptInVersion(tool));
+    if (newest?.repository === undefined || deps.programs === undefined) return newest;
+    return chooseDefaultVersion(catalogue.versions.get(getVersionlessToolId(newest)) ?? [newest], deps.programs);
+  };
   // Forms cache their offers for each finder, so there are only these two.
   const forBundled = createConverterFinder(deps.datatypes, isInstalled, false);
   const forInstalled = createConverterFinder(deps.datatypes, isInstalled);
@@ -226,7 +232,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
       const address = catalogue.versions.has(id) ? undefined : parseShedToolId(id);
       const versions = findToolsMatchingId(id, catalogue);
       const named = (wanted: string | undefined) => versions.find((tool) => tool.version === wanted);
-      if (version === undefined) return named(address?.version) ?? versions.find((tool) => !isOptInVersion(tool));
+      if (version === undefined) return named(address?.version) ?? findDefault(versions);
       return named(version) ?? versions.find((tool) => isLegacyToolVersion(tool, version));
     },
     problems: () => catalogue.problems,
@@ -397,6 +403,7 @@ async function loadCatalogue(
         }
         if (hiddenTools.has(tool.id) || hiddenTools.has(getVersionlessToolId(tool))) tool.hidden = true;
         if (repository) sectionRequests.set(getVersionlessToolId(tool), repository.section);
+        if (repository?.isUpdate) tool.isUpdate = true;
         if (repository) revisionNumbers.set(tool, repository.number);
         tools.set(JSON.stringify([tool.id, tool.version]), tool);
       }

@@ -4,12 +4,11 @@
  */
 
 import {
-  formatCondaOutcomes,
   formatShedInstallReport,
   installToolCondaEnvironments,
   type NodeOptionsAndDataFolder,
 } from '../../../node/commands/tool-admin/shed-offline.js';
-import { openToolbox } from '../../../node/commands/tool-admin/toolbox-offline.js';
+import { formatCondaOutcomes, openToolPrograms } from '../../../node/commands/tool-admin/tool-programs.js';
 import {
   findMissingWorkflowDependencies,
   formatMissingDependencies,
@@ -19,18 +18,18 @@ import {
   planWorkflowToolInstalls,
 } from '../../../node/commands/tool-admin/workflow-install.js';
 import { formatCondaChannels } from '../../../node/toolbox/requirements/conda-create.js';
-import { formatRepositoryLabel, shedHost } from '../../../node/toolbox/shed/names.js';
+import { formatRepositoryLabel, MAIN_TOOL_SHED_URL, shedHost } from '../../../node/toolbox/shed/names.js';
 import type { WorkflowDefinition } from '../../../node/workflows/definition.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { sanitiseListForDisplay } from '../../../protocol/runtime/errors.js';
-import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { formatColumns } from '../../cli/columns.js';
 import { type CommonCliFlags, printResult } from '../../cli/options.js';
 import { promptConfirmation } from '../../cli/prompt.js';
 import { createShedDownloadProgressPrinter, openShedInstaller, reloadToolsIfRunning } from '../shed-commands.js';
+import { ensurePrerequisites, type PrerequisiteFlags } from '../tool-prerequisites.js';
 
-export interface WorkflowToolsInstallFlags extends CommonCliFlags {
+export interface WorkflowToolsInstallFlags extends CommonCliFlags, PrerequisiteFlags {
   yes?: boolean;
   shed?: string;
   programs: boolean;
@@ -46,7 +45,7 @@ export async function runWorkflowToolsInstallCommand(
   const { options, folder } = place;
   const { installer } = await openShedInstaller(place);
   const progress = createShedDownloadProgressPrinter(signal);
-  const { toolbox } = await openToolbox(options, folder, silentLogger);
+  const { toolbox, installer: programs } = await openToolPrograms(systemClock, place);
   const planned = planWorkflowToolInstalls(definition, toolbox, options['tools.sheds'], flags.shed);
   if (planned.length > 0) {
     const rows = planned.map((one) => [
@@ -63,6 +62,15 @@ export async function runWorkflowToolsInstallCommand(
     }
     if (!flags.yes) await promptConfirmation('The code of these tools will run on this machine. Install them?', signal);
   }
+  const missing = flags.programs
+    ? planned.length + programs.countMissing(getInstalledWorkflowTools(definition, toolbox))
+    : 0;
+  const needs = {
+    needsMercurial: planned.some(({ shed }) => shed === MAIN_TOOL_SHED_URL),
+    environments: missing,
+    needsPackages: false,
+  };
+  await ensurePrerequisites(place, needs, flags, signal);
   const install = async () => ({
     outcomes: await installWorkflowTools(installer, planned, progress),
     environments: flags.programs

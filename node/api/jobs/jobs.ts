@@ -42,6 +42,7 @@ import { isWebClient } from '../http/web-client.js';
 import {
   addPlaceToJobMessages,
   buildJobParametersDisplay,
+  describeJobPrograms,
   findToolForJob,
   getApiJobState,
   getDisplayedStderr,
@@ -191,15 +192,22 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const historyName = origin && (await deps.publishedResults?.findName(origin.history, request.caller));
     const place = describeJobPlace(found.record, local, deps.identity.name, historyName);
     const warning = isSuspectJob(found.view, found.record) ? SUSPECT_NOTICE : undefined;
+    const programs = describeJobPrograms(deps.toolbox, found.record);
     const shown = {
       ...(full ? serializeFullJob(found) : serializeJobDetails(found)),
       ...serializeJobWaitInfo(found, jobs.prospect?.(found.record.id)),
       ...(place && { place: place.text }),
       ...(warning && { warning }),
+      ...(programs && { unchecked_programs: programs }),
       ...serializeReusedFrom(found.record, historyName),
-      ...((place || warning) &&
+      ...((place || warning || programs) &&
         full &&
-        isWebClient(request) && { job_messages: addPlaceToJobMessages(found, place, warning) }),
+        isWebClient(request) && {
+          job_messages: [
+            ...addPlaceToJobMessages(found, place, warning),
+            ...(programs ? [{ Programs: programs }] : []),
+          ],
+        }),
     };
     const { account, admin } = request.caller;
     if (admin) {

@@ -18,6 +18,7 @@ import type { JobQueueEstimate } from '../../jobs/job.js';
 import { withoutEncodingNote } from '../../jobs/outputs/encoding-note.js';
 import { describeVolunteerCheck, type JobPlaceDescription } from '../../jobs/rules/job-place.js';
 import { parseReuseReason } from '../../jobs/rules/reuse-reasons.js';
+import { describeUncheckedPrograms, selectUncheckedPrograms } from '../../toolbox/requirements/readiness.js';
 import type { Tool, Toolbox, ToolParameter } from '../../toolbox/tool.js';
 import { GALAXY_VERSION } from '../../version.js';
 import { formatGalaxyTime } from './time.js';
@@ -151,6 +152,13 @@ export function addPlaceToJobMessages(
   // The client presents all messages of a failed job as errors. The metrics give the place of every finished job.
   const isShown = outcome === undefined || (outcome.state === 'ok' && (place.isPooled || notReused !== undefined));
   return isShown ? [...messages, { Place: place.text }] : messages;
+}
+
+/** Returns a sentence if a job ran with programs whose versions may differ from those that its wrapper names. */
+export function describeJobPrograms(toolbox: Pick<Toolbox, 'tool'>, record: JobRecord): string | undefined {
+  const unchecked = selectUncheckedPrograms(record.outcome?.programs ?? []);
+  if (unchecked.length === 0 || findToolForJob(toolbox, record)?.bundled) return undefined;
+  return `This job took ${describeUncheckedPrograms(unchecked)}.`;
 }
 
 /** Returns the non-Galaxy field `reused_from` for a job that took a published result, or `not_reused` if it found none. */

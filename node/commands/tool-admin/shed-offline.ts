@@ -4,24 +4,20 @@ import { join } from 'node:path';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
-import { systemRandom } from '../../../protocol/runtime/random.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { createDatatypes } from '../../formats/datatypes/datatype-registry.js';
 import type { NodeOptions } from '../../options.js';
 import { createDataTables } from '../../toolbox/data-tables/data-tables.js';
-import {
-  CondaEnvironmentCreator,
-  type CondaEnvironmentResult,
-  needsCondaEnvironment,
-} from '../../toolbox/requirements/conda-create.js';
+import type { CondaEnvironmentResult } from '../../toolbox/requirements/conda-create.js';
 import { getJobSearchPath } from '../../toolbox/requirements/job-path.js';
-import { condaFolder } from '../../toolbox/requirements/programs.js';
+import { hasOwnPrograms } from '../../toolbox/requirements/readiness.js';
 import { toolShedErrors } from '../../toolbox/shed/errors.js';
-import type { InstalledShedRepository } from '../../toolbox/shed/installed.js';
+import { type InstalledShedRepository, listWithDependencies } from '../../toolbox/shed/installed.js';
 import {
   type NewlyInstalledShedRepository,
   ToolShedInstaller,
   type ToolShedInstallRequest,
+  type ToolShedInstallResult,
 } from '../../toolbox/shed/installer.js';
 import {
   formatRepositoryLabel,
@@ -32,8 +28,15 @@ import {
 } from '../../toolbox/shed/names.js';
 import type { ToolShedFetchOptions } from '../../toolbox/shed/repository-files.js';
 import type { EphemerisToolListEntry } from '../../toolbox/shed/tool-list-file.js';
+import { getVersionlessToolId } from '../../toolbox/shed-tools.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import { TOOL_PATHS_IN_DATA_FOLDER } from '../../toolbox/tool-folders.js';
+import {
+  buildReadinessReport,
+  formatReadinessReport,
+  openToolPrograms,
+  type ToolReadinessReport,
+} from './tool-programs.js';
 import { openToolbox } from './toolbox-offline.js';
 import { findUnmetRequirements, type UnmetToolRequirement } from './unmet-requirements.js';
 
@@ -50,7 +53,7 @@ export interface ShedRepositoryInstallOutcome {
   error?: { code: string; message: string };
 }
 
-export interface ShedInstallReport {
+export interface ShedInstallReport extends Partial<ToolReadinessReport> {
   outcomes: ShedRepositoryInstallOutcome[];
   tools: { id: string; section: string }[];
   lacking: UnmetToolRequirement[];
@@ -94,12 +97,7 @@ export async function installShedRepositories(
     if (failures.count >= CONNECTION_FAILURES_MAX) return failed(formatRepositoryLabel(request), failures.error);
     failuresByShed.delete(request.shed);
     try {
-      const { wanted, added } = await installer.install(request, fetching);
-      return {
-        repository: formatRepositoryLabel(wanted),
-        state: added.length > 0 ? 'installed' : 'already-installed',
-        added,
-      };
+      return toInstallOutcome(await installer.install(request, fetching));
     } catch (error) {
       fetching.signal.throwIfAborted();
       if (isDomainError(error, 'shed/unreachable'))
@@ -117,54 +115,67 @@ export async function installShedRepositories(
   return outcomes;
 }
 
+export function toInstallOutcome({ wanted, added, failure }: ToolShedInstallResult): ShedRepositoryInstallOutcome {
+  const repository = formatRepositoryLabel(wanted);
+  if (failure) return { ...failed(repository, failure), added };
+  return { repository, state: added.length > 0 ? 'installed' : 'already-installed', added };
+}
+
 function failed(repository: string, error: unknown): ShedRepositoryInstallOutcome {
   const code = isDomainError(error) ? error.code : 'internal';
   return { repository, state: 'failed', added: [], error: { code, message: describeError(error) } };
 }
 
-/** Creates conda environments for the chosen tools that need one. */
+/** Gives the chosen tools their programs. */
 export async function installToolCondaEnvironments(
   clock: Clock,
   node: NodeOptionsAndDataFolder,
   choose: (toolbox: Toolbox) => Tool[],
   fetching: ToolShedFetchOptions,
 ): Promise<CondaEnvironmentResult[]> {
-  const { options, folder } = node;
+  const { toolbox, installer } = await openToolPrograms(clock, node);
+  return installer.install(choose(toolbox), fetching);
+}
+
+/** Returns a function that finds the tools of the installed or requested revisions, and of their dependencies. */
+export async function createOutcomeToolFinder(
+  installer: Pick<ToolShedInstaller, 'folder'>,
+  outcomes: readonly ShedRepositoryInstallOutcome[],
+): Promise<(toolbox: Toolbox) => Tool[]> {
+  const labels = outcomes.flatMap(({ repository, added }) => [repository, ...added.map(formatRepositoryLabel)]);
+  const chosen = new Set(listWithDependencies(await installer.folder.all(), labels).map(formatRepositoryLabel));
+  return (toolbox) =>
+    toolbox.tools().filter(({ repository }) => repository && chosen.has(formatRepositoryLabel(repository)));
+}
+
+/** Lists the versionless ids of the Tool Shed tools that have an environment or image, which an update must match. */
+export async function listToolsWithOwnPrograms({ options, folder }: NodeOptionsAndDataFolder): Promise<Set<string>> {
   const { toolbox, resolver } = await openToolbox(options, folder, silentLogger);
-  const tools = choose(toolbox).filter((tool) => needsCondaEnvironment(tool, resolver));
-  const settings = { folder: condaFolder(options, folder), channels: options['tools.condaChannels'] };
-  return new CondaEnvironmentCreator(
-    { clock, random: systemRandom },
-    { ...settings, path: getJobSearchPath(), environment: process.env },
-  ).provide(tools, fetching);
+  const tools = toolbox.tools().filter((tool) => tool.repository && hasOwnPrograms(tool, resolver));
+  return new Set(tools.map(getVersionlessToolId));
 }
 
-export function formatCondaOutcomes(environments: readonly CondaEnvironmentResult[]): string[] {
-  return environments.flatMap(({ state, packages, error }) => {
-    if (state === 'present') return [];
-    return state === 'created'
-      ? `Created the environment for ${packages.join(', ')}.`
-      : `Could not create the environment for ${packages.join(', ')}: ${error}`;
-  });
-}
-
-/** Reports the tool panel sections and unmet requirements of the newly installed tools. */
+/** Reports the tool panel sections of the new tools, and what they or the other tools that `choose` finds lack. */
 export async function buildShedInstallReport(
   outcomes: ShedRepositoryInstallOutcome[],
   node: NodeOptionsAndDataFolder,
+  choose: (toolbox: Toolbox) => Tool[] = () => [],
 ): Promise<ShedInstallReport> {
   const ids = new Set(outcomes.flatMap(({ added }) => added.flatMap(({ tools }) => tools)));
-  if (ids.size === 0) return { outcomes, tools: [], lacking: [] };
-  const { toolbox, resolver } = await openToolbox(node.options, node.folder, silentLogger);
-  const tools = toolbox.tools().filter(({ id }) => ids.has(id));
-  const lacking = findUnmetRequirements(tools, {
-    programs: resolver,
+  if (outcomes.every(({ state }) => state === 'failed') && ids.size === 0) return { outcomes, tools: [], lacking: [] };
+  const offline = await openToolbox(node.options, node.folder, silentLogger);
+  const added = offline.toolbox.tools().filter(({ id }) => ids.has(id));
+  const all = [...new Set([...added, ...choose(offline.toolbox)])];
+  const lacking = findUnmetRequirements(all, {
+    programs: offline.resolver,
     tables: createDataTables(getDataTableLocations(node)),
-  });
-  return { outcomes, lacking, tools: tools.map(({ id, section }) => ({ id, section: section.name })) };
+  }).filter(({ kind, tools }) => kind === 'programs' || tools.some((id) => ids.has(id)));
+  const tools = added.map(({ id, section }) => ({ id, section: section.name }));
+  return { outcomes, lacking, tools, ...buildReadinessReport(all, offline) };
 }
 
-export function formatShedInstallReport({ outcomes, tools, lacking }: ShedInstallReport): string[] {
+export function formatShedInstallReport(report: ShedInstallReport): string[] {
+  const { outcomes, tools, lacking } = report;
   const sections = new Map(tools.map(({ id, section }) => [id, section]));
   const count = (state: ShedRepositoryInstallOutcome['state']) => outcomes.filter((one) => one.state === state).length;
   const [only] = outcomes;
@@ -178,6 +189,7 @@ export function formatShedInstallReport({ outcomes, tools, lacking }: ShedInstal
         ...one.notes.map((note) => `  ${note}`),
       ]),
     ...lacking.map(({ message, tools: ids }) => `Still missing for ${ids.join(', ')}: ${message}`),
+    ...formatReadinessReport(report),
     ...outcomes.flatMap(({ repository, error }) => (error ? [`Failed: ${repository}: ${error.message}`] : [])),
     ...(outcomes.length > 1
       ? [`${count('installed')} installed, ${count('already-installed')} already installed, ${count('failed')} failed.`]

@@ -15,6 +15,7 @@ import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import { stripToolIdVersion } from '../../toolbox/tool-address.js';
 import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 import {
+  createOutcomeToolFinder,
   getDataTableLocations,
   installShedRepositories,
   installToolCondaEnvironments,
@@ -22,6 +23,7 @@ import {
   type ShedInstallReport,
   type ShedRepositoryInstallOutcome,
 } from './shed-offline.js';
+import { buildReadinessReport } from './tool-programs.js';
 import { openToolbox } from './toolbox-offline.js';
 import { findUnmetRequirements } from './unmet-requirements.js';
 
@@ -75,18 +77,19 @@ export async function installToolSet(
   const wanted = [...newest, ...(await installNamedVersions(deps, newest, options, fetching))];
   const findSetTools = (toolbox: Toolbox) => wanted.flatMap((one) => findWantedTool(toolbox, one) ?? []);
 
-  const newestRevisions = new Set(newest.map(({ outcome }) => outcome?.repository));
+  const findNewestTools = await createOutcomeToolFinder(
+    deps.installer,
+    newest.flatMap(({ outcome }) => outcome ?? []),
+  );
   // Creating a conda environment takes minutes, so skip the tools of older revisions that the set does not list.
-  const chooseTools = (toolbox: Toolbox) => [
-    ...findSetTools(toolbox),
-    ...toolbox.tools().filter(({ repository }) => repository && newestRevisions.has(formatRepositoryLabel(repository))),
-  ];
+  const chooseTools = (toolbox: Toolbox) => [...findSetTools(toolbox), ...findNewestTools(toolbox)];
   if (options.withPrograms) fetching.say('Installing the programs of the tools.');
   const environments = options.withPrograms
     ? await installToolCondaEnvironments(clock, node, chooseTools, fetching)
     : [];
 
-  const { toolbox, resolver } = await openToolbox(node.options, node.folder, silentLogger);
+  const offline = await openToolbox(node.options, node.folder, silentLogger);
+  const { toolbox, resolver } = offline;
   const tools = new Map<string, ToolSetToolOutcome>();
   for (const one of wanted) {
     const tool = findWantedTool(toolbox, one);
@@ -107,6 +110,7 @@ export async function installToolSet(
     environments,
     tools: toolbox.tools().flatMap(({ id, section }) => (added.has(id) ? { id, section: section.name } : [])),
     lacking: findUnmetRequirements(findSetTools(toolbox), { programs: resolver, tables }),
+    ...buildReadinessReport([...new Set(findSetTools(toolbox))], offline),
   };
 }
 

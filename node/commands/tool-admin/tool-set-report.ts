@@ -1,6 +1,7 @@
 /** Formats the result of installing a tool set. Failures come last, so that they stay on the screen. No I/O. */
 import { formatRepositoryLabel } from '../../toolbox/shed/names.js';
 import { shortToolId } from '../../toolbox/tool-address.js';
+import { formatCondaOutcomes, formatReadinessReport } from './tool-programs.js';
 import type { ToolSetInstallResult, ToolSetToolOutcome } from './tool-set-install.js';
 
 export function hasToolSetFailure({ set, outcomes, environments }: ToolSetInstallResult): boolean {
@@ -13,6 +14,8 @@ export function formatToolSetReport(result: ToolSetInstallResult): string[] {
   const [total, failures] = [countTools(tools), countTools(failed)];
   return [
     ...formatRemarks(result),
+    ...formatCondaOutcomes(result.environments.filter(({ state, warning }) => state === 'skipped' || warning)),
+    ...formatReadinessReport(result),
     ...formatOtherFailures(result, failed),
     ...failed.map((one) => `Failed: ${formatTool(one)} (${one.repository}): ${one.cause}`),
     failures === 0

@@ -27,6 +27,8 @@ import { findUnmetRequirements, type UnmetToolRequirement } from './unmet-requir
 export interface ReadOnlyCliToolbox {
   toolbox: Toolbox;
   resolver: ToolDependencyResolver;
+  /** Lists the machine's images and environments again. */
+  refresh(): Promise<void>;
   /** Classifies a wrapper by its location. A file outside the configured and installed folders is bundled. */
   origin(file: string): 'bundled' | 'configured' | 'installed';
 }
@@ -39,14 +41,15 @@ export async function openToolbox(
 ): Promise<ReadOnlyCliToolbox> {
   const installed = resolve(folder, TOOL_PATHS_IN_DATA_FOLDER.installed);
   const configured = [...options['tools.folders']];
+  const { programs: resolver, stock } = await resolverOf(options, log, folder);
   const toolbox = await createToolbox(
-    { datatypes: createDatatypes(), log },
+    { datatypes: createDatatypes(), log, programs: resolver },
     { folders: configured, installed, cache: join(folder, TOOL_PATHS_IN_DATA_FOLDER.cache), keepsCache: false },
   );
-  const resolver = await resolverOf(options, log, folder);
   return {
     toolbox,
     resolver,
+    refresh: () => stock.look(),
     origin: (file) => {
       const path = resolve(file);
       if (!isOutsideFolder(installed, path)) return 'installed';
@@ -55,15 +58,11 @@ export async function openToolbox(
   };
 }
 
-async function resolverOf(
-  options: ToolDependencyOptions,
-  log: Logger,
-  dataFolder: string,
-): Promise<ToolDependencyResolver> {
+async function resolverOf(options: ToolDependencyOptions, log: Logger, dataFolder: string) {
   const machine = { path: getJobSearchPath(), environment: process.env, dataFolder };
   const { programs, stock } = createRequirementResolver({ clock: systemClock, log }, options, machine);
   await stock.look();
-  return programs;
+  return { programs, stock };
 }
 
 export interface LocalToolInstallResult {
@@ -111,7 +110,7 @@ export async function installLocalWrappers(
     mkdirSync(toolData, { recursive: true, mode: 0o700 });
     const adopted = options['tools.dataTables'];
     tables = defineDataTablesFromSampleConfigs(sampleTables, toolData, basename(folder), adopted);
-    const programs = await resolverOf(options, log, dirname(toolData));
+    const { programs } = await resolverOf(options, log, dirname(toolData));
     lacking = findUnmetRequirements(copied, { programs, tables: createDataTables({ folder: toolData, adopted }) });
   }
   return {

@@ -26,11 +26,8 @@ export function findUnmetRequirements(
   for (const tool of tools) {
     const lacks = programs.lacks(tool);
     if (lacks !== undefined) {
-      const byHand =
-        'Install it so that it is on PATH, or set tools.environment or tools.container (docs/tools/dependencies.md).';
-      const hint = tool.repository
-        ? `${byHand} With --programs, \`galaxy-node tool install\` gets it from conda.`
-        : byHand;
+      const hint =
+        '`galaxy-node tool programs` gets it from conda. Alternatively, put it on PATH, or set tools.environment or tools.container (docs/tools/dependencies.md).';
       note('programs', lacks, hint, tool.id);
     }
     for (const name of tablesOf(asLoadedTool(tool).inputs)) {

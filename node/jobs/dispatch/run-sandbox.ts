@@ -6,6 +6,7 @@
 import { basename, dirname } from 'node:path';
 import type { JobOutcome } from '../../../protocol/account/entries.js';
 import { toolErrors } from '../../toolbox/errors.js';
+import { listUncheckedPrograms } from '../../toolbox/requirements/readiness.js';
 import { hasImageStore } from '../../toolbox/requirements/requirement-engine.js';
 import { ORIGINAL_NAMES_BY_PROGRAM } from '../../toolbox/requirements/requirement-programs.js';
 import { listCondaPrefixes, type ToolDependencyResolver } from '../../toolbox/requirements/requirements.js';
@@ -39,10 +40,14 @@ const RECORDED_MAX = 40;
 /** Describes where a job's programs come from, for its outcome. Includes no local paths. */
 export function describeProgramsUsed(programs: ToolProgramResolver | undefined, tool: Tool): JobOutcome['programs'] {
   if (programs === undefined || !tool.requirements?.length) return undefined;
-  const { packages, container } = programs.refuse(tool);
+  const resolution = programs.refuse(tool);
+  const { packages, container } = resolution;
   const image = container && (container.image.startsWith('/') ? basename(container.image) : container.image);
-  if (packages.length === 0)
-    return image ? [{ name: tool.name, by: 'container', source: image, exact: true }] : undefined;
+  if (packages.length === 0) {
+    if (image) return [{ name: tool.name, by: 'container', source: image, exact: true }];
+    const [unchecked] = listUncheckedPrograms(tool, resolution);
+    return unchecked && [{ name: unchecked.name, by: 'path', exact: false }];
+  }
   return packages.slice(0, RECORDED_MAX).map(({ name, version, by, prefix, exact = false }) => {
     const source = image ?? (prefix && basename(prefix));
     return { name, by, exact, ...(version && { version }), ...(source && { source }) };

@@ -45,10 +45,12 @@ export async function stageToolCodeBundle(
   { staged, now, isMirror }: { staged: string; now: number; isMirror?: boolean },
 ): Promise<StagedToolCodeBundle> {
   const files = getShedRevisionFilesFolder(staged);
+  const revisions = new InstalledShedRepositoryStore(local.toolsFolder);
   const record = manifest.kind === 'repository' && {
     ...manifest.repository,
     installedAt: now,
     fetchedBy: 'archive' as const,
+    ...((await revisions.revisionsOf(manifest.repository)).length > 0 && { isUpdate: true }),
   };
   if (record) writeDurably(staged, SHED_INSTALL_RECORD_FILE, `${JSON.stringify(record, null, 2)}\n`);
   const loaded = await loadTemporaryToolbox(
@@ -61,7 +63,7 @@ export async function stageToolCodeBundle(
   if (reason !== undefined) throw toolOrDataBundleErrors('invalid', { name, reason });
 
   const to = record
-    ? new InstalledShedRepositoryStore(local.toolsFolder).revisionFolder(record)
+    ? revisions.revisionFolder(record)
     : join(local.toolsFolder, `bundle-${shortenToolOrDataBundleId(id)}`);
   // Installed tools are loaded last, so a mirror's bundle can take the place of a built-in or configured tool.
   const isOverridden = ({ file }: Tool) => isMirror && isOutsideFolder(local.toolsFolder, file);

@@ -142,7 +142,10 @@ export class ToolOrDataBundleInstaller implements LifecycleService {
       if (known) {
         const reason = await this.problemOf(known);
         if (reason !== undefined) throw toolOrDataBundleErrors('changed', { name, reason });
-        return PRESENT;
+        const { installed } = known;
+        const isOwn = ({ file }: Tool) => installed !== undefined && !isOutsideFolder(this.folderOf(installed), file);
+        const tools = request.programs ? this.deps.local.toolbox.tools().filter(isOwn) : [];
+        return { ...PRESENT, notes: await this.installPrograms({ tools }, signal) };
       }
       if (bundle.isCode && !request.allowCode) throw toolOrDataBundleErrors('consent', { name, institution });
       try {
@@ -241,7 +244,7 @@ export class ToolOrDataBundleInstaller implements LifecycleService {
     const code = await this.toolboxMutex.run(async () => {
       const terms = { staged, now: clock.now(), isMirror: fetched.mirror !== undefined };
       const code = await stageToolCodeBundle(local, bundle, manifest, terms);
-      if (code.isPresent) return undefined;
+      if (code.isPresent) return code;
       for (const tool of code.shadowed) {
         if (!fetched.allowShadowing && !this.isUpdateOf(tool, code.tools, bundle.institution)) {
           throw toolOrDataBundleErrors('shadows', { name: bundle.name, tool: formatToolVersion(tool) });
@@ -263,12 +266,13 @@ export class ToolOrDataBundleInstaller implements LifecycleService {
       await local.toolbox.reload();
       return code;
     });
-    if (code === undefined) return PRESENT;
+    // Repeating an installation retries its programs.
+    const programs = fetched.programs ? await this.installPrograms(code, signal) : [];
+    if (code.isPresent) return { ...PRESENT, notes: programs };
     const { tools, notes } = code;
     if (manifest.kind === 'tool' && tools.length > 1)
       notes.push(`The bundle contains ${tools.map(formatToolVersion).join(', ')}.`);
-    if (fetched.programs)
-      notes.push(...(await local.createPrograms(tools, signal)).flatMap(({ error }) => error ?? []));
+    notes.push(...programs);
     for (const tool of tools) {
       const lack = local.toolbox.lacks?.(tool);
       if (lack) notes.push(`${tool.id} cannot run yet: ${lack}`);
@@ -279,6 +283,17 @@ export class ToolOrDataBundleInstaller implements LifecycleService {
         notes.push(`The bundle depends on ${bundleCliNameFormatters.repository(need)}, which is a separate bundle.`);
     }
     return { state: 'installed', notes };
+  }
+
+  /** Returns what the administrator must know about the programs. The staged tools' files have moved since they were loaded. */
+  private async installPrograms({ tools }: { tools: readonly Tool[] }, signal: AbortSignal): Promise<string[]> {
+    const { local } = this.deps;
+    if (tools.length === 0) return [];
+    const installed = tools.flatMap(({ id, version }) => local.toolbox.tool(id, version) ?? []);
+    return (await local.createPrograms(installed, signal)).flatMap(
+      ({ packages, error, warning }) =>
+        error ?? (warning ? `The environment for ${packages.join(', ')}: ${warning}` : []),
+    );
   }
 
   /**

@@ -8,7 +8,7 @@ import { createToolbox, type ToolboxDeps, type ToolboxOptions } from '../../tool
 
 export interface NodeToolboxAndDataTables {
   datatypes: ToolboxDeps['datatypes'];
-  toolbox: Pick<Toolbox, 'tool' | 'tools' | 'lacks' | 'reload'>;
+  toolbox: Pick<Toolbox, 'tool' | 'tools' | 'lacks' | 'packages' | 'reload'>;
   tables: DataTables;
   capabilities: Pick<ToolAndDataRequirementChecker, 'references' | 'refresh'>;
   /** The folder of installed tools. */

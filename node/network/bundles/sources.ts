@@ -2,9 +2,11 @@
  * Lists what this node can publish as bundles: its Tool Shed repositories, the tools in its tool folders, and its
  * reference data.
  */
+import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { realpath } from 'node:fs/promises';
+import { mkdir, realpath } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, parse, relative } from 'node:path';
+import { writeDurably } from '../../../protocol/runtime/data-folder.js';
 import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
 import type { DataTable } from '../../toolbox/data-tables/data-tables.js';
 import {
@@ -14,6 +16,7 @@ import {
   listTableRowFiles,
 } from '../../toolbox/data-tables/line-files.js';
 import { DATA_TABLE_SAMPLE_CONFIG_FILE } from '../../toolbox/data-tables/sample-tables.js';
+import { formatPackageList, PACKAGE_LIST_FILE } from '../../toolbox/requirements/package-list.js';
 import { type InstalledShedRepository, InstalledShedRepositoryStore } from '../../toolbox/shed/installed.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { shortToolId } from '../../toolbox/tool-address.js';
@@ -62,11 +65,14 @@ export async function listBundleSources(local: NodeToolboxAndDataTables): Promis
   const repositories = await new InstalledShedRepositoryStore(local.toolsFolder).all();
   const tables = local.tables.names().flatMap((name) => local.tables.table(name) ?? []);
   return [
-    ...repositories.map((repository) => repositorySource(repository, tools)),
+    ...repositories.map((repository) => {
+      const own = tools.filter(({ file }) => file.startsWith(`${repository.files}/`));
+      return withPackageList(local, repositorySource(repository, own), own);
+    }),
     // Skip built-in tools, which every node has, and tools added through the API, which have no files.
     ...tools
       .filter((tool) => !tool.bundled && !tool.repository && isAbsolute(tool.file))
-      .map((tool) => toolSource(local, tool)),
+      .map((tool) => withPackageList(local, toolSource(local, tool), [tool])),
     ...tables.flatMap((table) =>
       [...groupRowsByKey(table)].map(([key, lines]) => dataSource(local, table, key, lines)),
     ),
@@ -105,9 +111,27 @@ export function findDataBundleSource(
   return lines && dataSource(local, table, key, lines);
 }
 
-function repositorySource(installed: InstalledShedRepository, tools: readonly Tool[]): PublishableToolOrDataSource {
+/** Adds the exact packages of the tools' environments to a bundle. Published files stay in place, so the list gets one. */
+function withPackageList(
+  { toolbox, toolsFolder }: NodeToolboxAndDataTables,
+  source: PublishableToolOrDataSource,
+  tools: readonly Tool[],
+): PublishableToolOrDataSource {
+  const draft = async () => {
+    const drafted = await source.draft();
+    const list = formatPackageList(tools.flatMap((tool) => toolbox.packages?.(tool) ?? []));
+    if (list === undefined) return drafted;
+    const [folder, name] = [join(toolsFolder, '.package-lists'), `${hash('sha256', list)}.json`];
+    await mkdir(folder, { recursive: true, mode: 0o700 });
+    if (!existsSync(join(folder, name))) writeDurably(folder, name, list);
+    drafted.files.set(PACKAGE_LIST_FILE, join(folder, name));
+    return drafted;
+  };
+  return { ...source, draft };
+}
+
+function repositorySource(installed: InstalledShedRepository, own: readonly Tool[]): PublishableToolOrDataSource {
   const { shed, owner, name, revision, number, needs, files: folder } = installed;
-  const own = tools.filter(({ file }) => file.startsWith(`${folder}/`));
   return {
     name: bundleCliNameFormatters.repository(installed),
     aliases: own.flatMap((tool) =>

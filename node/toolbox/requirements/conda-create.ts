@@ -10,6 +10,7 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  statfsSync,
   writeFileSync,
 } from 'node:fs';
 import { rm } from 'node:fs/promises';
@@ -26,7 +27,7 @@ import {
 } from '../../../protocol/runtime/outgoing/child-environment.js';
 import { getProcessStartTime, isLockOwnerAlive } from '../../../protocol/runtime/process-lock.js';
 import type { Random } from '../../../protocol/runtime/random.js';
-import { formatDuration } from '../../../protocol/runtime/text/amounts.js';
+import { formatBytes, formatDuration } from '../../../protocol/runtime/text/amounts.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import type { Tool } from '../tool.js';
 import {
@@ -35,7 +36,9 @@ import {
   INCOMPLETE_CONDA_MARKER_SUFFIX,
   toCondaPackages,
 } from './conda.js';
+import { isEnvironmentMoved, listExactPackages, recordEnvironmentCreator } from './environment-records.js';
 import type { RequiredToolPackage } from './image-names.js';
+import type { ExactPackagesByEnvironment } from './package-list.js';
 import {
   buildPostLinkCommand,
   listDoubtfulScripts,
@@ -54,6 +57,10 @@ export interface CondaSettings {
   environment: Readonly<Record<string, string | undefined>>;
   /** Confines conda and the packages' scripts. Without it, they can do whatever this process can. */
   confinement?: CondaConfinement;
+  /** The id that new environments record, so that their node can later remove them. */
+  creator?: string;
+  /** The free disk space below which no environment is begun. */
+  minFreeBytes?: number;
 }
 
 export interface CondaConfinement {
@@ -68,15 +75,31 @@ export interface CondaEnvironmentResult {
   name: string;
   /** Conda package specifications, such as `samtools=1.20`. */
   packages: string[];
-  state: 'created' | 'present' | 'failed';
+  /** `skipped` is the failure of an environment that only a converter needs. */
+  state: 'created' | 'present' | 'failed' | 'skipped';
   error?: string;
+  /** Says how a usable environment differs from the wanted one. */
+  warning?: string;
+  /** Whether the packages came as a container image, which `name` names. */
+  isImage?: true;
   /** Whether a package's post-link script failed, so that other versions of the programs are no substitute. */
   hasFailedScript?: true;
 }
 
-interface Progress {
+export interface CondaProgress {
   signal: AbortSignal;
   say(line: string): void;
+}
+
+interface WantedEnvironment {
+  name: string;
+  required: RequiredToolPackage[];
+  /** All packages with their builds, if the tool's publisher listed them. */
+  listed: readonly string[] | undefined;
+  /** Whether to build the environment again although it looks sound. */
+  rebuilds: boolean;
+  /** The environment's number, for the progress. */
+  counter: string;
 }
 
 interface RunOptions {
@@ -89,7 +112,7 @@ const CREATE_MS = 2 * 60 * 60_000;
 const PROGRESS_MS = 30_000;
 const WAIT_MS = 1000;
 /** Suffix of an environment that is set aside while it is rebuilt, and put back if that fails. */
-const PREVIOUS_SUFFIX = '.previous';
+export const PREVIOUS_SUFFIX = '.previous';
 const OUTPUT_BYTES_MAX = 64 * 2 ** 20;
 /** Valid package specifications. Prevents a wrapper from injecting an option, a path or a channel. */
 const SPECIFICATION = /^\w[\w.+-]*(?:=\w[\w.+*!=-]*)?$/;
@@ -103,8 +126,11 @@ export function needsCondaEnvironment(
   programs: Pick<ToolDependencyResolver, 'lacks' | 'resolve'>,
 ): boolean {
   if (tool.confine !== undefined) return false;
-  if (tool.bundled) return programs.lacks(tool) !== undefined;
   const { container, packages } = programs.resolve(tool);
+  if (tool.bundled) {
+    const hasMoved = packages.some(({ prefix, isReadOnly }) => prefix && !isReadOnly && isEnvironmentMoved(prefix));
+    return hasMoved || programs.lacks(tool) !== undefined;
+  }
   const isProvided = packages.length > 0 && packages.every(({ exact, isReadOnly }) => exact && isReadOnly);
   return container === undefined && !isProvided;
 }
@@ -137,11 +163,17 @@ export class CondaEnvironmentCreator {
   }
 
   /** Creates one environment per tool, falling back to one per package as Galaxy does. Rejects only if aborted. */
-  async provide(tools: readonly Pick<Tool, 'requirements'>[], progress: Progress): Promise<CondaEnvironmentResult[]> {
+  async provide(
+    tools: readonly (Pick<Tool, 'requirements'> & { listed?: ExactPackagesByEnvironment })[],
+    progress: CondaProgress,
+    { rebuilds = false } = {},
+  ): Promise<CondaEnvironmentResult[]> {
     const outcomes = new Map<string, CondaEnvironmentResult>();
-    const once = async (packages: RequiredToolPackage[], counter: string) => {
-      const name = getCondaEnvironmentName(toCondaPackages(packages));
-      const outcome = outcomes.get(name) ?? (await this.environment(name, packages, counter, progress));
+    const lists = new Map(tools.flatMap(({ listed = {} }) => Object.entries(listed)));
+    const once = async (required: RequiredToolPackage[], counter: string) => {
+      const name = getCondaEnvironmentName(toCondaPackages(required));
+      const wanted = { name, required, listed: lists.get(name), rebuilds, counter };
+      const outcome = outcomes.get(name) ?? (await this.environment(wanted, progress));
       outcomes.set(name, outcome);
       return outcome;
     };
@@ -157,6 +189,8 @@ export class CondaEnvironmentCreator {
       );
       if (together.state !== 'failed' || together.hasFailedScript || packages.length === 1 || inseparable.length > 1)
         continue;
+      // Jobs would go on using a combined environment that was kept after a failed repair.
+      if (this.findPresent(packages) !== undefined) continue;
       progress.say(
         `${counter} Could not create a combined environment; creating one per package instead: ${together.error}`,
       );
@@ -166,51 +200,89 @@ export class CondaEnvironmentCreator {
     return [...outcomes.values()];
   }
 
+  /** Removes the environments that `choose` names while no other process creates one. Returns their names. */
+  async remove(choose: () => Promise<string[]>, progress: CondaProgress): Promise<string[]> {
+    const lock = await runWithTimeout(this.deps.clock, CREATE_MS, progress.signal, (signal) =>
+      this.lock({ ...progress, signal }),
+    );
+    try {
+      const names = await choose();
+      for (const prefix of names.map((name) => join(this.envs, name))) {
+        // The marker keeps jobs from a half-deleted environment, if this process is interrupted.
+        writeFileSync(prefix + INCOMPLETE_CONDA_MARKER_SUFFIX, '');
+        await rm(prefix, { recursive: true, force: true, maxRetries: 3 });
+        rmSync(prefix + INCOMPLETE_CONDA_MARKER_SUFFIX);
+      }
+      return names;
+    } finally {
+      await lock.release();
+    }
+  }
+
+  /** Deletes the package cache. It shares its files with the environments, so their removal alone frees little space. */
+  async cleanCache(progress: CondaProgress): Promise<void> {
+    await runWithTimeout(this.deps.clock, CREATE_MS, progress.signal, async (signal) => {
+      const lock = await this.lock({ ...progress, signal });
+      await rm(join(this.settings.folder, 'pkgs'), { recursive: true, force: true }).finally(() => lock.release());
+    });
+  }
+
+  private findPresent(required: readonly RequiredToolPackage[]): string | undefined {
+    return existsSync(this.envs) ? findExactCondaEnvironment(required, new Set(readdirSync(this.envs))) : undefined;
+  }
+
   private async environment(
-    name: string,
-    wanted: RequiredToolPackage[],
-    counter: string,
-    { signal, say }: Progress,
+    wanted: WantedEnvironment,
+    { signal, say }: CondaProgress,
   ): Promise<CondaEnvironmentResult> {
-    const packages = toCondaPackages(wanted).map((one) => (one.version ? `${one.name}=${one.version}` : one.name));
-    const findPresent = () =>
-      existsSync(this.envs) ? findExactCondaEnvironment(wanted, new Set(readdirSync(this.envs))) : undefined;
-    // A read-only environment belongs to another installation.
-    const isSound = (found: string | undefined) =>
-      found !== undefined &&
-      (!isWritableFolder(join(this.envs, found)) || listDoubtfulScripts(join(this.envs, found)).length === 0);
+    const { name, required, listed, rebuilds, counter } = wanted;
+    const packages = toCondaPackages(required).map((one) => (one.version ? `${one.name}=${one.version}` : one.name));
+    const needsRebuild = (prefix: string) => rebuilds || isEnvironmentMoved(prefix);
+    const isSound = (found: string | undefined) => {
+      if (found === undefined) return false;
+      const prefix = join(this.envs, found);
+      // A read-only environment belongs to another installation.
+      return !isWritableFolder(prefix) || (!needsRebuild(prefix) && listDoubtfulScripts(prefix).length === 0);
+    };
+    const describe = (state: 'created' | 'present', exact = listed): CondaEnvironmentResult => {
+      const warning = exact && describeDifference(join(this.envs, this.findPresent(required) ?? name), exact, listed);
+      return { name, packages, state, ...(warning && { warning }) };
+    };
     let hasFailedScript = false;
     try {
-      if (isSound(findPresent())) return { name, packages, state: 'present' };
-      const state = await runWithTimeout(this.deps.clock, CREATE_MS, signal, async (limit) => {
+      if (isSound(this.findPresent(required))) return describe('present');
+      return await runWithTimeout(this.deps.clock, CREATE_MS, signal, async (limit) => {
         const progress = { signal: limit, say };
-        const announce = () => {
+        const announce = (verb: string) => {
           const invalid = packages.find((one) => !SPECIFICATION.test(one));
           if (invalid !== undefined) throw new Error(`"${invalid}" is not a valid package for conda.`);
           const program = this.program();
-          say(
-            `${counter} Creating the environment for ${packages.join(', ')} from ${formatCondaChannels(this.settings.channels)}.`,
-          );
+          const channels = formatCondaChannels(this.settings.channels);
+          say(`${counter} ${verb} the environment for ${packages.join(', ')} from ${channels}.`);
           return program;
         };
-        const program = findPresent() === undefined ? announce() : undefined;
+        const program = this.findPresent(required) === undefined ? announce('Creating') : undefined;
         const lock = await this.lock(progress);
         try {
-          const present = findPresent();
-          if (isSound(present)) return 'present';
-          if (present !== undefined) {
+          const present = this.findPresent(required);
+          if (isSound(present)) return describe('present');
+          const prefix = join(this.envs, present ?? name);
+          const isRebuilt = present !== undefined && needsRebuild(prefix);
+          if (present !== undefined && !isRebuilt) {
             say(`${counter} Checking the post-link scripts of the environment for ${packages.join(', ')}.`);
-            if (await this.repair(join(this.envs, present), progress)) return 'present';
+            if (await this.repair(prefix, progress)) return describe('present');
             hasFailedScript = true;
           }
+          // A rebuilt environment keeps its packages, so that results and their reuse stay the same.
+          const exact = listed ?? (isRebuilt ? listExactPackages(prefix) : undefined);
           await this.waitForOrphan(present ?? name, progress);
-          await this.create(program ?? announce(), present ?? name, packages, progress);
-          return 'created';
+          const conda = program ?? announce(isRebuilt ? 'Rebuilding' : 'Creating');
+          await this.create(conda, prefix, exact ? [[...packages, ...exact], packages] : [packages], progress);
+          return describe('created', exact);
         } finally {
           await lock.release();
         }
       });
-      return { name, packages, state };
     } catch (error) {
       signal.throwIfAborted();
       const failed = { name, packages, state: 'failed', error: getErrorMessage(error) } as const;
@@ -219,7 +291,7 @@ export class CondaEnvironmentCreator {
   }
 
   /** Repairs an environment in place, where jobs can go on using it. Returns false if it must be rebuilt. */
-  private async repair(prefix: string, progress: Progress): Promise<boolean> {
+  private async repair(prefix: string, progress: CondaProgress): Promise<boolean> {
     try {
       await this.completeScripts(prefix, progress);
       return true;
@@ -233,7 +305,7 @@ export class CondaEnvironmentCreator {
    * Runs the post-link scripts that have no recorded result.
    * @throws PostLinkError if any script fails, or has failed before
    */
-  private async completeScripts(prefix: string, progress: Progress): Promise<void> {
+  private async completeScripts(prefix: string, progress: CondaProgress): Promise<void> {
     for (const { package: name, failure } of listDoubtfulScripts(prefix)) {
       if (failure !== undefined) throw new PostLinkError(name, summariseOutput(failure));
       const { args, env } = buildPostLinkCommand(prefix, name);
@@ -249,7 +321,7 @@ export class CondaEnvironmentCreator {
     const found = findCondaProgram(this.settings);
     if (found === undefined)
       throw new Error(
-        'Could not find micromamba, mamba or conda on PATH. Install one of them, or set tools.container.',
+        'Could not find micromamba, mamba or conda on PATH. `galaxy-node tool programs --install-conda` installs one.',
       );
     return found;
   }
@@ -257,7 +329,7 @@ export class CondaEnvironmentCreator {
   /**
    * Locks the conda folder against other commands and the running node, because all environments share a package cache.
    */
-  private async lock({ signal, say }: Progress): Promise<BackupLock> {
+  private async lock({ signal, say }: CondaProgress): Promise<BackupLock> {
     mkdirSync(this.envs, { recursive: true, mode: 0o755 });
     for (let tries = 0; ; tries++) {
       try {
@@ -274,7 +346,7 @@ export class CondaEnvironmentCreator {
   /**
    * Waits for a conda process that outlived a killed installation. The marker file holds its process id and start time.
    */
-  private async waitForOrphan(name: string, { signal, say }: Progress): Promise<void> {
+  private async waitForOrphan(name: string, { signal, say }: CondaProgress): Promise<void> {
     const marker = join(this.envs, name + INCOMPLETE_CONDA_MARKER_SUFFIX);
     const [, pid, started] = (existsSync(marker) && /^([1-9]\d*) (\d+)$/.exec(readFileSync(marker, 'utf8'))) || [];
     const isRunning = () => started !== undefined && isLockOwnerAlive({ pid: Number(pid), started });
@@ -282,22 +354,39 @@ export class CondaEnvironmentCreator {
     while (isRunning()) await sleep(this.deps.clock, WAIT_MS, signal);
   }
 
-  private async create(program: string, name: string, packages: string[], progress: Progress): Promise<void> {
-    const prefix = join(this.envs, name);
+  /** Builds an environment from the first of the package lists that the channels can provide. */
+  private async create(program: string, prefix: string, lists: string[][], progress: CondaProgress): Promise<void> {
+    const { folder, channels, creator, minFreeBytes = 0 } = this.settings;
+    const { bavail, bsize } = statfsSync(this.envs);
+    if (bavail * bsize < minFreeBytes)
+      throw new Error(`Only ${formatBytes(bavail * bsize)} are free in ${folder}, less than storage.minFreeBytes.`);
     const marker = prefix + INCOMPLETE_CONDA_MARKER_SUFFIX;
     const remove = () => rm(prefix, { recursive: true, force: true, maxRetries: 3 });
     const previous = prefix + PREVIOUS_SUFFIX;
-    const recorder = join(this.settings.folder, CONDA_SUPPORT_FILES.recorder);
-    const attempt = async (...more: string[]) => {
-      await remove();
-      const channels = this.settings.channels.flatMap((channel) => ['--channel', channel]);
-      // With --quiet, micromamba does not say why it fails.
-      const args = ['create', '--yes', ...more, '--override-channels', ...channels, '--prefix', prefix];
-      await this.runPackageCode(
-        [program, ...args, ...packages],
+    const recorder = join(folder, CONDA_SUPPORT_FILES.recorder);
+    // Retry without strict channel priority, because old versions of a package may exist only in a lower-priority channel.
+    const priorities = [['--strict-channel-priority'], ...(channels.length > 1 ? [[]] : [])];
+    const sources = ['--override-channels', ...channels.flatMap((channel) => ['--channel', channel])];
+    // With --quiet, micromamba does not say why it fails.
+    const commands = lists.flatMap((packages) =>
+      priorities.map((priority) => [
+        program,
+        'create',
+        '--yes',
+        ...priority,
+        ...sources,
+        '--prefix',
         prefix,
-        { marker, env: { BASH_ENV: recorder } },
-        progress,
+        ...packages,
+      ]),
+    );
+    const attempt = async ([command = [], ...rest]: string[][]): Promise<void> => {
+      await remove();
+      await this.runPackageCode(command, prefix, { marker, env: { BASH_ENV: recorder } }, progress).catch(
+        (error: unknown) => {
+          if (rest.length === 0 || progress.signal.aborted) throw error;
+          return attempt(rest);
+        },
       );
     };
     writeFileSync(recorder, POST_LINK_RECORDER_SCRIPT);
@@ -308,22 +397,18 @@ export class CondaEnvironmentCreator {
     writeFileSync(marker, '');
     await fsyncPath(this.envs);
     try {
-      await attempt('--strict-channel-priority').catch((error: unknown) => {
-        // Retry without strict channel priority, because old versions of a package may exist only in a lower-priority
-        // channel.
-        if (this.settings.channels.length === 1 || progress.signal.aborted) throw error;
-        return attempt();
-      });
+      await attempt(commands);
       await this.completeScripts(prefix, progress);
+      if (creator !== undefined) recordEnvironmentCreator(prefix, creator);
       // Conda does not flush its files. After a power cut, truncated ones must not count as a complete environment.
       await this.run('sync', ['-f', prefix], { marker }, progress);
     } catch (error) {
       await remove();
       // Keep the marker after an abort: package scripts can outlive conda and write into the folder again.
-      if (progress.signal.aborted) throw error;
-      rmSync(marker, { force: true });
+      if (progress.signal.aborted && !existsSync(previous)) throw error;
       // The previous environment may work: a script also fails when it cannot run twice, or the network is down.
       if (existsSync(previous)) renameSync(previous, prefix);
+      rmSync(marker, { force: true });
       throw error;
     }
     rmSync(marker, { force: true });
@@ -339,7 +424,12 @@ export class CondaEnvironmentCreator {
     return { ...buildCertificateVariables(file), CONDA_SSL_VERIFY: file, MAMBA_SSL_VERIFY: file };
   }
 
-  private runPackageCode(command: string[], prefix: string, options: RunOptions, progress: Progress): Promise<void> {
+  private runPackageCode(
+    command: string[],
+    prefix: string,
+    options: RunOptions,
+    progress: CondaProgress,
+  ): Promise<void> {
     const { confinement } = this.settings;
     const execute = ([program = '', ...args]: string[]) => this.run(program, args, options, progress);
     if (confinement === undefined) return execute(command);
@@ -352,7 +442,7 @@ export class CondaEnvironmentCreator {
     program: string,
     args: string[],
     { marker, env: own }: RunOptions,
-    { signal, say }: Progress,
+    { signal, say }: CondaProgress,
   ): Promise<void> {
     const { folder, path, environment } = this.settings;
     const inherited = Object.entries(environment).filter(([name]) => !name.startsWith('GALAXY_'));
@@ -394,6 +484,17 @@ export class CondaEnvironmentCreator {
   }
 }
 
+/** Says how an environment differs from the exact packages that it should have, if it does. */
+function describeDifference(prefix: string, exact: readonly string[], listed: unknown): string | undefined {
+  const present = new Set(listExactPackages(prefix));
+  const [first, ...more] = exact.filter((one) => !present.has(one));
+  if (first === undefined) return undefined;
+  const lacking = more.length === 0 ? first : `${first} and ${more.length} more`;
+  return listed
+    ? `It lacks ${lacking} of its publisher's packages, so results may differ between the nodes. \`galaxy-node tool programs TOOL --rebuild\` asks this node's channels for them.`
+    : `The channels did not provide ${lacking} of its former packages, so it has other builds now.`;
+}
+
 /** Returns the last lines of a program's output as one line, without credentials. */
 function summariseOutput(output: string): string {
   const lines = redactUrlCredentials(output.trim()).split('\n').slice(-6);
@@ -404,7 +505,7 @@ function summariseOutput(output: string): string {
 }
 
 /** Whether a path is a writable folder. Micromamba must write to ~/.conda, but the service user has no home folder. */
-function isWritableFolder(path: string | undefined): boolean {
+export function isWritableFolder(path: string | undefined): boolean {
   if (!path) return false;
   try {
     accessSync(`${path}/`, constants.W_OK);

@@ -2,8 +2,8 @@
  * Selects a tool's container image, or explains why there is none: first the wrapper's image, then the one configured
  * for its packages, then their BioContainers image. No I/O.
  * Explicitly named images may be pulled by default. Inferred ones, which can be any of 100,000, need the
- * administrator's permission. Images are never pulled for untrusted tools. The registry is not queried for builds, so
- * that the tool panel does not depend on the network.
+ * administrator's permission. Images are never pulled for untrusted tools. Only an installation asks the registry for
+ * builds (image-puller.ts), so that the tool panel does not depend on the network.
  */
 import { join } from 'node:path';
 import {

@@ -8,7 +8,7 @@
  * - If an image folder is configured, a local image takes precedence over PATH.
  * - An untrusted tool (`confine`) only runs in a container or the sandbox, and never causes an image pull.
  * - Programs on PATH are not executed, so their versions are not checked.
- * - Environments are only created at the administrator's request (conda-create.ts).
+ * - Environments are only created at the administrator's request (program-installer.ts).
  */
 import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
@@ -227,6 +227,15 @@ export class ToolDependencyResolver {
     const packages = getRequiredPackages(tool);
     if (container === null || packages.length === 0) return undefined;
     return findImageForPackages(container, this.inventory, { packages, isConfined: tool.confine !== undefined }).chosen;
+  }
+
+  /** Whether the tool would run in the image of its packages, if this machine had it, and has no environment instead. */
+  wouldUseImage(tool: ToolWithRequirements): boolean {
+    const { container, environment } = this.options;
+    const { packages } = this.resolve(tool);
+    if (container === null || environment !== null || !this.has(container.engine)) return false;
+    if (getRequiredPackages(tool).length === 0 || packages.some(({ exact }) => exact)) return false;
+    return container.folder !== undefined || this.listNeeded(tool).some(({ by }) => by === 'nothing');
   }
 
   /** Describes the tool's missing requirements. Undefined if the tool can run. */

@@ -41,6 +41,17 @@ export const toolShedErrors = defineErrors('shed', {
     say: 'No installable revision of {repository} has version {version} of the tool {tool}.',
     mend: 'Install the newest revision: `galaxy-node tool install {repository}`.',
   },
+  'bad-revision': {
+    kind: 'bad-request',
+    say: 'Version {version} of the tool {tool} was not found, but the record of {repository} could not be read: {reason}',
+    mend: "Try again later, or specify a revision from the repository's Tool Shed page.",
+  },
+  incomplete: {
+    isList: true,
+    kind: 'bad-request',
+    say: 'Not all repositories of {repository} could be installed. {reasons}',
+    mend: 'The others are installed. Run the command again to retry these.',
+  },
   malicious: {
     kind: 'forbidden',
     say: 'The Tool Shed {shed} marks revision {revision} of {repository} as malicious.',

@@ -11,6 +11,7 @@ import { createFoldersDurably, fsyncPath } from '../../../protocol/runtime/folde
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import {
   changesetRevisionSchema,
+  formatRepositoryLabel,
   getShedRepositoryKey,
   shedHost,
   shedNameSchema,
@@ -41,6 +42,8 @@ export const shedInstallRecordSchema = oneRevision.extend({
   /** A revision from a bundle or from an imported Galaxy counts as an archive. */
   fetchedBy: z.enum(['archive', 'hg']),
   section: requestedSection.optional(),
+  /** Whether the repository had another revision here, whose tools stay the default until this one's are ready. */
+  isUpdate: z.boolean().optional(),
   /** The revision's direct repository dependencies, as reported by the Tool Shed. */
   needs: z.array(oneRevision),
 });
@@ -57,6 +60,25 @@ export function getShedRevisionApiId(one: ToolShedRevision): string {
     .update(`${getShedRepositoryKey(one)}@${one.revision}`)
     .digest('hex')
     .slice(0, 16);
+}
+
+/**
+ * Returns the installed revisions with these labels, and those that they depend on. The Tool Shed may have replaced a
+ * required revision with a later one, so the newest stands in for one that is not installed.
+ */
+export function listWithDependencies(
+  all: readonly InstalledShedRepository[],
+  labels: readonly string[],
+): InstalledShedRepository[] {
+  const found = new Set(all.filter((one) => labels.includes(formatRepositoryLabel(one))));
+  for (const { needs } of found) {
+    for (const need of needs) {
+      const revisions = all.filter((one) => getShedRepositoryKey(one) === getShedRepositoryKey(need));
+      const installed = revisions.find(({ revision }) => revision === need.revision) ?? revisions.at(-1);
+      if (installed) found.add(installed);
+    }
+  }
+  return [...found];
 }
 
 export function getShedRevisionFilesFolder(folder: string): string {

@@ -6,6 +6,7 @@
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { writeDurably } from '../../../protocol/runtime/data-folder.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { formatDuration } from '../../../protocol/runtime/text/amounts.js';
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
@@ -62,6 +63,8 @@ export interface ToolShedInstallResult {
   wanted: ToolShedRevision;
   /** The newly installed revisions. Empty if all were already installed. */
   added: NewlyInstalledShedRepository[];
+  /** Set if members of a suite could not be installed. The others were, and a repetition tries these again. */
+  failure?: Error;
 }
 
 interface StagedRevision {
@@ -72,6 +75,15 @@ interface StagedRevision {
   notes: string[];
 }
 
+interface InstallPlan {
+  wanted: ToolShedRevision;
+  missing: ToolShedRevisionInfo[];
+  failures: string[];
+  /** Adds a failure to `failures` if the revision is a member of a suite, which has no tools that need it. Else throws. */
+  tolerate(member: ToolShedRevision, error: unknown): void;
+}
+
+const MEMBER_FAILURES = new Set(['shed/unreachable', 'shed/bad-answer', 'shed/no-revision', 'shed/no-files']);
 const REPOSITORIES_MAX = 500;
 const INSTALL_TIMEOUT_MS = 60 * 60 * 1000;
 
@@ -95,20 +107,28 @@ export class ToolShedInstaller {
     const { signal, cancel } = startDeadline(this.deps.clock, INSTALL_TIMEOUT_MS, fetching.signal);
     let staging: string | undefined;
     try {
-      const { wanted, missing } = await this.plan(request, signal);
-      if (missing.length === 0) return { wanted, added: [] };
+      const { wanted, missing, tolerate, failures } = await this.plan(request, signal);
+      const finish = (added: NewlyInstalledShedRepository[]) => {
+        const reasons = failures.join(' ');
+        const failure = toolShedErrors('incomplete', { repository: formatRepositoryLabel(wanted), reasons });
+        return { wanted, added, ...(reasons && { failure }) };
+      };
+      if (missing.length === 0) return finish([]);
       staging = await this.folder.aside();
       const staged: StagedRevision[] = [];
       for (const [index, info] of missing.entries()) {
         fetching.say(
           `Fetching ${formatRepositoryLabel(info)}${missing.length > 1 ? ` (${index + 1} of ${missing.length})` : ''}.`,
         );
-        staged.push(await this.stage(info, request, join(staging, String(index)), { ...fetching, signal }));
+        await this.stage(info, request, join(staging, String(index)), { ...fetching, signal }).then(
+          (one) => staged.push(one),
+          (error: unknown) => tolerate(info, error),
+        );
       }
       signal.throwIfAborted();
       const added: NewlyInstalledShedRepository[] = [];
       for (const one of staged) added.push(...(await this.commit(one)));
-      return { wanted, added };
+      return finish(added);
     } catch (cause) {
       if (!signal.aborted || fetching.signal.aborted) throw cause;
       throw toolShedErrors(
@@ -125,14 +145,19 @@ export class ToolShedInstaller {
   /**
    * Lists the revisions that are not yet installed, dependencies first. Each revision is visited once, so cycles end.
    */
-  private async plan(
-    request: ToolShedInstallRequest,
-    signal: AbortSignal,
-  ): Promise<{ wanted: ToolShedRevision; missing: ToolShedRevisionInfo[] }> {
+  private async plan(request: ToolShedInstallRequest, signal: AbortSignal): Promise<InstallPlan> {
     const { shed, owner, name } = request;
     const seen = new Set<string>();
     const isNew = (one: ToolShedRevision) => seen.size < seen.add(`${getShedRepositoryKey(one)}@${one.revision}`).size;
     const missing: ToolShedRevisionInfo[] = [];
+    const failures: string[] = [];
+    // An installed repository stays, so its missing dependencies cannot make anything worse.
+    let isSuite: boolean | undefined;
+    const tolerate = (member: ToolShedRevision, error: unknown) => {
+      const isOwn = getShedRepositoryKey(member) === getShedRepositoryKey(request);
+      if (!isSuite || isOwn || !isDomainError(error) || !MEMBER_FAILURES.has(error.code)) throw error;
+      failures.push(`${formatRepositoryLabel(member)}: ${error.message}`);
+    };
     const visit = async (requested: ToolShedRevision): Promise<string> => {
       if (!isNew(requested)) return requested.revision;
       if (seen.size > REPOSITORIES_MAX) {
@@ -141,9 +166,11 @@ export class ToolShedInstaller {
       const installed = await this.folder.revisionsOf(requested);
       const findInstalled = (revision: string) => installed.find((one) => one.revision === revision);
       const found = findInstalled(requested.revision) ?? (await this.client.info(requested, signal));
+      isSuite ??= !('tools' in found) || found.tools.length === 0;
       if (found.revision !== requested.revision && !isNew(found)) return found.revision;
       for (const need of request.withDependencies ? found.needs : []) {
-        await visit({ ...need, shed: requireAllowedShed(need.shed, [shed, ...this.options.sheds]) });
+        const member = { ...need, shed: requireAllowedShed(need.shed, [shed, ...this.options.sheds]) };
+        await visit(member).catch((error: unknown) => tolerate(member, error));
       }
       if ('tools' in found && findInstalled(found.revision) === undefined) missing.push(found);
       return found.revision;
@@ -152,6 +179,8 @@ export class ToolShedInstaller {
     return {
       wanted: { shed, owner, name, revision: await visit({ shed, owner, name, revision: requested }) },
       missing,
+      failures,
+      tolerate,
     };
   }
 
@@ -165,9 +194,10 @@ export class ToolShedInstaller {
     await mkdir(folder, { mode: 0o700 });
     const files = getShedRevisionFilesFolder(folder);
     const { by: fetchedBy, paths } = await fetchRevisionFiles(this.deps, info, files, fetching);
-    const section = normalizeSection(request.section) ?? (await this.folder.revisionsOf(info)).at(-1)?.section;
-    const installedAt = this.deps.clock.now();
-    const record = { shed, owner, name, revision, number, installedAt, fetchedBy, section, needs };
+    const earlier = await this.folder.revisionsOf(info);
+    const section = normalizeSection(request.section) ?? earlier.at(-1)?.section;
+    const installed = { installedAt: this.deps.clock.now(), fetchedBy, ...(earlier.length > 0 && { isUpdate: true }) };
+    const record = { shed, owner, name, revision, number, ...installed, section, needs };
     writeDurably(folder, SHED_INSTALL_RECORD_FILE, `${JSON.stringify(record, null, 2)}\n`);
     const toolbox = await createToolbox(
       { datatypes: this.deps.datatypes, log: silentLogger },

@@ -6,6 +6,7 @@ import { execFile } from 'node:child_process';
 import { readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import { getErrorMessage } from '../../../protocol/runtime/errors.js';
 import {
   formatProxyUrl,
   readCertificateBundle,
@@ -22,6 +23,10 @@ export interface MercurialDeps {
 }
 
 const SIZE_POLL_MS = 2000;
+const RETRIES_MAX = 3;
+const RETRY_PAUSE_MS = 1000;
+const TRANSIENT_FAILURE =
+  /HTTP Error (?:5\d\d|429)|HTTP request error|stream ended|timed out|Connection re(?:fused|set)|closed connection|Temporary failure/i;
 const OUTPUT_BYTES_MAX = 2 ** 20;
 
 /**
@@ -63,7 +68,17 @@ export async function cloneRevisionToArchive(
     // Mercurial reads only http_proxy, for https too, and has its own syntax for exceptions.
     const proxy = selectProxy(new URL(source));
     const environment = { PATH: path, ...(proxy && { http_proxy: formatProxyUrl(proxy) }) };
-    await hg([...cloning, '--', source, clone], environment, controller.signal);
+    const attempt = async (failures: number): Promise<void> => {
+      try {
+        await hg([...cloning, '--', source, clone], environment, controller.signal);
+      } catch (error) {
+        if (failures >= RETRIES_MAX || !TRANSIENT_FAILURE.test(getErrorMessage(error))) throw error;
+        await rm(clone, { recursive: true, force: true, maxRetries: 3 });
+        await sleep(clock, RETRY_PAUSE_MS * 2 ** failures, controller.signal);
+        await attempt(failures + 1);
+      }
+    };
+    await attempt(0);
     // Mercurial reads a percent sign in the name of an archive as a pattern.
     const named = archive.replaceAll('%', '%%');
     const packing = ['archive', '--rev', revision, '--type', 'tgz', '--prefix', name];

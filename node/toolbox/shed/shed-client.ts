@@ -1,7 +1,7 @@
 /** Client for the Tool Shed API: lists a repository's installable revisions and their dependencies. */
 import { z } from 'zod';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { describeError } from '../../../protocol/runtime/errors.js';
+import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { getBareHostname } from '../../remote/allowed-hosts.js';
@@ -31,6 +31,8 @@ const RESPONSE_TIMEOUT_MS = 120_000;
 /** Maximum response size. It is large, because a revision's metadata includes all tests of all its tools. */
 const RESPONSE_BYTES_MAX = 32 * 2 ** 20;
 const REVISIONS_MAX = 1000;
+/** Ends a search at a Tool Shed that has stopped responding. */
+const UNREAD_REVISIONS_MAX = 5;
 
 const revisions = z.array(changesetRevisionSchema).max(REVISIONS_MAX);
 /** A dependency tuple: Tool Shed, name, owner, revision, "install first" flag and "only needed to compile" flag. */
@@ -108,23 +110,36 @@ export class ToolShedClient {
 
   /**
    * Returns the newest revision, or the newest that contains the requested tool version.
-   * @throws `shed/no-version`, and the errors of `revisions`
+   * A revision whose record cannot be read is passed over.
+   * @throws `shed/no-version`, `shed/bad-revision`, and the errors of `revisions`
    */
   async choose(wanted: ToolShedRevisionSelector, signal: AbortSignal): Promise<string> {
     const { tool } = wanted;
-    for (const one of (await this.revisions(wanted, signal)).reverse()) {
-      if (tool === undefined) return one;
-      const key = `${getShedRepositoryKey(wanted)}@${one}`;
-      const tools = this.toolsByRevision.get(key) ?? (await this.info({ ...wanted, revision: one }, signal)).tools;
-      if (this.toolsByRevision.size >= REVISIONS_MAX) this.toolsByRevision.clear();
-      this.toolsByRevision.set(key, tools);
-      if (tools.some(({ id, version }) => id === tool.id && version === tool.version)) return one;
+    const unread: { repository: string; reason: string }[] = [];
+    for (const revision of (await this.revisions(wanted, signal)).reverse()) {
+      if (tool === undefined) return revision;
+      const tools = await this.toolsOf({ ...wanted, revision }, signal).catch((error: unknown) => {
+        if (!isDomainError(error)) throw error;
+        unread.push({ repository: formatRepositoryLabel({ ...wanted, revision }), reason: error.message });
+      });
+      if (tools?.some(({ id, version }) => id === tool.id && version === tool.version)) return revision;
+      if (unread.length >= UNREAD_REVISIONS_MAX) break;
     }
+    if (unread.length > 0)
+      throw toolShedErrors('bad-revision', { ...unread[0], tool: tool?.id, version: tool?.version });
     throw toolShedErrors('no-version', {
       repository: formatRepositoryLabel(wanted),
       tool: tool?.id,
       version: tool?.version,
     });
+  }
+
+  private async toolsOf(one: ToolShedRevision, signal: AbortSignal): Promise<ToolShedRevisionInfo['tools']> {
+    const key = `${getShedRepositoryKey(one)}@${one.revision}`;
+    const tools = this.toolsByRevision.get(key) ?? (await this.info(one, signal)).tools;
+    if (this.toolsByRevision.size >= REVISIONS_MAX) this.toolsByRevision.clear();
+    this.toolsByRevision.set(key, tools);
+    return tools;
   }
 
   /** Calls the Tool Shed API and validates the response. Returns undefined for status 400 or 404. */

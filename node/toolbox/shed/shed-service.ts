@@ -9,7 +9,7 @@ import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import type { CondaEnvironmentResult } from '../requirements/conda-create.js';
 import type { Toolbox } from '../tool.js';
 import { toolShedErrors } from './errors.js';
-import { getShedRevisionApiId, type InstalledShedRepository } from './installed.js';
+import { getShedRevisionApiId, type InstalledShedRepository, listWithDependencies } from './installed.js';
 import {
   ToolShedInstaller,
   type ToolShedInstallerDeps,
@@ -86,13 +86,15 @@ export class ToolShedInstallService implements LifecycleService {
     this.waiting.add(state);
     this.finished.delete(state.id);
     try {
-      const { wanted, added } = await this.runExclusive(() => this.run(request));
+      const { wanted, added, failure } = await this.runExclusive(() => this.run(request));
+      if (failure) throw failure;
       if (wanted.revision !== revision)
         this.remember(state.id, { ...wanted, id: getShedRevisionApiId(wanted), status: 'Installed' });
       if (!withPrograms) return added.map(stateOf);
       // Include an already installed revision: an earlier request may have stopped before creating its conda
       // environments.
-      const error = await this.installPrograms([...this.toolsOf(wanted), ...added.flatMap(({ tools }) => tools)]);
+      const revisions = listWithDependencies(await this.installer.folder.all(), [formatRepositoryLabel(wanted)]);
+      const error = await this.installPrograms(revisions.flatMap((one) => this.toolsOf(one)));
       return added.map((one) => ({ ...stateOf(one), ...(error && { error }) }));
     } catch (error) {
       this.remember(state.id, { ...state, status: 'Error', error: describeError(error) });

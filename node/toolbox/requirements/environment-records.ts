@@ -1,0 +1,43 @@
+/** Reads what a conda environment records about itself: where it was built, its packages, and which node created it. */
+import { existsSync, readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+
+const CREATOR_FILE = '.created-by';
+
+/** Returns the folder in which a node built the environment. Undefined for one that Galaxy or a person created by name. */
+export function readBuiltPrefix(prefix: string): string | undefined {
+  const command = /^# cmd: .* --override-channels .*?--prefix (.*)$/m.exec(readIfPresent(prefix, 'conda-meta/history'));
+  const ending = `/envs/${basename(prefix)}`;
+  const end = command?.[1]?.indexOf(`${ending} `) ?? -1;
+  return end < 0 ? undefined : command?.[1]?.slice(0, end + ending.length);
+}
+
+/** Whether an environment was built in another folder, whose path its scripts and libraries still contain. */
+export function isEnvironmentMoved(prefix: string): boolean {
+  const built = readBuiltPrefix(prefix);
+  return built !== undefined && !(existsSync(built) && realpathSync(built) === realpathSync(prefix));
+}
+
+/** Lists all packages of an environment as `NAME=VERSION=BUILD`. */
+export function listExactPackages(prefix: string): string[] {
+  const records = join(prefix, 'conda-meta');
+  return (existsSync(records) ? readdirSync(records) : [])
+    .flatMap((file) => /^(.+)-([^-]+)-([^-]+)\.json$/.exec(file)?.slice(1).join('=') ?? [])
+    .sort();
+}
+
+export function recordEnvironmentCreator(prefix: string, creator: string): void {
+  const file = join(prefix, CREATOR_FILE);
+  // A package must not make this process write through a link.
+  rmSync(file, { force: true });
+  writeFileSync(file, creator);
+}
+
+/** Returns the id of the node that created an environment, or an empty string if none is recorded. */
+export function readEnvironmentCreator(prefix: string): string {
+  return readIfPresent(prefix, CREATOR_FILE);
+}
+
+function readIfPresent(prefix: string, name: string): string {
+  return existsSync(join(prefix, name)) ? readFileSync(join(prefix, name), 'utf8') : '';
+}
