@@ -291,12 +291,17 @@ export const NODE_OPTIONS = {
   'jobs.slots': defineLiveOption(
     z.number().int().min(1).max(10_000),
     2,
-    'Number of job slots on this machine. A running job takes one slot for each of its cores.',
+    'Number of job slots on this machine. A running job takes one slot for each of its cores. A new data folder gets its default from the cores and memory.',
+  ),
+  'jobs.threads': defineLiveOption(
+    z.number().int().min(1).max(10_000),
+    1,
+    'Number of threads for tools that can use several, unless jobs.cores or a routing rule sets their cores. Each uses one slot, and\na machine with fewer slots runs such a job alone. A new data folder has the default 4; nodes reuse results only between equal numbers.',
   ),
   'jobs.cores': defineLiveOption(
     z.number().int().min(1).max(10_000).nullable(),
     null,
-    'Default number of cores per job, unless a routing rule sets it. Each core uses one slot. null: a job is assigned one core, but may use idle ones.',
+    'Default number of cores per job, unless a routing rule sets it. Each core uses one slot. null: a job is assigned one core or jobs.threads, but may use idle ones.',
   ),
   'jobs.memoryMb': defineLiveOption(
     z.number().int().min(16).nullable(),

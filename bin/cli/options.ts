@@ -1,4 +1,5 @@
 /** Helpers for the commands of both programs: locating the data folder, loading options and printing results. */
+
 import { existsSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 import type { Command } from 'commander';
@@ -18,6 +19,7 @@ import {
 } from '../../protocol/runtime/config/config.js';
 import { DataFolder, type DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
+import type { NewFolderConfig } from '../../protocol/trust/init-folder.js';
 import { collectRepeatedFlag } from './arguments.js';
 
 const flagErrors = defineErrors('flags', {
@@ -52,6 +54,8 @@ export interface ProgramConfigSpec<T extends OptionSpecs> {
   prefix: string;
   /** Name of the configuration file in the data folder, used when --config is not given. */
   configName: string;
+  /** Returns the defaults that a new data folder gets from its machine. */
+  chooseFolderDefaults?(): Record<string, unknown>;
 }
 
 const EXIT_CODES = `Exit codes:
@@ -113,9 +117,12 @@ export function resolveOptionsWithProblems<T extends OptionSpecs>(
     flags: { ...parseSetFlags(source, flags), ...omitUnset(flags.overrides), ...omitUnset({ dataFolder: flags.data }) },
   };
   loadConfig(source.specs, overFile);
-  const read = readConfig(source.specs, { ...overFile, ...(configFile === undefined ? {} : { file: configFile }) });
-  const folder = resolve(String(read.values.dataFolder));
-  const sources = { ...overFile, file: resolve(configFile ?? defaultFile), mayLackFile: configFile === undefined };
+  const given = { ...overFile, ...(configFile === undefined ? {} : { file: configFile }) };
+  const folder = resolve(String(readConfig(source.specs, given).values.dataFolder));
+  const defaults = DataFolder.readDefaults(folder);
+  const read = readConfig(source.specs, { ...given, defaults });
+  const file = resolve(configFile ?? defaultFile);
+  const sources = { ...overFile, defaults, file, mayLackFile: configFile === undefined };
   return { ...read, folder, configFile, sources, fileToWrite: configFile ?? join(folder, source.configName) };
 }
 
@@ -146,6 +153,16 @@ export function readValidOptions<T extends OptionSpecs>(
   return { options, folder, configFile, sources };
 }
 
+/** Returns the configuration of a new data folder, for `initFolder`. */
+export function buildNewConfig<T extends OptionSpecs>(
+  source: ProgramConfigSpec<T>,
+  flags: CommonCliFlags,
+  overrides: Record<string, unknown>,
+): NewFolderConfig {
+  const text = renderConfigFile(source, flags, overrides);
+  return { name: source.configName, text, defaults: source.chooseFolderDefaults?.() };
+}
+
 /**
  * Renders a configuration file. With `values`, it lists the effective options; otherwise it is a template in which only
  * the options from the command line are set.
@@ -158,13 +175,16 @@ export function renderConfigFile<T extends OptionSpecs>(
 ): string {
   if (values) return renderConfig(source.specs, values);
   const explicit: Record<string, unknown> = { ...parseSetFlags(source, flags), ...omitUnset(overrides) };
+  const defaults = source.chooseFolderDefaults?.() ?? {};
   const lines = ['# Remove the # before an option to change it. Then run `config reload`.', ''];
   for (const [name, spec] of Object.entries(source.specs)) {
     if (name === 'dataFolder') continue;
     for (const line of describeOption(spec)) lines.push(`# ${line}`);
     const value = explicit[name];
     lines.push(
-      value === undefined ? `# ${name}: ${JSON.stringify(spec.default)}` : `${name}: ${JSON.stringify(value)}`,
+      value === undefined
+        ? `# ${name}: ${JSON.stringify(defaults[name] ?? spec.default)}`
+        : `${name}: ${JSON.stringify(value)}`,
       '',
     );
   }

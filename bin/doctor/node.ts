@@ -5,6 +5,7 @@ import { isMixedContent } from '../../coordinator/members/redirects.js';
 import { listTools } from '../../node/commands/tool-admin/tool-list.js';
 import { openToolbox } from '../../node/commands/tool-admin/toolbox-offline.js';
 import type { ImportedServerState } from '../../node/import/state.js';
+import { readMachineSize } from '../../node/jobs/rules/machine-size.js';
 import type { PeerConnectionDiagnostics } from '../../node/network/network-snapshot.js';
 import type { NodeOptions } from '../../node/options.js';
 import { assertWebClientComplete, hasWebClient } from '../../node/remote/assets/client-asset.js';
@@ -33,6 +34,7 @@ import {
 } from './findings.js';
 import { assessImports } from './imports.js';
 import { checkJobIsolation, checkSandbox } from './isolation.js';
+import { assessJobSlots } from './job-slots.js';
 import { checkLostFiles } from './lost-files.js';
 import {
   checkCertificate,
@@ -111,6 +113,7 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
       options['tools.userTools'] === 'nobody'
         ? createDoctorOkResult('User-defined tools are disabled, so no sandbox is needed.')
         : checkSandbox(),
+    'job slots': () => assessJobSlots(effective, readMachineSize()),
     'job isolation': () => checkJobIsolation(options, report),
     // A standalone node has no other nodes to pool with.
     pooling: () => (report?.network === null ? undefined : assessPooling(effective)),

@@ -10,7 +10,7 @@ import { type OptionSpecs, writeToConfig } from '../../protocol/runtime/config/c
 import { DataFolder, type DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { initFolder } from '../../protocol/trust/init-folder.js';
-import { type ProgramConfigSpec, renderConfigFile } from '../cli/options.js';
+import { buildNewConfig, type ProgramConfigSpec } from '../cli/options.js';
 import {
   draftCaddyfile,
   getCaddySecretPath,
@@ -56,7 +56,7 @@ export async function installHttps(
   installService(service);
   const folder = join(root, service.folder);
   if (!DataFolder.exists(folder)) {
-    const config = { name: source.configName, text: renderConfigFile(source, {}, plan.initial) };
+    const config = buildNewConfig(source, {}, plan.initial);
     await asOwnerOf(folder, () => initFolder(kind, folder, config, new Date(), undefined, plan.standby));
   }
 

@@ -1,4 +1,5 @@
 /** The node's option specs, environment variable prefix and configuration file name, shared by all commands. */
+import { chooseJobSlots, DEFAULT_JOB_THREADS, readMachineSize } from '../../node/jobs/rules/machine-size.js';
 import { NODE_OPTION_ENV_VAR_PREFIX, NODE_OPTIONS } from '../../node/options.js';
 
 export const NODE_CONFIG_SPEC = {
@@ -6,4 +7,8 @@ export const NODE_CONFIG_SPEC = {
   kind: 'node',
   prefix: NODE_OPTION_ENV_VAR_PREFIX,
   configName: 'galaxy-node.yml',
+  chooseFolderDefaults: () => ({
+    'jobs.slots': chooseJobSlots(readMachineSize()),
+    'jobs.threads': DEFAULT_JOB_THREADS,
+  }),
 } as const;

@@ -7,15 +7,16 @@ import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { initFolder } from '../../protocol/trust/init-folder.js';
 import {
   addCommonFlags,
+  buildNewConfig,
   type CommonCliFlags,
   formatDataFlag,
   getProgramLaunchCommand,
   type OptionsResolver,
   printResult,
   readValidOptions,
-  renderConfigFile,
 } from '../cli/options.js';
 import { runCommandAndExit, runUntilStopped } from '../cli/run.js';
+import { formatJobCapacity } from '../doctor/job-slots.js';
 import { stopFromTerminal } from './leave.js';
 import { importNodeServerLazily } from './load-node.js';
 import { NODE_CONFIG_SPEC } from './node-source.js';
@@ -30,8 +31,11 @@ export function addNodeInitAndStartCommands(program: Command, optionsOf: Options
       runCommandAndExit(async () => {
         const { folder } = optionsOf({ ...flags, overrides: { name: flags.name, listen: flags.listen } });
         const created = await init(folder, flags, { name: flags.name, listen: flags.listen });
-        printResult(flags, { folder, peerId: created.peerId, config: created.configFile }, () => [
+        const { options } = optionsOf(flags);
+        const jobs = { slots: options['jobs.slots'], threads: options['jobs.threads'] };
+        printResult(flags, { folder, peerId: created.peerId, config: created.configFile, ...jobs }, () => [
           `Created a node in ${folder}. Its options are in ${created.configFile}.`,
+          formatJobCapacity(options),
           `Next: ${getProgramLaunchCommand('galaxy-node')} start ${formatDataFlag(folder)}`,
         ]);
         return 0;
@@ -98,6 +102,7 @@ Example:
             if (info.network) lines.push(`It belongs to the network "${info.network}" as ${info.name}.`);
             if (first) {
               lines.push(
+                formatJobCapacity(options),
                 `Back up this folder: ${folder}`,
                 `Become admin:        ${getProgramLaunchCommand('galaxy-node')} user create --admin --email YOU@EXAMPLE.ORG ${formatDataFlag(folder)}`,
                 'Stop it:             Ctrl+C',
@@ -116,6 +121,5 @@ Example:
 }
 
 function init(folder: string, flags: CommonCliFlags, overrides: Record<string, unknown>) {
-  const config = { name: NODE_CONFIG_SPEC.configName, text: renderConfigFile(NODE_CONFIG_SPEC, flags, overrides) };
-  return initFolder('node', folder, config, new Date());
+  return initFolder('node', folder, buildNewConfig(NODE_CONFIG_SPEC, flags, overrides), new Date());
 }

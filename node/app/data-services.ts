@@ -86,7 +86,7 @@ export function createBlobMaintenance(core: NodeCore, { ledger, jobs, isDeletion
           await neighbours.now.bringBlob(blob, signal);
         },
         isElsewhere: (blob, signal) => neighbours.now.isHeldElsewhere(blob, signal),
-        isBusy: () => jobs.counts().running >= jobs.counts().slots,
+        isBusy: () => jobs.jobSide.executor.free() === 0,
       },
       live.follow(() => ({ withinMs: options['storage.scrubDays'] * DAY_MS })),
     ),

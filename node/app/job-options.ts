@@ -16,7 +16,7 @@ const PROBLEMS_LOGGED_MAX = 20;
 
 /** The options that job limits and routing rules depend on. */
 export const JOB_LIMIT_AND_ROUTING_OPTION_NAMES = [
-  ...['jobs.slots', 'jobs.cores', 'jobs.memoryMb', 'jobs.walltimeMinutes', 'jobs.processesMax'],
+  ...['jobs.slots', 'jobs.threads', 'jobs.cores', 'jobs.memoryMb', 'jobs.walltimeMinutes', 'jobs.processesMax'],
   ...['jobs.batchSlots', 'jobs.queueMax', 'jobs.conf', 'jobs.tpv', 'jobs.offload', 'interactive.walltimeMinutes'],
   ...['uploads.sizeMaxBytes', 'uploads.privateHosts', 'uploads.fileSources', 'storage.minFreeBytes'],
 ] as (keyof NodeOptions)[];
@@ -26,6 +26,7 @@ export function getJobLimits(options: NodeOptions) {
   return {
     queueMax: options['jobs.queueMax'],
     coresPerJob: options['jobs.cores'] ?? 1,
+    threadsPerJob: options['jobs.threads'],
     coresMax: options['jobs.cores'] ?? undefined,
     memoryMbPerJob: options['jobs.memoryMb'] ?? Math.floor(totalmem() / 2 ** 20 / options['jobs.slots']),
     memoryMbMax: options['jobs.memoryMb'] ?? undefined,

@@ -8,6 +8,11 @@ export interface JobDestination {
   /** The institution at which the job must run, with at least these resources. `runner` then has no meaning. */
   institution?: string;
   cores: number;
+  /**
+   * Set if `cores` is only the default number of threads, which can share fewer cores. The job then takes at most this
+   * many slots.
+   */
+  sharedCores?: number | undefined;
   /** Memory for the job, or null if no rule sets it. The job then has no memory limit of its own. */
   memoryMb: number | null;
   /** The memory that the tool is told of, if that is not its limit. */

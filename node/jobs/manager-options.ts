@@ -12,6 +12,8 @@ export interface JobManagerOptions {
   peerId: string;
   queueMax: number;
   coresPerJob: number;
+  /** The threads of a tool that can use several. Programs written against 0.5.0 omit this, which means one. */
+  threadsPerJob: number | undefined;
   memoryMbPerJob: number;
   /** Default enforced core limit per job. If omitted, `coresPerJob` is passed to the tool but not enforced. */
   coresMax?: number | undefined;
@@ -39,6 +41,7 @@ export interface JobManagerOptions {
 
 export const JOB_MANAGER_DEFAULT_OPTIONS = {
   coresPerJob: 1,
+  threadsPerJob: 1,
   walltimeMs: null,
   logBytesMax: 16 * 2 ** 20,
   killGraceMs: 5_000,
@@ -56,6 +59,7 @@ export function toJobTrackerOptions(options: JobManagerOptions, jobsFolder: stri
     sharedJobsFolder: options.sharedJobsFolder,
     executor: options.peerId,
     cores: options.coresPerJob,
+    threads: options.threadsPerJob,
     memoryMb: options.memoryMbPerJob,
     limits: {
       walltimeMs,

@@ -29,6 +29,7 @@ interface Digests {
   run: string;
   volunteer: string;
   mayProvideMetadata: boolean;
+  scriptsReadSlots: boolean;
   stamps: [path: string, stamp: string][];
 }
 
@@ -65,6 +66,11 @@ export function mayProvideMetadata(tool: DigestedTool): boolean {
   return getDigests(tool).mayProvideMetadata;
 }
 
+/** Whether a script of the tool reads its number of threads. Macro files are shared between tools, and do not count. */
+export function doScriptsReadSlots(tool: DigestedTool): boolean {
+  return getDigests(tool).scriptsReadSlots;
+}
+
 /**
  * Returns a tool's cached digests, recomputing them if a file changed: jobs read scripts at run time, not load time.
  */
@@ -73,6 +79,7 @@ function getDigests(tool: DigestedTool): Digests {
   if (known?.stamps.every(([path, stamp]) => getFileStamp(tryStat(path)) === stamp)) return known;
   const hash = createHash('sha256').update(`${tool.source}\0`);
   const texts = [tool.source];
+  let scriptsReadSlots = false;
   let unhashedTimes = '';
   const stamps: [string, string][] = [];
   const hasFiles = tool.confine === undefined && Boolean(tool.source) && isAbsolute(tool.file);
@@ -90,6 +97,7 @@ function getDigests(tool: DigestedTool): Digests {
       if (bytes && bytes.length <= SCRIPT_BYTES_MAX) {
         const text = bytes.toString();
         texts.push(text);
+        scriptsReadSlots ||= !path.endsWith('.xml') && text.includes('GALAXY_SLOTS');
         named = (path.endsWith('.xml') ? findWrapperReferences : findReferencedPaths)(text, dirname(path));
       }
     }
@@ -105,6 +113,7 @@ function getDigests(tool: DigestedTool): Digests {
     run: digestWith(packageVersion()),
     volunteer: digestWith(program),
     mayProvideMetadata: isMentioned(PROVIDED_METADATA),
+    scriptsReadSlots,
     stamps,
   };
   digests.set(tool, found);

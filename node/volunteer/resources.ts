@@ -1,6 +1,6 @@
 /** Decides whether a job fits into the owner's limits, and gives it the resources that the sponsor assigned. */
 
-import type { JobResources, LendingRejection } from '../../protocol/calls/lending.js';
+import { getOccupiedCores, type JobResources, type LendingRejection } from '../../protocol/calls/lending.js';
 import type { VolunteerAssignment } from '../../protocol/calls/volunteer.js';
 import { formatBytes, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { type JobRoutingInput, type JobRoutingResult, JobRoutingRules } from '../jobs/routing/routing.js';
@@ -9,19 +9,29 @@ import type { VolunteerCapacity } from './options.js';
 export type GrantedResources = JobResources & VolunteerCapacity;
 
 /** What a job's run is limited to, and told of. */
-export type RunResources = JobResources & Pick<VolunteerAssignment, 'announcedMemoryMb'>;
+export type RunResources = JobResources &
+  Pick<VolunteerAssignment, 'announcedMemoryMb'> & {
+    /** The threads of a tool that shares fewer `cores`. */
+    threads?: number | undefined;
+  };
 
 /** Returns what is reserved for a job. For one without a memory limit, that is its cores' share of the owner's limit. */
-export function grantResources(wanted: JobResources, capacity: VolunteerCapacity): GrantedResources {
-  const share = Math.floor((capacity.memoryMb * Math.ceil(wanted.cores)) / capacity.cores);
-  return { ...wanted, memoryMb: wanted.memoryMb ?? Math.max(1, share) };
+export function grantResources(wanted: JobResources, capacity: VolunteerCapacity): GrantedResources & RunResources {
+  const cores = getOccupiedCores(wanted, capacity.cores);
+  const share = Math.floor((capacity.memoryMb * cores) / capacity.cores);
+  return {
+    ...wanted,
+    ...(wanted.mayShareCores && { cores, threads: wanted.cores }),
+    memoryMb: wanted.memoryMb ?? Math.max(1, share),
+  };
 }
 
 /** Returns why a job could not run even if no other did, or undefined. */
 export function checkOwnerLimits(wanted: JobResources, capacity: VolunteerCapacity): LendingRejection | undefined {
   const reject = (reason: string) => ({ of: 'job' as const, reason });
   if (wanted.gpus > 0) return reject('it gives no GPU to jobs');
-  if (wanted.cores > capacity.cores) return reject(`its owner allows only ${pluralise(capacity.cores, 'core')}`);
+  if (getOccupiedCores(wanted, capacity.cores) > capacity.cores)
+    return reject(`its owner allows only ${pluralise(capacity.cores, 'core')}`);
   return (wanted.memoryMb ?? 0) > capacity.memoryMb
     ? reject(`its owner allows only ${formatBytes(capacity.memoryMb * 2 ** 20)} of memory`)
     : undefined;
@@ -76,6 +86,8 @@ export class AssignedResourceRules extends JobRoutingRules {
   override route({ job }: JobRoutingInput): JobRoutingResult {
     const resources = this.resourcesOf(job);
     if (resources === undefined) return { is: 'fails', reason: 'The job is no longer assigned.', steps: [] };
-    return { is: 'placed', destination: { ...this.withoutRules, ...resources }, steps: [] };
+    const { threads, cores } = resources;
+    const shared = threads && { cores: threads, sharedCores: cores };
+    return { is: 'placed', destination: { ...this.withoutRules, ...resources, ...shared }, steps: [] };
   }
 }

@@ -86,12 +86,19 @@ export type LendingRejection = z.output<typeof lendingRejectionSchema>;
 /** What the home node's routing rules give a job. Null means no limit. Nodes up to 0.3.0 neither send nor read it. */
 export const jobResourcesSchema = z.object({
   cores: z.number().positive().max(100_000),
+  /** Whether `cores` is only a number of threads, which a smaller machine may run on fewer. Nodes up to 0.5.0 ignore it. */
+  mayShareCores: z.boolean().optional(),
   memoryMb: z.number().positive().nullable(),
   gpus: z.number().nonnegative().max(10_000),
   walltimeMs: z.number().positive().nullable(),
   outputBytesMax: z.number().nonnegative().nullable(),
 });
 export type JobResources = z.output<typeof jobResourcesSchema>;
+
+/** Returns the cores that a job takes on a machine of this size. */
+export function getOccupiedCores({ cores, mayShareCores }: JobResources, machineCores: number): number {
+  return mayShareCores ? Math.min(Math.ceil(cores), machineCores) : Math.ceil(cores);
+}
 
 /** Identifies the release and the tool's files. Nodes before 0.3.0 neither send nor compare it. */
 const toolDigest = z.string().max(64).optional();

@@ -123,6 +123,11 @@ const folderFile = z.object({
    * drain.
    */
   onTerminate: z.enum(['away', 'drain']).optional(),
+  /**
+   * The defaults of options that were chosen for this folder's machine. They are not in the configuration file, where a
+   * script that appends the same option would create a duplicate.
+   */
+  defaults: z.record(z.string(), z.unknown()).optional(),
   /** Whether the folder is a volunteer's. It has a node's layout, but only `galaxy-node volunteer` may use it. */
   isVolunteer: z.boolean().optional(),
   /** For a folder that was copied or restored: the last time at which its original is known to have run. */
@@ -160,6 +165,15 @@ export class DataFolder {
 
   static exists(path: string): boolean {
     return readInfo(resolve(path)) !== undefined;
+  }
+
+  /** Returns the folder's own defaults of options. A damaged folder has none, because some commands repair it. */
+  static readDefaults(path: string): Record<string, unknown> {
+    try {
+      return readInfo(resolve(path))?.defaults ?? {};
+    } catch {
+      return {};
+    }
   }
 
   static copiedAfter(path: string): number | undefined {

@@ -18,10 +18,17 @@ import { copyNodeKey, loadOrCreateNodeKey, type NodeKey, saveNodeKey } from './i
 
 export const KEY_FILES: Record<DataFolderKind, string> = { node: 'node.key', coordinator: 'coordinator.key' };
 
+export interface NewFolderConfig {
+  /** The name and content of the configuration file. */
+  name: string;
+  text: string;
+  defaults?: Record<string, unknown> | undefined;
+}
+
 export async function initFolder(
   kind: DataFolderKind,
   folder: string,
-  config: { name: string; text: string },
+  config: NewFolderConfig,
   now: Date,
   /** Path of an existing key file to copy into the folder. */
   keyFile?: string,
@@ -45,6 +52,7 @@ export async function initFolder(
     storeId: randomBytes(16).toString('hex'),
     createdAt: now.toISOString(),
     ...(standby && { enrolment: standby.roster }),
+    ...(config.defaults && { defaults: config.defaults }),
     ...(isKeyKnown && { fromKey: true }),
     ...(kind === 'node' ? { onTerminate: 'away' as const } : {}),
   });

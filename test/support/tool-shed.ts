@@ -49,6 +49,8 @@ export class FakeToolShed {
   readonly asked: string[] = [];
   /** Hook that is awaited before an archive is sent. */
   beforeArchive: () => Promise<void> = async () => {};
+  /** Returns a status with which to fail a request, given its path and query. */
+  failRequest: (url: string) => number | undefined = () => undefined;
   private readonly repositories = new Map<string, StoredRevision[]>();
   private readonly served = new Map<string, { child: ChildProcess; port: string }>();
   private readonly server = createServer((incoming, response) => void this.handle(incoming, response));
@@ -103,6 +105,8 @@ export class FakeToolShed {
   private async handle(incoming: IncomingMessage, response: ServerResponse): Promise<void> {
     const { pathname: path, searchParams: query } = new URL(incoming.url ?? '', this.url);
     this.asked.push(path);
+    const status = this.failRequest(incoming.url ?? '');
+    if (status !== undefined) return void response.writeHead(status).end();
     const json = (body: unknown) =>
       void response.setHeader('content-type', 'application/json').end(JSON.stringify(body));
     const named = `${query.get('owner')}/${query.get('name')}`;

@@ -10,17 +10,19 @@ import type { JobDestination } from '../destination.js';
 export function fitBorrowedDestination(
   destination: JobDestination,
   wanted: JobResources | undefined,
-  machine: { slots: number; memoryMb: number },
+  machine: { slots: number; memoryMb: number; lentSlots?: number },
 ): JobDestination | { why: string } {
   if (destination.institution !== undefined) return { why: 'they send it on to another institution' };
   if (destination.isUnisolated) return { why: 'they send it to a destination without isolation' };
-  if (wanted === undefined) return destination;
+  const { lentSlots = machine.slots } = machine;
+  const shared = destination.sharedCores && { sharedCores: Math.min(destination.sharedCores, lentSlots) };
+  if (wanted === undefined) return { ...destination, ...shared };
   const isLocal = destination.runner === 'local';
   const cores = isLocal ? Math.min(destination.cores, machine.slots) : destination.cores;
   const memoryMb = destination.memoryMb ?? (isLocal ? machine.memoryMb : Number.POSITIVE_INFINITY);
   const walltimeMs = destination.walltimeMs ?? Number.POSITIVE_INFINITY;
   const shortfalls = [
-    cores < wanted.cores && `${pluralise(cores, 'core')} instead of ${wanted.cores}`,
+    !wanted.mayShareCores && cores < wanted.cores && `${pluralise(cores, 'core')} instead of ${wanted.cores}`,
     destination.gpus < wanted.gpus && `${pluralise(destination.gpus, 'GPU')} instead of ${wanted.gpus}`,
     memoryMb < (wanted.memoryMb ?? 0) && `${memoryMb} MB instead of ${wanted.memoryMb}`,
     walltimeMs < (wanted.walltimeMs ?? 0) &&
@@ -30,6 +32,7 @@ export function fitBorrowedDestination(
   const outputLimits = [destination.outputBytesMax, wanted.outputBytesMax].filter((bytes) => bytes !== null);
   return {
     ...destination,
+    ...shared,
     memoryMb: destination.memoryMb ?? wanted.memoryMb,
     walltimeMs: wanted.walltimeMs ?? destination.walltimeMs,
     outputBytesMax: outputLimits.length > 0 ? Math.min(...outputLimits) : null,

@@ -98,6 +98,7 @@ export interface JobDispatcherOptions extends JobRunCompletionHandlerOptions {
   /** PeerId of this node. */
   executor: string;
   cores: number;
+  threads: number | undefined;
   memoryMb: number;
   limits: JobRunResourceLimits;
   /** Maximum number of jobs that this node has in batch systems at a time. */

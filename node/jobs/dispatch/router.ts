@@ -13,6 +13,7 @@ import {
 import type { BareUriPlace } from '../../data/file-sources/institution-uris.js';
 import { getSourceOwner } from '../../data/file-sources/source-places.js';
 import { getEffectiveExtension } from '../../toolbox/dataset-attributes.js';
+import { canUseThreads } from '../../toolbox/threads.js';
 import type { Tool } from '../../toolbox/tool.js';
 import type { JobDestination } from '../destination.js';
 import type { SpooledUploadItem } from '../job.js';
@@ -52,6 +53,8 @@ export interface JobRouterDeps {
 export interface JobRouterOptions {
   /** Number of cores announced to a job when no rule sets it. */
   cores: number;
+  /** Number of threads for a tool that can use several, when neither a rule nor `limits` sets its cores. */
+  threads: number | undefined;
   memoryMb: number;
   limits: JobRunResourceLimits;
 }
@@ -62,6 +65,8 @@ export type JobRunResources = Pick<JobRunSpec, 'cores' | 'memoryMb' | 'limits' |
 const CHECK_SHARE = { group: { name: '\0checks', weight: 1e6 } };
 
 export class JobRouter {
+  /** Returns the number of slots that this node lends. The lender replaces it. */
+  lentSlots = (): number => Number.POSITIVE_INFINITY;
   private readonly withoutRules: JobRoutingRules;
 
   constructor(
@@ -81,7 +86,9 @@ export class JobRouter {
 
   route(view: AccountView, job: JobRecord, note?: TrackedJob['note']): JobRoutingResult {
     if (note?.loan) return this.routeBorrowed(this.buildRoutingInput(view, job, note), note.loan.resources);
-    if (!this.routing.isEmpty) return this.routing.route(this.buildRoutingInput(view, job, note));
+    const threads = this.threadsOf(job.tool, job.toolVersion);
+    if (!this.routing.isEmpty || threads !== undefined)
+      return this.routing.route({ ...this.buildRoutingInput(view, job, note), threads });
     return {
       is: 'placed',
       destination: this.routing.withoutRules,
@@ -107,12 +114,23 @@ export class JobRouter {
     const { limits, memoryMb } = this.options;
     const slots = this.deps.executor.slots();
     const cores = wanted && limits.coresMax === undefined ? Math.ceil(wanted.cores) : undefined;
-    const route = this.routing.route({ ...input, cores });
+    const threads = wanted === undefined ? this.threadsOf(input.tool.id, input.tool.version) : undefined;
+    const route = this.routing.route({
+      ...input,
+      ...(wanted?.mayShareCores ? { threads: cores } : { cores, threads }),
+    });
     if (route.is !== 'placed') return route;
-    const destination = fitBorrowedDestination(route.destination, wanted, { slots, memoryMb: memoryMb * slots });
+    const machine = { slots, memoryMb: memoryMb * slots, lentSlots: this.lentSlots() };
+    const destination = fitBorrowedDestination(route.destination, wanted, machine);
     return 'why' in destination
       ? { is: 'fails', reason: destination.why, steps: route.steps }
       : { ...route, destination };
+  }
+
+  private threadsOf(id: string, version: string): number | undefined {
+    const { threads = 1, limits } = this.options;
+    const tool = threads > 1 && limits.coresMax === undefined ? this.deps.toolbox?.tool(id, version) : undefined;
+    return tool && canUseThreads(tool) ? threads : undefined;
   }
 
   /** Sets the kind and number of slots that the job needs. Must not be called while the job is in the queue. */
@@ -127,7 +145,8 @@ export class JobRouter {
     const cores = Math.ceil(destination.cores);
     if (destination.institution !== undefined) return { lane: 'remote', cost: cores };
     if (destination.runner !== 'local') return { lane: 'batch', cost: cores };
-    const slots = this.routing.isEmpty && this.options.limits.coresMax === undefined && !isLoan ? 1 : cores;
+    const isUnlimited = this.routing.isEmpty && this.options.limits.coresMax === undefined && !isLoan;
+    const slots = destination.sharedCores ?? (isUnlimited ? 1 : cores);
     // A job that needs more cores than the machine has takes all slots.
     return { lane: 'local', cost: Math.max(1, Math.min(slots, this.deps.executor.slots())) };
   }
@@ -137,10 +156,11 @@ export class JobRouter {
   ): JobRunResources {
     const { destination, cost = 1 } = item;
     const { cores, memoryMb, limits } = this.options;
-    if (destination === undefined) return { cores, memoryMb, limits };
+    if (destination === undefined) return { cores, memoryMb, limits, ...(cost === 0 && { slots: 0 }) };
     const { loan } = item.note;
-    if (this.routing.isEmpty && loan?.resources === undefined) return { cores, memoryMb, limits, slots: cost };
-    const { runner, gpus, submitArguments, walltimeMs, outputBytesMax } = destination;
+    const { runner, gpus, submitArguments, walltimeMs, outputBytesMax, sharedCores } = destination;
+    const isPlain = this.routing.isEmpty && loan?.resources === undefined;
+    if (isPlain && sharedCores === undefined) return { cores, memoryMb, limits, slots: cost };
     const given = Math.ceil(destination.cores);
     const memoryMbMax = destination.memoryMb === null ? undefined : Math.ceil(destination.memoryMb);
     return {
@@ -150,7 +170,8 @@ export class JobRouter {
         ...limits,
         walltimeMs,
         // Without rules, a borrowed job of one core shares the machine like this node's own.
-        coresMax: this.routing.isEmpty && given === 1 ? limits.coresMax : destination.cores,
+        coresMax:
+          isPlain || (this.routing.isEmpty && given === 1) ? limits.coresMax : (sharedCores ?? destination.cores),
         ...(memoryMbMax === undefined ? {} : { memoryMbMax }),
         ...(outputBytesMax === null ? {} : { outputBytesMax }),
       },

@@ -122,8 +122,9 @@ export function getRequestedResources(
   isLacking = false,
 ): JobResources | undefined {
   if (destination === undefined || (isLacking && destination.institution === undefined)) return undefined;
-  const { cores, memoryMb, gpus, walltimeMs, outputBytesMax } = destination;
-  return { cores, memoryMb: memoryMb || null, gpus, walltimeMs: walltimeMs || null, outputBytesMax };
+  const { cores, sharedCores, memoryMb, gpus, walltimeMs, outputBytesMax } = destination;
+  const limits = { memoryMb: memoryMb || null, gpus, walltimeMs: walltimeMs || null, outputBytesMax };
+  return { cores, ...(sharedCores && { mayShareCores: true }), ...limits };
 }
 
 /**

@@ -91,7 +91,9 @@ export class JobSlotLender implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    const { jobs, clock } = this.deps.side;
+    const { jobs, clock, router } = this.deps.side;
+    // A node that has stopped lending still finishes its loans.
+    router.lentSlots = () => Math.max(1, this.options.slots);
     this.background.repeat('renewing lent slots', {
       clock,
       wakeup: this.wakeup,
@@ -338,7 +340,8 @@ export class JobSlotLender implements LifecycleService {
       return { waitMs: this.cluster.waitMs(route.destination.environment) };
     if (route.is === 'placed' && this.hasFreeVolunteer(query, route.destination)) return {};
     // Only the offer can tell whether the rules accept the job with its owner and parameters.
-    if (refusal && refusal.of !== 'busy' && !isCertain) refusal = checkAnywhere(Math.ceil(query.resources?.cores ?? 1));
+    const { cores = 1, mayShareCores } = query.resources ?? {};
+    if (refusal && refusal.of !== 'busy' && !isCertain) refusal = checkAnywhere(mayShareCores ? 1 : Math.ceil(cores));
     if (refusal === undefined) return {};
     // `busy` would keep the peer from asking about a job that is smaller, or that goes elsewhere.
     const hasOtherRoom = !checkAnywhere(1) || (this.deps.volunteerCores?.().free ?? 0) > 0;
@@ -369,7 +372,8 @@ export class JobSlotLender implements LifecycleService {
     const unplaced = [...jobs.loans, ...this.accepting].filter(
       ({ job, note }) => note.loan?.isForVolunteer && !dispatcher.holds(job),
     );
-    return (this.deps.volunteerCores?.(kind).free ?? 0) - costOf(unplaced) >= Math.ceil(destination?.cores ?? 1);
+    const cores = destination?.sharedCores ?? Math.ceil(destination?.cores ?? 1);
+    return (this.deps.volunteerCores?.(kind).free ?? 0) - costOf(unplaced) >= cores;
   }
 
   private checkCapacity(cost: number): LendingRejection | undefined {

@@ -102,8 +102,12 @@ export class LenderSlotQueries {
     ) {
       response = { refusal: { of: 'tool', reason: LENDER_TOOL_MISMATCH_MESSAGE } };
     }
-    const { cores = 1, gpus = 0 } = query.resources ?? {};
-    if (!('refusal' in response) && !response.hasResources && (cores > 1 || gpus > 0 || isRemoteOnly))
+    const { cores = 1, mayShareCores, gpus = 0 } = query.resources ?? {};
+    if (
+      !('refusal' in response) &&
+      !response.hasResources &&
+      ((cores > 1 && !mayShareCores) || gpus > 0 || isRemoteOnly)
+    )
       response = {
         refusal: { of: 'job', reason: "it runs an earlier version, which cannot confirm the job's resources" },
       };

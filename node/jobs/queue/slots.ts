@@ -1,6 +1,7 @@
 /**
  * Allocates slots to the next job in the queue. Smaller jobs do not overtake one that needs several slots, or it would
- * starve; only uploads, which are short, use the free slots meanwhile. Batch jobs use no local slot.
+ * starve; only uploads, which are short, use the free slots meanwhile. Uploads also have a few slots of their own, so that
+ * they never wait for a computation. Batch jobs use no local slot.
  */
 
 import type { JobExecutor } from '../run-spec.js';
@@ -19,11 +20,14 @@ const UPLOADS: readonly JobSlotKind[] = ['upload'];
 const BATCH: readonly JobSlotKind[] = ['batch'];
 /** Maximum number of batch jobs prepared at a time. Commands are rendered on the thread that also serves requests. */
 const BATCH_PREPARED_MAX = 8;
+/** More than one, so that a long download does not hold up a class's small files. */
+const UPLOAD_ONLY_SLOTS = 2;
 
 export class JobSlotAllocator {
   /** Jobs that are being prepared, whose slots the executor does not count yet. */
   private readonly preparing = new Set<TrackedJob>();
   private readonly inBatch = new Set<TrackedJob>();
+  private readonly inUploadSlots = new Set<TrackedJob>();
 
   constructor(
     private readonly deps: { queue: JobQueue<TrackedJob>; executor: JobExecutor },
@@ -36,10 +40,12 @@ export class JobSlotAllocator {
    */
   take(takes: JobStartGate['takes']): TrackedJob | undefined {
     if (takes === 'none' || this.deps.queue.size === 0) return undefined;
-    const item =
-      this.nextLocal(takes === 'all' ? LOCAL : UPLOADS) ?? (takes === 'all' ? this.nextInBatch() : undefined);
+    const local = this.nextLocal(takes === 'all' ? LOCAL : UPLOADS);
+    const item = local ?? this.nextInUploadSlot() ?? (takes === 'all' ? this.nextInBatch() : undefined);
     if (item === undefined) return undefined;
     this.deps.queue.takeOut(item);
+    if (item.lane === 'upload') Object.assign(item, { cost: local ? 1 : 0 });
+    if (item.cost === 0) this.inUploadSlots.add(item);
     this.preparing.add(item);
     this.occupy(item);
     return item;
@@ -62,6 +68,7 @@ export class JobSlotAllocator {
   release(item: TrackedJob): void {
     this.deps.queue.vacate(item);
     this.inBatch.delete(item);
+    this.inUploadSlots.delete(item);
   }
 
   /** Number of local slots that are neither in use nor reserved. */
@@ -82,10 +89,18 @@ export class JobSlotAllocator {
     return (item.cost ?? 1) <= free ? item : this.deps.queue.peek(UPLOADS);
   }
 
+  private nextInUploadSlot(): TrackedJob | undefined {
+    return this.isReady && this.inUploadSlots.size < UPLOAD_ONLY_SLOTS ? this.deps.queue.peek(UPLOADS) : undefined;
+  }
+
+  private get isReady(): boolean {
+    const { executor } = this.deps;
+    return executor.isReady?.() ?? executor.free() > 0;
+  }
+
   private nextInBatch(): TrackedJob | undefined {
-    const { queue, executor } = this.deps;
-    const isReady = executor.isReady?.() ?? executor.free() > 0;
-    if (!isReady || this.freeInBatch <= 0) return undefined;
+    const { queue } = this.deps;
+    if (!this.isReady || this.freeInBatch <= 0) return undefined;
     const preparing = [...this.preparing].filter(({ lane }) => lane === 'batch').length;
     return preparing < BATCH_PREPARED_MAX ? queue.peek(BATCH) : undefined;
   }

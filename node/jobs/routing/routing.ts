@@ -95,7 +95,10 @@ export class JobRoutingRules {
     if (!plan)
       return {
         is: 'placed',
-        destination: input.cores === undefined ? this.withoutRules : { ...this.withoutRules, cores: input.cores },
+        destination: withThreads(
+          { ...this.withoutRules, cores: input.cores ?? this.withoutRules.cores },
+          input.threads,
+        ),
         steps: ['No routing rules are configured, so the job runs on this machine.'],
       };
     const steps: string[] = [];
@@ -174,8 +177,11 @@ export class JobRoutingRules {
     target: JobConfOrTpvDestination,
     steps: string[],
   ): JobDestination {
-    const provision = resolveDestinationResources(target, plan.runners, this.defaults);
-    if ('level' in provision) throw routingBlockedError(target.place, provision.message);
+    const resolved = resolveDestinationResources(target, plan.runners, this.defaults);
+    if ('level' in resolved) throw routingBlockedError(target.place, resolved.message);
+    const isLocal = resolved.runner === 'local' && resolved.institution === undefined;
+    const hasCores = target.cores !== undefined || target.params.has('local_slots');
+    const provision = isLocal && !hasCores ? withThreads(resolved, input.threads) : resolved;
     const { institution } = provision;
     const homeTool = HOME_ONLY_TOOLS[input.tool.type ?? ''];
     if (institution !== undefined && homeTool !== undefined)
@@ -202,6 +208,10 @@ export class JobRoutingRules {
     );
     return { ...provision, walltimeMs, outputBytesMax: claims.outputBytesMax, claim };
   }
+}
+
+function withThreads<T extends Pick<JobDestination, 'cores'>>(destination: T, threads = 1): T {
+  return threads > 1 ? { ...destination, cores: threads, sharedCores: threads } : destination;
 }
 
 /**

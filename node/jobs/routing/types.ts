@@ -24,6 +24,8 @@ export interface JobRoutingInput {
   resubmitted?: ResubmissionState | undefined;
   /** The cores that a borrowed job needs. It gets them unless a rule sets its cores; TPV always does. */
   cores?: number | undefined;
+  /** The threads that the tool gets on this machine, unless a rule sets its cores. */
+  threads?: number | undefined;
   /** Lists the input datasets. Called only if a rule reads them. */
   datasets?: () => readonly JobRoutingDataset[];
   historyTags?: readonly string[] | undefined;

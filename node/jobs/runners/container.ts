@@ -39,6 +39,8 @@ function ociCommand(run: SandboxedJobLaunchRequest, place: ContainerSpec, { uid,
   if (!/^[a-z0-9][a-z0-9._:/@-]*$/i.test(image)) throw toolErrors('image', { image });
   const name = getJobContainerName(run);
   const memoryMb = spec.limits?.memoryMbMax ?? spec.memoryMb;
+  // Docker rejects more cores than the machine has, and a job's threads may exceed its slots.
+  const cores = Math.min(spec.cores, spec.slots || spec.cores);
   const [variable, value] = getJobProcessMarkerEnvVariable(run);
   const argv = [
     ...[engine, 'run', '--rm', `--name=${name}`, `--pull=${pull ? 'missing' : 'never'}`],
@@ -48,7 +50,7 @@ function ociCommand(run: SandboxedJobLaunchRequest, place: ContainerSpec, { uid,
     ...(engine === 'podman' && uid !== 0 ? ['--userns=keep-id'] : []),
     `--user=${uid}:${gid}`,
     ...(confined ? ['--read-only'] : []),
-    ...(limits ? [`--cpus=${spec.cores}`, `--memory=${memoryMb}m`, `--pids-limit=${PROCESSES_MAX}`] : []),
+    ...(limits ? [`--cpus=${cores}`, `--memory=${memoryMb}m`, `--pids-limit=${PROCESSES_MAX}`] : []),
     `--env=${variable}=${value}`,
     ...listSandboxMounts(run, place).map((mount) => {
       const fields = ['type=bind', `source=${mount.path}`, `target=${mount.at}`];

@@ -17,7 +17,8 @@ import {
 const READS_MAX = 4000;
 
 export interface SandboxedJobLaunchRequest {
-  spec: Pick<JobRunSpec, 'job' | 'attempt' | 'folder' | 'cores' | 'memoryMb'> & Partial<Pick<JobRunSpec, 'limits'>>;
+  spec: Pick<JobRunSpec, 'job' | 'attempt' | 'folder' | 'cores' | 'memoryMb'> &
+    Partial<Pick<JobRunSpec, 'limits' | 'slots'>>;
   purpose: 'tool' | 'version' | 'index';
   cwd: string;
   /** Folders besides the run's own that can be written. */

@@ -5,7 +5,7 @@
 
 import type { JobRecord } from '../../../protocol/account/records.js';
 import type { LinkSpeeds } from '../../../protocol/blobs/link-speeds.js';
-import type { JobResources } from '../../../protocol/calls/lending.js';
+import { getOccupiedCores, type JobResources } from '../../../protocol/calls/lending.js';
 import { sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
@@ -315,7 +315,7 @@ export class VolunteerAssigner implements LifecycleService {
   }
 
   private resourcesOf(item: TrackedJob): JobResources {
-    return toJobResources(this.deps.side.router.provision(item));
+    return toJobResources(this.deps.side.router.provision(item), item);
   }
 
   private exclude(item: TrackedJob, why: string): void {
@@ -389,7 +389,7 @@ export class VolunteerAssigner implements LifecycleService {
 
 function addLoad(candidate: Candidate | undefined, resources: JobResources, item: TrackedJob | undefined): void {
   if (candidate === undefined) return;
-  candidate.load.cores += Math.ceil(resources.cores);
+  candidate.load.cores += getOccupiedCores(resources, candidate.volunteer.report.slots);
   candidate.load.memoryMb += getReservedMemoryMb(candidate.volunteer.report, {
     resources,
     shortage: item?.note.shortage,

@@ -32,9 +32,19 @@ export interface VolunteerOffer {
 }
 
 /** A volunteer gets the resources of a run on this node, because they can change a tool's result. */
-export function toJobResources({ cores, limits }: JobRunResources): JobResources {
+export function toJobResources(
+  { cores, limits }: JobRunResources,
+  { destination }: Pick<TrackedJob, 'destination'>,
+): JobResources {
   const { memoryMbMax = null, walltimeMs, outputBytesMax = null } = limits;
-  return { cores, memoryMb: memoryMbMax, gpus: 0, walltimeMs, outputBytesMax };
+  return {
+    cores,
+    ...(destination?.sharedCores && { mayShareCores: true }),
+    memoryMb: memoryMbMax,
+    gpus: 0,
+    walltimeMs,
+    outputBytesMax,
+  };
 }
 
 /** The records omit the job's owner. They are used only if they render the same command as the whole account does. */
@@ -64,7 +74,7 @@ export async function buildOfferedJob(deps: JobPoolSide, item: TrackedJob): Prom
     const mayDiscover = work.collections !== undefined || work.outputs.some(({ discover }) => discover?.length);
     return {
       account: item.account,
-      resources: toJobResources(run),
+      resources: toJobResources(run, item),
       announcedMemoryMb: run.memoryMb,
       records,
       inputBlobs: own.inputBlobs,

@@ -1,6 +1,6 @@
 /** Decides whether a volunteer fits a job, and which of several jobs it should take. Has no side effects. */
 
-import type { JobResources } from '../../../protocol/calls/lending.js';
+import { getOccupiedCores, type JobResources } from '../../../protocol/calls/lending.js';
 import type { VolunteerReport, VolunteerShortage } from '../../../protocol/calls/volunteer.js';
 
 /** A volunteer gets no further jobs while this many of its results per slot are held back. */
@@ -24,9 +24,9 @@ export interface JobDemand {
 }
 
 /** A job without a memory limit is expected to use its cores' share of the memory, unless it has needed more. */
-export function getReservedMemoryMb(offer: Offer, { resources: { cores, memoryMb }, shortage }: JobDemand): number {
-  const share = Math.floor((offer.memoryMb * Math.ceil(cores)) / offer.slots);
-  return memoryMb ?? Math.max(share, SHORTAGE_FACTOR * (shortage?.memoryMb ?? 0));
+export function getReservedMemoryMb(offer: Offer, { resources, shortage }: JobDemand): number {
+  const share = Math.floor((offer.memoryMb * getOccupiedCores(resources, offer.slots)) / offer.slots);
+  return resources.memoryMb ?? Math.max(share, SHORTAGE_FACTOR * (shortage?.memoryMb ?? 0));
 }
 
 /** Returns why a volunteer can take no job at all now, if so. */
@@ -42,7 +42,7 @@ export function checkVolunteerFits(
   load: VolunteerLoad,
   job: JobDemand & { lackingBytes: number },
 ): string | undefined {
-  if (load.cores + Math.ceil(job.resources.cores) > offer.slots) return 'it has too few free cores';
+  if (load.cores + getOccupiedCores(job.resources, offer.slots) > offer.slots) return 'it has too few free cores';
   if (load.memoryMb + getReservedMemoryMb(offer, job) > offer.memoryMb) return 'it has too little free memory';
   if (SHORTAGE_FACTOR * (job.shortage?.diskBytes ?? 0) > offer.roomBytes)
     return 'it has less disk space than the job has needed';

@@ -90,6 +90,8 @@ export function defineLiveOption<S extends z.ZodType>(...declared: Parameters<ty
 }
 
 export interface ConfigSources {
+  /** The data folder's own defaults, which replace those of the program. */
+  defaults?: Record<string, unknown>;
   file?: string;
   /** Whether the file may be missing, as it was at startup. It is read if it is created later. */
   mayLackFile?: boolean;
@@ -123,7 +125,8 @@ export function readConfig<T extends OptionSpecs>(specs: T, sources: ConfigSourc
   const origins: Record<string, OptionValueSource> = {};
   const problems: DomainError[] = [];
   for (const [name, spec] of Object.entries(specs)) {
-    values[name] = structuredClone(spec.default);
+    const own = sources.defaults?.[name];
+    values[name] = structuredClone(own !== undefined && spec.schema.safeParse(own).success ? own : spec.default);
     origins[name] = 'default';
   }
   const collectProblem = (work: () => void) => {

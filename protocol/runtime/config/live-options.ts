@@ -184,7 +184,8 @@ export class ReloadableConfig<T extends OptionSpecs> implements LifecycleService
   /** Whether nobody has set the option. One that is set to its default value counts as set. */
   isDefault(name: keyof T & string): boolean {
     // A value that a program passed in code has no origin.
-    return this.origins[name] === 'default' && isDeepStrictEqual(this.configured[name], this.specs[name]?.default);
+    const usual = this.sources.defaults?.[name] ?? this.specs[name]?.default;
+    return this.origins[name] === 'default' && isDeepStrictEqual(this.configured[name], usual);
   }
 
   inForce(): EffectiveConfig {

@@ -50,7 +50,7 @@ function write(name: string, text: string): string {
 const wrapper = (id: string) =>
   write(
     `${id}.xml`,
-    `<tool id="${id}" name="${id}" version="1"><command>true</command><inputs/><outputs><data name="out" format="txt"/></outputs></tool>`,
+    `<tool id="${id}" name="${id}" version="1"><command>true \\$GALAXY_SLOTS</command><inputs/><outputs><data name="out" format="txt"/></outputs></tool>`,
   );
 
 beforeAll(async () => {
@@ -159,6 +159,18 @@ it('applies new slots, limits and routing files to jobs that are already queued'
   expect(node.parts.jobs.local(waiting)?.reason).toMatch(/jobs.batchSlots/);
   await set('jobs.batchSlots', 2);
   expect(await run(5)).toMatchObject({ job: waiting });
+
+  await set('jobs.conf', write('job_conf.yml', 'execution: {default: near, environments: {near: {runner: local}}}'));
+  await node.reload();
+  await set('jobs.cores', null);
+  await set('jobs.slots', 20);
+  await set('jobs.threads', 5);
+  await submit();
+  expect(await run(6)).toMatchObject({ cores: 5, slots: 5 });
+  write('job_conf.yml', 'execution: {default: near, environments: {near: {runner: local, local_slots: 2}}}');
+  await node.reload();
+  await submit();
+  expect(await run(7)).toMatchObject({ cores: 2, slots: 2 });
 });
 
 it('applies changes to registration, authentication and anonymous access', async () => {

@@ -224,7 +224,7 @@ function drawNode({ node, jobs, disk, deletion, network: joined }) {
           ],
         ]
       : []),
-    ['Jobs', `${jobs.running} of ${jobs.slots} slots in use, ${jobs.queued} waiting`],
+    ['Jobs', `${jobs.running} running in ${jobs.slots} slots, ${jobs.queued} waiting`],
     [
       'Data on this disk',
       `${formatBytes(disk.bytes)} in ${formatCount(disk.objects, 'file')}, ${formatBytes(disk.freeBytes)} free`,

@@ -39,6 +39,7 @@ beforeEach(() => {
   folder = join(scratch.path, String(folderCount++));
   mkdirSync(folder);
   shed.beforeArchive = async () => {};
+  shed.failRequest = () => undefined;
 });
 afterAll(async () => {
   await shed.stop();
@@ -302,4 +303,52 @@ it('distinguishes repository names from paths, and suggests commands only for sh
   expect(buildToolInstallHint(many)).toMatch(
     /^ Ask the administrator to run `galaxy-node tool install 'a.*`, and the same for 6 more\.$/,
   );
+});
+
+describe('a Tool Shed that fails for some requests', () => {
+  const buildRequest = (name: string, more = {}) => ({
+    shed: shed.url,
+    owner: 'flaky',
+    name,
+    withDependencies: true,
+    ...more,
+  });
+  const publish = (name: string, version = '1') =>
+    shed.publish(`flaky/${name}`, { files: { 'tool.xml': buildEchoToolWrapper(name, version) } });
+  const installFlaky = (name: string, more = {}) =>
+    new ToolShedInstaller(deps(), options()).install(buildRequest(name, more), quiet);
+
+  it('finds an older version behind an unreadable revision, and never calls an unread version absent', async () => {
+    const [first, broken] = ['1', '2', '3'].map((version) => publish('old', version));
+    shed.failRequest = (url) => (url.includes(broken as string) ? 404 : undefined);
+    expect((await installFlaky('old', { tool: { id: 'old', version: '1' } })).wanted.revision).toBe(first);
+    await expect(installFlaky('old', { tool: { id: 'old', version: '2' } })).rejects.toMatchObject({
+      code: 'shed/bad-revision',
+    });
+  });
+
+  it('installs the other members of a suite, and the failed one at the next attempt', async () => {
+    const [, broken] = ['good', 'bad'].map((name) => publish(name));
+    shed.publish('flaky/suite', { files: { README: 'A suite.' }, needs: ['flaky/bad', 'flaky/good'] });
+    shed.failRequest = (url) => (url.includes(broken as string) ? 404 : undefined);
+    const first = await installFlaky('suite');
+    expect(first.added.map(({ name }) => name)).toEqual(['good', 'suite']);
+    expect(first.failure?.message).toContain('flaky/bad');
+    shed.failRequest = () => undefined;
+    expect(await installFlaky('suite')).toEqual({
+      wanted: first.wanted,
+      added: [expect.objectContaining({ name: 'bad' })],
+    });
+  });
+
+  itWithPrograms('hg')('repeats a clone after a server error', async () => {
+    await shed.publishByMercurial(
+      'flaky/cloned',
+      { 'tool.xml': buildEchoToolWrapper('cloned', '1') },
+      join(folder, 'hg'),
+    );
+    const statuses = [502];
+    shed.failRequest = (url) => (url.startsWith('/repos/') ? statuses.shift() : undefined);
+    expect((await installFlaky('cloned')).added).toMatchObject([{ fetchedBy: 'hg' }]);
+  });
 });

@@ -1,0 +1,36 @@
+/** Compares a node's job slots and threads with those that a new node would get on this machine. */
+import {
+  chooseJobSlots,
+  DEFAULT_JOB_THREADS,
+  JOB_SLOTS_MIN,
+  type MachineSize,
+} from '../../node/jobs/rules/machine-size.js';
+import type { NodeOptions } from '../../node/options.js';
+import { formatBytes, pluralise } from '../../protocol/runtime/text/amounts.js';
+import type { DoctorCheckResult } from './findings.js';
+
+export function assessJobSlots(
+  options: Pick<NodeOptions, 'jobs.slots' | 'jobs.threads' | 'jobs.cores'>,
+  machine: MachineSize,
+): DoctorCheckResult {
+  const { 'jobs.slots': slots, 'jobs.threads': threads, 'jobs.cores': cores } = options;
+  const possible = chooseJobSlots(machine);
+  const commands = [
+    ...(slots < possible ? [`galaxy-node config set jobs.slots ${possible}`] : []),
+    ...(cores === null && threads < DEFAULT_JOB_THREADS
+      ? [`galaxy-node config set jobs.threads ${DEFAULT_JOB_THREADS}`]
+      : []),
+  ];
+  const size = `${pluralise(Math.floor(machine.cores), 'core')} and ${formatBytes(machine.memoryBytes)}`;
+  return {
+    // Any other number of slots is an administrator's choice.
+    level: slots === JOB_SLOTS_MIN && slots < possible ? 'warning' : 'ok',
+    found: `${formatJobCapacity(options)} The machine has ${size}.`,
+    mend: commands.length > 0 ? `To use more of it: ${commands.join(' && ')}` : null,
+  };
+}
+
+export function formatJobCapacity(options: Pick<NodeOptions, 'jobs.slots' | 'jobs.threads' | 'jobs.cores'>): string {
+  const threads = options['jobs.cores'] ?? options['jobs.threads'];
+  return `Jobs have ${pluralise(options['jobs.slots'], 'slot')} (jobs.slots), and tools that can use threads get ${threads}.`;
+}

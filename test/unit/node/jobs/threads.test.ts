@@ -1,0 +1,103 @@
+import { describe, expect, it } from 'vitest';
+import { JobRouter } from '../../../../node/jobs/dispatch/router.js';
+import { getRequestedResources } from '../../../../node/jobs/lending/lendable.js';
+import { chooseJobSlots, readCoreQuota } from '../../../../node/jobs/rules/machine-size.js';
+import { toJobResources } from '../../../../node/jobs/volunteers/assignment.js';
+import { checkVolunteerFits } from '../../../../node/jobs/volunteers/matching.js';
+import { AssignedResourceRules, checkOwnerLimits, grantResources } from '../../../../node/volunteer/resources.js';
+
+const GIB = 2 ** 30;
+const THREADED = { cores: 4, mayShareCores: true, memoryMb: null, gpus: 0, walltimeMs: null, outputBytesMax: null };
+const view = { account: 'a', get: () => undefined };
+const tools = {
+  aligner: { templateText: 'bwa mem -t $GALAXY_SLOTS', source: '', file: '' },
+  cutter: { templateText: 'cut -f 1', source: '', file: '' },
+};
+
+/** Routes a job on a machine with `slots`, and returns what it takes and gets. */
+function provision(tool, { slots = 62, threads = 4, coresMax, lentSlots, resources, routing } = {}) {
+  const deps = {
+    routing,
+    executor: { slots: () => slots },
+    toolbox: { tool: (id) => tools[id] },
+    belongsTo: () => ({}),
+  };
+  const router = new JobRouter(deps, {
+    cores: coresMax ?? 1,
+    threads,
+    memoryMb: 1000,
+    limits: { walltimeMs: null, coresMax },
+  });
+  if (lentSlots) router.lentSlots = () => lentSlots;
+  const item = { note: resources ? { loan: { resources } } : {} };
+  const route = router.route(view, { id: 'j', tool, toolVersion: '1', inputs: {}, params: {} }, item.note);
+  if (route.is !== 'placed') return { reason: route.reason };
+  router.place(item, route.destination);
+  const run = router.provision(item);
+  return { threads: run.cores, slots: run.slots, coresMax: run.limits.coresMax, item, run };
+}
+
+describe("a new node's slots", () => {
+  it.each([
+    [64, 256, 62],
+    [64, 32, 14],
+    [8, 32, 6],
+    [2, 24, 2],
+    [1, 1, 2],
+  ])('%i cores and %i GiB give %i', (cores, memory, slots) => {
+    expect(chooseJobSlots({ cores, memoryBytes: memory * GIB })).toBe(slots);
+  });
+
+  it('obey the lowest CPU quota above the process', () => {
+    const read = (files) => readCoreQuota((file) => files[file] ?? '');
+    const quotas = { '/sys/fs/cgroup/a/b/cpu.max': 'max 100000\n', '/sys/fs/cgroup/a/cpu.max': '850000 100000\n' };
+    expect(read({ '/proc/self/cgroup': '0::/a/b\n', ...quotas })).toBe(8.5);
+    const older = (quota) => ({
+      '/sys/fs/cgroup/cpu/cpu.cfs_quota_us': quota,
+      '/sys/fs/cgroup/cpu/cpu.cfs_period_us': '100000\n',
+    });
+    expect([read(older('300000\n')), read(older('-1\n')), read({})]).toEqual([3, Infinity, Infinity]);
+  });
+});
+
+describe('threads', () => {
+  it('go only to tools that can use them, in the same number on every machine', () => {
+    expect(provision('cutter')).toMatchObject({ threads: 1, slots: 1 });
+    expect(provision('aligner')).toMatchObject({ threads: 4, slots: 4, coresMax: undefined });
+    expect(provision('aligner', { slots: 2 })).toMatchObject({ threads: 4, slots: 2 });
+    expect(provision('aligner', { threads: 1 })).toMatchObject({ threads: 1, slots: 1 });
+  });
+
+  it("yield to an administrator's cores", () => {
+    expect(provision('aligner', { coresMax: 2 })).toMatchObject({ threads: 2, slots: 2 });
+    expect(provision('aligner', { coresMax: 2, resources: THREADED })).toMatchObject({ threads: 2, slots: 2 });
+  });
+
+  it("are the home's at a lender, within the slots that it lends", () => {
+    const resources = getRequestedResources(provision('aligner').item.destination);
+    expect(resources).toEqual(THREADED);
+    const lender = { slots: 2, lentSlots: 1, threads: 1 };
+    expect(provision('aligner', { ...lender, resources })).toMatchObject({ threads: 4, slots: 1, coresMax: 1 });
+    const single = { ...THREADED, cores: 1, mayShareCores: undefined };
+    expect(provision('aligner', { resources: single })).toMatchObject({ threads: 1, slots: 1 });
+    const required = { ...THREADED, mayShareCores: undefined };
+    expect(provision('aligner', { ...lender, resources: required }).reason).toContain('2 cores instead of 4');
+  });
+
+  it("fill a smaller volunteer, within its owner's limit", () => {
+    const { item, run } = provision('aligner');
+    const resources = toJobResources(run, item);
+    const [offer, capacity] = [
+      { slots: 2, memoryMb: 4000, roomBytes: GIB },
+      { cores: 2, memoryMb: 4000 },
+    ];
+    const checkFit = (cores) =>
+      checkVolunteerFits(offer, { cores, memoryMb: 0, results: 0 }, { resources, lackingBytes: 0 });
+    expect([checkFit(0), checkFit(1)]).toEqual([undefined, 'it has too few free cores']);
+    expect(checkOwnerLimits(resources, capacity)).toBeUndefined();
+    const granted = grantResources(resources, capacity);
+    expect(granted).toMatchObject({ cores: 2, memoryMb: 4000 });
+    const routing = new AssignedResourceRules(() => granted);
+    expect(provision('aligner', { routing, resources, threads: 1 })).toMatchObject({ threads: 4, coresMax: 2 });
+  });
+});
