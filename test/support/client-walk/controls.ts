@@ -247,7 +247,7 @@ const HISTORY_MENUS: ControlTable = {
   'the arrows switch to another history': inPanel({
     async act(page) {
       await locatePanelPart(page, 'create new history').click();
-      await page.getByText('This history is empty.').waitFor();
+      await page.getByText('This history is empty.').first().waitFor();
       await locatePanelPart(page, 'switch to another history').click();
       await page.locator('.modal.show, dialog[open]').getByText('Phage history', { exact: true }).click();
     },
