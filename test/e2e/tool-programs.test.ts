@@ -77,6 +77,7 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')("tools' programs",
       const program = programPath(name);
       if (program !== undefined) fs.symlinkSync(program, at(`bin/${name}`));
     }
+    write('bin/mapper', '#!/bin/sh\necho mapper 0.1\n');
     fs.symlinkSync(process.execPath, at('bin/node'));
     shed = await FakeToolShed.start();
     await startNode('anna');
@@ -93,36 +94,35 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')("tools' programs",
   });
 
   it('installs only the micromamba that has the pinned hash', async () => {
-    addProgram('caller', '1.0');
-    publish('caller', '1.0');
+    addProgram('mapper', '1.0');
+    publish('mapper', '1.0');
     const file = join(CHANNEL, 'linux-64/micromamba-2.9.0-0.tar.bz2');
     const genuine = fs.readFileSync(file);
     fs.appendFileSync(file, 'x');
-    const install = () => command('tool', 'install', 'lab/caller', '--programs', '--install-conda');
+    const install = () => command('tool', 'install', 'lab/mapper', '--programs', '--install-conda');
     expect(await install()).toMatchObject({ code: 1, stderr: expect.stringContaining('expected hash') });
     expect(fs.readdirSync(join(folder, 'conda'), { recursive: true })).toEqual(['bin']);
     fs.writeFileSync(file, genuine);
     expect(await install()).toMatchObject({ code: 0 });
-    const { text, job } = await run('caller');
-    expect(text).toBe('caller 1.0');
+    const { text, job } = await run('mapper');
+    expect(text).toBe('mapper 1.0');
     expect(job).not.toHaveProperty('unchecked_programs');
   });
 
   it("keeps the old version as the default until the update has its programs, and names the machine's", async () => {
-    write('bin/caller', '#!/bin/sh\necho caller 0.1\n');
-    publish('caller', '2.0');
+    publish('mapper', '2.0');
     const failed = await command('tool', 'update');
     expect(failed).toMatchObject({ code: 1, stdout: expect.stringContaining('Version 1.0 stays the default') });
-    expect(failed.stdout).toContain('takes caller 2.0 from PATH');
-    expect((await command('doctor')).stdout).toMatch(/^warning +program versions .*unchecked.*caller/m);
-    expect((await run('caller')).text).toBe('caller 1.0');
-    const named = await run(`${shed.host}/repos/lab/caller/caller/2.0`);
-    expect(named.text).toBe('caller 0.1');
-    expect(named.job.unchecked_programs).toContain('caller 2.0 from PATH');
+    expect(failed.stdout).toContain('takes mapper 2.0 from PATH');
+    expect((await command('doctor')).stdout).toMatch(/^warning +program versions .*unchecked.*mapper/m);
+    expect((await run('mapper')).text).toBe('mapper 1.0');
+    const named = await run(`${shed.host}/repos/lab/mapper/mapper/2.0`);
+    expect(named.text).toBe('mapper 0.1');
+    expect(named.job.unchecked_programs).toContain('mapper 2.0 from PATH');
 
-    addProgram('caller', '2.0');
+    addProgram('mapper', '2.0');
     expect(await command('tool', 'update')).toMatchObject({ code: 0 });
-    expect((await run('caller')).text).toBe('caller 2.0');
+    expect((await run('mapper')).text).toBe('mapper 2.0');
   });
 
   it("creates the environment of a suite's member when the installation is repeated", async () => {
@@ -135,15 +135,15 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')("tools' programs",
   });
 
   it('gives a local wrapper its programs, and its converter any version of theirs', async () => {
-    addProgram('local', '1.0');
+    addProgram('sorter', '1.0');
     addProgram('samtools', '9.9');
     const wrapper = write(
       'own/own.xml',
-      buildWrapper('local', '1.0', '<param name="in" type="data" format="bam" optional="true"/>'),
+      buildWrapper('sorter', '1.0', '<param name="in" type="data" format="bam" optional="true"/>'),
     );
     const { code, stdout } = await command('tool', 'install', dirname(wrapper), '--programs', '--json');
     expect({ code, ...JSON.parse(stdout) }).toMatchObject({ code: 0, lacking: [] });
-    expect((await run('local')).text).toBe('local 1.0');
+    expect((await run('sorter')).text).toBe('sorter 1.0');
     expect((await command('tool', 'show', 'CONVERTER_to_coordinate_sorted_bam')).stdout).toContain('__samtools@_uv_');
   });
 
@@ -166,11 +166,11 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')("tools' programs",
     expect((await finish(started)).text).toBe('#!/bin/sh');
     expect(await remove()).toEqual(['__waiter@1.0']);
     expect(listEnvironments()).toEqual([
-      '__caller@1.0',
-      '__caller@2.0',
       '__foreign@1',
-      '__local@1.0',
+      '__mapper@1.0',
+      '__mapper@2.0',
       '__samtools@_uv_',
+      '__sorter@1.0',
     ]);
   });
 
@@ -182,15 +182,15 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')("tools' programs",
     const before = listEnvironments();
     fs.renameSync(CHANNEL, at('away'));
     fs.rmSync(join(folder, 'conda/pkgs'), { recursive: true, force: true });
-    expect(await command('tool', 'programs', 'local')).toMatchObject({ code: 1 });
+    expect(await command('tool', 'programs', 'sorter')).toMatchObject({ code: 1 });
     expect(listEnvironments()).toEqual(before);
-    expect(fs.existsSync(join(folder, 'conda/envs/__local@1.0/bin/local'))).toBe(true);
+    expect(fs.existsSync(join(folder, 'conda/envs/__sorter@1.0/bin/sorter'))).toBe(true);
 
     fs.renameSync(at('away'), CHANNEL);
-    addProgram('local', '1.0.1');
+    addProgram('sorter', '1.0.1');
     expect(await command('tool', 'programs')).toMatchObject({ code: 0 });
     expect(JSON.parse((await command('tool', 'programs', '--check', '--json')).stdout).moved).toEqual([]);
     await startNode('bea');
-    expect((await run('local')).text).toBe('local 1.0');
+    expect((await run('sorter')).text).toBe('sorter 1.0');
   });
 });
