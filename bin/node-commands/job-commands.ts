@@ -4,7 +4,7 @@ import type { JobCancelResult, JobListResult, ListedJob } from '../../node/comma
 import type { JobExplanation } from '../../node/commands/jobs.js';
 import type { NodeOptions } from '../../node/options.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
-import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
+import { sanitiseForDisplay, sanitiseListForDisplay } from '../../protocol/runtime/errors.js';
 import { formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { collectRepeatedFlag, parseDurationFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
 import { formatColumns } from '../cli/columns.js';
@@ -76,7 +76,7 @@ export function addJobCommands(program: Command, optionsOf: OptionsResolver<Node
         const { text, ...result } = (await sendControlCommand(optionsOf(flags).folder, 'job-explain', {
           job: id,
         })) as JobExplanation;
-        printResult(flags, result, () => text.map(sanitiseForDisplay));
+        printResult(flags, result, () => text.map(sanitiseListForDisplay));
         return 0;
       }, flags),
     );

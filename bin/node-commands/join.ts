@@ -4,6 +4,7 @@ import type { NodeOptions } from '../../node/options.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
+import { defineErrors, describeError } from '../../protocol/runtime/errors.js';
 import { randomHex, systemRandom } from '../../protocol/runtime/random.js';
 import {
   addCommonFlags,
@@ -15,7 +16,17 @@ import {
 } from '../cli/options.js';
 import { createProgressBar } from '../cli/progress.js';
 import { runCommandAndExit } from '../cli/run.js';
+import { formatPoolCommand, offerPooling } from './join-pooling.js';
 import { importNodeServerLazily } from './load-node.js';
+import { switchPooling } from './pool-commands.js';
+
+const joinPoolingErrors = defineErrors('join-pooling', {
+  unchanged: {
+    kind: 'conflict',
+    say: 'The node has joined the network, but pooling could not be set: {reason}.',
+    mend: 'Do not join again. Remove the cause, and run `{command}`.',
+  },
+});
 
 interface JoinResponse {
   network: string;
@@ -29,8 +40,13 @@ export function addJoinCommands(program: Command, optionsOf: OptionsResolver<Nod
   addCommonFlags(program.command('join'))
     .description('Join a network with an invitation from its coordinator. The node may be running or stopped.')
     .argument('<line>', 'the invitation, galaxy-invite:…')
+    .option(
+      '--pool',
+      "also pool job slots, as `pool on` does; a lender sees a job's data and its owner's name and address",
+    )
+    .option('--no-pool', 'do not pool job slots; without either flag, a terminal asks and a script changes nothing')
     .addHelpText('after', "\nExample:\n  $ galaxy-node join 'galaxy-invite:eyJhbGciOi…'\n")
-    .action((line: string, flags: CommonCliFlags) =>
+    .action((line: string, flags: CommonCliFlags & { pool?: boolean }) =>
       runCommandAndExit(async () => {
         const { options, folder } = optionsOf(flags);
         const bar = createProgressBar('joining', 'steps');
@@ -46,16 +62,16 @@ export function addJoinCommands(program: Command, optionsOf: OptionsResolver<Nod
             : await joinStopped(options, folder, line, onProgress);
           bar.update(steps, steps, 'joined');
           bar.end();
-          printResult(flags, joined, () => [
+          const pooling = flags.pool === undefined ? undefined : await applyPoolingChoice(flags, folder, flags.pool);
+          printResult(flags, { ...joined, pooling }, () => [
             `Joined the network "${joined.network}" as ${joined.name} (node ${joined.nodeNumber}).`,
             `Other nodes reach this one: ${joined.reachable.peer}. Browsers: ${joined.reachable.web}.`,
             joined.running
               ? 'The node is serving.'
               : `Next: ${getProgramLaunchCommand('galaxy-node')} start ${formatDataFlag(folder)}`,
           ]);
-          // Scripts read the last line of standard output.
-          if (!flags.json && !(options['jobs.offload'] && options['jobs.lend']))
-            process.stderr.write(explainPooling(folder));
+          if (flags.pool === undefined && (await offerPooling(flags, options, folder)))
+            await applyPoolingChoice(flags, folder, true);
         } finally {
           bar.end();
         }
@@ -91,14 +107,16 @@ export function addJoinCommands(program: Command, optionsOf: OptionsResolver<Nod
     );
 }
 
-function explainPooling(folder: string): string {
-  const program = getProgramLaunchCommand('galaxy-node');
-  return `
-Joining pools storage. Pooling processors is a separate choice: jobs that would wait here run in the free slots of
-other nodes, and this node's free slots run theirs. A node that runs a job sees its inputs. To turn it on:
-  ${program} pool on ${formatDataFlag(folder)}
-A workstation can help as a volunteer without joining; see \`galaxy-node pool invite\`.
-`;
+/** The node is a member by now, so an error must not suggest that joining has failed. */
+async function applyPoolingChoice(flags: CommonCliFlags, folder: string, isOn: boolean) {
+  try {
+    const { result, text } = await switchPooling(flags, folder, isOn);
+    if (!flags.json) process.stderr.write(`${text.join('\n')}\n`);
+    return { offload: result.offload, lend: result.lend };
+  } catch (cause) {
+    const data = { reason: describeError(cause).replace(/\.$/, ''), command: formatPoolCommand(isOn, folder) };
+    throw joinPoolingErrors('unchanged', data, { cause });
+  }
 }
 
 async function joinStopped(

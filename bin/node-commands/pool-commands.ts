@@ -1,6 +1,7 @@
 /** `galaxy-node pool …`: pools processors with other nodes, and manages this node's volunteers. */
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
+import { formatIdleMembers } from '../../node/commands/idle-members-text.js';
 import type { PoolChange, PoolInvitation, PoolStatus, PoolSuspectJobs } from '../../node/commands/pool.js';
 import type { NodeOptions } from '../../node/options.js';
 import { getVolunteerState } from '../../node/status/volunteers.js';
@@ -44,29 +45,27 @@ export function addPoolCommands(program: Command, optionsOf: OptionsResolver<Nod
       return 0;
     }, flags);
 
-  const switchPooling = (flags: CommonCliFlags, isOn: boolean) =>
+  const runSwitch = (flags: CommonCliFlags, isOn: boolean) =>
     runCommandAndExit(async () => {
-      const { folder } = optionsOf(flags);
-      // A mistyped --data must fail, and not become a new folder with a configuration file.
-      if (DataFolder.running(folder) || !existsSync(folder)) {
-        const status = (await sendControlCommand(folder, 'pool-switch', { isOn })) as PoolStatus;
-        printResult(flags, status, () => formatLending(status));
-      } else switchStoppedNode(flags, isOn);
+      const { result, text } = await switchPooling(flags, optionsOf(flags).folder, isOn);
+      printResult(flags, result, () => text);
       return 0;
     }, flags);
 
   addCommonFlags(pool.command('on'))
     .description("Lend free job slots to other nodes, and use theirs for this node's waiting jobs.")
     .addHelpText('after', example('on'))
-    .action((flags: CommonCliFlags) => switchPooling(flags, true));
+    .action((flags: CommonCliFlags) => runSwitch(flags, true));
 
   addCommonFlags(pool.command('off'))
     .description('Stop lending and borrowing job slots. Running jobs finish, and volunteers are not affected.')
     .addHelpText('after', example('off'))
-    .action((flags: CommonCliFlags) => switchPooling(flags, false));
+    .action((flags: CommonCliFlags) => runSwitch(flags, false));
 
   addCommonFlags(pool.command('status'))
-    .description("Show whether job slots are pooled, and list this node's volunteers and open invitations.")
+    .description(
+      "Show what keeps waiting jobs from idle members, and list this node's volunteers and open invitations.",
+    )
     .addHelpText('after', example('status --json'))
     .action((flags: CommonCliFlags) => run('status', flags, {}, formatStatus));
 
@@ -124,18 +123,27 @@ export function addPoolCommands(program: Command, optionsOf: OptionsResolver<Nod
     );
 }
 
-function switchStoppedNode(flags: CommonCliFlags, isOn: boolean): void {
+/** Sets `jobs.offload` and `jobs.lend` on a running or stopped node. */
+export async function switchPooling(flags: CommonCliFlags, folder: string, isOn: boolean) {
+  // A mistyped --data must fail, and not become a new folder with a configuration file.
+  if (!DataFolder.running(folder) && existsSync(folder)) return switchStoppedNode(flags, isOn);
+  const result = (await sendControlCommand(folder, 'pool-switch', { isOn })) as PoolStatus;
+  return { result, text: formatLending(result) };
+}
+
+function switchStoppedNode(flags: CommonCliFlags, isOn: boolean) {
   const { fileToWrite: file } = resolveOptionsWithProblems(NODE_CONFIG_SPEC, flags);
   const names = ['jobs.offload', 'jobs.lend'] as const;
   for (const name of names) writeToConfig(NODE_CONFIG_SPEC.specs, file, name, isOn);
   const { values } = resolveOptionsWithProblems(NODE_CONFIG_SPEC, flags);
-  printResult(flags, { offload: values['jobs.offload'], lend: values['jobs.lend'], file, taken: false }, () => [
+  const text = [
     `jobs.offload and jobs.lend are now ${isOn} in ${file}.`,
     'The change takes effect at the next start.',
     ...names
       .filter((name) => values[name] !== isOn)
       .map((name) => `A flag or an environment variable overrides ${name}. Remove it before the start.`),
-  ]);
+  ];
+  return { result: { offload: values['jobs.offload'], lend: values['jobs.lend'], file, taken: false }, text };
 }
 
 function formatLending({ offload, lend, isMember }: PoolStatus): string[] {
@@ -192,6 +200,7 @@ function formatStatus(status: PoolStatus): string[] {
     ),
     '',
     ...formatLending(status),
+    ...(status.idleMembers ? ['', ...formatIdleMembers(status.idleMembers)] : []),
   ];
 }
 

@@ -125,6 +125,7 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
         lend: options['jobs.lend'],
         isMember: membership.record !== undefined,
       }),
+      surveyIdleMembers: (signal) => jobs.idleMembers?.ofWaitingJobs(signal),
       setOption: (name, value) => core.live.set(name, value, 'pool'),
       hasGroup: (name) => accounts.roles.groupNamed(name)?.deleted === false,
       institution: () => membership.record?.name ?? options.name,

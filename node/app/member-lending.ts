@@ -13,6 +13,7 @@ import { JobLendingRpcEndpoint } from '../peers/lending-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import { findFileProviders } from '../peers/providing.js';
 import type { NodeCore } from './core.js';
+import { createIdleMemberSurvey } from './member-idle-members.js';
 import type { NodeFeatureServices } from './services.js';
 
 export interface JobLendingServicesDeps {
@@ -46,6 +47,7 @@ export function createJobLendingServices(deps: JobLendingServicesDeps): [string,
   });
   // Set even while lending is off, because an account can arrive with a job in a lent slot.
   jobs.lentConsole = new OffloadedJobConsole({ side, ask: (...call) => calls.console(...call) });
+  jobs.idleMembers = createIdleMemberSurvey(deps, calls);
   const parts = new ServiceLifecycleManager({ log: runtime.logger });
   let lender: JobSlotLender | undefined;
   let offloader: JobOffloader | undefined;

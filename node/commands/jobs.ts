@@ -7,10 +7,12 @@ import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { getJobState, isUploadJob, type JobState } from '../data/datasets/job-state.js';
 import type { JobDestination } from '../jobs/destination.js';
 import { jobErrors } from '../jobs/errors.js';
+import type { IdleMemberReport } from '../jobs/lending/idle-members.js';
 import type { JobManager } from '../jobs/manager.js';
 import type { JobRoutingResult } from '../jobs/routing/routing.js';
 import { describeJobPlace } from '../jobs/rules/job-place.js';
 import { describeReuseObstacle } from '../jobs/rules/reuse-obstacles.js';
+import { formatIdleMembers } from './idle-members-text.js';
 import type { JobAdminDeps } from './job-admin.js';
 import { parseControlCommandArguments } from './users.js';
 
@@ -27,6 +29,8 @@ export interface JobExplanation extends Record<string, unknown> {
   route: JobRoutingResult | null;
   /** Reasons why an unfinished job was or was not offloaded to another node. */
   lending: string[];
+  /** The members with free slots, and what keeps the job from each. Null unless it waits at a member of a network. */
+  idleMembers: IdleMemberReport | null;
   /** Where a reused result came from, or why no published result was reused. */
   reuse: string[];
   text: string[];
@@ -35,7 +39,7 @@ export interface JobExplanation extends Record<string, unknown> {
 const explainArgs = z.object({ job: z.string().regex(/^[0-9a-f]{16}$/, 'must be the id of a job: 16 hex digits') });
 
 export function createJobCliCommandHandlers(deps: {
-  jobs: Pick<JobManager, 'local' | 'routeOf' | 'lendingOf'>;
+  jobs: Pick<JobManager, 'local' | 'routeOf' | 'lendingOf' | 'idleMembers'>;
   viewWith(job: string): Promise<AccountView | undefined>;
   /** The volunteers of an unfinished job, by attempt. Programs written against 0.4.0 omit this key and those below. */
   volunteerNamesOf: ((job: string) => Record<number, string> | undefined) | undefined;
@@ -45,7 +49,11 @@ export function createJobCliCommandHandlers(deps: {
   publishedResults: { isEnabled: boolean } | undefined;
 }) {
   return {
-    'job-explain': async (args: Record<string, unknown>): Promise<JobExplanation> => {
+    'job-explain': async (
+      args: Record<string, unknown>,
+      _progress?: unknown,
+      signal?: AbortSignal,
+    ): Promise<JobExplanation> => {
       const { job: given } = parseControlCommandArguments(explainArgs, args);
       const job = (await deps.resolveId?.(given, 'job')) ?? given;
       const view = await deps.viewWith(job);
@@ -59,6 +67,7 @@ export function createJobCliCommandHandlers(deps: {
       const lending = deps.jobs.lendingOf(job);
       const place = describeJobPlace(record, local, 'this node')?.text ?? null;
       const preferred = state === 'queued' && route ? await deps.findPreferredNode?.(view.account) : undefined;
+      const idleMembers = (await deps.jobs.idleMembers?.ofJob(job, signal)) ?? null;
       const reuse = explainReuse(record, deps.publishedResults?.isEnabled === true).map(withoutControlCharacters);
       const text = [
         `Job ${job}, ${tool} ${toolVersion}: ${state}${reason === '' || reason === state ? '' : ` (${reason})`}`,
@@ -70,13 +79,14 @@ export function createJobCliCommandHandlers(deps: {
           : routeText(route, outcome !== undefined)),
         ...(reuse.length > 0 ? ['Reuse of published results:', ...reuse.map((line) => `  ${line}`)] : []),
         ...(lending.length > 0 ? ['Offloading to other nodes:', ...lending.map((line) => `  ${line}`)] : []),
+        ...(idleMembers ? formatIdleMembers(idleMembers) : []),
         ...(preferred === undefined
           ? []
           : [
               `The owner's preferred node is ${preferred}, and volunteers do not move with an account. The account returns as soon as that node has idle volunteers and can run its jobs, or when the owner pauses.`,
             ]),
       ];
-      return { job, tool, state, reason, place, attempts, route, lending, reuse, text };
+      return { job, tool, state, reason, place, attempts, route, lending, idleMembers, reuse, text };
     },
   };
 }

@@ -8,6 +8,7 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { issueVolunteerInvitation } from '../../protocol/trust/volunteer-invitation.js';
+import type { IdleMemberReport } from '../jobs/lending/idle-members.js';
 import { sponsorErrors } from '../jobs/volunteers/errors.js';
 import { type InvitationRecord, VOLUNTEERS_MAX } from '../jobs/volunteers/registry.js';
 import type { VolunteerSponsor, VolunteerStatus } from '../jobs/volunteers/sponsor.js';
@@ -21,6 +22,8 @@ export interface PoolCommandDeps {
   /** The key of this node's host for volunteers. */
   signer: Signer;
   lending(): { offload: boolean; lend: boolean; isMember: boolean };
+  /** Returns undefined on a standalone node. Programs written against 0.5.0 omit this key. */
+  surveyIdleMembers: ((signal?: AbortSignal) => Promise<IdleMemberReport> | undefined) | undefined;
   setOption(name: string, value: unknown): Promise<unknown>;
   store: Pick<KeyValueStore, 'iterate'>;
   accountLog: Pick<AccountLog, 'view'>;
@@ -36,6 +39,8 @@ export type PoolStatus = ReturnType<PoolCommandDeps['lending']> & {
   invitations: Invitation[];
   /** Ids of the tools that stay at nodes because they gave other results on two volunteers. */
   unfitTools: string[];
+  /** Only `pool status` on a member reports this. */
+  idleMembers?: IdleMemberReport | undefined;
 };
 export type PoolInvitation = Invitation & { invitation: string; url: string };
 /** `user` and `tool` are null if this node does not have the owner's log, as for a borrowed job. */
@@ -61,7 +66,10 @@ export function createPoolCommandHandlers(deps: PoolCommandDeps) {
     invitations: registry.openInvitations().map(({ storeId: _, ...invitation }) => invitation),
   });
   return {
-    'pool-status': status,
+    'pool-status': async (_args?: unknown, _progress?: unknown, signal?: AbortSignal): Promise<PoolStatus> => {
+      const idleMembers = await deps.surveyIdleMembers?.(signal);
+      return { ...(await status()), ...(idleMembers && { idleMembers }) };
+    },
     'pool-suspect-jobs': async (): Promise<PoolSuspectJobs> => {
       const jobs: PoolSuspectJobs['jobs'] = [];
       const suspects = await listSuspectJobs(deps.store, registry.list());

@@ -49,6 +49,7 @@ import type {
 } from './job.js';
 import { withJobRequestIds } from './job-log.js';
 import type { OffloadedJobConsole } from './lending/console.js';
+import type { IdleMemberSurvey } from './lending/idle-members.js';
 import { exposeJobTracker, type JobManagerPartsForLending, returnWaitingJobsToBorrowers } from './lending/job-side.js';
 import { createLinkedDatasetFileResolver, type JobManagerOptions, toJobTrackerOptions } from './manager-options.js';
 import { JOB_DB_NAMESPACES } from './namespaces.js';
@@ -123,6 +124,8 @@ export class JobManager implements JobService, LifecycleService {
   readonly jobSide: JobManagerPartsForLending;
   /** Reads the output of jobs in other nodes' slots. Set once the node is a member of a network. */
   lentConsole: Pick<OffloadedJobConsole, 'read'> | undefined;
+  /** Explains to administrators why jobs do not run at idle members. Set once the node is a member of a network. */
+  idleMembers: Pick<IdleMemberSurvey, 'ofJob' | 'ofWaitingJobs'> | undefined;
   /** Returns the cores that this node can lend besides its slots. The lender replaces it. */
   spareCores = (): number => 0;
   private readonly deps: JobManagerDeps;

@@ -101,6 +101,7 @@ export const NETWORK_E2E_FILES = [
   'node-page',
   'own-sources-moves',
   'passwordless-sign-in',
+  'pooling',
   'provenance',
   'proxy-sign-in',
   'recent-changes',
