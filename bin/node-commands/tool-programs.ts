@@ -79,7 +79,8 @@ async function installPrograms(
   const opened = await openToolPrograms(systemClock, place);
   const { toolbox, resolver, installer } = opened;
   // A bundled tool that has an environment is included, because that may have moved.
-  const hasEnvironment = (tool: Tool) => resolver.resolve(tool).packages.some(({ by }) => by === 'conda');
+  const hasEnvironment = (tool: Tool) =>
+    resolver.lacks(tool) === undefined && resolver.resolve(tool).packages.some(({ by }) => by === 'conda');
   const tools = choose(toolbox) ?? toolbox.tools().filter((tool) => !tool.bundled || hasEnvironment(tool));
   const install = async () => {
     const environments = installer.countMissing(tools, { rebuilds: flags.rebuild });

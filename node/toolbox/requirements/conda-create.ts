@@ -126,11 +126,8 @@ export function needsCondaEnvironment(
   programs: Pick<ToolDependencyResolver, 'lacks' | 'resolve'>,
 ): boolean {
   if (tool.confine !== undefined) return false;
+  if (tool.bundled) return programs.lacks(tool) !== undefined;
   const { container, packages } = programs.resolve(tool);
-  if (tool.bundled) {
-    const hasMoved = packages.some(({ prefix, isReadOnly }) => prefix && !isReadOnly && isEnvironmentMoved(prefix));
-    return hasMoved || programs.lacks(tool) !== undefined;
-  }
   const isProvided = packages.length > 0 && packages.every(({ exact, isReadOnly }) => exact && isReadOnly);
   return container === undefined && !isProvided;
 }

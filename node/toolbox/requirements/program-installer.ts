@@ -15,6 +15,7 @@ import {
   CondaEnvironmentCreator,
   type CondaEnvironmentResult,
   type CondaProgress,
+  findEnvironmentFailure,
   isWritableFolder,
   needsCondaEnvironment,
 } from './conda-create.js';
@@ -24,7 +25,7 @@ import { BIOCONTAINERS_REGISTRY, ImagePuller } from './image-puller.js';
 import { readPackageList } from './package-list.js';
 import { condaFolder, type ToolDependencyOptions } from './programs.js';
 import { filterContainerEngineEnv, hasImageStore } from './requirement-engine.js';
-import { getRequiredPackages, type ToolDependencyResolver } from './requirements.js';
+import { getRequiredPackages, listCondaPrefixes, type ToolDependencyResolver } from './requirements.js';
 
 export interface ProgramInstallerDeps {
   toolbox: Pick<Toolbox, 'tool'>;
@@ -73,36 +74,54 @@ export class ProgramInstaller {
     const results = await this.provide(tools, progress, rebuilds);
     const converterIds = new Set(tools.flatMap(({ inputs, confine }) => (confine ? [] : listInputConverters(inputs))));
     const converters = [...converterIds].flatMap((id) => this.deps.toolbox.tool(id) ?? []);
-    const others = await this.provideForConverters(converters, progress);
-    return [...results, ...others.filter(({ name }) => !results.some((one) => one.name === name))];
+    if (converters.some((tool) => this.deps.resolver.lacks(tool) !== undefined))
+      progress.say("Installing the programs that convert the tools' inputs.");
+    const others = (await this.provide(converters, progress, false))
+      .filter(({ name }) => !results.some((one) => one.name === name))
+      // A tool runs without its converters, so their failure is no failure of the installation.
+      .map((one): CondaEnvironmentResult => (one.state === 'failed' ? { ...one, state: 'skipped' } : one));
+    return [...results, ...others];
   }
 
   private async provide(tools: readonly Tool[], progress: CondaProgress, rebuilds: boolean) {
     const { resolver, conda, refresh } = this.deps;
     const images = await this.pullImages(tools, progress);
     const wanted = tools
-      .filter((tool) => needsCondaEnvironment(tool, resolver) || (rebuilds && tool.bundled))
+      .filter((tool) => needsCondaEnvironment(tool, resolver))
       .map(({ requirements, file }) => ({ requirements, listed: readPackageList(file, this.options.toolsFolder) }));
-    const environments = await conda.provide(wanted, progress, { rebuilds });
+    const inUse = tools.flatMap((tool) => this.listEnvironmentsToRebuild(tool, rebuilds));
+    const pinned = await conda.provide([...wanted, ...inUse], progress, { rebuilds });
     await refresh();
-    return [...images, ...environments];
+    // Bundled tools accept any version, and a site's channels may lack the one that they name.
+    const lacking = tools.filter((tool) => tool.bundled && resolver.lacks(tool) !== undefined);
+    if (lacking.length === 0) return [...images, ...pinned];
+    const unpinned = await conda.provide(
+      lacking.map(({ requirements }) => ({
+        requirements: requirements.map((one) => ({ ...one, version: undefined })),
+      })),
+      progress,
+    );
+    await refresh();
+    const others = tools.filter((tool) => !lacking.includes(tool));
+    const isReplaced = (result: CondaEnvironmentResult) =>
+      result.state === 'failed' && !others.some((tool) => findEnvironmentFailure(tool, [result]));
+    return [...images, ...pinned.filter((one) => !isReplaced(one)), ...unpinned];
   }
 
-  /** A tool runs without its converters, so their failure is no failure of the installation. */
-  private async provideForConverters(converters: readonly Tool[], progress: CondaProgress) {
-    const { resolver, conda, refresh } = this.deps;
-    const listLacking = () => converters.filter((tool) => resolver.lacks(tool) !== undefined);
-    if (listLacking().length > 0) progress.say("Installing the programs that convert the tools' inputs.");
-    const pinned = await this.provide(converters, progress, false);
-    // Converters accept any version, and a site's channels may lack the one that they name.
-    const unpinned = listLacking().map(({ requirements }) => ({
-      requirements: requirements.map((one) => ({ ...one, version: undefined })),
-    }));
-    const fallback = await conda.provide(unpinned, progress);
-    await refresh();
-    return [...pinned.filter(({ state }) => state !== 'failed' || unpinned.length === 0), ...fallback].map(
-      (one): CondaEnvironmentResult => (one.state === 'failed' ? { ...one, state: 'skipped' } : one),
-    );
+  /** Returns the requirements that name a tool's present environments, which may be unversioned or one for each package. */
+  private listEnvironmentsToRebuild(tool: Tool, rebuildsAll: boolean): Pick<Tool, 'requirements'>[] {
+    const packages = this.deps.resolver.resolve(tool).packages.filter(({ isReadOnly }) => !isReadOnly);
+    return listCondaPrefixes(packages)
+      .filter((prefix) => rebuildsAll || isEnvironmentMoved(prefix))
+      .map((prefix) => ({
+        requirements: packages
+          .filter((one) => one.prefix === prefix)
+          .map(({ name, version, exact }) => ({
+            type: 'package' as const,
+            name,
+            version: exact ? version : undefined,
+          })),
+      }));
   }
 
   private async pullImages(tools: readonly Tool[], { signal, say }: CondaProgress): Promise<CondaEnvironmentResult[]> {

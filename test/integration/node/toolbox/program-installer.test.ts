@@ -9,9 +9,14 @@ import { assessPrerequisites } from '../../../../node/commands/tool-admin/prereq
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import { listBundleSources } from '../../../../node/network/bundles/sources.js';
 import { ImagePuller } from '../../../../node/toolbox/requirements/image-puller.js';
-import { findMicromambaBuild, listMicromambaSources } from '../../../../node/toolbox/requirements/micromamba.js';
+import {
+  findMicromambaBuild,
+  listMicromambaSources,
+  type MicromambaBuild,
+} from '../../../../node/toolbox/requirements/micromamba.js';
 import { createProgramInstaller, ProgramInstaller } from '../../../../node/toolbox/requirements/program-installer.js';
 import { createRequirementResolver } from '../../../../node/toolbox/requirements/programs.js';
+import type { Tool } from '../../../../node/toolbox/tool.js';
 import { createToolbox } from '../../../../node/toolbox/toolbox.js';
 import { systemClock as clock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger as log } from '../../../../protocol/runtime/logging/logger.js';
@@ -69,8 +74,8 @@ itWithPrograms('micromamba')(
     write('publisher/tools/lab/lab.xml', WRAPPER);
     const publisher = await openNode('publisher');
     await publisher.install();
-    const [source] = await listBundleSources(publisher.local);
-    for (const [path, file] of (await source.draft()).files) {
+    const [source] = await listBundleSources(publisher.local as never);
+    for (const [path, file] of (await source?.draft())?.files ?? []) {
       for (const node of ['subscriber', 'other']) write(`${node}/tools/bundle/${path}`, readFileSync(file));
     }
     for (const channel of ['channel', 'newer']) addVersion(channel, '1.0.2');
@@ -130,8 +135,10 @@ it.each(['podman', 'apptainer'] as const)('pulls the highest build that the regi
     { clock },
     { ...container, registry: origin, environment: { PATH: at(`${engine}/bin`) } },
   );
-  const conda = { provide: async (tools: unknown[]) => tools.map(() => ({ state: 'failed' })) };
-  const [tool] = deps.toolbox.tools();
+  const conda = {
+    provide: async (tools: unknown[]) => tools.map(() => ({ name: '', packages: [], state: 'failed' as const })),
+  };
+  const [tool] = deps.toolbox.tools() as [Tool];
   const results = await new ProgramInstaller({ ...deps, images, conda }, { toolsFolder: at(`${engine}/tools`) })
     .install([tool], progress)
     .finally(() => registry.close());
@@ -166,7 +173,7 @@ describe('prerequisites', () => {
   });
 
   it("take micromamba only from the site's own conda-forge, if it has one", () => {
-    const build = findMicromambaBuild('linux-arm64');
+    const build = findMicromambaBuild('linux-arm64') as MicromambaBuild;
     const own = ['https://mirror.example.org/conda-forge/linux-aarch64/micromamba-2.9.0-0.tar.bz2'];
     expect(listMicromambaSources(build, ['/srv/local', 'https://mirror.example.org/conda-forge/'], undefined)).toEqual(
       own,

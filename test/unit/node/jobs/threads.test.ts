@@ -1,37 +1,43 @@
 import { describe, expect, it } from 'vitest';
 import { JobRouter } from '../../../../node/jobs/dispatch/router.js';
 import { getRequestedResources } from '../../../../node/jobs/lending/lendable.js';
+import type { TrackedJob } from '../../../../node/jobs/queue/tracked.js';
 import { chooseJobSlots, readCoreQuota } from '../../../../node/jobs/rules/machine-size.js';
 import { toJobResources } from '../../../../node/jobs/volunteers/assignment.js';
 import { checkVolunteerFits } from '../../../../node/jobs/volunteers/matching.js';
 import { AssignedResourceRules, checkOwnerLimits, grantResources } from '../../../../node/volunteer/resources.js';
+import type { JobResources } from '../../../../protocol/calls/lending.js';
 
 const GIB = 2 ** 30;
 const THREADED = { cores: 4, mayShareCores: true, memoryMb: null, gpus: 0, walltimeMs: null, outputBytesMax: null };
-const view = { account: 'a', get: () => undefined };
-const tools = {
+const TOOLS: Record<string, object> = {
   aligner: { templateText: 'bwa mem -t $GALAXY_SLOTS', source: '', file: '' },
   cutter: { templateText: 'cut -f 1', source: '', file: '' },
 };
 
-/** Routes a job on a machine with `slots`, and returns what it takes and gets. */
-function provision(tool, { slots = 62, threads = 4, coresMax, lentSlots, resources, routing } = {}) {
-  const deps = {
-    routing,
-    executor: { slots: () => slots },
-    toolbox: { tool: (id) => tools[id] },
-    belongsTo: () => ({}),
-  };
-  const router = new JobRouter(deps, {
-    cores: coresMax ?? 1,
-    threads,
-    memoryMb: 1000,
-    limits: { walltimeMs: null, coresMax },
-  });
+interface Machine {
+  slots?: number;
+  threads?: number;
+  coresMax?: number;
+  lentSlots?: number;
+  /** What the home of a borrowed job asks for. */
+  resources?: JobResources | undefined;
+  routing?: AssignedResourceRules;
+}
+
+/**
+ * Routes a job, and returns what it takes and gets.
+ * @throws The reason why the job cannot run
+ */
+function provision(tool: string, { slots = 62, threads = 4, coresMax, lentSlots, resources, routing }: Machine = {}) {
+  const deps = { routing, executor: { slots: () => slots }, toolbox: { tool: (id: string) => TOOLS[id] } };
+  const options = { cores: coresMax ?? 1, threads, memoryMb: 1000, limits: { walltimeMs: null, coresMax } };
+  const router = new JobRouter(deps as never, options as never);
   if (lentSlots) router.lentSlots = () => lentSlots;
-  const item = { note: resources ? { loan: { resources } } : {} };
-  const route = router.route(view, { id: 'j', tool, toolVersion: '1', inputs: {}, params: {} }, item.note);
-  if (route.is !== 'placed') return { reason: route.reason };
+  const item = { note: resources ? { loan: { resources } } : {} } as TrackedJob;
+  const job = { id: 'j', tool, toolVersion: '1', inputs: {}, params: {} };
+  const route = router.route({ account: 'a', get: () => undefined } as never, job as never, item.note);
+  if (route.is !== 'placed') throw new Error(route.reason);
   router.place(item, route.destination);
   const run = router.provision(item);
   return { threads: run.cores, slots: run.slots, coresMax: run.limits.coresMax, item, run };
@@ -49,10 +55,10 @@ describe("a new node's slots", () => {
   });
 
   it('obey the lowest CPU quota above the process', () => {
-    const read = (files) => readCoreQuota((file) => files[file] ?? '');
+    const read = (files: Record<string, string>) => readCoreQuota((file) => files[file] ?? '');
     const quotas = { '/sys/fs/cgroup/a/b/cpu.max': 'max 100000\n', '/sys/fs/cgroup/a/cpu.max': '850000 100000\n' };
     expect(read({ '/proc/self/cgroup': '0::/a/b\n', ...quotas })).toBe(8.5);
-    const older = (quota) => ({
+    const older = (quota: string) => ({
       '/sys/fs/cgroup/cpu/cpu.cfs_quota_us': quota,
       '/sys/fs/cgroup/cpu/cpu.cfs_period_us': '100000\n',
     });
@@ -81,7 +87,7 @@ describe('threads', () => {
     const single = { ...THREADED, cores: 1, mayShareCores: undefined };
     expect(provision('aligner', { resources: single })).toMatchObject({ threads: 1, slots: 1 });
     const required = { ...THREADED, mayShareCores: undefined };
-    expect(provision('aligner', { ...lender, resources: required }).reason).toContain('2 cores instead of 4');
+    expect(() => provision('aligner', { ...lender, resources: required })).toThrow('2 cores instead of 4');
   });
 
   it("fill a smaller volunteer, within its owner's limit", () => {
@@ -91,7 +97,7 @@ describe('threads', () => {
       { slots: 2, memoryMb: 4000, roomBytes: GIB },
       { cores: 2, memoryMb: 4000 },
     ];
-    const checkFit = (cores) =>
+    const checkFit = (cores: number) =>
       checkVolunteerFits(offer, { cores, memoryMb: 0, results: 0 }, { resources, lackingBytes: 0 });
     expect([checkFit(0), checkFit(1)]).toEqual([undefined, 'it has too few free cores']);
     expect(checkOwnerLimits(resources, capacity)).toBeUndefined();
