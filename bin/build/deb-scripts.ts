@@ -3,7 +3,9 @@
  * hold the only copy of a user's work. They enable no service, because a machine rarely runs both programs. All scripts
  * honour DPKG_ROOT.
  */
+import { SYSTEM_BUBBLEWRAP } from '../../node/toolbox/requirements/job-path.js';
 import type { DataFolderKind } from '../../protocol/runtime/data-folder.js';
+import { SANDBOX_PROFILE_SHELL_FUNCTIONS } from '../install/apparmor.js';
 import {
   getProgramName,
   getServiceDefaults,
@@ -45,22 +47,38 @@ export const STOP_NODE_SHELL_FUNCTION = `end_node() {
 `;
 const CALL_STOP_NODE = 'end_node /usr/bin/galaxy-node /usr/sbin/policy-rc.d';
 
+const NODE_USER = getServiceDefaults('node').user;
+const USER_FUNCTIONS = `${SANDBOX_PROFILE_SHELL_FUNCTIONS}find_user() {
+  if [ -n "$DPKG_ROOT" ]; then grep "^$1:" "$DPKG_ROOT/etc/passwd"; else getent passwd "$1"; fi
+}
+node_uid() { find_user ${NODE_USER} | cut -d: -f3; }
+`;
+/** Renews the node's copy of bubblewrap when the system's is updated. */
+export const DEB_TRIGGERS = `interest-noawait ${SYSTEM_BUBBLEWRAP}\n`;
+
 const makeServices = PACKAGED_PROGRAM_KINDS.map((kind) => {
   const { user, folder } = getServiceDefaults(kind);
   return `make_service ${getServiceFilePaths(kind, 'package').user} ${user} ${folder}`;
 });
 
-const postinst = `${HEAD}${STOP_NODE_SHELL_FUNCTION}
+const postinst = `${HEAD}${STOP_NODE_SHELL_FUNCTION}${USER_FUNCTIONS}
 make_service() {
   systemd-sysusers \${DPKG_ROOT:+"--root=$DPKG_ROOT"} "$DPKG_ROOT$1"
   # An existing folder keeps its owner.
   [ ! -e "$DPKG_ROOT$3" ] || return 0
-  if [ -n "$DPKG_ROOT" ]; then entry=$(grep "^$2:" "$DPKG_ROOT/etc/passwd"); else entry=$(getent passwd "$2"); fi
+  entry=$(find_user "$2")
   install -d -m 700 -o "$(echo "$entry" | cut -d: -f3)" -g "$(echo "$entry" | cut -d: -f4)" "$DPKG_ROOT$3"
 }
+renew_sandbox() {
+  uid=$(node_uid)
+  [ -n "$uid" ] && can_allow_sandbox "$uid" "$DPKG_ROOT" || return 0
+  allow_sandbox "$uid" "$DPKG_ROOT" || echo 'The AppArmor profile was not installed. See whether jobs are isolated: galaxy-node doctor' >&2
+}
 
+[ "$1" != triggered ] || renew_sandbox
 [ "$1" = configure ] || exit 0
 ${makeServices.join('\n')}
+renew_sandbox
 version=$(systemctl --version 2>/dev/null | sed -n '1s/^systemd \\([0-9]*\\).*/\\1/p')
 if [ "\${version:-0}" -ge ${JOB_CGROUPS_SYSTEMD_VERSION_MIN} ]; then
   mkdir -p "$(dirname "$DPKG_ROOT${LINK}")"
@@ -82,12 +100,14 @@ if [ -z "$2" ]; then
 fi
 `;
 
-const prerm = `${HEAD}${STOP_NODE_SHELL_FUNCTION}
+const prerm = `${HEAD}${STOP_NODE_SHELL_FUNCTION}${USER_FUNCTIONS}
 [ "$1" = remove ] || exit 0
 if has_systemd; then
   ${CALL_STOP_NODE} || true
   deb-systemd-invoke stop ${UNITS} || echo 'A service did not stop, and may still be running.' >&2
 fi
+uid=$(node_uid)
+[ -z "$uid" ] || remove_sandbox "$uid" "$DPKG_ROOT"
 rm -f "$DPKG_ROOT${LINK}"
 rmdir "$(dirname "$DPKG_ROOT${LINK}")" 2>/dev/null || true
 `;

@@ -50,6 +50,7 @@ import { runSystemCommand } from '../install/system.js';
 import {
   DEB_INSTALL_FOLDER,
   DEB_MAINTAINER_SCRIPTS,
+  DEB_TRIGGERS,
   JOB_CGROUPS_DROP_IN_PATH,
   PACKAGED_PROGRAM_KINDS,
 } from './deb-scripts.js';
@@ -232,6 +233,7 @@ Description: peer-to-peer network of Galaxy nodes
     writeServiceFile(stage, { path: `DEBIAN/${name}`, text, mode });
   put('control', control);
   put('conffiles', `${settings.join('\n')}\n`);
+  put('triggers', DEB_TRIGGERS);
   put('md5sums', sums.sort().join(''));
   for (const [name, text] of Object.entries(DEB_MAINTAINER_SCRIPTS)) put(name, text, 0o755);
 }

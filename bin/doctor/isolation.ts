@@ -1,15 +1,23 @@
 /** The job isolation and sandbox checks of `galaxy-node doctor`. */
 
-import { mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createJobRunFolder } from '../../node/jobs/handler/run-environment.js';
 import { formatIsolationWarning, ISOLATION_DISABLED_REASON } from '../../node/jobs/isolation/job-isolation.js';
 import type { JobIsolationProblem, JobRunSpec } from '../../node/jobs/run-spec.js';
-import { probeBubblewrap } from '../../node/jobs/runners/bubblewrap.js';
+import {
+  describeSandboxProfileInstallation,
+  findAppArmorRemedy,
+  probeBubblewrap,
+} from '../../node/jobs/runners/bubblewrap.js';
 import { prepareLaunchCommand, type ToolCommandWorkload } from '../../node/jobs/runners/start.js';
 import type { NodeOptions } from '../../node/options.js';
-import { getJobSearchPath } from '../../node/toolbox/requirements/job-path.js';
+import {
+  findBubblewrapCopyFolder,
+  getJobSearchPath,
+  SYSTEM_BUBBLEWRAP,
+} from '../../node/toolbox/requirements/job-path.js';
 import { createDoctorOkResult, createDoctorWarning, type DoctorCheckResult } from './findings.js';
 import { tryRunProgramOnSearchPath } from './machine.js';
 
@@ -24,8 +32,9 @@ export async function checkJobIsolation(
 ): Promise<DoctorCheckResult> {
   const problem = await findProblem(options['jobs.isolation'], status);
   if (problem) return createDoctorWarning(formatIsolationWarning(problem), problem.remedy);
-  return createDoctorOkResult(
-    'Local jobs are isolated by bubblewrap. Cluster jobs are too, on machines where it works.',
+  return (
+    checkBubblewrapCopy() ??
+    createDoctorOkResult('Local jobs are isolated by bubblewrap. Cluster jobs are too, on machines where it works.')
   );
 }
 
@@ -59,9 +68,21 @@ export async function checkSandbox(): Promise<DoctorCheckResult> {
     if (hasWorked) return createDoctorOkResult('bubblewrap works.');
     return createDoctorWarning(
       `bubblewrap does not work (${said.split('\n')[0]}). ${effect}`,
-      'Allow user namespaces: check the sysctl user.max_user_namespaces and your AppArmor policy.',
+      findAppArmorRemedy() ?? 'Allow user namespaces, as docs/tools/isolation.md describes.',
     );
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
+}
+
+/** Warns if the copy that has the AppArmor profile has missed an update of bubblewrap. */
+function checkBubblewrapCopy(): DoctorCheckResult | undefined {
+  const folder = findBubblewrapCopyFolder();
+  if (folder === undefined || !existsSync(SYSTEM_BUBBLEWRAP)) return undefined;
+  const copy = join(folder, 'bwrap');
+  if (readFileSync(copy).equals(readFileSync(SYSTEM_BUBBLEWRAP))) return undefined;
+  return createDoctorWarning(
+    `bubblewrap was updated, but jobs still use the earlier copy ${copy}.`,
+    describeSandboxProfileInstallation(),
+  );
 }

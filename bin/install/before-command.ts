@@ -9,7 +9,7 @@ import { type OptionSpecs, toEnvironmentVariableName } from '../../protocol/runt
 import type { DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { type CommonCliFlags, type ProgramConfigSpec, readOptions } from '../cli/options.js';
 import { runCommandAndExit } from '../cli/run.js';
-import { findInstalledService, SYSTEM_ROOT_OVERRIDE_ENV_VAR } from './find-service.js';
+import { findInstalledService, findUserService, SYSTEM_ROOT_OVERRIDE_ENV_VAR } from './find-service.js';
 import { findNonRootOwner, switchToFolderOwner } from './folder-owner.js';
 import { findSystemUser, type SystemUser } from './system.js';
 
@@ -51,7 +51,7 @@ export async function selectDataFolderAndSystemUser(
     if (target !== undefined) await runAsOwner(findNonRootOwner(target, root), target, command);
     return;
   }
-  const service = findInstalledService(kind, root);
+  const service = findUserService(kind, root) ?? findInstalledService(kind, root);
   const serviceFolder = service && join(root, service.folder);
   const flags = command.opts<CommonCliFlags>();
   const named = flags.data ?? process.env[toEnvironmentVariableName(source.prefix, 'dataFolder')];

@@ -25,7 +25,9 @@ type ReadStandby = (file: string) => Promise<StandbyCoordinatorSetupData>;
 interface ServiceFlags extends Partial<HttpsInstallCliFlags> {
   standby?: string;
   data?: string;
-  user?: string;
+  /** True for the caller's own service. */
+  user?: string | true;
+  linger?: boolean;
   root?: string;
   print?: boolean;
   json?: boolean;
@@ -36,6 +38,7 @@ interface Help {
   completion(shell: CompletionShell): string;
 }
 
+const SANDBOX_PREVIEW = '# The user would also get the AppArmor profile that `galaxy-node service apparmor` prints.';
 const JSON_FLAG = ['--json', 'print one JSON object for scripts'] as const;
 
 export function addServiceInstallCommands(
@@ -62,8 +65,8 @@ export function addServiceInstallCommands(
   addHelpCommands(program, help);
 }
 
-/** The flags that have a meaning only with --domain. */
-function domainFlags(kind: DataFolderKind, canBeStandby: boolean): Option[] {
+/** The flags that configure the program, which need --domain or the caller's own service. */
+function optionFlags(kind: DataFolderKind, canBeStandby: boolean): Option[] {
   const standby = new Option(
     '--standby <file>',
     'create a standby from the file that `standby add` wrote; - is standard input',
@@ -73,14 +76,20 @@ function domainFlags(kind: DataFolderKind, canBeStandby: boolean): Option[] {
       ? new Option('--name <name>', "the institution's name")
       : new Option('--network <name>', "a new network's name: lower-case letters, digits and hyphens"),
     ...(canBeStandby ? [standby.conflicts('network')] : []),
+    new Option('--set <option=value>', 'write any option into the configuration; may be repeated').argParser<string[]>(
+      (value, earlier = []) => collectRepeatedFlag(value, earlier),
+    ),
+  ];
+}
+
+/** The flags that have a meaning only with --domain. */
+function domainFlags(): Option[] {
+  return [
     new Option('--network-domain <name>', "also serve the network's DNS name, which other machines share"),
     new Option('--no-network-domain', "stop serving the network's DNS name"),
     new Option('--tls-cert <file>', 'use this PEM certificate for the names that it covers'),
     new Option('--tls-key <file>', "the certificate's key, if it is in a separate file"),
     new Option('--no-tls-cert', 'go back to certificates that Caddy obtains automatically'),
-    new Option('--set <option=value>', 'write any option into the configuration; may be repeated').argParser<string[]>(
-      (value, earlier = []) => collectRepeatedFlag(value, earlier),
-    ),
   ];
 }
 
@@ -104,13 +113,26 @@ function addServiceCommands(
       .option(...JSON_FLAG);
   const rootOf = (flags: ServiceFlags) => resolve(flags.root ?? process.env[SYSTEM_ROOT_OVERRIDE_ENV_VAR] ?? '/');
 
-  const dependentFlags = domainFlags(kind, readStandby !== undefined);
+  const [forOptions, forDomain] = [optionFlags(kind, readStandby !== undefined), domainFlags()];
+  const findGiven = (options: Option[], flags: ServiceFlags) => options.find((flag) => flag.attributeName() in flags);
+  const refuseSystemFlags = (flags: ServiceFlags) => {
+    const flag = ['domain', 'root'].find((one) => one in flags) ?? findGiven(forDomain, flags)?.name();
+    if (flag !== undefined) throw systemServiceInstallErrors('system-flag', { flag: `--${flag}` });
+  };
+  const standbyOf = (flags: ServiceFlags) => (flags.standby === undefined ? undefined : readStandby?.(flags.standby));
   const install = withFlags(service.command('install'))
     .description(
-      'Create the system user, data folder and systemd unit, and install shell completion and the manual page. The service is started only with --domain.',
+      'Create the system user, data folder and systemd unit, and install shell completion and the manual page. The service is started only with --domain, or with --user and no name, which needs no root.',
     )
-    .option('--data <folder>', `the data folder, new or existing (default: ${defaults.folder})`)
-    .option('--user <name>', `the user to run as (default: the owner of the data folder, or ${defaults.user})`)
+    .option(
+      '--data <folder>',
+      `the data folder, new or existing (default: ${defaults.folder}; for your own service, ~/.local/share/${getProgramName(kind)})`,
+    )
+    .option(
+      '--user [name]',
+      `the user to run as (default: the owner of the data folder, or ${defaults.user}); without a name, create the ${kind} if needed and start it as your own service`,
+    )
+    .option('--no-linger', 'do not ask systemd to run your own services while you are logged out')
     .option(
       '--domain <name>',
       `this machine's DNS name: create the ${kind} if needed, and start it behind Caddy with HTTPS`,
@@ -118,12 +140,22 @@ function addServiceCommands(
     .addHelpText('after', example(`sudo ${name} service install --domain galaxy.example.org`))
     .action((flags: ServiceFlags) =>
       runCommandAndExit(async () => {
-        const { domain } = flags;
-        const dependent = dependentFlags.find((flag) => flag.attributeName() in flags);
+        const { domain, user: named } = flags;
+        if (named === true) {
+          refuseSystemFlags(flags);
+          const { installUserServer } = await import('./user-server.js');
+          await installUserServer(kind, source, flags, await standbyOf(flags));
+          return 0;
+        }
+        if (flags.linger === false) throw systemServiceInstallErrors('needs-user');
+        const dependent = findGiven([...forOptions, ...forDomain], flags);
         if (domain === undefined && dependent)
           throw systemServiceInstallErrors('needs-domain', { flag: `--${dependent.name()}` });
-        const { installService, planServiceInstall } = await import('./service.js');
-        const plan = planServiceInstall({ ...flags, kind, root: rootOf(flags) }, { ...help, manual: help.manual() });
+        const { installService, needsSandboxProfile, planServiceInstall } = await import('./service.js');
+        const plan = planServiceInstall(
+          { ...flags, user: named, kind, root: rootOf(flags) },
+          { ...help, manual: help.manual() },
+        );
         const { user, folder, files } = plan;
         const result = {
           installed: !flags.print,
@@ -132,22 +164,23 @@ function addServiceCommands(
           files: files.map(({ path }) => path),
           unit: files[0]?.text,
         };
+        const preview = () => [...planText(plan), ...(needsSandboxProfile(plan) ? [SANDBOX_PREVIEW] : [])];
         if (domain === undefined) {
           if (!flags.print) installService(plan);
-          printResult(flags, result, () => (flags.print ? planText(plan) : installedText(plan)));
+          printResult(flags, result, () => (flags.print ? preview() : installedText(plan)));
           return 0;
         }
         const { setUpHttps } = await import('./https-command.js');
-        const standby = flags.standby === undefined ? undefined : await readStandby?.(flags.standby);
-        const https = await setUpHttps(plan, source, { ...flags, domain }, standby);
+        const https = await setUpHttps(plan, source, { ...flags, domain }, await standbyOf(flags));
         printResult(flags, { ...result, https: https.result }, () => [
-          ...(flags.print ? planText(plan) : []),
+          ...(flags.print ? preview() : []),
           ...https.text,
         ]);
         return 0;
       }, flags),
     );
-  for (const flag of dependentFlags) install.addOption(flag.helpGroup('With --domain:'));
+  for (const flag of forOptions) install.addOption(flag.helpGroup('With --domain, or for your own service:'));
+  for (const flag of forDomain) install.addOption(flag.helpGroup('With --domain:'));
 
   if (kind === 'node') {
     withFlags(service.command('allow-containers'))
@@ -156,15 +189,37 @@ function addServiceCommands(
       )
       .addHelpText('after', example(`sudo ${name} service allow-containers`))
       .action((flags: ServiceFlags) => runCommandAndExit(() => allowContainers(flags, rootOf(flags)), flags));
+    service
+      .command('apparmor')
+      .description("Print a script for root, which installs an AppArmor profile for one user's job sandbox.")
+      .option('--user <name>', "the user who runs the node (default: you; for root, the service's user)")
+      .option(...JSON_FLAG)
+      .addHelpText('after', example(`${name} service apparmor > allow-sandbox.sh`))
+      .action((flags: { user?: string; json?: boolean }) =>
+        runCommandAndExit(async () => {
+          const { renderSandboxProfileScript, requireSandboxUser } = await import('./apparmor.js');
+          const user = requireSandboxUser(flags.user, rootOf({}));
+          const text = renderSandboxProfileScript(user);
+          printResult(flags, { user: user.name, text }, () => [text.trimEnd()]);
+          return 0;
+        }, flags),
+      );
   }
 
   withFlags(service.command('uninstall'))
     .description(
-      'Stop the service, remove its unit, and undo --domain. The data folder and the system user are not removed.',
+      'Stop the service, remove its unit and any AppArmor profile, and undo --domain. The data folder and the system user are not removed.',
     )
+    .option('--user', 'remove your own service, which needs no root')
     .addHelpText('after', example(`sudo ${name} service uninstall`))
     .action((flags: ServiceFlags) =>
       runCommandAndExit(async () => {
+        if (flags.user) {
+          refuseSystemFlags(flags);
+          const { uninstallUserServer } = await import('./user-server.js');
+          await uninstallUserServer(kind, source, flags);
+          return 0;
+        }
         const { listInstalledServiceFiles, isServiceFromDebPackage, uninstallService } = await import('./service.js');
         const { listHttpsInstallFiles, uninstallHttps } = await import('./https.js');
         const { readHttpsInstallRecord } = await import('./https-plan.js');

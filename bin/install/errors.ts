@@ -4,8 +4,8 @@ import { defineErrors } from '../../protocol/runtime/errors.js';
 export const systemServiceInstallErrors = defineErrors('service', {
   'not-root': {
     kind: 'forbidden',
-    say: 'Only root can add or remove a service.',
-    mend: 'Run the command with sudo, or preview its changes with --print.',
+    say: 'Only root can add or remove a system service.',
+    mend: 'Run the command with sudo, or preview its changes with --print. For a service of your own user, add --user without a name.',
   },
   'bad-path': {
     kind: 'bad-request',
@@ -25,7 +25,7 @@ export const systemServiceInstallErrors = defineErrors('service', {
   'not-installed': {
     kind: 'not-found',
     say: 'There is no unit {file}.',
-    mend: 'A service that came with the Debian package is removed with that package.',
+    mend: 'A service that came with the Debian package is removed with that package, and your own with --user.',
   },
   'no-service-user': {
     kind: 'not-found',
@@ -40,7 +40,37 @@ export const systemServiceInstallErrors = defineErrors('service', {
   'no-user-manager': {
     kind: 'unavailable',
     say: "This user's systemd cannot be reached ({reason}); nothing was changed.",
-    mend: 'Log in as this user directly, not with su or sudo, or see docs/start/volunteer-service.md. Without systemd, run `galaxy-node volunteer`.',
+    mend: 'Log in as this user directly, not with su or sudo. Without systemd, run `{startCommand}`. docs/start/without-root.md has both cases.',
+  },
+  'root-user-service': {
+    kind: 'forbidden',
+    say: "--user without a name means the caller's own service, which must not run as root; nothing was changed.",
+    mend: 'Run the command as an ordinary user, without sudo, or omit --user for a system service.',
+  },
+  'system-flag': {
+    kind: 'bad-request',
+    say: '{flag} works only for a system service; nothing was changed.',
+    mend: 'Omit it. docs/start/without-root.md shows how to set up HTTPS for your own service.',
+  },
+  'needs-user': {
+    kind: 'bad-request',
+    say: '--no-linger works only for your own service; nothing was changed.',
+    mend: 'Omit it, or add --user without a name.',
+  },
+  'other-folder': {
+    kind: 'conflict',
+    say: 'Your service {program} already uses the folder {folder}; nothing was changed.',
+    mend: 'To use another folder, run `{program} service uninstall --user` first. The data stays.',
+  },
+  'no-user-server': {
+    kind: 'not-found',
+    say: 'This user has no service {program}.',
+    mend: 'Run the command as the user who installed it, or without --user for a system service.',
+  },
+  'no-sandbox-user': {
+    kind: 'bad-request',
+    say: '"{user}" is root or no user of this machine, so it cannot get an AppArmor profile.',
+    mend: 'Give --user the name of the user who runs the node.',
   },
   'no-user-service': {
     kind: 'not-found',
@@ -75,7 +105,7 @@ export const systemServiceInstallErrors = defineErrors('service', {
   'needs-domain': {
     kind: 'bad-request',
     say: '{flag} works only together with --domain; nothing was changed.',
-    mend: "Add --domain with this machine's DNS name.",
+    mend: "Add --domain with this machine's DNS name. Your own service (--user) takes options without it.",
   },
   'shared-domain': {
     kind: 'bad-request',

@@ -3,9 +3,10 @@
  * units written by an administrator work too.
  */
 import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { homedir } from 'node:os';
+import { join, resolve } from 'node:path';
 import type { DataFolderKind } from '../../protocol/runtime/data-folder.js';
-import { getServiceFilePaths, parseSystemdUnit } from './service-files.js';
+import { getProgramName, getServiceFilePaths, parseSystemdUnit } from './service-files.js';
 
 /** Environment variable that overrides the system root `/`, for image builds and tests. */
 export const SYSTEM_ROOT_OVERRIDE_ENV_VAR = 'GALAXY_SERVICE_ROOT';
@@ -18,8 +19,32 @@ export type InstalledSystemdUnitSettings = NonNullable<ReturnType<typeof parseSy
 export function findInstalledService(kind: DataFolderKind, root: string): InstalledSystemdUnitSettings | undefined {
   const own = join(root, getServiceFilePaths(kind, 'administrator').unit);
   const unit = tryReadTextFile(own) ?? tryReadTextFile(join(root, getServiceFilePaths(kind, 'package').unit));
+  return parseWithDropIns(unit, own);
+}
+
+/** Returns the settings of the caller's own service, as `findInstalledService` does. Root has none. */
+export function findUserService(kind: DataFolderKind, root: string): InstalledSystemdUnitSettings | undefined {
+  if (process.getuid?.() === 0) return undefined;
+  try {
+    const file = join(root, getUserUnitPath(getUserConfigFolder(), getProgramName(kind)));
+    return parseWithDropIns(tryReadTextFile(file), file);
+  } catch {
+    // A user id without an account, as in some containers, has no home folder.
+    return undefined;
+  }
+}
+
+export function getUserConfigFolder(): string {
+  return resolve(process.env.XDG_CONFIG_HOME || join(homedir(), '.config'));
+}
+
+export function getUserUnitPath(configFolder: string, name: string): string {
+  return join(configFolder, 'systemd/user', `${name}.service`);
+}
+
+function parseWithDropIns(unit: string | undefined, file: string): InstalledSystemdUnitSettings | undefined {
   if (unit === undefined) return undefined;
-  return parseSystemdUnit([unit, ...dropIns(`${own}.d`).map((file) => tryReadTextFile(file) ?? '')]);
+  return parseSystemdUnit([unit, ...dropIns(`${file}.d`).map((dropIn) => tryReadTextFile(dropIn) ?? '')]);
 }
 
 function dropIns(folder: string): string[] {

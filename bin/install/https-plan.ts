@@ -134,15 +134,7 @@ export function planHttpsInstall(
   const configFile = findInstalledService(kind, root)?.config ?? join(folder, source.configName);
   const last = readHttpsInstallRecord(kind, root);
   const current = loadOptionsFromFile(source, join(root, configFile));
-  const given: OptionValueMap = {
-    ...parseSetFlags(source, flags),
-    ...(flags.name !== undefined && { name: flags.name }),
-    ...(flags.network !== undefined && { networkName: flags.network }),
-  };
-  if (existing && 'networkName' in given && given.networkName !== current.networkName) {
-    throw conflict('networkName', given.networkName, `the network is already named ${current.networkName}`);
-  }
-  if ('dataFolder' in given) throw conflict('dataFolder', given.dataFolder, 'a service takes its folder from --data');
+  const given = collectGivenOptions(source, flags, existing && current);
   const initial = { ...(existing ? {} : standby?.options), ...given };
   const own = loadOptionsFromFile(source, join(root, configFile), {
     ...(last && getOptionsToRestore(last, current)),
@@ -178,18 +170,46 @@ export function planHttpsInstall(
   return { record: { ...names, certificate, configFile, changes }, options, initial, site, secret, standby };
 }
 
+/**
+ * Returns the options that the flags set. `current` has those of an existing data folder.
+ * @throws `service/option-conflict`, `flags/…`
+ */
+export function collectGivenOptions(
+  source: ProgramConfigSpec<OptionSpecs>,
+  flags: Pick<HttpsInstallCliFlags, 'name' | 'network' | 'set'>,
+  current: OptionValueMap | undefined,
+): OptionValueMap {
+  const given: OptionValueMap = {
+    ...parseSetFlags(source, flags),
+    ...(flags.name !== undefined && { name: flags.name }),
+    ...(flags.network !== undefined && { networkName: flags.network }),
+  };
+  if (current && 'networkName' in given && given.networkName !== current.networkName) {
+    throw conflict('networkName', given.networkName, `the network is already named ${current.networkName}`);
+  }
+  if ('dataFolder' in given) throw conflict('dataFolder', given.dataFolder, 'a service takes its folder from --data');
+  return given;
+}
+
 function conflict(option: string, value: unknown, reason: string): Error {
   return systemServiceInstallErrors('option-conflict', { option, value: JSON.stringify(value), reason });
 }
 
 /**
  * Throws if the service's environment file overrides a planned option, which could leave the plain HTTP port public.
+ * `copied` has the variables that the service gets from the shell.
  */
-function refuseOverrides(file: string, prefix: string, options: OptionValueMap): void {
+export function refuseOverrides(
+  file: string,
+  prefix: string,
+  options: OptionValueMap,
+  copied: NodeJS.ProcessEnv = {},
+): void {
   const environment = parseEnv(tryReadTextFile(file) ?? '');
   for (const [option, value] of Object.entries(options)) {
     const variable = toEnvironmentVariableName(prefix, option);
     if (variable in environment) throw conflict(option, value, `${variable} in ${file} overrides it`);
+    if (copied[variable]) throw conflict(option, value, `${variable} in this shell overrides it`);
   }
 }
 

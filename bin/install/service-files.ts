@@ -111,32 +111,39 @@ StartLimitBurst=10
 ${[`User=${user}`, ...path].join('\n')}
 EnvironmentFile=-${getServiceFilePaths(kind, 'administrator').environment}
 ExecStart=${[...command, 'start', '--data', folder].map(quoteUnitWord).join(' ')}
-ExecReload=/bin/sh -c "kill -HUP $MAINPID"
-# Restart after a crash, but not after a command stopped the program with exit code 0.
-Restart=on-failure
-RestartSec=5
-LimitNOFILE=65536
+${SERVER_RUN_LINES}
 NoNewPrivileges=yes
 ProtectSystem=strict
 ReadWritePaths=${[folder, '/tmp', ...storageFolders.map((one) => `-${one}`)].map(quoteUnitWord).join(' ')}
-${PROGRAM_UNIT_LINES[kind]}
+${SERVER_STOP_LINES[kind]}
+${SYSTEM_UNIT_LINES[kind]}
 
 [Install]
 WantedBy=multi-user.target
 `;
 }
 
-const PROGRAM_UNIT_LINES: Record<DataFolderKind, string> = {
+/** Lines of both the system's and a user's unit. */
+export const SERVER_RUN_LINES = `ExecReload=/bin/sh -c "kill -HUP $MAINPID"
+# Restart after a crash, but not after a command stopped the program with exit code 0.
+Restart=on-failure
+RestartSec=5
+LimitNOFILE=65536`;
+
+export const SERVER_STOP_LINES: Record<DataFolderKind, string> = {
   node: `# SIGTERM is a temporary stop: active users move to other nodes, and the node exits within two minutes.
 KillSignal=SIGTERM
 TimeoutStopSec=150
 # Jobs keep running while the node is restarted or upgraded.
 KillMode=process
 # A tool that runs out of memory must not take the node with it.
-OOMPolicy=continue
-# bubblewrap isolates jobs. RestrictNamespaces, SystemCallFilter and the settings that cover parts of /proc can prevent that.`,
-  coordinator: `TimeoutStopSec=60
-# Allow listening on ports 80 and 443.
+OOMPolicy=continue`,
+  coordinator: 'TimeoutStopSec=60',
+};
+
+const SYSTEM_UNIT_LINES: Record<DataFolderKind, string> = {
+  node: '# bubblewrap isolates jobs. RestrictNamespaces, SystemCallFilter and the settings that cover parts of /proc can prevent that.',
+  coordinator: `# Allow listening on ports 80 and 443.
 AmbientCapabilities=CAP_NET_BIND_SERVICE`,
 };
 

@@ -19,7 +19,7 @@ type Target = Pick<SystemdService, 'kind' | 'folder'>;
 
 const STOP_MS = 180_000;
 /** Startup timeout. It is long because the program may have to upgrade its data folder first. */
-const START_MS = 600_000;
+export const START_MS = 600_000;
 const CERTIFICATE_MS = 30_000;
 const REQUEST_MS = 5000;
 const POLL_MS = 250;
@@ -58,8 +58,13 @@ export async function ensureServiceRunning(service: Target, options: OptionValue
   }
 }
 
-/** Stops the service through its control socket, because systemd's SIGTERM makes some nodes drain. */
-export async function stopService({ kind, folder }: Target): Promise<void> {
+export async function stopService(service: Target): Promise<void> {
+  await stopProgram(service);
+  runSystemCommand(['systemctl', 'stop', `${getProgramName(service.kind)}.service`], { timeout: STOP_MS });
+}
+
+/** Stops the program through its control socket, because systemd's SIGTERM makes some nodes drain. */
+export async function stopProgram({ kind, folder }: Target): Promise<void> {
   const hasExited = async () => DataFolder.running(folder) === undefined;
   const send = (command: string) =>
     runWithTimeout(systemClock, STOP_MS, undefined, (limit) =>
@@ -71,7 +76,6 @@ export async function stopService({ kind, folder }: Target): Promise<void> {
     if (!(await hasExited()))
       throw systemServiceInstallErrors('failed', { what: `Stopping the ${kind}`, reason: 'it is still running' });
   }
-  runSystemCommand(['systemctl', 'stop', `${getProgramName(kind)}.service`], { timeout: STOP_MS });
 }
 
 /** Returns why the URL does not work from this machine, or null if it works. Retries while Caddy has no certificate. */

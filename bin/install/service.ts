@@ -14,6 +14,12 @@ import {
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { KEY_FILES } from '../../protocol/trust/init-folder.js';
 import { COMPLETION_SHELLS, type CompletionShell } from '../cli/help/completion.js';
+import {
+  canInstallSandboxProfile,
+  listSandboxProfileFiles,
+  removeSandboxProfile,
+  tryInstallSandboxProfile,
+} from './apparmor.js';
 import { systemServiceInstallErrors } from './errors.js';
 import { findInstalledService, tryReadTextFile } from './find-service.js';
 import {
@@ -31,7 +37,14 @@ import {
   type SystemdService,
   type SystemdServiceFile,
 } from './service-files.js';
-import { findSystemUser, getSystemdVersion, isSystemdRunning, runSystemCommand, trySystemCommand } from './system.js';
+import {
+  findSystemUser,
+  getSystemdVersion,
+  isSystemdRunning,
+  runSystemCommand,
+  type SystemUser,
+  trySystemCommand,
+} from './system.js';
 
 export interface ServiceInstallRequest {
   kind: DataFolderKind;
@@ -138,6 +151,7 @@ export function installService(plan: ServiceInstallPlan): void {
   if (problem !== undefined)
     throw systemServiceInstallErrors('unusable', { user, path: command.join(' '), reason: problem });
 
+  const formerUser = findSandboxProfileUser(kind, root);
   wrapServiceFileErrors(() => {
     // New folders must be accessible to systemd, man and all users' shells, whatever root's umask is.
     process.umask(0o022);
@@ -154,8 +168,31 @@ export function installService(plan: ServiceInstallPlan): void {
     mkdirSync(folder, { recursive: true, mode: 0o700 });
     chownDataFolder(folder, account);
     for (const file of files) writeServiceFile(root, file);
+    if (formerUser !== undefined && formerUser.uid !== account.uid) removeSandboxProfile(formerUser, root);
+    if (needsSandboxProfile(plan)) installSandboxProfileOrWarn(account, root);
   });
   if (isSystemdRunning(root)) runSystemCommand(['systemctl', 'daemon-reload']);
+}
+
+export function needsSandboxProfile({ kind, root }: Pick<ServiceInstallPlan, 'kind' | 'root'>): boolean {
+  return kind === 'node' && canInstallSandboxProfile(root);
+}
+
+/** A container may not load profiles. The node works without one, and reports it if its jobs are not isolated. */
+function installSandboxProfileOrWarn(user: SystemUser, root: string): void {
+  const problem = tryInstallSandboxProfile(user, root);
+  if (problem === undefined) return;
+  process.stderr.write(
+    `Warning: the AppArmor profile was not installed: ${problem}. \`galaxy-node doctor\` shows whether jobs are isolated.\n`,
+  );
+}
+
+/** Returns the installed node's user, unless the Debian package needs that user's profile too. */
+function findSandboxProfileUser(kind: DataFolderKind, root: string): SystemUser | undefined {
+  const name = kind === 'node' ? findInstalledService(kind, root)?.user : undefined;
+  const hasPackage = existsSync(join(root, getServiceFilePaths(kind, 'package').unit));
+  if (name === undefined || (hasPackage && name === getServiceDefaults(kind).user)) return undefined;
+  return findSystemUser(name, root);
 }
 
 /**
@@ -184,8 +221,10 @@ export function chownDataFolder(folder: string, { uid, gid }: { uid: number; gid
 export function listInstalledServiceFiles(kind: DataFolderKind, root: string): string[] {
   const { unit, jobGroups, containers, user, manual, completion } = getServiceFilePaths(kind, 'administrator');
   if (!existsSync(join(root, unit))) throw systemServiceInstallErrors('not-installed', { file: join(root, unit) });
+  const sandboxUser = findSandboxProfileUser(kind, root);
+  const profile = sandboxUser === undefined ? [] : listSandboxProfileFiles(sandboxUser, root);
   // Remove the unit last, so that an interrupted uninstall can be re-run.
-  return [jobGroups, containers, user, manual, ...Object.values(completion), unit].filter((path) =>
+  return [...profile, jobGroups, containers, user, manual, ...Object.values(completion), unit].filter((path) =>
     existsSync(join(root, path)),
   );
 }
@@ -194,9 +233,11 @@ export function uninstallService(kind: DataFolderKind, root: string, paths: read
   assertCanManageService(kind, root);
   const unit = `${getProgramName(kind)}.service`;
   if (isSystemdRunning(root)) runSystemCommand(['systemctl', 'disable', '--now', unit], { timeout: STOP_MS });
+  const sandboxUser = findSandboxProfileUser(kind, root);
+  if (sandboxUser !== undefined) removeSandboxProfile(sandboxUser, root);
   wrapServiceFileErrors(() => {
     rmSync(join(root, 'etc/systemd/system/multi-user.target.wants', unit), { force: true });
-    for (const path of paths) rmSync(join(root, path));
+    for (const path of paths) rmSync(join(root, path), { force: true });
   });
   if (isSystemdRunning(root)) runSystemCommand(['systemctl', 'daemon-reload']);
 }

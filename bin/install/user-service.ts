@@ -1,4 +1,4 @@
-/** Installs a volunteer as a systemd user service, which needs no root. Installing and removing can both be repeated. */
+/** Installs a program as a systemd user service, which needs no root. Installing and removing can both be repeated. */
 import { createHash } from 'node:crypto';
 import { existsSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -6,11 +6,12 @@ import { VOLUNTEER_OPTION_ENV_VAR_PREFIX } from '../../node/volunteer/options.js
 import { sendControlCommandWithTimeout } from '../../protocol/runtime/control.js';
 import { pickOutgoingVariables } from '../../protocol/runtime/outgoing/child-environment.js';
 import type { EnvironmentVariables } from '../../protocol/runtime/outgoing/proxy-settings.js';
+import { formatDataFlag } from '../cli/options.js';
 import { systemServiceInstallErrors } from './errors.js';
-import { tryReadTextFile } from './find-service.js';
+import { getUserConfigFolder, getUserUnitPath, tryReadTextFile } from './find-service.js';
 import { wrapServiceFileErrors, writeServiceFile } from './service.js';
 import { GENERATED_SYSTEMD_UNIT_MARKER, quoteUnitWord, type SystemdServiceFile } from './service-files.js';
-import { poll } from './service-process.js';
+import { poll, START_MS } from './service-process.js';
 import { runSystemCommand, trySystemCommand } from './system.js';
 
 export interface UserServiceRequest {
@@ -23,36 +24,35 @@ export interface UserServiceRequest {
   environment: EnvironmentVariables;
 }
 
-export interface UserServicePlan {
+/** What differs between the units of a volunteer, a node and a coordinator. */
+export interface UserUnitDescription {
   name: string;
+  role: string;
+  /** The command of which `service` is a subcommand. */
+  program: string;
+  installCommand: string;
+  /** The command that runs the program without systemd. */
+  startCommand: string;
+  /** The program's arguments in the unit, before --data. */
+  words: readonly string[];
+  /** The prefix of the program's own environment variables. */
+  variablePrefix: string;
+  copiedVariablesFile: string;
+  /** Further lines of the unit's [Service] section. */
+  lines: string;
+}
+
+export interface UserServicePlan extends Pick<UserUnitDescription, 'name' | 'role' | 'program' | 'startCommand'> {
   folder: string;
   unit: SystemdServiceFile;
   environment: SystemdServiceFile;
 }
 
 const SYSTEMCTL = ['systemctl', '--user'];
-/** Longer than the unit's TimeoutStopSec. */
-const CHANGE_MS = 120_000;
+/** Longer than any unit's TimeoutStopSec. */
+const CHANGE_MS = 180_000;
 
-/** @throws `service/bad-path` */
-export function planUserService(request: UserServiceRequest): UserServicePlan {
-  const { folder, configFolder, command } = request;
-  // A machine can volunteer for several sponsors, each with a folder and a unit.
-  const suffix = request.isDefaultFolder ? '' : `-${createHash('sha256').update(folder).digest('hex').slice(0, 8)}`;
-  const name = `galaxy-volunteer${suffix}`;
-  const environmentFile = join(configFolder, 'distributed-galaxy', `${name}.env`);
-  const unit = `${GENERATED_SYSTEMD_UNIT_MARKER} --user ${name}
-[Unit]
-Description=Galaxy volunteer
-# Give up on errors that a restart cannot fix, such as a removed program. The volunteer itself waits for its sponsor.
-StartLimitIntervalSec=600
-StartLimitBurst=10
-
-[Service]
-EnvironmentFile=${environmentFile.replaceAll('%', '%%')}
-ExecStart=${[...command, 'volunteer', 'service', 'run', '--data', folder].map(quoteUnitWord).join(' ')}
-SyslogIdentifier=${name}
-# The exit code is 0 after \`volunteer stop\`, after a revocation, and if the folder was deleted.
+const VOLUNTEER_UNIT_LINES = `# The exit code is 0 after \`volunteer stop\`, after a revocation, and if the folder was deleted.
 Restart=on-failure
 RestartSec=10
 # Only the volunteer gets SIGTERM, so that it returns its jobs instead of reporting them as failed.
@@ -62,23 +62,85 @@ TimeoutStopSec=60
 OOMPolicy=continue
 # The owner's programs are in other control groups, against which a job's niceness has no effect.
 CPUWeight=20
-IOWeight=20
+IOWeight=20`;
+
+/** Returns the parts of a request that come from this process. */
+export function getCallersUserServiceRequest(): Pick<UserServiceRequest, 'configFolder' | 'command' | 'environment'> {
+  return {
+    configFolder: getUserConfigFolder(),
+    // Use npm's symbolic link rather than its target, because the link's path is stable across versions.
+    command: [process.execPath, resolve(process.argv[1] ?? '')],
+    environment: process.env,
+  };
+}
+
+/**
+ * Plans a volunteer's service.
+ * @throws `service/bad-path`
+ */
+export function planUserService(request: UserServiceRequest): UserServicePlan {
+  // A machine can volunteer for several sponsors, each with a folder and a unit.
+  const hash = createHash('sha256').update(request.folder).digest('hex').slice(0, 8);
+  const name = request.isDefaultFolder ? 'galaxy-volunteer' : `galaxy-volunteer-${hash}`;
+  return planUserUnit(request, {
+    name,
+    role: 'volunteer',
+    program: 'galaxy-node volunteer',
+    installCommand: 'galaxy-node volunteer service install',
+    startCommand: 'galaxy-node volunteer',
+    words: ['volunteer', 'service', 'run'],
+    variablePrefix: VOLUNTEER_OPTION_ENV_VAR_PREFIX,
+    copiedVariablesFile: `${name}.env`,
+    lines: VOLUNTEER_UNIT_LINES,
+  });
+}
+
+/** @throws `service/bad-path` */
+export function planUserUnit(
+  { folder, configFolder, command, environment }: Omit<UserServiceRequest, 'isDefaultFolder'>,
+  description: UserUnitDescription,
+): UserServicePlan {
+  const { name, role, program, startCommand, words, lines } = description;
+  const environmentFile = join(configFolder, 'distributed-galaxy', description.copiedVariablesFile);
+  const unit = `${GENERATED_SYSTEMD_UNIT_MARKER} --user ${name}
+[Unit]
+Description=Galaxy ${role}
+# Give up on errors that a restart cannot fix, such as a removed program.
+StartLimitIntervalSec=600
+StartLimitBurst=10
+
+[Service]
+EnvironmentFile=${environmentFile.replaceAll('%', '%%')}
+ExecStart=${[...command, ...words, '--data', folder].map(quoteUnitWord).join(' ')}
+SyslogIdentifier=${name}
+${lines}
 
 [Install]
 WantedBy=default.target
 `;
   return {
     name,
+    role,
+    program,
+    startCommand,
     folder,
-    unit: { path: join(configFolder, 'systemd/user', `${name}.service`), text: unit, mode: 0o644 },
-    environment: { path: environmentFile, text: renderEnvironment(request.environment), mode: 0o600 },
+    unit: { path: getUserUnitPath(configFolder, name), text: unit, mode: 0o644 },
+    environment: { path: environmentFile, text: renderEnvironment(environment, description), mode: 0o600 },
   };
 }
 
+/** Formats the output of --print, which can be saved as a unit file. */
+export function describeUserServicePlan({ unit, environment }: UserServicePlan): string[] {
+  return [`# Nothing was changed. ${unit.path} and ${environment.path} would be written.`, '', unit.text.trimEnd()];
+}
+
 /** A service does not inherit the shell's variables. They stay out of the unit, because a proxy's may hold a password. */
-function renderEnvironment(environment: EnvironmentVariables): string {
+function renderEnvironment(
+  environment: EnvironmentVariables,
+  { variablePrefix, installCommand }: UserUnitDescription,
+): string {
   const own = Object.entries(environment).filter(
-    ([name]) => /^(PATH|TZ)$/.test(name) || name.startsWith(VOLUNTEER_OPTION_ENV_VAR_PREFIX),
+    ([name]) => /^(PATH|TZ|XDG_CONFIG_HOME)$/.test(name) || name.startsWith(variablePrefix),
   );
   const lines = [...own, ...Object.entries(pickOutgoingVariables(environment))].flatMap(([name, value]) => {
     if (!value) return [];
@@ -86,48 +148,57 @@ function renderEnvironment(environment: EnvironmentVariables): string {
     const text = /^(NODE_EXTRA_CA_CERTS|SSL_CERT_FILE)$/.test(name) ? resolve(value) : value;
     return `${name}="${text.replace(/["\\`$]/g, '\\$&')}"\n`;
   });
-  return `# Copied from the shell, and replaced, by \`galaxy-node volunteer service install\`.\n${lines.join('')}`;
+  return `# Copied from the shell, and replaced, by \`${installCommand}\`.\n${lines.join('')}`;
 }
 
 /** @throws `service/no-user-manager`, `service/foreign-unit` */
-export function assertCanManageUserService({ unit }: UserServicePlan): void {
+export function assertCanManageUserService({ unit, program, startCommand }: UserServicePlan): void {
   if (tryReadTextFile(unit.path)?.startsWith(GENERATED_SYSTEMD_UNIT_MARKER) === false)
-    throw systemServiceInstallErrors('foreign-unit', { file: unit.path, program: 'galaxy-node volunteer' });
+    throw systemServiceInstallErrors('foreign-unit', { file: unit.path, program });
   const { problem } = trySystemCommand([...SYSTEMCTL, 'show', '--property=Version']);
-  if (problem !== undefined) throw systemServiceInstallErrors('no-user-manager', { reason: problem });
+  if (problem !== undefined) throw systemServiceInstallErrors('no-user-manager', { reason: problem, startCommand });
 }
 
-/** Runs `work` while the service is stopped. If `work` fails, a service that was running starts again. */
-export async function whileUserServiceStopped(plan: UserServicePlan, work: () => Promise<void>): Promise<void> {
-  const wasActive = isActive(plan);
+/**
+ * Runs `work` while the service is stopped. If `work` fails, a service that was running starts again.
+ * @param stopGently ends a running program before systemd would send it a signal
+ */
+export async function whileUserServiceStopped(
+  plan: UserServicePlan,
+  work: () => Promise<void>,
+  stopGently: () => Promise<void> = async () => {},
+): Promise<void> {
+  const wasActive = isUserServiceActive(plan);
+  if (wasActive) await stopGently();
   if (existsSync(plan.unit.path)) trySystemCommand([...SYSTEMCTL, 'stop', plan.name], { timeout: CHANGE_MS });
   try {
     await work();
   } catch (error) {
-    if (wasActive) trySystemCommand([...SYSTEMCTL, 'start', plan.name]);
+    if (wasActive) trySystemCommand([...SYSTEMCTL, 'start', plan.name], { timeout: CHANGE_MS });
     throw error;
   }
 }
 
 /**
- * Writes the files, starts the service and waits until the volunteer responds.
+ * Writes the files, starts the service and returns the program's status once it responds.
  * @throws `service/failed`
  */
-export async function installUserService(plan: UserServicePlan): Promise<void> {
-  const { name, folder } = plan;
+export async function installUserService(plan: UserServicePlan): Promise<unknown> {
+  const { name, role, folder } = plan;
   for (const file of [plan.environment, plan.unit]) wrapServiceFileErrors(() => writeServiceFile('/', file));
   runSystemCommand([...SYSTEMCTL, 'daemon-reload']);
   trySystemCommand([...SYSTEMCTL, 'reset-failed', name]);
   // Name the file, because the service manager may have another XDG_CONFIG_HOME than this shell.
   runSystemCommand([...SYSTEMCTL, 'enable', plan.unit.path]);
   runSystemCommand([...SYSTEMCTL, 'start', name], { timeout: CHANGE_MS });
-  let isResponding = false;
-  await poll(CHANGE_MS, async () => {
-    isResponding = await sendControlCommandWithTimeout(folder, 'status').then(Boolean, () => false);
-    return isResponding || !isActive(plan);
+  let status: unknown;
+  await poll(START_MS, async () => {
+    status = await sendControlCommandWithTimeout(folder, 'status').catch(() => undefined);
+    return status !== undefined || !isUserServiceActive(plan);
   });
-  if (isResponding) return;
-  const reason = `the volunteer does not respond (see \`journalctl --user-unit ${name}\`)`;
+  if (status !== undefined) return status;
+  const problem = isUserServiceActive(plan) ? 'does not respond' : 'exited';
+  const reason = `the ${role} ${problem} (see \`journalctl --user-unit ${name}\`, or try \`${plan.startCommand} ${formatDataFlag(folder)}\`)`;
   throw systemServiceInstallErrors('failed', { what: `Starting the service ${name}`, reason });
 }
 
@@ -149,6 +220,12 @@ export function ensureLingering(user: string, isWanted: boolean): boolean {
   return existsSync(join('/var/lib/systemd/linger', user));
 }
 
-function isActive({ name }: UserServicePlan): boolean {
+export function describeLingering(user: string, isLingering: boolean): string {
+  return isLingering
+    ? 'It starts with the machine, and keeps running when you log out.'
+    : `It runs only while you are logged in. To start it with the machine: sudo loginctl enable-linger ${user}`;
+}
+
+export function isUserServiceActive({ name }: UserServicePlan): boolean {
   return trySystemCommand([...SYSTEMCTL, 'is-active', '--quiet', name]).problem === undefined;
 }

@@ -1,6 +1,6 @@
 /** Implements `volunteer service install`, `uninstall` and `run`. */
-import { homedir, userInfo } from 'node:os';
-import { join, resolve } from 'node:path';
+import { userInfo } from 'node:os';
+import { join } from 'node:path';
 import { createVolunteer, type VolunteerSetup } from '../../node/app/volunteer.js';
 import { TOOL_PATHS_IN_DATA_FOLDER } from '../../node/toolbox/tool-folders.js';
 import { volunteerMachineErrors } from '../../node/volunteer/errors.js';
@@ -14,7 +14,10 @@ import { runUntilStopped } from '../cli/run.js';
 import { systemServiceInstallErrors } from '../install/errors.js';
 import {
   assertCanManageUserService,
+  describeLingering,
+  describeUserServicePlan,
   ensureLingering,
+  getCallersUserServiceRequest,
   installUserService,
   planUserService,
   type UserServicePlan,
@@ -37,10 +40,7 @@ export async function installVolunteerService(target: Target, flags: VolunteerSe
   const plan = planFor(target);
   const { name, folder, unit, environment } = plan;
   const result = { installed: !flags.print, name, folder, files: [unit.path, environment.path], unit: unit.text };
-  if (flags.print) {
-    const heading = `# Nothing was changed. ${result.files.join(' and ')} would be written.`;
-    return printResult(flags, result, () => [heading, '', unit.text.trimEnd()]);
-  }
+  if (flags.print) return printResult(flags, result, () => describeUserServicePlan(plan));
   if (process.getuid?.() === 0) throw systemServiceInstallErrors('root-volunteer');
   assertCanManageUserService(plan);
   const condaFolder = join(folder, TOOL_PATHS_IN_DATA_FOLDER.conda);
@@ -52,9 +52,7 @@ export async function installVolunteerService(target: Target, flags: VolunteerSe
   const isLingering = ensureLingering(username, flags.linger !== false);
   printResult(flags, { ...result, isLingering, warnings }, () => [
     `The service ${name} is installed and running.`,
-    isLingering
-      ? 'It starts with the machine, and keeps running when you log out.'
-      : `It runs only while you are logged in. To start it with the machine: sudo loginctl enable-linger ${username}`,
+    describeLingering(username, isLingering),
     `Status: galaxy-node volunteer status${target.isDefaultFolder ? '' : ` --data '${folder}'`}`,
     `Log: journalctl --user-unit ${name}`,
   ]);
@@ -89,13 +87,7 @@ export async function runVolunteerService({ folder }: Target, flags: VolunteerSe
 }
 
 function planFor(target: Target): UserServicePlan {
-  return planUserService({
-    ...target,
-    configFolder: resolve(process.env.XDG_CONFIG_HOME || join(homedir(), '.config')),
-    // Use npm's symbolic link rather than its target, because the link's path is stable across versions.
-    command: [process.execPath, resolve(process.argv[1] ?? '')],
-    environment: process.env,
-  });
+  return planUserService({ ...target, ...getCallersUserServiceRequest() });
 }
 
 /** Tries the sandbox and redeems any invitation, so that errors reach the owner and the secret is never stored. */

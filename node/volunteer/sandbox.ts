@@ -12,6 +12,7 @@ import type { ConfinedJobNeeds, JobConfinement } from '../jobs/dispatch/run-sand
 import { PRIVATE_FOLDERS } from '../jobs/isolation/private-folders.js';
 import { findReferenceFiles, listReferenceFileWithIndexes } from '../jobs/isolation/reference-files.js';
 import { getJobRunFolderPaths, type SandboxOrContainer, type SandboxSpec } from '../jobs/run-spec.js';
+import { findAppArmorRemedy } from '../jobs/runners/bubblewrap.js';
 import { createCommandExecutor } from '../jobs/runners/local.js';
 import { buildSandboxCommand } from '../jobs/runners/sandbox.js';
 import { canDisableUserNamespaces } from '../jobs/runners/sandbox-program.js';
@@ -94,7 +95,7 @@ export class VolunteerSandbox implements JobConfinement {
     if (exitCode === 0) return;
     throw fail(
       `bubblewrap does not work on this machine (${said})`,
-      'Allow user namespaces for this user, as docs/tools/isolation.md describes.',
+      findAppArmorRemedy() ?? 'Allow user namespaces for this user, as docs/tools/isolation.md describes.',
     );
   }
 

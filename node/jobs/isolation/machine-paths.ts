@@ -26,7 +26,15 @@ const PRIVATE_IN_RUN = [
   'systemd/private',
   'user',
 ];
-const PRIVATE_IN_HOME = ['.ssh', '.aws', '.condor', '.docker', '.config/containers', '.local/share/containers'];
+const PRIVATE_IN_HOME = [
+  '.ssh',
+  '.aws',
+  '.condor',
+  '.docker',
+  '.config/containers',
+  '.config/distributed-galaxy',
+  '.local/share/containers',
+];
 const PRIVATE_FOLDERS = [
   '/etc/distributed-galaxy',
   '/var/lib/galaxy-node',
@@ -63,6 +71,7 @@ export function listSystemPathsHiddenFromJobs(environment: Environment): string[
     ...PRIVATE_FOLDERS,
     ...below('/run', PRIVATE_IN_RUN),
     ...below(environment.HOME, PRIVATE_IN_HOME),
+    ...below(environment.XDG_CONFIG_HOME, ['distributed-galaxy']),
     ...below(environment.XDG_RUNTIME_DIR, ['docker.sock', 'podman', 'containers', 'bus', 'systemd']),
     ...named.filter((path) => !path.includes('://')),
   ];

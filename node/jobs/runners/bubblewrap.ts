@@ -1,5 +1,5 @@
 /** Builds the bubblewrap command line that isolates a job, and probes whether it works on this machine. */
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import { buildBubblewrapMountArguments } from '../isolation/mount-plan.js';
@@ -89,6 +89,22 @@ export async function probeBubblewrap(searchPath: string): Promise<JobIsolationS
   }
   return {
     cause: `bubblewrap does not work on this machine (${failure})`,
-    remedy: 'Allow user namespaces for the node (see docs/tools/isolation.md), and restart it.',
+    remedy: findAppArmorRemedy() ?? 'Allow user namespaces for the node (see docs/tools/isolation.md), and restart it.',
   };
+}
+
+/** Returns what to do about a failing bubblewrap if AppArmor restricts this user's namespaces. */
+export function findAppArmorRemedy(): string | undefined {
+  const setting = '/proc/sys/kernel/apparmor_restrict_unprivileged_userns';
+  try {
+    if (process.geteuid?.() === 0 || readFileSync(setting, 'utf8').trim() === '0') return undefined;
+  } catch (error) {
+    // Some kernels let only root read the setting, which is on by default where it exists.
+    if ((error as NodeJS.ErrnoException).code !== 'EACCES') return undefined;
+  }
+  return `AppArmor restricts user namespaces here. ${describeSandboxProfileInstallation()}`;
+}
+
+export function describeSandboxProfileInstallation(): string {
+  return `Run \`galaxy-node service apparmor --user ${process.geteuid?.()} | sudo sh\`, or give that script to an administrator (docs/tools/isolation.md). Then start Galaxy again.`;
 }

@@ -15,7 +15,7 @@ for program in galaxy-node galaxy-coordinator; do
   chmod 755 /run/bin/$program
 done
 install /run/clone/test/support/install/systemctl.sh /run/bin/systemctl
-for folder in /etc /usr/local/share /usr/lib/systemd/system; do
+for folder in /etc /usr/local/share /usr/lib/systemd/system /usr/libexec; do
   mkdir -p "/run/upper$folder" "/run/work$folder"
   mount -t overlay none -o "lowerdir=$folder,upperdir=/run/upper$folder,workdir=/run/work$folder" $folder
 done

@@ -59,6 +59,17 @@ export class TestMachine {
     return stdout.trim();
   }
 
+  /** Runs commands as a user, in the home folder and with the variables of a login. */
+  runAs(user: string, commands: string): Promise<string> {
+    const login = `env HOME=/var/lib/${user} USER=${user} XDG_RUNTIME_DIR=/run/user/$(id -u ${user})`;
+    const script = `'cd\n${commands.replaceAll("'", "'\\''")}'`;
+    return this.run(`setpriv --reuid ${user} --regid ${user} --init-groups ${login} bash --norc -ec ${script}`);
+  }
+
+  async addUser(user: string): Promise<number> {
+    return Number(await this.run(`useradd --no-log-init -U -m -d /var/lib/${user} ${user}; id -u ${user}`));
+  }
+
   read(path: string): string {
     return readFileSync(`/proc/${this.child.pid}/root${path}`, 'utf8');
   }

@@ -40,10 +40,14 @@ function listMembers(name: string, value: unknown): string[] {
 async function listCommands(): Promise<Rows> {
   const visit = (command: Command, parents: string[]): Rows => {
     const path = [...parents, command.name()];
-    const flags = command.options.flatMap(({ short, long, required, argChoices = [] }) =>
+    const flags = command.options.flatMap(({ short, long, required, optional, argChoices = [] }) =>
       [short, long]
         .filter((flag) => flag !== undefined)
-        .flatMap((flag) => [required ? `${flag}=` : flag, ...argChoices.map((choice) => `${flag}=${choice}`)]),
+        .flatMap((flag) => [
+          ...(required || optional ? [`${flag}=`] : []),
+          ...(required ? [] : [flag]),
+          ...argChoices.map((choice) => `${flag}=${choice}`),
+        ]),
     );
     const positions = command.registeredArguments.map((_, index) => `$${index + 1}`);
     return [[path.join(' '), [...flags, ...positions]], ...command.commands.flatMap((child) => visit(child, path))];

@@ -26,6 +26,7 @@ export const CORE_E2E_FILES = {
 
 /** The other files that test a single node, or a program without a network. */
 export const NODE_E2E_FILES = [
+  'apparmor',
   'api-shapes',
   'backup-encrypted',
   'bad-input',
@@ -63,6 +64,7 @@ export const NODE_E2E_FILES = [
   'tool-requests',
   'tool-sets',
   'upgrade-privacy',
+  'user-service',
   'users-text',
   'visualize',
   'volunteers',
