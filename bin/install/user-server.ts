@@ -10,7 +10,7 @@ import {
   dataFolderErrors,
 } from '../../protocol/runtime/data-folder.js';
 import { initFolder, KEY_FILES } from '../../protocol/trust/init-folder.js';
-import { type ProgramConfigSpec, printResult, renderConfigFile } from '../cli/options.js';
+import { buildNewConfig, type ProgramConfigSpec, printResult } from '../cli/options.js';
 import { systemServiceInstallErrors } from './errors.js';
 import { findUserService, getUserConfigFolder } from './find-service.js';
 import {
@@ -76,7 +76,7 @@ export async function installUserServer(
     for (const option of Object.keys(changes)) writeToConfig(source.specs, configFile, option, values[option]);
   };
   if (isNew) {
-    const config = { name: source.configName, text: renderConfigFile(source, {}, changes) };
+    const config = buildNewConfig(source, {}, changes);
     await initFolder(kind, folder, config, new Date(), undefined, standby);
   }
   let status: Status = {};
