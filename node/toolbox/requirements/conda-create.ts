@@ -274,7 +274,9 @@ export class CondaEnvironmentCreator {
           const exact = listed ?? (isRebuilt ? listExactPackages(prefix) : undefined);
           await this.waitForOrphan(present ?? name, progress);
           const conda = program ?? announce(isRebuilt ? 'Rebuilding' : 'Creating');
-          await this.create(conda, prefix, exact ? [[...packages, ...exact], packages] : [packages], progress);
+          // With one equals sign, micromamba also accepts the later releases of a version, such as 1.0.1 for 1.0.
+          const pins = exact?.map((one) => one.replace('=', '=='));
+          await this.create(conda, prefix, pins ? [[...packages, ...pins], packages] : [packages], progress);
           return describe('created', exact);
         } finally {
           await lock.release();
