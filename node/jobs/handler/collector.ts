@@ -3,6 +3,7 @@
  * restarted by another process without rerunning the job: each move is journalled first and undone on restart. The
  * result is saved too, because the node then moves the outputs away.
  */
+
 import { existsSync, lstatSync, renameSync, truncateSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { basename } from 'node:path';
@@ -40,6 +41,7 @@ import {
   writeStopMarker,
 } from '../run-folder/run-state.js';
 import { getLocalRunPath } from '../run-folder/shared-run.js';
+import { MovedJobOutputFileTracker } from '../run-folder/work-files.js';
 import {
   type CapturedJobStdoutOrStderr,
   getJobRunFolderPaths,
@@ -276,20 +278,22 @@ export class JobRunResultCollector {
       inRoom,
       beforeMove,
     };
+    const inputBlobs = new Set(Object.values(spec.facts?.inputBlobs ?? {}));
+    const taken = new MovedJobOutputFileTracker(spec.folder, inRoom, beforeMove, inputBlobs);
     let found: DiscoveredOutputs | undefined;
     if (assessment.state === 'ok' && hasRules) {
-      found = await discoverDatasets(deps, spec.folder, { outputs, collections }, provided);
+      found = await discoverDatasets(deps, spec.folder, { outputs, collections }, provided, taken);
     } else if (assessment.failure === 'tool_detected_failure' && collections.length > 0) {
       // The files of a failed tool help to find the cause, but a problem with them must not hide that cause.
       const plain = outputs.map(({ discover: _, ...output }) => output);
-      found = await discoverDatasets(deps, spec.folder, { outputs: plain, collections }, provided).catch(
+      found = await discoverDatasets(deps, spec.folder, { outputs: plain, collections }, provided, taken).catch(
         () => undefined,
       );
       for (const file of found?.files ?? []) file.state = 'error';
     }
     const decided = outputs.map((output) => withProvidedDatatype(output, provided, found));
     const results: JobRunOutputResult[] = [];
-    for (const result of await collectJobOutputs(deps, spec.folder, decided, found?.taken)) {
+    for (const result of await collectJobOutputs(deps, spec.folder, decided, taken)) {
       results.push(await inRoom(() => indexer.indexed(withProvidedMetadata(result, provided, found))));
     }
     const files: NonNullable<JobRunResult['found']> = [];

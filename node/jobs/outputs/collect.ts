@@ -51,7 +51,7 @@ export async function collectJobOutputs(
       const inspection = await inspectOutput(deps, output, missing ?? '');
       const extra = output.leavesFiles
         ? []
-        : await extraFiles(folder, output, EXTRA_FILES_PER_JOB_MAX - extraCount, inRoom);
+        : await extraFiles(folder, output, EXTRA_FILES_PER_JOB_MAX - extraCount, taken, inRoom);
       extraCount += extra.length;
       const fromExtra = await detectExtraFileMetadata(getBaseExtension(deps.datatypes, inspection.extension), extra);
       results.push({
@@ -112,6 +112,7 @@ async function extraFiles(
   folder: string,
   output: JobRunOutputSpec,
   max: number,
+  taken: MovedJobOutputFileTracker,
   inRoom: DiskSpaceGuard,
 ): Promise<NonNullable<JobRunOutputResult['extra']>> {
   const root = extraFilesFolder(output.file);
@@ -121,11 +122,11 @@ async function extraFiles(
   // Fail the output rather than return an incomplete set of extra files.
   if (notes.length > 0) throw new Error(notes.join(' '));
   for (const path of paths) {
-    const real = await resolveFileInsideJobFolder(folder, join(root, path), path);
+    const file = join(root, path);
+    const real = (await taken.findLinkedInput(file)) ?? (await resolveFileInsideJobFolder(folder, file, path));
     if (real === undefined) continue;
     if (found.length >= max)
       throw new Error(`The job produced more than the limit of ${EXTRA_FILES_PER_JOB_MAX} extra files.`);
-    const file = join(root, path);
     // Replace symbolic and hard links with a copy that nothing else can modify.
     if (real !== file || (await lstat(file)).nlink > 1) await replaceWithCopy(folder, real, file, inRoom);
     found.push({ path, file });
@@ -162,6 +163,8 @@ async function secureOutputFile(
       missing = `The tool did not write ${output.fromWorkDir}.`;
     }
   }
+  const input = await taken.findLinkedInput(output.file);
+  if (input !== undefined) await replaceWithCopy(folder, input, output.file, inRoom);
   const stat = lstatIfExists(output.file);
   if (stat === undefined) {
     await inRoom(() => makeEmpty(output.file));

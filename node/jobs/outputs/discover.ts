@@ -83,8 +83,9 @@ export async function discoverDatasets(
   folder: string,
   work: { outputs: readonly JobRunOutputSpec[]; collections: readonly DiscoveredCollectionSpec[] },
   provided: ToolProvidedMetadata,
+  taken = new MovedJobOutputFileTracker(folder, deps.inRoom, deps.beforeMove),
 ): Promise<DiscoveredOutputs> {
-  const finder = new DatasetFinder(deps, folder, provided);
+  const finder = new DatasetFinder(deps, folder, provided, taken);
   await finder.open();
   for (const output of work.outputs) await finder.data(output);
   for (const collection of work.collections) await finder.collection(collection);
@@ -104,8 +105,8 @@ class DatasetFinder {
     private readonly deps: { datatypes: Datatypes; inRoom?: DiskSpaceGuard; beforeMove?: BeforeOutputFileMoveHook },
     private readonly folder: string,
     private readonly provided: ToolProvidedMetadata,
+    taken: MovedJobOutputFileTracker,
   ) {
-    const taken = new MovedJobOutputFileTracker(folder, deps.inRoom, deps.beforeMove);
     this.result = { files: [], elements: {}, primaries: new Map(), notes: [], taken };
   }
 

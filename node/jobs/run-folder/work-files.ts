@@ -1,6 +1,7 @@
 /**
  * Safe access to the files that an untrusted tool left in its folder. Only regular files whose real path is inside the
- * run's folder are accepted. Hard-linked files are copied, since they could still be modified.
+ * run's folder are accepted, and links to the job's own inputs. Those and hard-linked files are copied, since they could
+ * still be modified.
  */
 import { constants, lstatSync, rmSync, type Stats, writeFileSync } from 'node:fs';
 import { copyFile, lstat, mkdir, readdir, realpath, rename, rm } from 'node:fs/promises';
@@ -101,12 +102,22 @@ export class MovedJobOutputFileTracker {
     private readonly inRoom: DiskSpaceGuard = noopDiskSpaceGuard,
     /** Called before a file is moved. */
     private readonly beforeMove?: BeforeOutputFileMoveHook,
+    /** The ids of the job's input blobs, which are also the names of their files. */
+    private readonly inputBlobs: ReadonlySet<string> = new Set(),
   ) {}
+
+  /** Returns the job's input that `path` links to, if it does. That file belongs to the store, and must only be copied. */
+  async findLinkedInput(path: string): Promise<string | undefined> {
+    if (!lstatIfExists(path)?.isSymbolicLink() || (await resolvesOutsideFolder(this.folder, dirname(path))))
+      return undefined;
+    const real = await realpath(path).catch(ignoreMissingPathError);
+    return real !== undefined && this.inputBlobs.has(basename(real)) && (await lstat(real)).isFile() ? real : undefined;
+  }
 
   /** Moves a file of the working folder to `target`. Returns false if it is missing, and throws if it is unsafe. */
   async take(relative: string, target: string): Promise<boolean> {
     const path = join(getJobRunFolderPaths(this.folder).working, relative);
-    const held = this.targets.get(path);
+    const held = this.targets.get(path) ?? (await this.findLinkedInput(path));
     if (held !== undefined) {
       await copyTo(target, held, this.inRoom);
       return true;

@@ -10,10 +10,10 @@ const REVIEWED: [feature: string, files: RegExp, digest: string][] = [
   [
     'run',
     /^jobs\/(handler\/(collector|run-environment|tool-exit)|outputs\/(collect|failure-detection|outcome))\.ts/,
-    '3694975f',
+    '34aedef9',
   ],
   ['wrappers', /^jobs\/(runners\/wrapper-environment|outputs\/encoding-note)\.ts/, 'e1cbd95b'],
-  ['discovery', /^jobs\/(outputs\/(discover|fitted-list|provided-metadata)|run-folder\/glob)/, 'd84c1580'],
+  ['discovery', /^jobs\/(outputs\/(discover|fitted-list|provided-metadata)|run-folder\/glob)/, '8cdd4ecc'],
   ['sniffing', /^formats\/datatypes\/(sniff|prefix)/, 'c76a24e3'],
   [
     'metadata',

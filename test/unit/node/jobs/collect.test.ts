@@ -1,9 +1,20 @@
 import { execFileSync } from 'node:child_process';
-import { linkSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  linkSync,
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { collectJobOutputs } from '../../../../node/jobs/outputs/collect.js';
+import { MovedJobOutputFileTracker } from '../../../../node/jobs/run-folder/work-files.js';
 import { getJobRunFolderPaths, type JobRunOutputSpec } from '../../../../node/jobs/run-spec.js';
 import { FakeDatatypes } from '../../../fixtures/node/jobs/fakes.js';
 
@@ -35,6 +46,28 @@ async function collect(fields: Partial<JobRunOutputSpec> = {}) {
 }
 
 describe('collecting outputs', () => {
+  it("copies links to the job's own input, and leaves the input in the store", async () => {
+    const input = join(root, 'the-blob');
+    writeFileSync(input, 'genes\n');
+    const file = (name: string) => join(getJobRunFolderPaths(folder).outputs, name);
+    for (const name of ['extra_files', 'other_files']) mkdirSync(file(name));
+    for (const link of [file('direct'), working('linked'), file('extra_files/genes.gbk')]) symlinkSync(input, link);
+    symlinkSync(secret, file('other_files/genes.gbk'));
+    const outputs = ['direct', 'moved', 'extra', 'other'].map((name) => ({
+      ...{ name, file: file(name), extension: 'txt' },
+      ...(name === 'moved' && { fromWorkDir: 'linked' }),
+    }));
+    const taken = new MovedJobOutputFileTracker(folder, undefined, undefined, new Set(['the-blob']));
+    const results = await collectJobOutputs({ datatypes: new FakeDatatypes() }, folder, outputs, taken);
+    expect(results.map(({ state }) => state)).toEqual(['ok', 'ok', 'ok', 'error']);
+    for (const path of [input, file('direct'), file('moved'), file('extra_files/genes.gbk')])
+      expect([readFileSync(path, 'utf8'), lstatSync(path).isFile(), lstatSync(path).nlink]).toEqual([
+        'genes\n',
+        true,
+        1,
+      ]);
+  });
+
   it('collects the file that the tool wrote', async () => {
     writeFileSync(join(folder, 'outputs', 'a.dat'), 'made\n');
     expect((await collect()).result).toMatchObject({ state: 'ok', extension: 'txt', peek: 'made\n' });
