@@ -4,7 +4,7 @@ import type { ToolAndDataBundleListing, ToolOrDataBundleCommandResult } from '..
 import { shortenToolOrDataBundleId } from '../../node/network/bundles/names.js';
 import type { ToolAndDataSubscriptionStatus } from '../../node/network/bundles/subscriptions.js';
 import type { NodeOptions } from '../../node/options.js';
-import { sendControlCommand } from '../../protocol/runtime/control.js';
+import { type ControlCommandProgressCallback, sendControlCommand } from '../../protocol/runtime/control.js';
 import { formatBytes } from '../../protocol/runtime/text/amounts.js';
 import { formatColumns } from '../cli/columns.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
@@ -33,7 +33,7 @@ export function addToolAndDataBundleCommands(program: Command, optionsOf: Option
     text: (result: T) => string[],
   ) =>
     runCommandAndExit(async () => {
-      const result = (await withProgress(optionsOf(flags).folder, `bundle-${verb}`, args)) as T;
+      const result = (await sendBundleCommand(optionsOf(flags).folder, `bundle-${verb}`, args)) as T;
       printResult(flags, result, () => text(result));
       return result.bundles?.some(({ state }) => state === 'failed') ? 1 : 0;
     }, flags);
@@ -107,15 +107,21 @@ export function addToolAndDataBundleCommands(program: Command, optionsOf: Option
 }
 
 /** Sends a command to the running node, and shows a progress bar for each bundle. */
-function withProgress(folder: string, command: string, args: Record<string, unknown>): Promise<unknown> {
+export function sendBundleCommand(
+  folder: string,
+  command: string,
+  args: Record<string, unknown>,
+  signal?: AbortSignal,
+): Promise<unknown> {
   let shown = { name: '', bar: createProgressBar('') };
-  return sendControlCommand(folder, command, args, ({ name, doneBytes, totalBytes }) => {
+  const onProgress: ControlCommandProgressCallback = ({ name, doneBytes, totalBytes }) => {
     if (name !== shown.name) {
       shown.bar.end();
       shown = { name: String(name), bar: createProgressBar(String(name)) };
     }
     shown.bar.update(Number(doneBytes), Number(totalBytes));
-  }).finally(() => shown.bar.end());
+  };
+  return sendControlCommand(folder, command, args, onProgress, signal).finally(() => shown.bar.end());
 }
 
 /** Parses a size into bytes. GB is 1000³ bytes, as in the commands' output, and GiB is 1024³. */

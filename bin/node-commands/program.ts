@@ -20,6 +20,7 @@ import { addCourseCommands } from './course-commands.js';
 import { addToolDataTableCommands } from './data-commands.js';
 import { addExportCommand } from './export.js';
 import { addFileSourceCommands } from './file-source-commands.js';
+import { addGenomeCommands } from './genome/commands.js';
 import { addImportCommands } from './import-commands.js';
 import { addJobCommands } from './job-commands.js';
 import { addJoinCommands } from './join.js';
@@ -39,7 +40,7 @@ const HELP_GROUPS: CommandGroups = {
   'Volunteer this machine, without running a node': ['volunteer'],
   'Join or leave a network': ['join', 'rejoin', 'can-stop', 'away', 'drain'],
   'Manage users': ['user', 'course', 'copy', 'audit'],
-  'Provide tools and run jobs': ['tool', 'data', 'workflow', 'bundle', 'job', 'pool'],
+  'Provide tools and run jobs': ['tool', 'genome', 'data', 'workflow', 'bundle', 'job', 'pool'],
   'Store and protect data': ['backup', 'restore', 'storage', 'cleanup', 'file-source', 'import', 'export'],
   'Report usage': ['report', 'query'],
   Upgrade: ['version', 'upgrade'],
@@ -95,6 +96,7 @@ Example:
   addAuditLogCommand(program, readNodeOptions);
   addConfigCommands(program);
   addToolCommands(program, readNodeOptions);
+  addGenomeCommands(program, readNodeOptions);
   addToolDataTableCommands(program, readNodeOptions);
   addToolAndDataBundleCommands(program, readNodeOptions);
   addWorkflowCommands(program, readNodeOptions);

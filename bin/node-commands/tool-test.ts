@@ -57,7 +57,7 @@ export async function runToolTests(
 }
 
 /** Starts the node, runs `work` and stops the node. A failure to stop never hides an earlier error. */
-async function whileRunning<T>(node: GalaxyNode, work: (node: GalaxyNode) => Promise<T>): Promise<T> {
+export async function whileRunning<T>(node: GalaxyNode, work: (node: GalaxyNode) => Promise<T>): Promise<T> {
   let result: T;
   try {
     await node.start();

@@ -1,5 +1,6 @@
 /** Finds the unmet requirements of newly installed tools: missing programs, and missing or empty data tables. */
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
+import { isGenomeTable, suggestGenomeInstall } from '../../toolbox/data-tables/genome-managers.js';
 import type { LoadedToolParameter } from '../../toolbox/loaded.js';
 import { asLoadedTool } from '../../toolbox/loaded.js';
 import type { ToolDependencyResolver } from '../../toolbox/requirements/requirements.js';
@@ -30,9 +31,11 @@ export function findUnmetRequirements(
         '`galaxy-node tool programs` gets it from conda. Alternatively, put it on PATH, or set tools.environment or tools.container (docs/tools/dependencies.md).';
       note('programs', lacks, hint, tool.id);
     }
-    for (const name of tablesOf(asLoadedTool(tool).inputs)) {
+    for (const name of listTablesOfParameters(asLoadedTool(tool).inputs)) {
       const table = tables.table(name);
-      if (table === undefined) {
+      if (isGenomeTable(name) && !table?.rows.length) {
+        note('table', `The data table ${name} is empty`, `Fill it with: ${suggestGenomeInstall(tables)}`, tool.id);
+      } else if (table === undefined) {
         const hint = 'Define it in tool_data_table_conf.xml in the folder tool-data of the data folder.';
         note('table', `There is no data table ${name}`, hint, tool.id);
       } else if (table.rows.length === 0) {
@@ -50,7 +53,7 @@ export function findUnmetRequirements(
 }
 
 /** Returns the names of the data tables from which the parameters take their options. */
-function tablesOf(parameters: readonly LoadedToolParameter[]): Set<string> {
+export function listTablesOfParameters(parameters: readonly LoadedToolParameter[]): Set<string> {
   const names = new Set<string>();
   const visit = (given: readonly LoadedToolParameter[]): void => {
     for (const { dynamic, test, inputs = [], cases = [] } of given) {

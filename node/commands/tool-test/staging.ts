@@ -218,7 +218,7 @@ export class ToolTestInputUploader {
 }
 
 /** Waits for the jobs of one account to finish, using job change events. */
-class JobWaiter {
+export class JobWaiter {
   private readonly waiting = new Map<string, Set<() => void>>();
   private readonly off: () => void;
 
