@@ -38,7 +38,10 @@ function formatRemarks({ set, outcomes, environments, lacking }: ToolSetInstallR
       'The Tool Shed does not have these versions, so workflows get the newest',
       set.tools.filter(({ state }) => state === 'not-offered').map(formatTool),
     ),
-    ...formatList('These tools have no built-in reference data yet (`galaxy-node data add`)', listLacking('table')),
+    ...formatList(
+      'These tools have no built-in reference data yet (`galaxy-node genome install hg38` adds a genome, `galaxy-node data add` other data)',
+      listLacking('table'),
+    ),
     ...formatList(
       'These tools cannot run until their programs are installed',
       environments.length === 0 ? listLacking('programs') : [],

@@ -3,6 +3,7 @@
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { createDataTables, type DataTables } from '../../toolbox/data-tables/data-tables.js';
+import { formatGenomeInstall, isGenomeTable } from '../../toolbox/data-tables/genome-managers.js';
 import type { LoadedToolParameter } from '../../toolbox/loaded.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { createParameterFinder } from '../../toolbox/parameters/finder.js';
@@ -197,7 +198,7 @@ export function formatMissingDependencies(missing: Partial<MissingWorkflowDepend
     ...data.flatMap(({ table, value, command, isUndefined }) => [
       isUndefined
         ? `Reference data is still missing: there is no data table ${table}. Define it in tool-data/tool_data_table_conf.xml in the data folder. Then give each of its columns:`
-        : `Reference data is still missing: ${value ? `"${value}" in the table ${table}` : `the table ${table} is empty`}. Run a data manager, or:`,
+        : `Reference data is still missing: ${value ? `"${value}" in the table ${table}` : `the table ${table} is empty`}. Run ${isGenomeTable(table) ? `\`${formatGenomeInstall(value)}\`` : 'a data manager'}, or:`,
       `  ${command}`,
     ]),
   ];

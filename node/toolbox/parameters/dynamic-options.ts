@@ -2,6 +2,7 @@
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import { isGenomeTable, suggestGenomeInstall } from '../data-tables/genome-managers.js';
 import { getEffectiveExtension, getEffectiveGenomeBuild, getEffectiveMetadatum } from '../dataset-attributes.js';
 import type { LoadedToolParameter } from '../loaded.js';
 import type { ToolInputDataset, ToolParameterDataLookup, ToolSelectOption } from '../tool.js';
@@ -58,6 +59,18 @@ export function getSelectChoices(
   const choices = computeChoices(dynamic, options, source);
   source.found?.set(dynamic, { ...source.found.get(dynamic), choices });
   return choices;
+}
+
+/** Explains a rejected value if the parameter has no choices, also when its filters left none of a table's genomes. */
+export function explainMissingChoices(
+  parameter: LoadedToolParameter,
+  source: DynamicOptionsContext,
+): string | undefined {
+  const { options, missing } = getSelectChoices(parameter, source);
+  const from = parameter.dynamic?.source;
+  if (missing !== undefined || options.length > 0 || from?.kind !== 'table' || !isGenomeTable(from.table))
+    return missing;
+  return "None of this node's genomes fits the other inputs. Check your dataset's Database/Build, or ask the node's administrator to install its genome with “galaxy-node genome install”.";
 }
 
 function computeChoices(
@@ -130,9 +143,13 @@ function sourceRows(
     if (!table) {
       return { rows: [], known: true, missing: `There is no data table ${source.table} on this node.` };
     }
-    const emptyMessage = `The data table ${source.table} on this node is empty.`;
     const { rows, columns } = table;
-    return { rows, tableColumns: columns, known: true, ...(rows.length === 0 ? { missing: emptyMessage } : {}) };
+    if (rows.length > 0) return { rows, tableColumns: columns, known: true };
+    const remedy = isGenomeTable(source.table)
+      ? `Ask the node's administrator to install the genome that you need, with a command such as “${suggestGenomeInstall(context?.tables)}”.`
+      : "Ask the node's administrator for the reference data that you need.";
+    const missing = `The data table ${source.table} on this node is empty. ${remedy}`;
+    return { rows, tableColumns: columns, known: true, missing };
   }
   if (source.kind === 'file') {
     const rows = context?.tables?.file?.(source.file, separator);

@@ -7,7 +7,7 @@ import type { LoadedToolParameter } from '../loaded.js';
 import type { DrillDownOptionNode, ToolInputDataset, ToolSelectOption } from '../tool.js';
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
 import { isObject, tryParseToolParameterJson } from './data-reference.js';
-import { type DynamicOptionsContext, getSelectChoices } from './dynamic-options.js';
+import { type DynamicOptionsContext, explainMissingChoices, getSelectChoices } from './dynamic-options.js';
 import { encodeFloatForJson, parsePythonFloat } from './python-number.js';
 import { EMPTY_PARAMETER_SCOPE, resolveParameterDatasets } from './scope.js';
 
@@ -157,7 +157,7 @@ function checkGivenValue(
 }
 
 function missingValue(parameter: LoadedToolParameter, source: DynamicOptionsContext): string {
-  const missing = parameter.type === 'select' ? getSelectChoices(parameter, source).missing : undefined;
+  const missing = parameter.type === 'select' ? explainMissingChoices(parameter, source) : undefined;
   return `“${parameter.label || parameter.name}” needs a value.${missing ? ` ${missing}` : ''}`;
 }
 
@@ -287,11 +287,12 @@ function checkSelect(
   given: JsonValue,
   source: DynamicOptionsContext,
 ): ParameterCheckResult {
-  const { options, known, missing } = getSelectChoices(parameter, source);
+  const { options, known } = getSelectChoices(parameter, source);
   const checked = checkChoice(parameter, given, options);
   if (!('wrong' in checked)) return checked;
   // The options come from a dataset that cannot be read yet, so accept the value without checking it against them.
   if (!known && given !== null && given !== '') return acceptUnverifiedChoice(parameter, given);
+  const missing = explainMissingChoices(parameter, source);
   return missing === undefined ? checked : { wrong: `${checked.wrong} ${missing}` };
 }
 
