@@ -83,7 +83,7 @@ export async function selectDataFolderAndSystemUser(
 async function runAsOwner(owner: SystemUser | undefined, folder: string, command: Command): Promise<void> {
   if (owner === undefined || owner.uid === 0) return;
   const flags = command.opts<CommonCliFlags>();
-  const isStart = getCommandPath(command).join(' ') === 'start';
+  const isStart = ['start', 'genome install'].includes(getCommandPath(command).join(' '));
   const work = { folder, owner, isStart, mayNamePlaces: mayContainPaths(command) };
   const code = await switchToFolderOwner(work).catch((error: unknown) =>
     runCommandAndExit(() => Promise.reject(error), flags),

@@ -4,8 +4,8 @@
  *
  * A command without path arguments drops all privileges, so it sees what the service would see. Any other command may
  * refer to a path that only root can access, such as a wrapper or backup. It is re-run as the owner with
- * CAP_DAC_OVERRIDE, so individual commands need no special handling. `start` never keeps that capability, because jobs
- * would inherit it. See docs/design/decisions/039-installing.md for the alternatives.
+ * CAP_DAC_OVERRIDE, so individual commands need no special handling. `start` and `genome install` never keep that
+ * capability, because jobs would inherit it. docs/design/decisions/039-installing.md has the alternatives.
  */
 import { closeSync, openSync, statSync } from 'node:fs';
 import { constants } from 'node:os';
@@ -24,7 +24,7 @@ import {
 export interface RunAsFolderOwnerRequest {
   folder: string;
   owner: SystemUser;
-  /** Whether the command is `start`, which runs the server itself. */
+  /** Whether the command starts a node, which runs jobs. */
   isStart: boolean;
   /** Whether the command line has an argument that may be a path. */
   mayNamePlaces: boolean;

@@ -1,11 +1,12 @@
 /** `galaxy-node genome` on one node, with data managers from a fake Tool Shed. Each test builds on the previous ones. */
+import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { findGenomeRows } from '../../node/commands/genome/plan.js';
 import type { GenomeReport } from '../../node/commands/genome/report.js';
@@ -25,6 +26,10 @@ const folder = join(scratch.path, 'node');
 const workFolder = join(folder, 'cache/genome-install');
 /** Jobs can read and write the genome's folder, so the tests steer them with files there. */
 const steering = (name: string) => join(folder, 'tool-data/managed/genomes/phage', name);
+const NOBODY = 65_534;
+const canRunAsNobody =
+  process.getuid?.() === 0 &&
+  spawnSync(process.execPath, ['--version'], { uid: NOBODY, cwd: import.meta.dirname }).status === 0;
 let shed: FakeToolShed;
 
 function write(path: string, content: string | Buffer): string {
@@ -50,7 +55,8 @@ async function install(...words: string[]) {
 beforeAll(async () => {
   shed = await FakeToolShed.start();
   publishSequenceManager(shed);
-  for (const index of ['samtools', 'bwa', 'bowtie2']) publishIndexManager(shed, index);
+  for (const index of ['bwa', 'bowtie2']) publishIndexManager(shed, index);
+  publishIndexManager(shed, 'samtools', 'grep CapEff /proc/self/status');
   publishIndexManager(shed, 'bowtie', `test ! -e ${steering('fail')} || { echo the disk is on fire >&2; exit 3; }`);
   const wait = `touch ${steering('started')}; while test -e ${steering('wait')}; do sleep 0.1; done`;
   publishIndexManager(shed, 'hisat2', wait);
@@ -138,6 +144,17 @@ itWithPrograms('bwrap')("hides the node's keys from a data manager", async () =>
   const { report } = await install('phage', '--indexes', 'picard', '--set', 'jobs.isolation=required');
   expect(report.steps[1]).toMatchObject({ state: 'built' });
   expect(contentOf('picard_indexes', 'phage')).toBe(`0\n${TIDY}`);
+});
+
+it.runIf(canRunAsNobody)("gives a data manager none of root's rights when root installs for another user", async () => {
+  const other = scratchFolder('genome-owner-');
+  onTestFinished(other.remove);
+  fs.chownSync(other.path, NOBODY, NOBODY);
+  await runProgramToExit('galaxy-node', ['init', '--data', other.path, '--set', 'jobs.isolation=off']);
+  const words = ['genome', 'install', 'ce11', '--indexes', 'samtools', '--shed', shed.url, '--data', other.path];
+  expect(await runProgramToExit('galaxy-node', words)).toMatchObject({ code: 0 });
+  const index = join(other.path, 'tool-data/managed/genomes/ce11/fasta_indexes/index');
+  expect(fs.readFileSync(index, 'utf8')).toMatch(/^CapEff:\s0+\n/);
 });
 
 it('asks the data manager for a UCSC name, with the name that Galaxy lists', async () => {

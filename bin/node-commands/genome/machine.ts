@@ -1,9 +1,9 @@
 /** What this machine has to spare for building a genome. */
 import { statfsSync, statSync } from 'node:fs';
-import { totalmem } from 'node:os';
 import { join } from 'node:path';
 import { genomeErrors } from '../../../node/commands/genome/errors.js';
 import { findExistingFolder } from '../../../node/commands/tool-admin/prerequisites.js';
+import { readMachineSize } from '../../../node/jobs/rules/machine-size.js';
 import { TOOL_PATHS_IN_DATA_FOLDER } from '../../../node/toolbox/tool-folders.js';
 import { formatBytes } from '../../../protocol/runtime/text/amounts.js';
 import type { GenomeSite } from './commands.js';
@@ -14,7 +14,7 @@ export function getGenomeFolder({ options, folder }: GenomeSite, key: string): s
 }
 
 export function getMemoryBytes(): number {
-  return Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
+  return readMachineSize().memoryBytes;
 }
 
 export function getSpareBytes({ options }: GenomeSite, folder: string): number {

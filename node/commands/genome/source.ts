@@ -14,6 +14,10 @@ import { type FastaSummary, FastaTidier } from './fasta.js';
 /** The usual ratio for DNA with gzip and bzip2. */
 const COMPRESSION_RATIO = 3.5;
 const CHUNK_BYTES = 1024 * 1024;
+const FILE_ERRORS: Record<string, string> = {
+  ENOENT: 'there is no such file',
+  EACCES: "the data folder's owner, as whom this command runs, may not read it",
+};
 
 export interface GenomeSourceOptions {
   /** Private hosts that a redirect may lead to. The URL's own host is allowed, because the administrator named it. */
@@ -114,8 +118,7 @@ export class GenomeSource {
     } catch (cause) {
       this.options.signal.throwIfAborted();
       if (isDomainError(cause)) throw cause;
-      const isMissing = (cause as NodeJS.ErrnoException).code === 'ENOENT';
-      const reason = isMissing ? 'there is no such file' : getErrorMessage(cause).replace(/\.$/, '');
+      const reason = FILE_ERRORS[(cause as NodeJS.ErrnoException).code ?? ''] ?? getErrorMessage(cause);
       throw genomeErrors('unreadable-source', { source: this.label, reason }, { cause });
     }
   }
