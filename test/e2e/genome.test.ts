@@ -141,7 +141,9 @@ it('resumes after an interruption and after a kill, and allows one installation 
 });
 
 itWithPrograms('bwrap')("hides the node's keys from a data manager", async () => {
-  const { report } = await install('phage', '--indexes', 'picard', '--set', 'jobs.isolation=required');
+  // Jobs have a temporary folder of their own, which would hide the test's data folder in any case.
+  const settings = ['--set', 'jobs.isolation=required', '--set', `jobs.readable=["${scratch.path}"]`];
+  const { report } = await install('phage', '--indexes', 'picard', ...settings);
   expect(report.steps[1]).toMatchObject({ state: 'built' });
   expect(contentOf('picard_indexes', 'phage')).toBe(`0\n${TIDY}`);
 });
@@ -169,8 +171,10 @@ it('tells users whom to ask, and gives a running node the index of a new mapper'
   const node = await startStandaloneTestNode({ folder, listen: getLoopbackAddress(3, 81) });
   const { visitor, history } = await signUpTestUser(node.url, 'user');
   const advice = /Ask the node's administrator .*galaxy-node genome install phage/;
-  const form = await visitor.api<{ errors: object }>(`/api/tools/second_mapper/build?history_id=${history}`);
-  expect(form.errors).toEqual({ genome: expect.stringMatching(advice) });
+  const form = await visitor.api<{ inputs: { help: string }[] }>(
+    `/api/tools/second_mapper/build?history_id=${history}`,
+  );
+  expect(form.inputs[0]?.help).toMatch(advice);
   await expect(visitor.runTool(history, 'second_mapper', { genome: 'phage' })).rejects.toThrow(advice);
   await expect(visitor.runTool(history, 'choosy_mapper', {})).rejects.toThrow(/None of this node's genomes fits/);
   const listed = await runProgramToExit('galaxy-node', ['genome', 'list', '--json', '--data', folder]);

@@ -1,7 +1,11 @@
 /** Finds a data manager among the node's tools, or installs it from the Tool Shed, and gives it its programs. */
 import { genomeErrors } from '../../../node/commands/genome/errors.js';
 import { createOfflineShedInstaller, installShedRepositories } from '../../../node/commands/tool-admin/shed-offline.js';
-import { formatCondaOutcomes, openToolPrograms } from '../../../node/commands/tool-admin/tool-programs.js';
+import {
+  buildReadinessReport,
+  formatCondaOutcomes,
+  openToolPrograms,
+} from '../../../node/commands/tool-admin/tool-programs.js';
 import type { GenomeManager } from '../../../node/toolbox/data-tables/genome-managers.js';
 import { MAIN_TOOL_SHED_URL, parseShedOrigin } from '../../../node/toolbox/shed/names.js';
 import type { Tool, Toolbox } from '../../../node/toolbox/tool.js';
@@ -55,7 +59,9 @@ export class GenomeManagerSupply {
       throw genomeErrors('no-manager', { repository, reason });
     }
     const environments = this.flags.programs ? await programs.installer.install([tool], progress) : [];
+    const { unchecked } = buildReadinessReport([tool], programs);
     for (const line of formatCondaOutcomes(environments)) progress.say(line);
+    for (const one of unchecked) progress.say(`The data manager takes ${one.programs}.`);
     const lacks = programs.resolver.lacks(tool);
     if (lacks === undefined) return tool;
     const reason = `${lacks}. Add --install-conda if conda is missing, or see docs/tools/dependencies.md.`;

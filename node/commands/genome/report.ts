@@ -48,7 +48,7 @@ export function formatGenomePlan(report: GenomeReport): string[] {
     `and ${formatBytes(needs.diskBytes)} of disk in ${report.folder} (${formatBytes(available.diskBytes)} to spare), besides the data managers' programs.`,
   ];
   return [
-    `${name === key ? key : `${key}, ${name},`} from ${source}, ${size}:`,
+    `${name.includes(key) ? name : `${name} (${key})`} from ${source}, ${size}:`,
     ...steps.map((step) => `  ${step.name}: ${describe(step)}`),
     ...(steps.some(({ state }) => state === 'planned') ? [needed.join(' ')] : []),
     ...(offer ? formatOffer(key, offer) : []),

@@ -61,15 +61,17 @@ export function getSelectChoices(
   return choices;
 }
 
-/** Explains a rejected value if the parameter has no choices, also when its filters left none of a table's genomes. */
+export function selectsGenome({ dynamic }: LoadedToolParameter): boolean {
+  return dynamic?.source.kind === 'table' && isGenomeTable(dynamic.source.table);
+}
+
+/** Explains why the parameter has no choices, also when its filters left none of a table's genomes. */
 export function explainMissingChoices(
   parameter: LoadedToolParameter,
   source: DynamicOptionsContext,
 ): string | undefined {
   const { options, missing } = getSelectChoices(parameter, source);
-  const from = parameter.dynamic?.source;
-  if (missing !== undefined || options.length > 0 || from?.kind !== 'table' || !isGenomeTable(from.table))
-    return missing;
+  if (missing !== undefined || options.length > 0 || !selectsGenome(parameter)) return missing;
   return "None of this node's genomes fits the other inputs. Check your dataset's Database/Build, or ask the node's administrator to install its genome with “galaxy-node genome install”.";
 }
 

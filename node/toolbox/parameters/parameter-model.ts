@@ -12,7 +12,12 @@ import { toCollectionFormOption, toDatasetFormOption } from './data-model.js';
 import { type DataOfferFinder, getDataOfferFinder, groupDataOptions } from './data-offers.js';
 import { type DataInputReference, isObject, parseDataReferences, serializeDataReference } from './data-reference.js';
 import { validateInputDataset } from './dataset-check.js';
-import { createDynamicOptionsContext, type DynamicOptionsContext } from './dynamic-options.js';
+import {
+  createDynamicOptionsContext,
+  type DynamicOptionsContext,
+  explainMissingChoices,
+  selectsGenome,
+} from './dynamic-options.js';
 import { buildColumnSelectModel, buildDrillDownModel, buildSelectOptionsModel } from './option-model.js';
 import { checkParameterValue, getToolParameterDefault } from './parameter-value.js';
 import {
@@ -223,7 +228,9 @@ export class ToolFormParameterModelBuilder {
       case 'genomebuild': {
         const { model, missing } = buildSelectOptionsModel(parameter, value, source);
         if (missing !== undefined && !parameter.optional) this.errors[path] ??= missing;
-        return model;
+        // The client replaces the error of an empty select with a text of its own, but always shows the help.
+        const advice = this.deps.context && selectsGenome(parameter) && explainMissingChoices(parameter, source);
+        return advice ? { ...model, help: `<b>${advice}</b> ${parameter.help ?? ''}`.trim() } : model;
       }
       case 'drill_down':
         return buildDrillDownModel(parameter);
