@@ -136,7 +136,8 @@ it.each(['podman', 'apptainer'] as const)('pulls the highest build that the regi
     { ...container, registry: origin, environment: { PATH: at(`${engine}/bin`) } },
   );
   const conda = {
-    provide: async (tools: unknown[]) => tools.map(() => ({ name: '', packages: [], state: 'failed' as const })),
+    provide: async (tools: readonly unknown[]) =>
+      tools.map(() => ({ name: '', packages: [], state: 'failed' as const })),
   };
   const [tool] = deps.toolbox.tools() as [Tool];
   const results = await new ProgramInstaller({ ...deps, images, conda }, { toolsFolder: at(`${engine}/tools`) })
