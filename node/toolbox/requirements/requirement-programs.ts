@@ -30,6 +30,7 @@ export const EXECUTABLES_BY_CONDA_PACKAGE: ReadonlyMap<string, readonly string[]
     'blast+': ['blastn'],
     'blast-legacy': ['blastall'],
     'ncbi-blast+': ['blastn'],
+    bandage: ['Bandage|bandage'],
     bowtie: ['bowtie', 'bowtie-build'],
     bowtie2: ['bowtie2', 'bowtie2-build'],
     'cd-hit': ['cd-hit|cdhit', 'cd-hit-est|cdhit-est'],
@@ -39,6 +40,7 @@ export const EXECUTABLES_BY_CONDA_PACKAGE: ReadonlyMap<string, readonly string[]
     emboss: ['needle', 'seqret'],
     'entrez-direct': ['esearch'],
     fasttree: ['FastTree|fasttree'],
+    fasta3: ['fasta36|fasta3'],
     fastx_toolkit: ['fastx_trimmer'],
     gatk4: ['gatk'],
     glimmer: ['glimmer3|tigr-glimmer'],
@@ -132,6 +134,7 @@ export const NATIVE_LIBRARY_PACKAGE_PATTERN =
 /** Python packages that do not install a program of the same name. */
 export const PYTHON_PACKAGES_WITHOUT_PROGRAM: ReadonlySet<string> = new Set(
   (
+    'bcbiogff bcbio-gff ' +
     'biopython numpy scipy pandas matplotlib seaborn pysam pyyaml requests lxml six bx-python h5py scikit-learn ' +
     'scikit-image pillow networkx anndata scanpy jinja2 openpyxl pyfaidx pybigwig statsmodels sqlalchemy ' +
     'python-dateutil beautifulsoup4 plotly tifffile intervaltree regex simplejson future pyteomics rdkit ' +
