@@ -30,6 +30,7 @@ import {
   TemplateInputCollection,
 } from './collection-value.js';
 import { TemplateParameterValue } from './parameter-text.js';
+import { GALAXY_URL_FOR_TEMPLATES } from './server-values.js';
 import {
   type DatatypeMatcher,
   type TemplateDatasetDetailLookups,
@@ -84,8 +85,7 @@ export function buildTemplateVariables(
   names.set('__user_email__', user.attribute('email'));
   names.set('__user_name__', user.attribute('username'));
   names.set('__user_id__', user.attribute('id'));
-  // Jobs are not given the node's URL; the variable is defined only because wrappers refer to it.
-  names.set('__galaxy_url__', '');
+  names.set('__galaxy_url__', GALAXY_URL_FOR_TEMPLATES);
   return names;
 }
 

@@ -7,6 +7,9 @@ import { sanitizeDatasetName } from '../parameters/sanitizer.js';
 import type { ToolParameterDataLookup } from '../tool.js';
 import { type TemplateDatasetDetailLookups, TemplateUserObject } from './template-values.js';
 
+/** Galaxy's default. The node's real URL would give equal jobs different commands on different nodes. */
+export const GALAXY_URL_FOR_TEMPLATES = 'http://localhost:8080';
+
 class FixedObject extends PyObject {
   constructor(
     readonly typeName: string,
@@ -51,13 +54,13 @@ export function createTableEntryLookup({ tables }: ToolParameterDataLookup): PyV
   });
 }
 
-/** Creates the `$__app__` stub. `encode_id` returns ids unchanged, and the URL is empty, like `$__galaxy_url__`. */
+/** Creates the `$__app__` stub. `encode_id` returns ids unchanged. */
 export function createGalaxyAppStub({ tables }: ToolParameterDataLookup): PyValue {
   return new FixedObject('app', {
     security: new FixedObject('security', {
       encode_id: defineBuiltin('encode_id', 'obj_id', ([id = null]) => str(id)),
     }),
-    config: new FixedObject('config', { galaxy_infrastructure_url: '', output_size_limit: 0 }),
+    config: new FixedObject('config', { galaxy_infrastructure_url: GALAXY_URL_FOR_TEMPLATES, output_size_limit: 0 }),
     tool_data_tables: new DataTablesValue(tables),
   });
 }

@@ -84,6 +84,9 @@ it("exposes only a sanitized subset of Galaxy's server objects", async () => {
   expect(await render('$i.history.get_display_name() $i.creating_job.tool_id')).toBe('Ann__sq__s cat1');
   expect(await render('$i.datatype.edam_format $i.get_size(nice_size=True)')).toMatch(/^format_3003 10 b/);
   expect(await render('#echo dict($i.get_metadata().items())["columns"]')).toBe('3');
+  expect(await render('$__app__.config.galaxy_infrastructure_url $__galaxy_url__')).toBe(
+    'http://localhost:8080 http://localhost:8080',
+  );
   await expect(render('$__app__.config.id_secret')).rejects.toThrow("cannot find 'id_secret'");
 });
 
