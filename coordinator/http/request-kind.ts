@@ -7,7 +7,7 @@ import { hash } from 'node:crypto';
 import { isApiPath } from '../../protocol/runtime/http/api-path.js';
 import { hasControlCharacters } from '../../protocol/runtime/text/text.js';
 import { isSafeToRetryRequest } from '../../protocol/wire/http-proxy.js';
-import { getViewerLinkAccount } from '../../protocol/wire/viewer-links.js';
+import { getViewerLinkAccount, isReportLink } from '../../protocol/wire/viewer-links.js';
 
 export interface GatewayRequestInfo {
   method: string;
@@ -23,7 +23,7 @@ export function classifyGatewayRequest({ method, url, headers }: GatewayRequestI
   if (!isSafeToRetryRequest({ method, headers })) return 'program';
   if (isApiPath(url) || extractApiKey({ method, url, headers }) !== undefined) return 'program';
   // Java programs such as IGV accept HTML by default.
-  if (getViewerLinkAccount(url) !== undefined) return 'program';
+  if (getViewerLinkAccount(url) !== undefined || isReportLink(url)) return 'program';
   const destination = firstValue(headers['sec-fetch-dest']);
   if (destination !== undefined && destination !== 'document') return 'program';
   return (firstValue(headers.accept) ?? '').includes('text/html') ? 'page' : 'program';

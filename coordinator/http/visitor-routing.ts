@@ -3,6 +3,7 @@ import type { FastifyRequest } from 'fastify';
 import { type BrowserToNodeLatencies, isBrowserNavigation } from '../../protocol/runtime/http/timing-page.js';
 import { NETWORK_VISIT_PATH } from '../../protocol/wire/network-visit.js';
 import { offersInstitutionChoice } from '../../protocol/wire/versions.js';
+import { getReportLinkNode } from '../../protocol/wire/viewer-links.js';
 import { gatewayErrors } from '../errors.js';
 import type { HomeNodeAssigner } from '../homes/homes.js';
 import type { LatLon } from '../members/location.js';
@@ -53,9 +54,9 @@ export class VisitorRouting {
     throw promised ? gatewayErrors('institution-away', { name: promised }) : gatewayErrors('no-node');
   }
 
-  /** Returns the node that this client was last proxied to, if it is still serving. */
+  /** Returns the node that this client was last proxied to, if it is still serving. A report sends no cookies. */
   findAffinity(request: FastifyRequest): CoordinatorPeerView | undefined {
-    return this.findServingNode(request.cookies[GATEWAY_NODE_AFFINITY_COOKIE]);
+    return this.findServingNode(getReportLinkNode(request.url) ?? request.cookies[GATEWAY_NODE_AFFINITY_COOKIE]);
   }
 
   findServingNode(peerId: string | undefined): CoordinatorPeerView | undefined {

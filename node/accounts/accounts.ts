@@ -52,6 +52,7 @@ import {
   getSessionRevocationCutoff,
   isSessionRevoked,
   SESSION_LIFETIME_MS_MAX,
+  type SessionIdentity,
   type SessionTokenClaims,
   SessionTokenService,
   type TrustedSessionTokenIssuers,
@@ -284,18 +285,24 @@ export class Accounts implements LifecycleService {
     whenHere: WaitUntilAccountServedHere = this.mustBeHere,
   ): Promise<{ session: SessionTokenClaims; view: AccountView } | undefined> {
     const session = this.sessions.open(token);
-    if (!session || this.deps.isErased?.(session.account)) return undefined;
-    if (session.visitor) {
-      const view = await this.visitors.viewOf(session);
-      return view && { session, view };
-    }
+    const view = session && (await this.viewOfSession(session, whenHere));
+    return view && { session, view };
+  }
+
+  /** Returns the account of an authentic session, unless the session or the account has been ended. */
+  async viewOfSession(
+    session: SessionIdentity,
+    whenHere: WaitUntilAccountServedHere = this.mustBeHere,
+  ): Promise<AccountView | undefined> {
+    if (this.deps.isErased?.(session.account)) return undefined;
+    if (session.visitor) return this.visitors.viewOf(session);
     await whenHere(session.account);
     const view = await this.deps.accountLog.view(session.account);
     const record = view.get('account', session.account);
     if (!record || record.deleted || isSessionRevoked(session, view)) return undefined;
     if (session.actor !== undefined && !(await this.administration.mayAct(session.actor, session.account)))
       return undefined;
-    return { session, view };
+    return view;
   }
 
   async signOut(session: Pick<SessionTokenClaims, 'account' | 'id'>): Promise<void> {

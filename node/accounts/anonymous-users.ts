@@ -23,7 +23,12 @@ import { waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { hasUploadInProgress, prepareAnonymousDataCopy } from './anonymous-data-copy.js';
-import { ANONYMOUS_SESSION_LIFETIME_MS, isSessionRevoked, type SessionTokenClaims } from './auth/session.js';
+import {
+  ANONYMOUS_SESSION_LIFETIME_MS,
+  isSessionRevoked,
+  type SessionIdentity,
+  type SessionTokenClaims,
+} from './auth/session.js';
 import { accountErrors } from './errors.js';
 import type { UrlSecrets } from './url-secrets/url-secrets.js';
 
@@ -141,7 +146,7 @@ export class AnonymousUsers implements LifecycleService {
   }
 
   /** Returns the anonymous account's view, or undefined if the session is no longer valid, such as after sign-up. */
-  async viewOf(session: SessionTokenClaims): Promise<AccountView | undefined> {
+  async viewOf(session: SessionIdentity): Promise<AccountView | undefined> {
     const { account } = session;
     if (!this.deps.mayStay() || this.deps.leases.current(account) === undefined) return undefined;
     const goesTo = this.rows.get(account)?.goesTo;

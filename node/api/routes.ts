@@ -13,6 +13,7 @@ import { drsRoutes } from './datasets/drs.js';
 import { genomeRoutes } from './datasets/genomes.js';
 import { materializeRoutes } from './datasets/materialize.js';
 import { permissionFormRoutes } from './datasets/permission-forms.js';
+import { reportFileRoutes } from './datasets/report-files.js';
 import { asyncTaskStatusRoutes } from './datasets/tasks.js';
 import { toolReportRoutes } from './datasets/tool-report.js';
 import { zipDownloadRoutes } from './histories/archives.js';
@@ -137,6 +138,7 @@ export const API_ROUTE_MODULES: readonly ApiRouteModuleInstaller[] = [
   datasetConversionRoutes,
   toolReportRoutes,
   displayApplicationRoutes,
+  reportFileRoutes,
   drsRoutes,
   asyncTaskStatusRoutes,
   zipDownloadRoutes,

@@ -5,7 +5,7 @@
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { getLoopbackAddress } from '../../bin/demo/loopback.js';
-import { DemoNetwork } from '../../bin/demo/network.js';
+import { DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { BenchRandom } from '../bench/tools/seeded.js';
 import {
@@ -19,8 +19,9 @@ import { type Endpoint, findRoutesForEndpoint, listGalaxyEndpoints } from '../su
 import { createGalaxyRequestGenerator } from '../support/galaxy-requests.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { describeRoutes } from '../support/releases/interface.js';
+import { findReportAddress, IN_FRAME, writeReportTools } from '../support/report-tool.js';
 import { writeFolderTemplate } from '../support/source-templates.js';
-import { CHEAP_HASHING_SETTING, eventually } from '../support/stand-alone.js';
+import { CHEAP_HASHING_SETTING, eventually, signUpTestUser } from '../support/stand-alone.js';
 
 /** Path prefixes whose parameters identify nothing that belongs to a user. */
 const NO_USER_IDS: Record<string, string[]> = {
@@ -54,6 +55,8 @@ const network = new DemoNetwork({
     CHEAP_HASHING_SETTING,
     '--set',
     `uploads.fileSourceTemplates=${writeFolderTemplate(scratch.path)}`,
+    '--set',
+    `tools.folders=["${writeReportTools(`${scratch.path}/tools`, ['report'])}"]`,
   ],
 });
 const forms = createGalaxyRequestGenerator();
@@ -163,7 +166,7 @@ async function createUncommonObjects(): Promise<void> {
     // An interactive tool needs a container. test/e2e/interactive.test.ts checks a running one.
     entry_points: ownerId('jobs'),
     interactivetool: `ep/${ownerId('jobs')}/0/`,
-    // test/e2e/sharing.test.ts checks the links for viewers with real tokens.
+    // test/e2e/sharing.test.ts checks the links for viewers with real tokens, and a test below those of reports.
     display_application: ownerId('datasets'),
     display_data: ada.account,
     // test/e2e/sharing.test.ts opens a run's link with its real secret.
@@ -349,6 +352,36 @@ it('sharing a result reveals nothing of the history that it came from', async ()
     expect(await findLeaks(sameNode, requests, /(?<!created_from_basename":"table) of ada|ada@example/)).toEqual([]);
   }
   expect(await sameNode.get(`/api/datasets/${copy.id}`)).toMatchObject({ name: 'renamed' });
+});
+
+it("a report's address reads only its own dataset, and only while its reader may", async () => {
+  const openReport = async (name: string) => {
+    const { visitor, history } = await signUpTestUser(nodeOf('north').url, name);
+    const [output] = (await visitor.runTool(history, 'report', { text: `note of ${name}` })).outputs;
+    const { id } = await visitor.waitForDataset(output?.id ?? '');
+    const address = findReportAddress(await visitor.fetch(`/datasets/${id}/display`, { headers: IN_FRAME }));
+    return { id, address, account: (await visitor.whoAmI()).id, token: address.split('/')[4] };
+  };
+  const [dora, emil] = [await openReport('dora'), await openReport('emil')];
+  const read = (path: string, client = anonymous) => client.ask({ method: 'GET', path, headers: IN_FRAME });
+  expect((await read(`${dora.address}note.txt`)).text).toBe('note of dora\n');
+
+  const paths = [
+    ...[dora, emil].map(({ account }) => `/display_data/${account}/${dora.id}/${emil.token}/note.txt`),
+    `/display_data/${emil.account}/${emil.token}/galaxy_${dora.id}.html`,
+    `${emil.address}galaxy_${dora.id}.html`,
+    `${emil.address}..%2F..%2F${dora.id}%2Fnote.txt`,
+    `/api/datasets/${dora.id}/extra_files/raw/note.txt?key=${emil.token}`,
+    `/datasets/${dora.id}/display`,
+    `/display_data/${dora.account}/${ownerId('datasets')}/${dora.token}/galaxy_${ownerId('datasets')}.html`,
+  ];
+  for (const client of [sameNode, otherNode, anonymous]) {
+    for (const path of paths) expect([401, 403, 404], path).toContain((await read(path, client)).status);
+  }
+
+  await ada.send('DELETE', `/api/users/${dora.account}`, {});
+  await runJsonCommand('galaxy-node', ['user', 'erase', 'emil', '--yes', '--data', nodeOf('north').folder]);
+  for (const { address } of [dora, emil]) expect([403, 404, 410]).toContain((await read(`${address}note.txt`)).status);
 });
 
 it('a restriction reaches a library copy at another node', async () => {

@@ -53,6 +53,10 @@ const sessionSchema = z.object({
 });
 export type SessionTokenClaims = z.output<typeof sessionSchema>;
 
+/** The claims that tell whose session it is and whether it was revoked. They are not enough to use it. */
+export const sessionIdentitySchema = sessionSchema.omit({ csrf: true, lease: true, byStandIn: true, expiresAt: true });
+export type SessionIdentity = z.output<typeof sessionIdentitySchema>;
+
 export interface TrustedSessionTokenIssuers {
   /** PeerIds trusted to issue sessions for any account: the coordinator and this node. */
   issuers: readonly string[];

@@ -1,7 +1,8 @@
 /**
- * Tokens with which an external viewer, such as a genome browser, reads one dataset on a user's behalf. A token is
- * signed like a session, so it needs no stored state and stays valid when the account moves. Sealing only hides its
- * content and proves nothing, because every member has the network's key, even after it is revoked.
+ * Tokens with which an external viewer, such as a genome browser, or a report in its sandbox reads one dataset on a
+ * user's behalf. A token is signed like a session, so it needs no stored state and stays valid when the account moves.
+ * Sealing only hides its content and proves nothing, because every member has the network's key, even after it is
+ * revoked.
  */
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
@@ -13,10 +14,16 @@ import { signToken } from '../../../protocol/trust/signed.js';
 import { VerifiedTokenCache } from '../../../protocol/trust/token-cache.js';
 import type { WaitUntilAccountServedHere } from './account-keys.js';
 import type { SecretCipher } from './api-keys.js';
-import { canSignForAccount, getSessionRevocationCutoff, type TrustedSessionTokenIssuers } from './session.js';
+import {
+  canSignForAccount,
+  getSessionRevocationCutoff,
+  sessionIdentitySchema,
+  type TrustedSessionTokenIssuers,
+} from './session.js';
 
 const KIND = 'viewer-link';
 const LIFETIME_MS = 24 * 3_600_000;
+const REPORT_LIFETIME_MS = 3_600_000;
 
 const grantSchema = z.object({
   dataset: z.string(),
@@ -26,9 +33,19 @@ const grantSchema = z.object({
   link: z.string().optional(),
 });
 const tokenSchema = grantSchema.extend({ expiresAt: z.number(), cutoff: z.number() });
+const reportGrantSchema = z.object({
+  dataset: z.string(),
+  /** The sharing links through which the reader reads the dataset. */
+  links: z.array(z.string()),
+  /** Absent for a reader without an account. */
+  session: sessionIdentitySchema.optional(),
+});
+const reportTokenSchema = reportGrantSchema.extend({ expiresAt: z.number() });
 const envelopeSchema = z.object({ sealed: z.string(), lease: z.string().optional() });
 
 export type ViewerGrant = z.output<typeof grantSchema>;
+export type ReportGrant = z.output<typeof reportGrantSchema>;
+type Purpose = 'viewer link' | 'report link';
 
 export interface ViewerLinksDeps {
   clock: Clock;
@@ -52,19 +69,44 @@ export class ViewerLinks {
       expiresAt: this.deps.clock.now() + LIFETIME_MS,
       cutoff: getSessionRevocationCutoff(view),
     };
-    const sealed = this.deps.sealer.seal(JSON.stringify(token), `viewer link ${view.account}`);
-    const lease = this.deps.leases.current(view.account);
+    return this.seal('viewer link', view.account, token);
+  }
+
+  /** Returns the token for a report's address, and the `reader` by which proxies route its requests. */
+  issueForReport(grant: ReportGrant): { reader: string; token: string } {
+    const reader = this.getReader(grant);
+    // Parsing drops the session's secrets.
+    const content = reportTokenSchema.parse({ ...grant, expiresAt: this.deps.clock.now() + REPORT_LIFETIME_MS });
+    return { reader, token: this.seal('report link', reader, content) };
+  }
+
+  /** Returns undefined if the token is invalid, expired or for another dataset. The caller must check its session. */
+  openForReport(reader: string, dataset: string, token: string): ReportGrant | undefined {
+    const grant = reportTokenSchema.safeParse(JSON.parse(this.unseal('report link', reader, token) ?? 'null')).data;
+    if (!grant || grant.expiresAt <= this.deps.clock.now() || grant.dataset !== dataset) return undefined;
+    // The signer's authority was checked for `reader`, so the session must not be another account's.
+    return this.getReader(grant) === reader ? grant : undefined;
+  }
+
+  /** An anonymous account exists only on this node, and the network cannot route by it. */
+  private getReader({ session }: ReportGrant): string {
+    return session === undefined || session.visitor ? this.deps.signer.peerId : session.account;
+  }
+
+  private seal(purpose: Purpose, account: string, content: object): string {
+    const sealed = this.deps.sealer.seal(JSON.stringify(content), `${purpose} ${account}`);
+    const lease = this.deps.leases.current(account);
     const isFromCoordinator = lease !== undefined && lease.epoch > 0 && lease.standIn === undefined;
     return signToken(this.deps.signer, KIND, { sealed, lease: isFromCoordinator ? lease.token : undefined });
   }
 
   /** Returns the token's content if a node with authority over the account signed it. */
-  private unseal(account: string, token: string): string | undefined {
+  private unseal(purpose: Purpose, account: string, token: string): string | undefined {
     try {
       const envelope = this.envelopes.open(token, ({ signer, payload }) =>
         canSignForAccount(signer, { account, lease: payload.lease }, this.deps.trust()),
       );
-      return envelope && this.deps.sealer.open(envelope.sealed, `viewer link ${account}`);
+      return envelope && this.deps.sealer.open(envelope.sealed, `${purpose} ${account}`);
     } catch (error) {
       if (isDomainError(error)) return undefined;
       throw error;
@@ -78,7 +120,7 @@ export class ViewerLinks {
     whenHere = this.deps.mustBeHere,
   ): Promise<{ grant: ViewerGrant; view: AccountView } | undefined> {
     const { clock, accountLog } = this.deps;
-    const grant = tokenSchema.safeParse(JSON.parse(this.unseal(account, token) ?? 'null')).data;
+    const grant = tokenSchema.safeParse(JSON.parse(this.unseal('viewer link', account, token) ?? 'null')).data;
     if (!grant || grant.expiresAt <= clock.now() || this.deps.isErased?.(account)) return undefined;
     await whenHere(account);
     const view = await accountLog.view(account);

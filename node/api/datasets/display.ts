@@ -1,8 +1,8 @@
 /**
  * Routes that serve a dataset's content: /datasets/{id}/display and its API equivalents.
  * Datasets are untrusted content on this origin. They are sent with `nosniff` and a sandboxing Content-Security-Policy,
- * so HTML or SVG cannot run scripts or read user data; html-pages.ts has the exception for reports. Script and style
- * types are sent as plain text.
+ * so HTML or SVG cannot run scripts or read user data; html-pages.ts and report-files.ts have the exceptions for
+ * reports. Script and style types are sent as plain text.
  */
 
 import { Readable } from 'node:stream';
@@ -65,7 +65,7 @@ const TEXTUAL = /^(text\/|application\/(json|xml|xhtml\+xml)|image\/svg\+xml)/;
  */
 const SCRIPT_OR_STYLE = /(java|ecma|j|live)script|^text\/css/i;
 
-type Uses = 'histories' | 'datasets' | 'datatypes' | 'options' | 'toolbox' | 'clock';
+type Uses = 'histories' | 'datasets' | 'datatypes' | 'options' | 'toolbox' | 'clock' | 'accounts';
 
 export const datasetDisplayRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const paths = [
@@ -81,7 +81,7 @@ export const datasetDisplayRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       handler: (request, reply) => sendDatasetContent(deps, request, reply, entityIdParam(request.params)),
     });
   }
-  // The second path serves the relative links in a dataset's HTML page.
+  // The second path is where Galaxy serves the relative links in a dataset's HTML page.
   for (const url of ['/api/datasets/:id/extra_files/raw/*', '/datasets/:id/display/*']) {
     app.route({
       method: ['GET', 'HEAD'],
@@ -212,8 +212,9 @@ export function sendFileOrRange(
   reply: FastifyReply,
   open: OpenedDatasetContent,
   type: string,
+  policy = SANDBOX,
 ): unknown {
-  setSandboxHeaders(reply);
+  setSandboxHeaders(reply, policy);
   reply.header('accept-ranges', 'bytes');
   const etag = `"${open.file.blob}"`;
   reply.header('etag', etag);
@@ -249,8 +250,8 @@ async function metadataFile(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, 
 }
 
 /** Sets the headers that stop untrusted dataset content from running as a page of this origin. */
-function setSandboxHeaders(reply: FastifyReply): void {
-  reply.header('content-security-policy', SANDBOX);
+function setSandboxHeaders(reply: FastifyReply, policy = SANDBOX): void {
+  reply.header('content-security-policy', policy);
   reply.header('x-content-type-options', 'nosniff');
   reply.header('cache-control', 'private, no-cache');
 }

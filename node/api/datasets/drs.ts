@@ -20,7 +20,7 @@ import { entityId, parseRequestInput } from '../http/validation.js';
 import { sendDatasetContent } from './display.js';
 
 type DrsObject = components['schemas']['DrsObject'];
-type Uses = 'histories' | 'datasets' | 'datatypes' | 'checksums' | 'options' | 'toolbox' | 'clock';
+type Uses = 'histories' | 'datasets' | 'datatypes' | 'checksums' | 'options' | 'toolbox' | 'clock' | 'accounts';
 
 /** How long a DRS request waits for a checksum before telling the client to retry. */
 const CHECKSUM_WAIT_MS = 10_000;

@@ -7,6 +7,7 @@ import type { FastifyRequest } from 'fastify';
 import { MONITOR_PATHS } from '../../../protocol/ops/monitor/monitor.js';
 import { proxyPermissionErrors } from '../../../protocol/placement/proxies.js';
 import { isSafeToRetryRequest } from '../../../protocol/wire/http-proxy.js';
+import { getReportLinkNode } from '../../../protocol/wire/viewer-links.js';
 import { isPageLoad, toSafeRedirectPath } from '../http/moved.js';
 import { proxyToPeer, type RequestToForwardToPeer } from './forwarding.js';
 import { getRequestUserRef, hasApiCredentials } from './requests.js';
@@ -48,6 +49,8 @@ export async function handleNetworkHostnameRequest(exchange: RequestToForwardToP
 
 function needsCoordinator({ request, context }: RequestToForwardToPeer): boolean {
   if (COORDINATOR_PATHS.test(request.url)) return true;
+  const reportNode = getReportLinkNode(request.url);
+  if (reportNode !== undefined) return reportNode !== context.identity.peerId;
   if (hasApiCredentials(request)) return false;
   if (isPageLoad(request)) return true;
   if (!request.routeOptions.config?.public && getRequestUserRef(request, context) !== undefined) return false;

@@ -18,7 +18,7 @@ import {
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
 import { getTunnelPeer } from '../../../protocol/wire/http-proxy.js';
-import { VIEWER_LINK_ROUTE } from '../../../protocol/wire/viewer-links.js';
+import { REPORT_LINK_ROUTE, VIEWER_LINK_ROUTE } from '../../../protocol/wire/viewer-links.js';
 import type { SignInResult } from '../../accounts/accounts.js';
 import type { WaitUntilAccountServedHere } from '../../accounts/auth/account-keys.js';
 import { ANONYMOUS_SESSION_LIFETIME_MS, type SessionTokenClaims } from '../../accounts/auth/session.js';
@@ -29,7 +29,7 @@ import { apiErrors } from './errors.js';
 import { createIncompleteMarker } from './incomplete.js';
 import { clearRedirectCounter, isPageLoad, isRedirectLoop } from './moved.js';
 import { applyBodyRunAs, runAs, takeBodyRunAs } from './run-as.js';
-import { authenticateViewer } from './viewer-auth.js';
+import { authenticateViewer, identifyReportReader } from './viewer-auth.js';
 import { isWebClient } from './web-client.js';
 
 export const SESSION_COOKIE = 'galaxysession';
@@ -102,6 +102,10 @@ export function installAuth(app: FastifyInstance, deps: AuthDeps, options: AuthO
     request.caller = ANONYMOUS;
     if (request.routeOptions.config?.public) return;
     if (request.routeOptions.url === VIEWER_LINK_ROUTE) return authenticateViewer(deps, request, options.whenHere);
+    if (request.routeOptions.url === REPORT_LINK_ROUTE) {
+      request.caller = await identifyReportReader(deps, request, options.whenHere);
+      return refreshCopyControls(request.caller.view);
+    }
     const key = getRequestApiKey(request);
     const gate = { origins: options.origins, whenHere: allowRemoteAdmin(deps, request, options.whenHere) };
     if (key !== undefined) request.caller = await callerByKey(deps, request, key, gate);

@@ -48,6 +48,11 @@ export const apiErrors = defineErrors('api', {
     say: 'This link to a dataset is not valid, or has expired.',
     mend: 'Open the dataset in the viewer again from your history.',
   },
+  'bad-report-link': {
+    kind: 'forbidden',
+    say: 'This address of a report is not valid, or has expired.',
+    mend: 'Reload the page, or open the dataset again.',
+  },
   'not-displayable': {
     kind: 'bad-request',
     say: 'The dataset cannot be sent to this viewer: {reason}.',

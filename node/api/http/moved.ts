@@ -9,6 +9,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { isApiPath } from '../../../protocol/runtime/http/api-path.js';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
+import { isReportLink } from '../../../protocol/wire/viewer-links.js';
 
 export const ACCOUNT_MOVED_HEADER = 'x-galaxy-moved';
 /** Header whose value `none` tells the gateway that the request changed nothing and can be resent to the new home. */
@@ -25,6 +26,8 @@ export function isPageLoad({ method, url, headers }: Pick<FastifyRequest, 'metho
   return (
     method === 'GET' &&
     !isApiPath(url) &&
+    // A redirect would copy a report's secret address into another URL, which a proxy may log.
+    !isReportLink(url) &&
     (destination === undefined || destination === 'document') &&
     (headers.accept?.includes('text/html') ?? false)
   );

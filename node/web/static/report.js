@@ -17,6 +17,39 @@
   }
   Object.defineProperty(document, 'cookie', { get: () => '', set: () => {} });
 
+  /** Runs first in a worker, and makes its relative URLs start from its script instead of the data URL. */
+  function adaptWorker(script) {
+    const resolve = (url) => (url instanceof Request ? url : new URL(url, script).href);
+    const { fetch: fetchUrl, importScripts: importUrls } = self;
+    const { open } = XMLHttpRequest.prototype;
+    Object.defineProperty(self, 'location', { value: new URL(script) });
+    self.fetch = (url, init) => fetchUrl(resolve(url), init);
+    self.importScripts = (...urls) => importUrls(...urls.map(resolve));
+    XMLHttpRequest.prototype.open = function (method, url, ...rest) {
+      return open.call(this, method, resolve(url), ...rest);
+    };
+  }
+
+  // A worker's script must have the page's origin, which no file has in a sandbox. A data URL may import the file.
+  const toDataUrl = (code) => `data:text/javascript,${encodeURIComponent(code)}`;
+  window.Worker = class extends Worker {
+    constructor(url, options) {
+      const script = new URL(url, document.baseURI).href;
+      const adapt = `(${adaptWorker})(${JSON.stringify(script)});`;
+      const code =
+        options?.type === 'module'
+          ? `import ${JSON.stringify(toDataUrl(adapt))}; import ${JSON.stringify(script)};`
+          : `${adapt} importScripts(location.href);`;
+      super(script.startsWith('http') ? toDataUrl(code) : url, options);
+    }
+  };
+
+  // The sandbox opens no new tab, so a link to another page of the report opens in this one.
+  addEventListener('click', ({ target }) => {
+    const link = target.closest?.('a[target="_blank"]');
+    if (link?.host === location.host) link.target = '_self';
+  });
+
   const notice = document.createElement('p');
   notice.setAttribute('role', 'note');
   notice.textContent =

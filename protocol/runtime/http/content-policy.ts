@@ -16,10 +16,10 @@ const DEFAULT_DIRECTIVES = {
   'frame-ancestors': "'self'",
 };
 
-/** The default policy, with the given directives added or replaced. */
-export function buildContentSecurityPolicy(directives: Readonly<Record<string, string>> = {}): string {
+/** The default policy, with the given directives added or replaced. An undefined one is removed. */
+export function buildContentSecurityPolicy(directives: Readonly<Record<string, string | undefined>> = {}): string {
   return Object.entries({ ...DEFAULT_DIRECTIVES, ...directives })
-    .map(([name, sources]) => `${name} ${sources}`)
+    .flatMap(([name, sources]) => (sources === undefined ? [] : `${name} ${sources}`))
     .join('; ');
 }
 

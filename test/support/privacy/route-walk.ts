@@ -17,7 +17,7 @@ const UNRELATED_ROUTES: Record<string, RegExp> = {
   'they convert any id': / \/api\/configuration\/(en|de)code\//,
   'they manage the caller’s own session and keys': / \/(user\/|galaxy-node\/|api\/authenticate\/)/,
   'they need a container; interactive.test.ts checks them': / \/(interactivetool|api\/entry_points)\//,
-  'they need a secret link; sharing.test.ts checks them': / \/display_data\//,
+  'they need a secret link; sharing.test.ts and private-routes.test.ts check them': / \/display_data\//,
 };
 
 /**

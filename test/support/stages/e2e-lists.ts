@@ -20,13 +20,14 @@ export const CORE_E2E_FILES = {
   placement: ['local-only'],
   tools: ['tool-shed'],
   uploads: ['uploads'],
-  sharing: ['sharing'],
+  sharing: ['sharing', 'reports'],
   'the web client': ['client-basics'],
 };
 
 /** The other files that test a single node, or a program without a network. */
 export const NODE_E2E_FILES = [
   'apparmor',
+  'allow-reports',
   'api-shapes',
   'backup-encrypted',
   'bad-input',

@@ -1,4 +1,5 @@
 /** Tests which HTML datasets may run scripts, and that only a browser's page differs from the stored file. */
+import { Readable } from 'node:stream';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import { NODE_OPTIONS } from '../../../../node/options.js';
@@ -6,11 +7,11 @@ import { mayOutputRunScripts } from '../../../../node/toolbox/html-reports.js';
 import type { Tool, Toolbox } from '../../../../node/toolbox/tool.js';
 import { createCollectionToolbox, removeCollectionTools } from '../../../fixtures/node/api/collection-tools.js';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
+import { findReportAddress, IN_FRAME } from '../../../support/report-tool.js';
 
 /** Longer than a preview, with two-byte characters at every position where the file may be split. */
 const BODY = `<html><script>draw()</script>${'ü'.repeat(300_000)} ${'ü'.repeat(300_000)}</html>`;
 const REPORT = `<!DOCTYPE html>${BODY}`;
-const IN_FRAME = { 'sec-fetch-dest': 'iframe' };
 
 let toolbox: Toolbox;
 let api: TestApi;
@@ -101,6 +102,71 @@ it('changes only the page that a browser opens, and lets it reach no host', asyn
   ])
     expect([text === REPORT, headers['content-security-policy']]).toEqual([true, expect.stringMatching(/^sandbox;/)]);
 });
+
+/** Stores a tool's report with extra files, and opens it as its owner. */
+async function openWithFiles(tool: string, html = '<html><img src="plot.png"></html>') {
+  const owner = await signUp();
+  const { user, history, browser } = owner;
+  const store = async (role: string, path: string, text: string) => {
+    const { blob, size } = await api.core.blobs.put(Readable.from([Buffer.from(text)]));
+    return { role, path, blob, size };
+  };
+  const files = [await store('primary', '', html), await store('extra', 'draw.js', 'draw()')];
+  const outputs = [{ name: 'report_html', label: 'report', extension: 'html', hidden: false }];
+  const [job] = await api.jobs.submit(user.account, [
+    { history, tool, toolVersion: '0.23.2', state: {}, inputs: {}, outputs },
+  ]);
+  await api.jobs.finish(user.account, job?.job ?? '', { report_html: html }, undefined, { report_html: { files } });
+  const id = job?.outputs.report_html ?? '';
+  const page = await browser.get(`/datasets/${id}/display`, IN_FRAME);
+  const read = (file: string, headers = {}) => api.browser().get(findReportAddress(page.text) + file, headers);
+  return { ...owner, id, page, read };
+}
+
+it("gives a file a script's type only in an allowed report, and never for the node's own pages", async () => {
+  const [allowed, other] = [await openWithFiles('fastp'), await openWithFiles('double')];
+  const responses = [
+    await allowed.read('draw.js', { 'sec-fetch-site': 'cross-site' }),
+    await allowed.read('draw.js', { 'sec-fetch-site': 'same-origin' }),
+    await other.read('draw.js', { 'sec-fetch-site': 'cross-site' }),
+  ];
+  expect(responses.map(({ text, headers }) => `${text} ${headers['content-type']}`.split(';')[0])).toEqual([
+    'draw() text/javascript',
+    'draw() text/plain',
+    'draw() text/plain',
+  ]);
+});
+
+it('gives scripts the stored bytes of a report with extra files, and a browser its page if no policy can name the host', async () => {
+  const { user, browser, id, read } = await openWithFiles('fastp', REPORT);
+  const path = `/api/datasets/${id}/display`;
+  for (const { text } of [await user.get(path, IN_FRAME), await browser.get(path), await read(`galaxy_${id}.html`)])
+    expect(text === REPORT).toBe(true);
+  expect((await browser.get(path, { ...IN_FRAME, host: '[::1]:8080' })).text.endsWith(BODY)).toBe(true);
+});
+
+it.each([
+  ['<img src="plot.png"><link rel=stylesheet href="a.css"><a href="https://example.org">', false],
+  ['<img src="https://example.org/plot.png">', true],
+  ['<link rel=stylesheet href="/static/a.css">', true],
+  ['<script src="draw.js"></script>', true],
+])('warns about %s in a page with extra files only if it is blocked', async (html, isWarned) => {
+  expect((await openWithFiles('double', `<html>${html}`)).page.text.includes('may be missing')).toBe(isWarned);
+});
+
+it.each<[string, (report: Awaited<ReturnType<typeof openWithFiles>>) => Promise<unknown>]>([
+  ['signs out', ({ browser }) => browser.get(`/user/logout?session_csrf_token=${readCsrfToken(browser)}`)],
+  ['purges the dataset', ({ user, history, id }) => user.delete(`/api/histories/${history}/contents/${id}?purge=true`)],
+])("ends a report's address when its reader %s", async (_, act) => {
+  const report = await openWithFiles('fastp');
+  expect((await report.read('draw.js')).text).toBe('draw()');
+  await act(report);
+  expect([403, 404]).toContain((await report.read('draw.js')).status);
+});
+
+function readCsrfToken({ cookies }: ReturnType<TestApi['browser']>): string | undefined {
+  return api.core.accounts.sessions.open(cookies.get('galaxysession') ?? '')?.csrf;
+}
 
 const SHED = 'toolshed.g2.bx.psu.edu/repos';
 

@@ -11,7 +11,8 @@ import { redactSecrets } from '../../../../protocol/runtime/logging/redaction.js
 import { systemRandom } from '../../../../protocol/runtime/random.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
 import { issueLease } from '../../../../protocol/trust/lease.js';
-import { formatViewerLinkPath } from '../../../../protocol/wire/viewer-links.js';
+import { signToken } from '../../../../protocol/trust/signed.js';
+import { formatReportFolder, formatViewerLinkPath } from '../../../../protocol/wire/viewer-links.js';
 
 const account = '0123456789abcdef';
 const coordinator = await NodeKey.generate();
@@ -32,7 +33,7 @@ async function createMember({ state = { now: 0 }, hasLease = false, admitsOthers
     mustBeHere: async () => {},
     isErased: () => false,
   });
-  return { links, token: links.issue(view, { dataset: 'one', files: {} }) };
+  return { links, signer, lease, token: links.issue(view, { dataset: 'one', files: {} }) };
 }
 
 it('accepts the viewer link of a former home, but not that of another member or a revoked one', async () => {
@@ -57,6 +58,39 @@ it.each([{ now: 24 * 3_600_000 }, { sessionsNotBefore: 1 }, { deleted: true }])(
     expect(await links.open(account, token)).toBeUndefined();
   },
 );
+
+const session = { account, id: 'a'.repeat(16), issuedAt: 0 };
+
+it("a report's token opens one dataset for an hour, is never logged, and is no viewer link", async () => {
+  const state = { now: 0 };
+  const { links, token: viewerToken } = await createMember({ state });
+  const withSecret = { ...session, csrf: 'secret' };
+  for (const grant of [{ session: withSecret }, {}]) {
+    state.now = 0;
+    const { reader, token } = links.issueForReport({ dataset: 'one', links: [], ...grant });
+    expect(redactSecrets(`${formatReportFolder(reader, 'one')}${token}/a.png`)).toMatch(/\/\[redacted\]\/a\.png$/);
+    expect(links.openForReport(reader, 'one', token)).toMatchObject({ dataset: 'one' });
+    expect(JSON.stringify(links.openForReport(reader, 'one', token))).not.toContain('secret');
+    expect([links.openForReport(reader, 'two', token), await links.open(reader, token)]).toEqual([
+      undefined,
+      undefined,
+    ]);
+    state.now = 3_600_000;
+    expect(links.openForReport(reader, 'one', token)).toBeUndefined();
+  }
+  expect(links.openForReport(account, 'one', viewerToken)).toBeUndefined();
+});
+
+it("accepts a report's token from a former home only for the account of its lease", async () => {
+  const { links } = await createMember();
+  const { signer, lease } = await createMember({ hasLease: true });
+  const openFor = (claimed: string) => {
+    const content = { dataset: 'one', links: [], session: { ...session, account: claimed }, expiresAt: 1 };
+    const sealed = sealer.seal(JSON.stringify(content), `report link ${account}`);
+    return links.openForReport(account, 'one', signToken(signer, 'viewer-link', { sealed, lease: lease.token }));
+  };
+  expect([openFor(account)?.dataset, openFor('f'.repeat(16))]).toEqual(['one', undefined]);
+});
 
 it("offers UCSC only for its genome builds, and keeps a dataset's name inside the track line", () => {
   const bam = createDatatypes().get('bam');
