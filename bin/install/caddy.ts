@@ -36,6 +36,12 @@ const CADDY_HOME = '/var/lib/caddy';
 export const CADDY_ADMIN_SOCKET_OPTION = `admin unix/${CADDY_HOME}/admin.sock`;
 const ADMIN_LINE = `\t${CADDY_ADMIN_SOCKET_OPTION} ${CADDY_SITE_MARKER}\n`;
 const ADMIN_BLOCK = `{ ${CADDY_SITE_MARKER}\n${ADMIN_LINE}}\n`;
+/** Newer versions of Caddy log the URL and headers of an interrupted response, which may hold a secret. */
+const LOG_LINES = `\tlog galaxy_proxy { ${CADDY_SITE_MARKER}
+\t\tinclude http.handlers.reverse_proxy
+\t\toutput discard
+\t}
+`;
 
 /**
  * Returns the path of a program's Caddy site file. It ends in `.site` so that an existing `import *.caddy` does not
@@ -91,11 +97,16 @@ export function addCaddyAdminSocket(caddyfile: string): string {
   return opening === undefined ? ADMIN_BLOCK + caddyfile : opening + ADMIN_LINE + caddyfile.slice(opening.length);
 }
 
-/** Removes a program's site import from the Caddyfile, and the admin option too unless the other program has a site. */
+/** Discards the reverse proxy's log in a Caddyfile that `addCaddyAdminSocket` has changed. No site can do this itself. */
+export function discardCaddyProxyLog(caddyfile: string): string {
+  return caddyfile.replace(ADMIN_LINE, () => ADMIN_LINE + LOG_LINES);
+}
+
+/** Removes a program's site import from the Caddyfile, and the global options too unless the other program has a site. */
 export function removeCaddySiteImport(caddyfile: string, kind: DataFolderKind): string {
   const rest = withoutImport(caddyfile, kind);
   const isShared = importPattern(kind === 'node' ? 'coordinator' : 'node').test(rest);
-  return isShared ? rest : rest.replace(ADMIN_BLOCK, '').replace(ADMIN_LINE, '');
+  return isShared ? rest : rest.replace(LOG_LINES, '').replace(ADMIN_BLOCK, '').replace(ADMIN_LINE, '');
 }
 
 /** Reads the Caddyfile as Latin-1, which maps each byte to one character, so any encoding is written back unchanged. */
@@ -151,7 +162,7 @@ export function draftCaddyfile(
   // Move the admin API only if Caddy is otherwise unused, because the administrator's own tools may depend on it.
   const isUnused = served.length === 0 && config.admin === undefined && !/^\s*(import|reverse_proxy)\s/m.test(others);
   const movesAdmin = isUnused && existsSync(join(root, CADDY_HOME));
-  const base = movesAdmin ? addCaddyAdminSocket(current) : current;
+  const base = movesAdmin ? discardCaddyProxyLog(addCaddyAdminSocket(current)) : current;
   // The secret's file may not exist yet.
   const drafted = site.replaceAll(renderSecretImport(kind), '');
   adapt(Buffer.from(withoutImport(base, kind), 'latin1'), Buffer.from(`\n${drafted}`));

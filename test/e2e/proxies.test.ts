@@ -5,16 +5,18 @@
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { request } from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
 import { connect } from 'node:tls';
 import { expect, onTestFinished } from 'vitest';
+import { addCaddyAdminSocket, CADDY_ADMIN_SOCKET_OPTION, discardCaddyProxyLog } from '../../bin/install/caddy.js';
 import { renderCaddySite } from '../../bin/install/https-settings.js';
 import type { DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { PROXY_SECRET_HEADER } from '../../protocol/runtime/http/proxy-secret.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
+import { formatReportFolder } from '../../protocol/wire/viewer-links.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { takeOwnPort } from '../support/own-port.js';
 import { scratchFolder } from '../support/processes.js';
@@ -44,7 +46,8 @@ const PROXIES = {
         key: 'galaxy.key',
         domains: [domain],
       });
-      return `{\nadmin off\nhttp_port ${takeOwnPort()}\nlocal_certs\nskip_install_trust\nauto_https disable_redirects\ndefault_bind 127.0.0.1\n}\n${site}`;
+      const own = `{\nhttp_port ${takeOwnPort()}\nlocal_certs\nskip_install_trust\nauto_https disable_redirects\ndefault_bind 127.0.0.1\n}\n${site}`;
+      return discardCaddyProxyLog(addCaddyAdminSocket(own)).replace(CADDY_ADMIN_SOCKET_OPTION, 'admin off');
     },
   },
   nginx: {
@@ -56,7 +59,7 @@ const PROXIES = {
         .replace('listen 443', `listen 127.0.0.1:${port}`)
         .replaceAll(/\/etc\/(?:ssl|nginx)\//g, '');
       const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((name) => `${name}_temp_path ${name};`);
-      return `daemon off; master_process off; pid pid; events {} http { access_log off; ${paths.join(' ')}\n${site}}`;
+      return `daemon off; master_process off; pid pid; events {} http { access_log proxy.log; ${paths.join(' ')}\n${site}}`;
     },
   },
 };
@@ -70,11 +73,13 @@ async function startProxy(proxy: keyof typeof PROXIES, kind: DataFolderKind, ups
   await next(probe.close(), 'close');
   writeFileSync(`${cwd}/galaxy-${kind}.secret`, PROXIES[proxy].secret);
   writeFileSync(`${cwd}/proxy.conf`, PROXIES[proxy].config(kind, port, upstream));
+  const log = openSync(`${cwd}/proxy.log`, 'a');
   const child = spawn(proxy, PROXIES[proxy].args.split(' '), {
     cwd,
     env: { PATH: process.env.PATH, HOME: cwd },
-    stdio: 'ignore',
+    stdio: ['ignore', log, log],
   });
+  closeSync(log);
   onTestFinished(() => {
     child.kill('SIGKILL');
     remove();
@@ -84,15 +89,17 @@ async function startProxy(proxy: keyof typeof PROXIES, kind: DataFolderKind, ups
     const socket = connect(address);
     return next(socket, 'secureConnect').finally(() => socket.destroy());
   });
-  return { ...address, agent: false, localAddress: '127.0.0.99' };
+  return { ...address, agent: false, localAddress: '127.0.0.99', logFile: `${cwd}/proxy.log` };
 }
 
-itWithPrograms('caddy', 'nginx', 'openssl').each([
+const itWithEachProxy = itWithPrograms('caddy', 'nginx', 'openssl').each([
   ['caddy', 'node'],
   ['caddy', 'coordinator'],
   ['nginx', 'node'],
   ['nginx', 'coordinator'],
-] as const)('%s in front of a %s forwards headers and streams', async (proxy, kind) => {
+] as const);
+
+itWithEachProxy('%s in front of a %s forwards headers and streams', async (proxy, kind) => {
   const backend = createServer();
   onTestFinished(() => backend.close().closeAllConnections());
   const front = await startProxy(proxy, kind, `127.0.0.1:${await listen(backend)}`);
@@ -134,4 +141,29 @@ itWithPrograms('caddy', 'nginx', 'openssl').each([
   inner.write('pong');
   expect(String(await next(outer, 'data'))).toBe('pong');
   for (const socket of [outer, inner]) socket.destroy();
+});
+
+itWithEachProxy("%s in front of a %s logs no report's address, even if the request fails", async (proxy, kind) => {
+  const backend = createServer(({ url = '', socket }, reply) => {
+    if (url.endsWith('whole')) reply.end();
+    else if (url.endsWith('cut')) reply.writeHead(200, { 'content-length': 9 }).write('a', () => socket.destroy());
+    else socket.destroy();
+  });
+  onTestFinished(() => backend.close().closeAllConnections());
+  const front = await startProxy(proxy, kind, `127.0.0.1:${await listen(backend)}`);
+  const paths = ['whole', 'cut', 'failed'].map((file) => `${formatReportFolder('reader', 'dataset')}hidden/${file}`);
+  for (const path of [...paths, '/ordinary/whole']) {
+    const outgoing = request({ ...front, path, headers: { host: `${NAME}:${front.port}` } });
+    await new Promise((resolve) =>
+      outgoing
+        .on('response', (response) => response.on('error', resolve).resume())
+        .on('error', resolve)
+        .on('close', resolve)
+        .end(),
+    );
+  }
+  // Caddy has no access log, and writes an error before it closes the connection.
+  const last = proxy === 'nginx' ? '/ordinary/' : 'serving initial configuration';
+  await eventually('the proxy has written its log', () => readFileSync(front.logFile, 'utf8').includes(last));
+  expect(readFileSync(front.logFile, 'utf8')).not.toContain('hidden');
 });

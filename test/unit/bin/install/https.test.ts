@@ -3,7 +3,12 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { COORDINATOR_CONFIG_SPEC } from '../../../../bin/coordinator-commands/source.js';
-import { addCaddyAdminSocket, addCaddySiteImport, removeCaddySiteImport } from '../../../../bin/install/caddy.js';
+import {
+  addCaddyAdminSocket,
+  addCaddySiteImport,
+  discardCaddyProxyLog,
+  removeCaddySiteImport,
+} from '../../../../bin/install/caddy.js';
 import {
   getHttpsInstallRecordPath,
   type HttpsInstallCliFlags,
@@ -40,7 +45,10 @@ describe('a Caddyfile', () => {
   it.each(['', ':80 {\n}', '# Ours\n\n:80 {\n}\n', '# Ours\r\n{\r\n\tdebug\r\n}\r\n', '{$SITE} {\n}\n'])(
     '%j is restored exactly, whichever program is removed first',
     (text) => {
-      const both = addCaddySiteImport(addCaddySiteImport(addCaddyAdminSocket(text), 'node'), 'coordinator');
+      const both = addCaddySiteImport(
+        addCaddySiteImport(discardCaddyProxyLog(addCaddyAdminSocket(text)), 'node'),
+        'coordinator',
+      );
       expect(both.match(/^\{\s/gm)).toHaveLength(1);
       expect(addCaddySiteImport(both, 'node')).toBe(both);
       expect(removeCaddySiteImport(both, 'node')).toContain('admin unix/');
