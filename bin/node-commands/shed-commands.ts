@@ -43,8 +43,9 @@ import { formatColumns } from '../cli/columns.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { runCommandAndExit, runInterruptible } from '../cli/run.js';
 import { ensurePrerequisites, INSTALL_CONDA_FLAG, type PrerequisiteFlags } from './tool-prerequisites.js';
+import { allowToolReports, formatReportConsent, type ReportFlags } from './tool-reports.js';
 
-export interface ToolInstallFlags extends CommonCliFlags, PrerequisiteFlags {
+export interface ToolInstallFlags extends ReportFlags, PrerequisiteFlags {
   shed?: string;
   section?: string;
   list?: boolean;
@@ -58,6 +59,7 @@ interface Installation {
   signal: AbortSignal;
   /** For an update without a flag for programs: the versionless ids of the tools that get theirs. */
   supplied?: ReadonlySet<string> | undefined;
+  isUpdate?: true;
 }
 
 const PROGRESS_MS = 3000;
@@ -146,7 +148,7 @@ export function addShedCommands(tool: Command, optionsOf: OptionsResolver<NodeOp
           if (flags.check) return checkUpdates(installer, requests, flags, signal);
           const entries = requests.map((request) => ({ wish: request }));
           const supplied = flags.programs === undefined ? await listToolsWithOwnPrograms(place) : undefined;
-          return installAll(installer, entries, { place, flags, signal, supplied });
+          return installAll(installer, entries, { place, flags, signal, supplied, isUpdate: true });
         },
         { ...flags, interrupted: TOOL_INSTALL_INTERRUPTED_MESSAGE },
       ),
@@ -307,8 +309,13 @@ async function installSet(
     throw error;
   });
   const reloaded = await reloadToolsIfRunning(place.folder);
-  printResult(flags, { ...result, reloaded }, () => [
+  const prefixes = requests.map((request) => `${getShedRepositoryKey(request)}/`);
+  const findTools = (toolbox: Toolbox) =>
+    toolbox.tools().filter(({ id }) => prefixes.some((one) => id.startsWith(one)));
+  const reports = await allowToolReports(installation, findTools, { asks: true });
+  printResult(flags, { ...result, reports, reloaded }, () => [
     ...formatToolSetReport(result).map(withoutControlCharacters),
+    ...formatReportConsent(reports),
     ...(result.tools.length > 0 ? [describeReload(reloaded)] : []),
   ]);
   return hasToolSetFailure(result) ? 1 : 0;
@@ -323,7 +330,7 @@ export function describeReload(reloaded: boolean): string {
 async function finishAndReport(
   installer: ToolShedInstaller,
   outcomes: ShedRepositoryInstallOutcome[],
-  { place, flags, signal, supplied }: Installation,
+  { place, flags, signal, supplied, isUpdate }: Installation,
 ): Promise<number> {
   const { createOutcomeToolFinder, installToolCondaEnvironments, buildShedInstallReport, formatShedInstallReport } =
     await loadAdmin();
@@ -338,11 +345,13 @@ async function finishAndReport(
   // Reload even if nothing new was installed: an earlier command may have exited before notifying the node.
   const reloaded = await reloadToolsIfRunning(place.folder);
   const report = await buildShedInstallReport(outcomes, place, findTools);
-  printResult(flags, { ...report, environments, reloaded }, () => [
+  const reports = isUpdate ? undefined : await allowToolReports({ place, flags, signal }, findTools, { asks: false });
+  printResult(flags, { ...report, environments, reports, reloaded }, () => [
     ...(outcomes.length === 0
       ? ['There is nothing to install.']
       : formatShedInstallReport(report).map(withoutControlCharacters)),
     ...formatCondaOutcomes(environments).map(withoutControlCharacters),
+    ...(reports ? formatReportConsent(reports) : []),
     ...(report.tools.length > 0 ? [describeReload(reloaded)] : []),
   ]);
   return [...outcomes, ...environments].some(({ state }) => state === 'failed') ? 1 : 0;

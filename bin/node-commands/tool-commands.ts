@@ -14,6 +14,7 @@ import { addShedCommands, installFromShed, isToolShedReference, type ToolInstall
 import { installFromFolder } from './tool-folder-install.js';
 import { INSTALL_CONDA_FLAG } from './tool-prerequisites.js';
 import { addToolProgramsCommand } from './tool-programs.js';
+import { ALLOW_REPORTS_FLAG } from './tool-reports.js';
 
 const toolCommandErrors = defineErrors('tool-command', {
   'no-tool': {
@@ -76,6 +77,7 @@ export function addToolCommands(program: Command, optionsOf: OptionsResolver<Nod
     .option('--programs', "also install the tools' programs, with conda or as container images")
     .option('--no-programs', 'do not install the programs of a tool set')
     .option(...INSTALL_CONDA_FLAG)
+    .option(...ALLOW_REPORTS_FLAG)
     .option('--no-dependencies', 'do not install repository dependencies')
     .option('--section <name>', 'the tool panel section to add the tools to')
     .addHelpText(

@@ -15,6 +15,7 @@ import {
   type ToolInstallFlags,
 } from './shed-commands.js';
 import { ensurePrerequisites } from './tool-prerequisites.js';
+import { allowToolReports, formatReportConsent } from './tool-reports.js';
 
 export async function installFromFolder(
   path: string,
@@ -41,7 +42,8 @@ export async function installFromFolder(
     (one) => one.kind !== 'programs' || one.tools.some((id) => stillLacking.has(id)),
   );
   const readiness = buildReadinessReport(tools, opened);
-  printResult(flags, { ...installed, lacking, ...readiness, environments, reloaded }, () => [
+  const reports = await allowToolReports({ place, flags, signal }, () => tools, { asks: false });
+  printResult(flags, { ...installed, lacking, ...readiness, environments, reports, reloaded }, () => [
     ...installed.tools.map(
       ({ id, version, section }) => `${id} ${version} is in the section "${section}" of the tool panel.`,
     ),
@@ -54,6 +56,7 @@ export async function installFromFolder(
     ...formatCondaOutcomes(environments),
     ...lacking.map(({ message, tools: ids }) => `Still missing for ${ids.join(', ')}: ${message}`),
     ...formatReadinessReport(readiness),
+    ...formatReportConsent(reports),
   ]);
   return environments.some(({ state }) => state === 'failed') ? 1 : 0;
 }

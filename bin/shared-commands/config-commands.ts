@@ -106,6 +106,24 @@ async function set(
   flags: CommonCliFlags,
 ): Promise<number> {
   const value = parseOptionValue(source, name, text);
+  const { file, taken, overruledBy, wasEncoded, problem } = await changeOption(source, name, value, flags);
+  printResult(flags, { option: name, value, file, taken, ...(overruledBy ? { overruledBy } : {}) }, () => [
+    `${name} is now ${JSON.stringify(value)} in ${file}.`,
+    taken ? `The running ${kind} has applied the change.` : 'The change takes effect at the next start.',
+    ...(overruledBy ? [overruledText(kind, overruledBy)] : []),
+    ...(wasEncoded && wasEncoded !== 'UTF-8' ? [`The file was converted from ${wasEncoded} to UTF-8.`] : []),
+    ...(problem ? [`The configuration has another problem: ${describeError(problem)}`] : []),
+  ]);
+  return 0;
+}
+
+/** Writes an option to the configuration file, and makes a running server apply it. */
+export async function changeOption(
+  source: ProgramConfigSpec<OptionSpecs>,
+  name: string,
+  value: unknown,
+  flags: CommonCliFlags,
+) {
   const { folder, fileToWrite, sources, problems } = resolveOptionsWithProblems(source, flags);
   // Tolerate invalid values, which this command may be fixing, but not an unreadable file such as a mistyped --config.
   if (problems[0]?.code === 'config/unreadable') throw problems[0];
@@ -127,14 +145,7 @@ async function set(
   }
   const { taken = false, overruledBy } = response;
   const [problem] = readConfig(source.specs, { ...sources, file }).problems;
-  printResult(flags, { option: name, value, file, taken, ...(overruledBy ? { overruledBy } : {}) }, () => [
-    `${name} is now ${JSON.stringify(value)} in ${file}.`,
-    taken ? `The running ${kind} has applied the change.` : 'The change takes effect at the next start.',
-    ...(overruledBy ? [overruledText(kind, overruledBy)] : []),
-    ...(wasEncoded && wasEncoded !== 'UTF-8' ? [`The file was converted from ${wasEncoded} to UTF-8.`] : []),
-    ...(problem ? [`The configuration has another problem: ${describeError(problem)}`] : []),
-  ]);
-  return 0;
+  return { file, taken, overruledBy, wasEncoded, problem };
 }
 
 function overruledText(kind: string, origin: string): string {
@@ -153,7 +164,7 @@ function reloadedText({ changed, needRestart, overruled }: ConfigReloadResult): 
 }
 
 /** Returns the running server's effective options, or undefined if it is not running or too old to report them. */
-async function queryEffectiveOptions(folder: string): Promise<EffectiveConfig | undefined> {
+export async function queryEffectiveOptions(folder: string): Promise<EffectiveConfig | undefined> {
   if (DataFolder.running(folder) === undefined) return undefined;
   return (await sendControlCommand(folder, 'options', {}).catch(fallbackIfUnavailable(undefined))) as
     | EffectiveConfig

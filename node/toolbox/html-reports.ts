@@ -1,5 +1,5 @@
 /** Decides which tool outputs are reports that may run scripts. See docs/design/decisions/107-html-reports.md. */
-import type { Toolbox } from './tool.js';
+import type { Tool, Toolbox } from './tool.js';
 import { stripToolIdVersion } from './tool-address.js';
 
 /** The reports of the Tool Shed's wrappers, for a node that shows a result without having installed its tool. */
@@ -21,4 +21,12 @@ export function mayOutputRunScripts(
   if (tool === undefined || stripToolIdVersion(tool.id) !== lineage) return KNOWN_REPORTS.get(lineage) === output;
   // A workflow can give any output the type html, such as reads whose names a user chose.
   return !tool.confine && tool.outputs.some(({ name, format }) => name === output && format === 'html');
+}
+
+/** Returns the entries that `allowed` lacks for the reports of these tools. Each covers all of a tool's versions. */
+export function listToolsWithBlockedReports(tools: readonly Tool[], allowed: readonly string[]): string[] {
+  const blocked = tools.filter(
+    ({ id, confine, outputs }) => !confine && !allowed.includes(id) && outputs.some(({ format }) => format === 'html'),
+  );
+  return [...new Set(blocked.map(({ id }) => stripToolIdVersion(id)))].filter((id) => !allowed.includes(id));
 }
