@@ -376,7 +376,12 @@ it("a report's address reads only its own dataset, and only while its reader may
     `/display_data/${dora.account}/${ownerId('datasets')}/${dora.token}/galaxy_${ownerId('datasets')}.html`,
   ];
   for (const client of [sameNode, otherNode, anonymous]) {
-    for (const path of paths) expect([401, 403, 404], path).toContain((await read(path, client)).status);
+    for (const [index, path] of paths.entries()) {
+      const { status, text } = await read(path, client);
+      // A node that may not proxy for the address's account says that the account is elsewhere.
+      const rejections = [401, 403, 404, ...(client === otherNode ? [410] : [])];
+      expect(rejections, `${client.name}, path ${index}: ${status} ${text}`).toContain(status);
+    }
   }
 
   await ada.send('DELETE', `/api/users/${dora.account}`, {});

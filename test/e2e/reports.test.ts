@@ -171,8 +171,6 @@ it("shows a shared report to another node's user, until the sharing ends", async
 
 it('shows a report to an anonymous reader who has the link, until the link is withdrawn', async () => {
   const { username_and_slug: link } = await change('enable_link_access');
-  for (const id of Object.values(reports))
-    await ada.api(`/api/datasets/${id}/permissions`, { method: 'PUT', json: { action: 'remove_restrictions' } });
   await browser.context.clearCookies();
   await eventually('the link opens the dataset', async () => {
     await browser.context.request.get(`${name.url}/${link}`);
