@@ -5,8 +5,9 @@
 
 import { createInterface } from 'node:readline';
 import { Writable } from 'node:stream';
+import { systemClock } from '../../protocol/runtime/clock.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
-import { raceWithAbortSignal } from '../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal, startDeadline } from '../../protocol/runtime/waiting/deadline.js';
 
 const promptErrors = defineErrors('prompt', {
   'no-terminal': {
@@ -28,6 +29,8 @@ const promptErrors = defineErrors('prompt', {
   empty: { kind: 'bad-request', say: 'The password is empty.', mend: 'Run the command again.' },
 });
 
+const OFFER_TIMEOUT_MS = 120_000;
+
 export async function promptPassword(options: { fromStdin: boolean; confirm: boolean }): Promise<string> {
   const password = options.fromStdin ? await readFirstLine() : await promptHidden('Password: ');
   if (password === '') throw promptErrors('empty');
@@ -41,12 +44,32 @@ export async function promptPassword(options: { fromStdin: boolean; confirm: boo
  * @throws `prompt/unconfirmed` if the user declines or there is no terminal
  */
 export async function promptConfirmation(question: string, signal: AbortSignal): Promise<void> {
-  if (!(await promptYesOrNo(question, signal))) throw promptErrors('unconfirmed');
+  if (!process.stdin.isTTY || !(await promptYesOrNo(question, signal))) throw promptErrors('unconfirmed');
 }
 
-/** Asks whether the user accepts an offer. Without a terminal, the answer is no. */
-export async function promptYesOrNo(question: string, signal: AbortSignal): Promise<boolean> {
-  if (!process.stdin.isTTY) return false;
+/**
+ * Asks whether the user accepts an offer that the command can do without. A script must not hang at it, so the answer is
+ * no without a terminal, with --json or --yes, and after two minutes.
+ */
+export async function promptOffer(
+  question: string,
+  flags: { json?: boolean | undefined; yes?: boolean | undefined },
+  signal?: AbortSignal,
+): Promise<boolean> {
+  if (!process.stdin.isTTY || flags.json || flags.yes) return false;
+  const limit = startDeadline(systemClock, OFFER_TIMEOUT_MS, signal);
+  try {
+    return await promptYesOrNo(question, limit.signal);
+  } catch (error) {
+    if (signal?.aborted || !limit.signal.aborted) throw error;
+    process.stderr.write('\nThere was no answer, which counts as no.\n');
+    return false;
+  } finally {
+    limit.cancel();
+  }
+}
+
+async function promptYesOrNo(question: string, signal: AbortSignal): Promise<boolean> {
   process.stderr.write(`${question} [y/N] `);
   return /^\s*y(?:es)?\s*$/i.test(await raceWithAbortSignal(readFirstLine(), signal));
 }

@@ -12,21 +12,23 @@ import type { DoctorCheckResult } from './findings.js';
 export function assessJobSlots(
   options: Pick<NodeOptions, 'jobs.slots' | 'jobs.threads' | 'jobs.cores'>,
   machine: MachineSize,
+  folderDefault: unknown,
 ): DoctorCheckResult {
   const { 'jobs.slots': slots, 'jobs.threads': threads, 'jobs.cores': cores } = options;
   const possible = chooseJobSlots(machine);
+  // Other numbers of slots are an administrator's choice.
+  const isDefault = slots === (folderDefault ?? JOB_SLOTS_MIN);
   const commands = [
-    ...(slots < possible ? [`galaxy-node config set jobs.slots ${possible}`] : []),
+    ...(slots < possible || (isDefault && slots > possible) ? [`galaxy-node config set jobs.slots ${possible}`] : []),
     ...(cores === null && threads < DEFAULT_JOB_THREADS
       ? [`galaxy-node config set jobs.threads ${DEFAULT_JOB_THREADS}`]
       : []),
   ];
   const size = `${pluralise(Math.floor(machine.cores), 'core')} and ${formatBytes(machine.memoryBytes)}`;
   return {
-    // Any other number of slots is an administrator's choice.
-    level: slots === JOB_SLOTS_MIN && slots < possible ? 'warning' : 'ok',
+    level: isDefault && slots !== possible ? 'warning' : 'ok',
     found: `${formatJobCapacity(options)} The machine has ${size}.`,
-    mend: commands.length > 0 ? `To use more of it: ${commands.join(' && ')}` : null,
+    mend: commands.length > 0 ? `To fit it: ${commands.join(' && ')}` : null,
   };
 }
 

@@ -113,7 +113,7 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
       options['tools.userTools'] === 'nobody'
         ? createDoctorOkResult('User-defined tools are disabled, so no sandbox is needed.')
         : checkSandbox(),
-    'job slots': () => assessJobSlots(effective, readMachineSize()),
+    'job slots': () => assessJobSlots(effective, readMachineSize(), folder.info.defaults?.['jobs.slots']),
     'job isolation': () => checkJobIsolation(options, report),
     // A standalone node has no other nodes to pool with.
     pooling: () => (report?.network === null ? undefined : assessPooling(effective)),

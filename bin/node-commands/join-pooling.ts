@@ -1,12 +1,7 @@
 /** The choice of pooling that follows `galaxy-node join`. Its text goes to standard error. */
 import type { NodeOptions } from '../../node/options.js';
-import { systemClock } from '../../protocol/runtime/clock.js';
-import { startDeadline } from '../../protocol/runtime/waiting/deadline.js';
 import { type CommonCliFlags, formatDataFlag, getProgramLaunchCommand } from '../cli/options.js';
-import { promptYesOrNo } from '../cli/prompt.js';
-
-/** A script that runs unattended in a terminal must not wait for ever. */
-const ANSWER_TIMEOUT_MS = 120_000;
+import { promptOffer } from '../cli/prompt.js';
 
 const WHAT_POOLING_MEANS = `
 Joining pools storage. Pooling processors is a separate choice: jobs that would wait here run in the free slots of
@@ -22,7 +17,8 @@ export async function offerPooling(flags: CommonCliFlags, options: NodeOptions, 
   process.stderr.write(WHAT_POOLING_MEANS);
   const isTerminal = process.stdin.isTTY && process.stdout.isTTY && process.stderr.isTTY;
   // An administrator who has set one of the two options has already chosen.
-  if (isTerminal && !sends && !lends && (await askAboutPooling())) return true;
+  if (isTerminal && !sends && !lends && (await promptOffer('Pool job slots with the other members?', flags)))
+    return true;
   process.stderr.write(`To turn pooling on${isTerminal ? '' : ', add --pool to `join`, or run'}:
   ${formatPoolCommand(true, folder)}
 A workstation can help as a volunteer without joining; see \`galaxy-node pool invite\`.
@@ -32,17 +28,4 @@ A workstation can help as a volunteer without joining; see \`galaxy-node pool in
 
 export function formatPoolCommand(isOn: boolean, folder: string): string {
   return `${getProgramLaunchCommand('galaxy-node')} pool ${isOn ? 'on' : 'off'} ${formatDataFlag(folder)}`;
-}
-
-async function askAboutPooling(): Promise<boolean> {
-  const limit = startDeadline(systemClock, ANSWER_TIMEOUT_MS);
-  try {
-    return await promptYesOrNo('Pool job slots with the other members?', limit.signal);
-  } catch (error) {
-    if (!limit.signal.aborted) throw error;
-    process.stderr.write('\nThere was no answer, so pooling stays off.\n');
-    return false;
-  } finally {
-    limit.cancel();
-  }
 }

@@ -4,7 +4,7 @@ import type { NodeOptionsAndDataFolder } from '../../node/commands/tool-admin/sh
 import { programErrors } from '../../node/toolbox/requirements/errors.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { sanitiseListForDisplay } from '../../protocol/runtime/errors.js';
-import { promptYesOrNo } from '../cli/prompt.js';
+import { promptOffer } from '../cli/prompt.js';
 
 export const INSTALL_CONDA_FLAG = [
   '--install-conda',
@@ -13,19 +13,22 @@ export const INSTALL_CONDA_FLAG = [
 
 export interface PrerequisiteFlags {
   installConda?: boolean;
+  json?: boolean;
+  yes?: boolean;
 }
 
 /** @throws `programs/not-ready`, `programs/no-micromamba` */
 export async function ensurePrerequisites(
   place: NodeOptionsAndDataFolder,
   needs: InstallationNeeds,
-  { installConda }: PrerequisiteFlags,
+  flags: PrerequisiteFlags,
   signal: AbortSignal,
 ): Promise<void> {
   const { assessPrerequisites, readMachineFacts } = await import('../../node/commands/tool-admin/prerequisites.js');
   const micromamba = await import('../../node/toolbox/requirements/micromamba.js');
   const { condaFolder } = await import('../../node/toolbox/requirements/programs.js');
   const say = (line: string) => process.stderr.write(`${sanitiseListForDisplay(line)}\n`);
+  const { installConda } = flags;
   const machine = readMachineFacts(place);
   const build = micromamba.findMicromambaBuild();
   const folder = condaFolder(place.options, place.folder);
@@ -35,7 +38,7 @@ export async function ensurePrerequisites(
     !machine.hasConda &&
     assessPrerequisites(needs, { ...machine, hasConda: true }).problems.length === 0;
   const question = `Conda is missing. Download conda-forge's micromamba ${build?.release} (about 8 MB) into ${folder}?`;
-  if (isOffered && (installConda || (await promptYesOrNo(question, signal)))) {
+  if (isOffered && (installConda || (await promptOffer(question, flags, signal)))) {
     const channels = place.options['tools.condaChannels'];
     const sources = micromamba.listMicromambaSources(build, channels, process.env.CONDA_CHANNEL_ALIAS);
     say(`Downloading micromamba ${build.release}.`);

@@ -125,14 +125,16 @@ async function removeUnused(
   signal: AbortSignal,
 ): Promise<number> {
   const { openToolPrograms } = await loadPrograms();
-  const { isEnvironmentRemovable, listEnvironmentUse } = await loadUse();
+  const { findUnloadedTools, isEnvironmentRemovable, listEnvironmentUse } = await loadUse();
   const { conda } = await openToolPrograms(systemClock, place);
   const progress = createShedDownloadProgressPrinter(signal);
   // The tools are read again under conda's lock, because another command may just have installed one.
   const removed = await conda.remove(async () => {
     const ofJobs = await askJobEnvironments(place);
-    const use = listEnvironmentUse(place, await openToolPrograms(systemClock, place), ofJobs);
-    return listNames(use.filter(isEnvironmentRemovable));
+    const opened = await openToolPrograms(systemClock, place);
+    const path = findUnloadedTools(place, opened.toolbox);
+    if (path !== undefined) throw programErrors('tools-unknown', { path });
+    return listNames(listEnvironmentUse(place, opened, ofJobs).filter(isEnvironmentRemovable));
   }, progress);
   // Other programs may use the cache of an installation that tools.conda names.
   if (removed.length > 0 && place.options['tools.conda'] === null) await conda.cleanCache(progress);

@@ -5,7 +5,7 @@ import type { Tool, Toolbox } from '../../node/toolbox/tool.js';
 import { sanitiseListForDisplay } from '../../protocol/runtime/errors.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
 import type { CommonCliFlags } from '../cli/options.js';
-import { promptYesOrNo } from '../cli/prompt.js';
+import { promptOffer } from '../cli/prompt.js';
 import { changeOption, queryEffectiveOptions } from '../shared-commands/config-commands.js';
 import { NODE_CONFIG_SPEC } from './node-source.js';
 
@@ -43,7 +43,7 @@ export async function allowToolReports(
   const question =
     `These tools write HTML reports, which may need scripts to draw their charts: ${formatNames(blocked)}.\n` +
     "The scripts run in a sandbox, and can read only the report's own files. Allow them?";
-  if (!flags.allowReports && !(asks && (await promptYesOrNo(question, signal)))) return { allowed: [], blocked };
+  if (!flags.allowReports && !(asks && (await promptOffer(question, flags, signal)))) return { allowed: [], blocked };
   const { overruledBy } = await changeOption(NODE_CONFIG_SPEC, OPTION, [...current, ...blocked], flags);
   return overruledBy ? { allowed: [], blocked, overruledBy } : { allowed: blocked, blocked: [] };
 }

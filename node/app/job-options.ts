@@ -1,5 +1,4 @@
 /** Derives job limits and routing rules from a node's options. Part of the composition root (services.ts). */
-import { totalmem } from 'node:os';
 import { join } from 'node:path';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
@@ -10,6 +9,7 @@ import { ROUTING_DOWNLOAD_ENTITY } from '../jobs/routing/download.js';
 import { loadRouting } from '../jobs/routing/load.js';
 import { TWO_PART_TIME_NOTE } from '../jobs/routing/native-specification.js';
 import { formatJobRoutingConfigProblem } from '../jobs/routing/problems.js';
+import { readMachineSize } from '../jobs/rules/machine-size.js';
 import type { NodeOptions } from '../options.js';
 
 const PROBLEMS_LOGGED_MAX = 20;
@@ -28,7 +28,8 @@ export function getJobLimits(options: NodeOptions) {
     coresPerJob: options['jobs.cores'] ?? 1,
     threadsPerJob: options['jobs.threads'],
     coresMax: options['jobs.cores'] ?? undefined,
-    memoryMbPerJob: options['jobs.memoryMb'] ?? Math.floor(totalmem() / 2 ** 20 / options['jobs.slots']),
+    memoryMbPerJob:
+      options['jobs.memoryMb'] ?? Math.floor(readMachineSize().memoryBytes / 2 ** 20 / options['jobs.slots']),
     memoryMbMax: options['jobs.memoryMb'] ?? undefined,
     walltimeMs: minutes === null ? null : Math.ceil(minutes * 60_000),
     processesMax: options['jobs.processesMax'],

@@ -8,7 +8,7 @@ import { ToolAndDataRequirementChecker } from '../toolbox/capabilities.js';
 import { PrefetchedTables } from '../toolbox/data-tables/prefetched-tables.js';
 import { ReferenceDataDigests } from '../toolbox/data-tables/reference-data.js';
 import { getJobSearchPath } from '../toolbox/requirements/job-path.js';
-import { createProgramInstaller } from '../toolbox/requirements/program-installer.js';
+import { createProgramInstaller, type ProgramRequest } from '../toolbox/requirements/program-installer.js';
 import { createRequirementResolver } from '../toolbox/requirements/programs.js';
 import { ToolShedInstallService } from '../toolbox/shed/shed-service.js';
 import type { Tool } from '../toolbox/tool.js';
@@ -66,10 +66,10 @@ export async function createToolServices(core: NodeCore) {
   const refreshPrograms = () => stock.look().then(() => stock.look());
   const { installer } = createProgramInstaller(
     { clock, random: core.runtime.random, toolbox, resolver: programs, refresh: refreshPrograms },
-    { ...machine, options, storeId: folder.info.storeId },
+    { ...machine, options, peerId: key.peerId },
   );
-  const createProgramsOf = async (tools: readonly Tool[], signal: AbortSignal) => {
-    const outcomes = await installer.install(tools, { signal, say: () => {} });
+  const createProgramsOf = async (tools: readonly Tool[], signal: AbortSignal, request?: ProgramRequest) => {
+    const outcomes = await installer.install(tools, { signal, say: () => {} }, request);
     capabilities.refresh();
     return outcomes;
   };

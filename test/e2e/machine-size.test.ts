@@ -21,6 +21,7 @@ const buildWrapper = (id: string, text: string) =>
   `<tool id="${id}" name="${id}" version="1"><command>${text} > '$out'</command><outputs><data name="out" format="txt"/></outputs></tool>`;
 
 writeFileSync(at('machine.cjs'), LARGE_MACHINE);
+writeFileSync(at('small.cjs'), LARGE_MACHINE.replace('64', '8'));
 
 afterAll(async () => {
   await killAllPrograms();
@@ -63,6 +64,10 @@ it('lets a script append its own slots, and leaves an older folder as it is', as
     /^warning +job slots +Jobs have 2 slots.* get 1\..*\n.*config set jobs.slots 62 && .*jobs.threads 4$/m,
   );
   await command('appended', 'init');
+  const { stdout } = await runProgramToExit('galaxy-node', ['doctor', '--data', at('appended')], {
+    environment: { NODE_OPTIONS: `--require ${at('small.cjs')}` },
+  });
+  expect(stdout).toMatch(/^warning +job slots .*\n.*config set jobs.slots 6$/m);
   appendFileSync(at('appended/galaxy-node.yml'), '\njobs.slots: 5\n');
   expect((await command('appended', 'doctor')).stdout).toMatch(/^ok +job slots +Jobs have 5 slots.* get 4\./m);
 });

@@ -161,9 +161,22 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')("tools' programs",
     for (const name of ['waiter', 'member']) await command('tool', 'remove', `lab/${name}`);
     const remove = async () =>
       JSON.parse((await command('tool', 'programs', '--remove-unused', '--json')).stdout).removed;
+    const unmounted = await command(
+      'tool',
+      'programs',
+      '--remove-unused',
+      '--set',
+      `tools.folders=["${at('absent')}"]`,
+    );
+    expect(unmounted).toMatchObject({ code: 1, stderr: expect.stringContaining('nothing was removed') });
     expect(await remove()).toEqual(['__member@1.0']);
     fs.writeFileSync(release, '');
     expect((await finish(started)).text).toBe('#!/bin/sh');
+    const creator = join(folder, 'conda/envs/__waiter@1.0/.created-by');
+    const own = fs.readFileSync(creator);
+    fs.writeFileSync(creator, 'another node');
+    expect(await remove()).toEqual([]);
+    fs.writeFileSync(creator, own);
     expect(await remove()).toEqual(['__waiter@1.0']);
     expect(listEnvironments()).toEqual([
       '__foreign@1',
@@ -188,6 +201,10 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')("tools' programs",
 
     fs.renameSync(at('away'), CHANNEL);
     addProgram('sorter', '1.0.1');
+    // This is what a killed rebuild leaves.
+    const prefix = join(folder, 'conda/envs/__sorter@1.0');
+    fs.renameSync(prefix, `${prefix}.previous`);
+    fs.writeFileSync(`${prefix}.unfinished`, '');
     expect(await command('tool', 'programs')).toMatchObject({ code: 0 });
     expect(JSON.parse((await command('tool', 'programs', '--check', '--json')).stdout).moved).toEqual([]);
     await startNode('bea');

@@ -33,7 +33,7 @@ import { describeError, isDomainError, sanitiseListForDisplay } from '../../../p
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { formatBytes } from '../../../protocol/runtime/text/amounts.js';
 import { createProgressBar } from '../../cli/progress.js';
-import { promptYesOrNo } from '../../cli/prompt.js';
+import { promptOffer } from '../../cli/prompt.js';
 import type { GenomeInstallFlags, GenomeSite } from './commands.js';
 import { checkSpace, getGenomeFolder, getMemoryBytes, getSpareBytes } from './machine.js';
 import { GenomeManagerSupply } from './managers.js';
@@ -148,7 +148,7 @@ class GenomeInstallation {
   private async prepare(steps: readonly GenomeStep[], report: GenomeReport): Promise<void> {
     const { key, flags, signal } = this;
     const { offer, bases } = report;
-    if (offer && (flags.bundles ?? (await promptYesOrNo('Install these bundles?', signal)))) this.accepted = offer;
+    if (offer && (flags.bundles ?? (await promptOffer('Install these bundles?', flags, signal)))) this.accepted = offer;
     const built = steps.filter((step) => isMissing(step) && !this.accepted?.steps.includes(step.manager.name));
     const managers = built.map(({ manager }) => manager);
     if (managers.includes(SEQUENCE_MANAGER))

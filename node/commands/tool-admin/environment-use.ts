@@ -14,6 +14,7 @@ import {
 } from '../../toolbox/requirements/environment-records.js';
 import { condaFolder } from '../../toolbox/requirements/programs.js';
 import { getRequiredPackages, listCondaPrefixes } from '../../toolbox/requirements/requirements.js';
+import { SHED_INSTALL_RECORD_FILE } from '../../toolbox/shed/installed.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import type { NodeOptionsAndDataFolder } from './shed-offline.js';
 import type { ReadOnlyCliToolbox } from './toolbox-offline.js';
@@ -42,12 +43,14 @@ export function listEnvironmentUse(
     const exact = findExactCondaEnvironment(getRequiredPackages(tool), names) ?? [];
     for (const name of new Set(used.concat(exact))) toolCounts.set(name, (toolCounts.get(name) ?? 0) + 1);
   }
-  const { storeId } = DataFolder.open(folder, 'node').info;
-  const isOwn = (prefix: string) =>
-    // Releases up to 0.5.0 recorded no creator, but only the node builds in its own folder in their manner.
-    options['tools.conda'] === null
-      ? readBuiltPrefix(prefix) !== undefined
-      : readEnvironmentCreator(prefix) === storeId;
+  const { peerId } = DataFolder.open(folder, 'node').info;
+  const isOwn = (prefix: string) => {
+    const creator = readEnvironmentCreator(prefix);
+    // Releases up to 0.5.0 recorded no creator. In the node's own folder, their manner of building identifies them.
+    return creator === ''
+      ? options['tools.conda'] === null && readBuiltPrefix(prefix) !== undefined
+      : creator === peerId;
+  };
   return [...names]
     .filter((name) => !name.endsWith(PREVIOUS_SUFFIX) && !names.has(name + INCOMPLETE_CONDA_MARKER_SUFFIX))
     .filter((name) => existsSync(join(environments, name, 'conda-meta')))
@@ -58,6 +61,18 @@ export function listEnvironmentUse(
       isOwn: isOwn(join(environments, name)),
       hasMoved: isEnvironmentMoved(join(environments, name)),
     }));
+}
+
+/**
+ * Returns a folder or wrapper that did not load, and whose environments would look unused. A Tool Shed revision does not
+ * change, so its unusable wrappers never had any.
+ */
+export function findUnloadedTools({ options }: NodeOptionsAndDataFolder, toolbox: Toolbox): string | undefined {
+  const isLasting = (file: string) => file.includes('/.shed/') && basename(file) !== SHED_INSTALL_RECORD_FILE;
+  return (
+    options['tools.folders'].find((one) => !existsSync(one)) ??
+    toolbox.problems().find(({ file }) => !isLasting(file))?.file
+  );
 }
 
 export function isEnvironmentRemovable({ tools, isUsedByJob, isOwn }: EnvironmentUse): boolean {

@@ -21,8 +21,8 @@ export interface ToolReadinessReport {
 
 export async function openToolPrograms(clock: Clock, { options, folder }: NodeOptionsAndDataFolder) {
   const offline = await openToolbox(options, folder, silentLogger);
-  const { storeId } = DataFolder.open(folder, 'node').info;
-  const site = { options, dataFolder: folder, storeId, path: getJobSearchPath(), environment: process.env };
+  const { peerId } = DataFolder.open(folder, 'node').info;
+  const site = { options, dataFolder: folder, peerId, path: getJobSearchPath(), environment: process.env };
   return { ...offline, ...createProgramInstaller({ ...offline, clock, random: systemRandom }, site) };
 }
 

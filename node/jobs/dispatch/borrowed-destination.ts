@@ -18,11 +18,11 @@ export function fitBorrowedDestination(
   const shared = destination.sharedCores && { sharedCores: Math.min(destination.sharedCores, lentSlots) };
   if (wanted === undefined) return { ...destination, ...shared };
   const isLocal = destination.runner === 'local';
-  const cores = isLocal ? Math.min(destination.cores, machine.slots) : destination.cores;
+  const cores = isLocal && !wanted.mayShareCores ? Math.min(destination.cores, machine.slots) : destination.cores;
   const memoryMb = destination.memoryMb ?? (isLocal ? machine.memoryMb : Number.POSITIVE_INFINITY);
   const walltimeMs = destination.walltimeMs ?? Number.POSITIVE_INFINITY;
   const shortfalls = [
-    !wanted.mayShareCores && cores < wanted.cores && `${pluralise(cores, 'core')} instead of ${wanted.cores}`,
+    cores < wanted.cores && `${pluralise(cores, 'core')} instead of ${wanted.cores}`,
     destination.gpus < wanted.gpus && `${pluralise(destination.gpus, 'GPU')} instead of ${wanted.gpus}`,
     memoryMb < (wanted.memoryMb ?? 0) && `${memoryMb} MB instead of ${wanted.memoryMb}`,
     walltimeMs < (wanted.walltimeMs ?? 0) &&

@@ -114,11 +114,8 @@ export class JobRouter {
     const { limits, memoryMb } = this.options;
     const slots = this.deps.executor.slots();
     const cores = wanted && limits.coresMax === undefined ? Math.ceil(wanted.cores) : undefined;
-    const threads = wanted === undefined ? this.threadsOf(input.tool.id, input.tool.version) : undefined;
-    const route = this.routing.route({
-      ...input,
-      ...(wanted?.mayShareCores ? { threads: cores } : { cores, threads }),
-    });
+    const ownThreads = wanted === undefined ? this.threadsOf(input.tool.id, input.tool.version) : undefined;
+    const route = this.routing.route({ ...input, cores, threads: wanted?.mayShareCores ? cores : ownThreads });
     if (route.is !== 'placed') return route;
     const machine = { slots, memoryMb: memoryMb * slots, lentSlots: this.lentSlots() };
     const destination = fitBorrowedDestination(route.destination, wanted, machine);

@@ -158,8 +158,11 @@ async function secureOutputFile(
       throw new Error('The output was not collected, because the tool wrapper points outside the working folder.');
     }
     const path = await findFirstGlobMatch(folder, output.fromWorkDir, taken.paths());
+    // A pattern may match the link with which the wrapper staged an input, which is no result.
+    const named = await taken.findLinkedInput(join(getJobRunFolderPaths(folder).working, output.fromWorkDir));
+    if (named !== undefined) await replaceWithCopy(folder, named, output.file, inRoom);
     // If the `from_work_dir` file is missing, use whatever the command wrote directly to the output.
-    if (path === undefined || !(await taken.take(path, output.file))) {
+    else if (path === undefined || !(await taken.take(path, output.file))) {
       missing = `The tool did not write ${output.fromWorkDir}.`;
     }
   }

@@ -180,7 +180,7 @@ export class JobRoutingRules {
     const resolved = resolveDestinationResources(target, plan.runners, this.defaults);
     if ('level' in resolved) throw routingBlockedError(target.place, resolved.message);
     const isLocal = resolved.runner === 'local' && resolved.institution === undefined;
-    const hasCores = target.cores !== undefined || target.params.has('local_slots');
+    const hasCores = (target.cores ?? input.cores) !== input.cores || target.params.has('local_slots');
     const provision = isLocal && !hasCores ? withThreads(resolved, input.threads) : resolved;
     const { institution } = provision;
     const homeTool = HOME_ONLY_TOOLS[input.tool.type ?? ''];

@@ -117,7 +117,7 @@ export class MovedJobOutputFileTracker {
   /** Moves a file of the working folder to `target`. Returns false if it is missing, and throws if it is unsafe. */
   async take(relative: string, target: string): Promise<boolean> {
     const path = join(getJobRunFolderPaths(this.folder).working, relative);
-    const held = this.targets.get(path) ?? (await this.findLinkedInput(path));
+    const held = this.targets.get(path);
     if (held !== undefined) {
       await copyTo(target, held, this.inRoom);
       return true;

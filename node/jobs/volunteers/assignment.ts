@@ -34,7 +34,7 @@ export interface VolunteerOffer {
 /** A volunteer gets the resources of a run on this node, because they can change a tool's result. */
 export function toJobResources(
   { cores, limits }: JobRunResources,
-  { destination }: Pick<TrackedJob, 'destination'>,
+  { destination }: Pick<TrackedJob, 'destination'> = {},
 ): JobResources {
   const { memoryMbMax = null, walltimeMs, outputBytesMax = null } = limits;
   return {

@@ -3,6 +3,7 @@
  * it appears by one rename. Its record is written first, so the next start can complete or undo what a crash
  * interrupted.
  */
+
 import { existsSync } from 'node:fs';
 import { readdir, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
@@ -19,6 +20,8 @@ import {
   type ToolOrDataBundleSummary,
   toolOrDataBundleSummarySchema,
 } from '../../../protocol/trust/bundle.js';
+import { readPackageList } from '../../toolbox/requirements/package-list.js';
+import type { ProgramRequest } from '../../toolbox/requirements/program-installer.js';
 import { getShedRevisionFilesFolder, InstalledShedRepositoryStore } from '../../toolbox/shed/installed.js';
 import { installShedDataTables } from '../../toolbox/shed/repository-tables.js';
 import type { Tool } from '../../toolbox/tool.js';
@@ -267,7 +270,8 @@ export class ToolOrDataBundleInstaller implements LifecycleService {
       return code;
     });
     // Repeating an installation retries its programs.
-    const programs = fetched.programs ? await this.installPrograms(code, signal) : [];
+    const listed = code.isPresent ? readPackageList(code.tools[0]?.file ?? staged, staged) : undefined;
+    const programs = fetched.programs ? await this.installPrograms({ ...code, listed }, signal) : [];
     if (code.isPresent) return { ...PRESENT, notes: programs };
     const { tools, notes } = code;
     if (manifest.kind === 'tool' && tools.length > 1)
@@ -286,11 +290,14 @@ export class ToolOrDataBundleInstaller implements LifecycleService {
   }
 
   /** Returns what the administrator must know about the programs. The staged tools' files have moved since they were loaded. */
-  private async installPrograms({ tools }: { tools: readonly Tool[] }, signal: AbortSignal): Promise<string[]> {
+  private async installPrograms(
+    { tools, listed }: { tools: readonly Tool[] } & ProgramRequest,
+    signal: AbortSignal,
+  ): Promise<string[]> {
     const { local } = this.deps;
     if (tools.length === 0) return [];
     const installed = tools.flatMap(({ id, version }) => local.toolbox.tool(id, version) ?? []);
-    return (await local.createPrograms(installed, signal)).flatMap(
+    return (await local.createPrograms(installed, signal, { listed })).flatMap(
       ({ packages, error, warning }) =>
         error ?? (warning ? `The environment for ${packages.join(', ')}: ${warning}` : []),
     );

@@ -3,6 +3,7 @@ import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import type { ToolAndDataRequirementChecker } from '../../toolbox/capabilities.js';
 import type { DataTables, DataTablesOptions } from '../../toolbox/data-tables/data-tables.js';
 import type { CondaEnvironmentResult } from '../../toolbox/requirements/conda-create.js';
+import type { ProgramRequest } from '../../toolbox/requirements/program-installer.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import { createToolbox, type ToolboxDeps, type ToolboxOptions } from '../../toolbox/toolbox.js';
 
@@ -16,7 +17,11 @@ export interface NodeToolboxAndDataTables {
   /** Returns the configured tool folders (`tools.folders`). */
   toolFolders(): readonly string[];
   tablesPlace: Pick<DataTablesOptions, 'folder' | 'adopted'>;
-  createPrograms(tools: readonly Tool[], signal: AbortSignal): Promise<CondaEnvironmentResult[]>;
+  createPrograms(
+    tools: readonly Tool[],
+    signal: AbortSignal,
+    request?: ProgramRequest,
+  ): Promise<CondaEnvironmentResult[]>;
 }
 
 /** Loads wrappers without adding them to the node's toolbox. */

@@ -36,7 +36,12 @@ import {
   INCOMPLETE_CONDA_MARKER_SUFFIX,
   toCondaPackages,
 } from './conda.js';
-import { isEnvironmentMoved, listExactPackages, recordEnvironmentCreator } from './environment-records.js';
+import {
+  isEnvironmentMoved,
+  listExactPackages,
+  readLastingCreator,
+  recordEnvironmentCreator,
+} from './environment-records.js';
 import type { RequiredToolPackage } from './image-names.js';
 import type { ExactPackagesByEnvironment } from './package-list.js';
 import {
@@ -261,6 +266,7 @@ export class CondaEnvironmentCreator {
         const program = this.findPresent(required) === undefined ? announce('Creating') : undefined;
         const lock = await this.lock(progress);
         try {
+          await this.restoreInterrupted(name, progress);
           const present = this.findPresent(required);
           if (isSound(present)) return describe('present');
           const prefix = join(this.envs, present ?? name);
@@ -287,6 +293,17 @@ export class CondaEnvironmentCreator {
       const failed = { name, packages, state: 'failed', error: getErrorMessage(error) } as const;
       return hasFailedScript || error instanceof PostLinkError ? { ...failed, hasFailedScript: true } : failed;
     }
+  }
+
+  /** Puts back the environment that a killed rebuild had set aside, so that the next attempt knows its packages. */
+  private async restoreInterrupted(name: string, progress: CondaProgress): Promise<void> {
+    const prefix = join(this.envs, name);
+    const marker = prefix + INCOMPLETE_CONDA_MARKER_SUFFIX;
+    if (!existsSync(prefix + PREVIOUS_SUFFIX) || (existsSync(prefix) && !existsSync(marker))) return;
+    await this.waitForOrphan(name, progress);
+    await rm(prefix, { recursive: true, force: true, maxRetries: 3 });
+    renameSync(prefix + PREVIOUS_SUFFIX, prefix);
+    rmSync(marker, { force: true });
   }
 
   /** Repairs an environment in place, where jobs can go on using it. Returns false if it must be rebuilt. */
@@ -355,7 +372,7 @@ export class CondaEnvironmentCreator {
 
   /** Builds an environment from the first of the package lists that the channels can provide. */
   private async create(program: string, prefix: string, lists: string[][], progress: CondaProgress): Promise<void> {
-    const { folder, channels, creator, minFreeBytes = 0 } = this.settings;
+    const { folder, channels, minFreeBytes = 0 } = this.settings;
     const { bavail, bsize } = statfsSync(this.envs);
     if (bavail * bsize < minFreeBytes)
       throw new Error(`Only ${formatBytes(bavail * bsize)} are free in ${folder}, less than storage.minFreeBytes.`);
@@ -389,7 +406,9 @@ export class CondaEnvironmentCreator {
       );
     };
     writeFileSync(recorder, POST_LINK_RECORDER_SCRIPT);
-    if (existsSync(prefix) && !existsSync(marker)) {
+    const isReplaced = existsSync(prefix) && !existsSync(marker);
+    const creator = isReplaced ? readLastingCreator(prefix) : this.settings.creator;
+    if (isReplaced) {
       await rm(previous, { recursive: true, force: true });
       renameSync(prefix, previous);
     }
@@ -398,7 +417,7 @@ export class CondaEnvironmentCreator {
     try {
       await attempt(commands);
       await this.completeScripts(prefix, progress);
-      if (creator !== undefined) recordEnvironmentCreator(prefix, creator);
+      if (creator) recordEnvironmentCreator(prefix, creator);
       // Conda does not flush its files. After a power cut, truncated ones must not count as a complete environment.
       await this.run('sync', ['-f', prefix], { marker }, progress);
     } catch (error) {

@@ -26,6 +26,11 @@ export function listExactPackages(prefix: string): string[] {
     .sort();
 }
 
+/** Returns the creator that a rebuilt environment keeps, so that rebuilding never makes another's environment this node's. */
+export function readLastingCreator(prefix: string): string {
+  return readEnvironmentCreator(prefix) || (readBuiltPrefix(prefix) === undefined ? 'another program' : '');
+}
+
 export function recordEnvironmentCreator(prefix: string, creator: string): void {
   const file = join(prefix, CREATOR_FILE);
   // A package must not make this process write through a link.

@@ -13,6 +13,11 @@ export const programErrors = defineErrors('programs', {
     say: 'Micromamba could not be installed. {reasons}',
     mend: 'Write conda-forge or its mirror as a full address in tools.condaChannels, which is then the source. Alternatively, put micromamba, mamba or conda on PATH.',
   },
+  'tools-unknown': {
+    kind: 'conflict',
+    say: '{path} could not be loaded, and its tools may need these environments; nothing was removed.',
+    mend: 'Repair or remove it first. `galaxy-node tool list` shows the cause.',
+  },
   'jobs-unknown': {
     kind: 'conflict',
     say: 'The stopped node has unfinished jobs, which may need these environments.',

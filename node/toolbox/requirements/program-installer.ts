@@ -22,7 +22,7 @@ import {
 import { isEnvironmentMoved } from './environment-records.js';
 import { formatImageQuery, getImageQueryForPackages } from './image-names.js';
 import { BIOCONTAINERS_REGISTRY, ImagePuller } from './image-puller.js';
-import { readPackageList } from './package-list.js';
+import { type ExactPackagesByEnvironment, readPackageList } from './package-list.js';
 import { condaFolder, type ToolDependencyOptions } from './programs.js';
 import { filterContainerEngineEnv, hasImageStore } from './requirement-engine.js';
 import { getRequiredPackages, listCondaPrefixes, type ToolDependencyResolver } from './requirements.js';
@@ -41,9 +41,16 @@ export interface ProgramInstallerSite {
   options: ToolDependencyOptions & { 'tools.condaChannels': readonly string[]; 'storage.minFreeBytes': number };
   dataFolder: string;
   /** Identifies the node as the creator of its environments. */
-  storeId: string;
+  peerId: string;
   path: string;
   environment: Readonly<Record<string, string | undefined>>;
+}
+
+export interface ProgramRequest {
+  /** Whether to build sound environments again. */
+  rebuilds?: boolean | undefined;
+  /** The publisher's packages, for tools whose own folders do not have that list. */
+  listed?: ExactPackagesByEnvironment | undefined;
 }
 
 export class ProgramInstaller {
@@ -69,26 +76,29 @@ export class ProgramInstaller {
   async install(
     tools: readonly Tool[],
     progress: CondaProgress,
-    { rebuilds = false } = {},
+    request: ProgramRequest = {},
   ): Promise<CondaEnvironmentResult[]> {
-    const results = await this.provide(tools, progress, rebuilds);
+    const results = await this.provide(tools, progress, request);
     const converterIds = new Set(tools.flatMap(({ inputs, confine }) => (confine ? [] : listInputConverters(inputs))));
     const converters = [...converterIds].flatMap((id) => this.deps.toolbox.tool(id) ?? []);
     if (converters.some((tool) => this.deps.resolver.lacks(tool) !== undefined))
       progress.say("Installing the programs that convert the tools' inputs.");
-    const others = (await this.provide(converters, progress, false))
+    const others = (await this.provide(converters, progress, {}))
       .filter(({ name }) => !results.some((one) => one.name === name))
       // A tool runs without its converters, so their failure is no failure of the installation.
       .map((one): CondaEnvironmentResult => (one.state === 'failed' ? { ...one, state: 'skipped' } : one));
     return [...results, ...others];
   }
 
-  private async provide(tools: readonly Tool[], progress: CondaProgress, rebuilds: boolean) {
+  private async provide(tools: readonly Tool[], progress: CondaProgress, { rebuilds = false, listed }: ProgramRequest) {
     const { resolver, conda, refresh } = this.deps;
     const images = await this.pullImages(tools, progress);
     const wanted = tools
       .filter((tool) => needsCondaEnvironment(tool, resolver))
-      .map(({ requirements, file }) => ({ requirements, listed: readPackageList(file, this.options.toolsFolder) }));
+      .map(({ requirements, file }) => ({
+        requirements,
+        listed: listed ?? readPackageList(file, this.options.toolsFolder),
+      }));
     const inUse = tools.flatMap((tool) => this.listEnvironmentsToRebuild(tool, rebuilds));
     const pinned = await conda.provide([...wanted, ...inUse], progress, { rebuilds });
     await refresh();
@@ -152,14 +162,14 @@ export class ProgramInstaller {
 /** Creates the installer and its conda for a data folder, for both the node and `galaxy-node tool`. */
 export function createProgramInstaller(
   deps: Omit<ProgramInstallerDeps, 'conda' | 'images'> & { clock: Clock; random: Random },
-  { options, dataFolder, storeId, path, environment }: ProgramInstallerSite,
+  { options, dataFolder, peerId, path, environment }: ProgramInstallerSite,
 ): { installer: ProgramInstaller; conda: CondaEnvironmentCreator } {
   const conda = new CondaEnvironmentCreator(deps, {
     folder: condaFolder(options, dataFolder),
     channels: options['tools.condaChannels'],
     path,
     environment,
-    creator: storeId,
+    creator: peerId,
     minFreeBytes: options['storage.minFreeBytes'],
   });
   const container = options['tools.container'];

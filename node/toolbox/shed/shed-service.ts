@@ -87,14 +87,14 @@ export class ToolShedInstallService implements LifecycleService {
     this.finished.delete(state.id);
     try {
       const { wanted, added, failure } = await this.runExclusive(() => this.run(request));
-      if (failure) throw failure;
       if (wanted.revision !== revision)
         this.remember(state.id, { ...wanted, id: getShedRevisionApiId(wanted), status: 'Installed' });
-      if (!withPrograms) return added.map(stateOf);
       // Include an already installed revision: an earlier request may have stopped before creating its conda
       // environments.
-      const revisions = listWithDependencies(await this.installer.folder.all(), [formatRepositoryLabel(wanted)]);
-      const error = await this.installPrograms(revisions.flatMap((one) => this.toolsOf(one)));
+      const installed = withPrograms ? await this.installer.folder.all() : [];
+      const revisions = listWithDependencies(installed, [formatRepositoryLabel(wanted)]);
+      const error = withPrograms && (await this.installPrograms(revisions.flatMap((one) => this.toolsOf(one))));
+      if (failure) throw failure;
       return added.map((one) => ({ ...stateOf(one), ...(error && { error }) }));
     } catch (error) {
       this.remember(state.id, { ...state, status: 'Error', error: describeError(error) });

@@ -1,5 +1,5 @@
 /** Passes the proxy and the private certificate authority on to other programs, under the names that they read. */
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { rootCertificates } from 'node:tls';
 import { isLoopbackHost } from '../addresses.js';
 import {
@@ -24,6 +24,7 @@ const SYSTEM_BUNDLES = [
   '/etc/ssl/certs/ca-certificates.crt',
   '/etc/pki/tls/certs/ca-bundle.crt',
   '/etc/ssl/ca-bundle.pem',
+  '/etc/ssl/cert.pem',
 ];
 
 export function pickOutgoingVariables(environment: EnvironmentVariables): EnvironmentVariables {
@@ -62,11 +63,17 @@ export function redactUrlCredentials(text: string): string {
 /**
  * Returns the system's authorities followed by those in NODE_EXTRA_CA_CERTS, or undefined if there are no extra ones.
  * Other programs trust only the file that they are given, so the private authority alone would lock out public servers.
+ * A minimal system has no authorities, and gets those of Node.js in any case.
  */
-export function readCertificateBundle(environment: EnvironmentVariables): string | undefined {
+export function readCertificateBundle(
+  environment: EnvironmentVariables,
+  systemBundles = SYSTEM_BUNDLES,
+): string | undefined {
   const extra = readCertificates(environment.NODE_EXTRA_CA_CERTS);
-  if (extra.length === 0) return undefined;
-  const system = [environment.SSL_CERT_FILE, ...SYSTEM_BUNDLES].map(readCertificates).find((all) => all.length > 0);
+  const places = [environment.SSL_CERT_FILE, ...systemBundles];
+  if (extra.length === 0 && [environment.SSL_CERT_DIR, ...places].some((one) => one && existsSync(one)))
+    return undefined;
+  const system = places.map(readCertificates).find((all) => all.length > 0);
   return `${[...new Set([...(system ?? rootCertificates), ...extra])].join('\n')}\n`;
 }
 

@@ -50,7 +50,7 @@ async function openNode(name: string, more = {}, path = process.env.PATH ?? '') 
     'tools.condaChannels': [at('channel')],
     ...more,
   };
-  const site = { options, dataFolder: at(name), storeId: name, path, environment: { HOME: at(name) } };
+  const site = { options, dataFolder: at(name), peerId: name, path, environment: { HOME: at(name) } };
   const { programs: resolver, stock } = createRequirementResolver({ clock, log }, options, site);
   const datatypes = createDatatypes();
   const toolsFolder = at(`${name}/tools`);

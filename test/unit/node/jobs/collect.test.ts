@@ -53,13 +53,14 @@ describe('collecting outputs', () => {
     for (const name of ['extra_files', 'other_files']) mkdirSync(file(name));
     for (const link of [file('direct'), working('linked'), file('extra_files/genes.gbk')]) symlinkSync(input, link);
     symlinkSync(secret, file('other_files/genes.gbk'));
-    const outputs = ['direct', 'moved', 'extra', 'other'].map((name) => ({
+    const outputs = ['direct', 'moved', 'extra', 'other', 'matched'].map((name) => ({
       ...{ name, file: file(name), extension: 'txt' },
       ...(name === 'moved' && { fromWorkDir: 'linked' }),
+      ...(name === 'matched' && { fromWorkDir: 'link*' }),
     }));
     const taken = new MovedJobOutputFileTracker(folder, undefined, undefined, new Set(['the-blob']));
     const results = await collectJobOutputs({ datatypes: new FakeDatatypes() }, folder, outputs, taken);
-    expect(results.map(({ state }) => state)).toEqual(['ok', 'ok', 'ok', 'error']);
+    expect(results.map(({ state }) => state)).toEqual(['ok', 'ok', 'ok', 'error', 'error']);
     for (const path of [input, file('direct'), file('moved'), file('extra_files/genes.gbk')])
       expect([readFileSync(path, 'utf8'), lstatSync(path).isFile(), lstatSync(path).nlink]).toEqual([
         'genes\n',

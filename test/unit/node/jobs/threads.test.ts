@@ -76,7 +76,7 @@ describe('threads', () => {
 
   it("yield to an administrator's cores", () => {
     expect(provision('aligner', { coresMax: 2 })).toMatchObject({ threads: 2, slots: 2 });
-    expect(provision('aligner', { coresMax: 2, resources: THREADED })).toMatchObject({ threads: 2, slots: 2 });
+    expect(() => provision('aligner', { coresMax: 2, resources: THREADED })).toThrow('2 cores instead of 4');
   });
 
   it("are the home's at a lender, within the slots that it lends", () => {
