@@ -56,7 +56,7 @@ export async function promptOffer(
   flags: { json?: boolean | undefined; yes?: boolean | undefined },
   signal?: AbortSignal,
 ): Promise<boolean> {
-  if (!process.stdin.isTTY || flags.json || flags.yes) return false;
+  if (!process.stdin.isTTY || !process.stderr.isTTY || flags.json || flags.yes) return false;
   const limit = startDeadline(systemClock, OFFER_TIMEOUT_MS, signal);
   try {
     return await promptYesOrNo(question, limit.signal);

@@ -1,6 +1,6 @@
 /**
  * Allows one user's sandbox where AppArmor restricts user namespaces, as on Ubuntu 24.04. The profile attaches to a copy
- * of bubblewrap that only this user can run, because a profile for the system's would lift the rule for every program.
+ * of bubblewrap that only this user's group can run, because a profile for the system's would lift the rule for every program.
  * It is shell code, so that the Debian package, `service install` and a user's administrator all run the same.
  */
 import { existsSync } from 'node:fs';
@@ -35,7 +35,9 @@ PROFILE
   tell_apparmor "$1" "$2" --replace || { remove_sandbox "$1" "$2" 2>/dev/null; exit 1; }
   # Replace the copy in one step, because a job may be starting.
   copy=$2${BUBBLEWRAP_COPIES_FOLDER}/$1/bwrap
-  install -D -m 500 -o "$1" "$2${SYSTEM_BUBBLEWRAP}" "$copy.new" && mv -f "$copy.new" "$copy"
+  # Root keeps the copy, because commands under sudo run it too.
+  group=$({ cat "$2/etc/passwd"; [ -n "$2" ] || getent passwd "$1"; } | awk -F: -v id="$1" '$3 == id { print $4; exit }')
+  install -D -m 550 -o 0 -g "$group" "$2${SYSTEM_BUBBLEWRAP}" "$copy.new" && mv -f "$copy.new" "$copy"
 )
 remove_sandbox() {
   [ ! -e "$2/etc/apparmor.d/${PROFILE_NAME}-$1" ] || tell_apparmor "$1" "$2" --remove || true
@@ -59,7 +61,7 @@ export function requireSandboxUser(name: string | undefined, root: string): Syst
 export function renderSandboxProfileScript({ name, uid }: SystemUser): string {
   return `#!/bin/sh
 # Lets ${name} isolate Galaxy jobs where AppArmor restricts user namespaces. Run it as root, and again after an update of
-# bubblewrap. It adds a profile, and a copy of bubblewrap that only this user can run. The argument "remove" undoes both.
+# bubblewrap. It adds a profile, and a copy of bubblewrap for this user's group alone. The argument "remove" undoes both.
 set -e
 ${SANDBOX_PROFILE_SHELL_FUNCTIONS}
 if [ "$1" = remove ]; then

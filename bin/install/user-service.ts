@@ -140,7 +140,7 @@ function renderEnvironment(
   { variablePrefix, installCommand }: UserUnitDescription,
 ): string {
   const own = Object.entries(environment).filter(
-    ([name]) => /^(PATH|TZ|XDG_CONFIG_HOME)$/.test(name) || name.startsWith(variablePrefix),
+    ([name]) => /^(PATH|TZ|XDG_CONFIG_HOME|XDG_DATA_HOME)$/.test(name) || name.startsWith(variablePrefix),
   );
   const lines = [...own, ...Object.entries(pickOutgoingVariables(environment))].flatMap(([name, value]) => {
     if (!value) return [];

@@ -1,10 +1,13 @@
 /** Lets the reports of newly installed tools run scripts, if the administrator consents. */
+
 import type { NodeOptionsAndDataFolder } from '../../node/commands/tool-admin/shed-offline.js';
 import { listToolsWithBlockedReports } from '../../node/toolbox/html-reports.js';
 import type { Tool, Toolbox } from '../../node/toolbox/tool.js';
+import { readConfig } from '../../protocol/runtime/config/config.js';
+import { EMPTY_CONFIG_SOURCES } from '../../protocol/runtime/config/live-options.js';
 import { sanitiseListForDisplay } from '../../protocol/runtime/errors.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
-import type { CommonCliFlags } from '../cli/options.js';
+import { type CommonCliFlags, resolveOptionsWithProblems } from '../cli/options.js';
 import { promptOffer } from '../cli/prompt.js';
 import { changeOption, queryEffectiveOptions } from '../shared-commands/config-commands.js';
 import { NODE_CONFIG_SPEC } from './node-source.js';
@@ -44,7 +47,14 @@ export async function allowToolReports(
     `These tools write HTML reports, which may need scripts to draw their charts: ${formatNames(blocked)}.\n` +
     "The scripts run in a sandbox, and can read only the report's own files. Allow them?";
   if (!flags.allowReports && !(asks && (await promptOffer(question, flags, signal)))) return { allowed: [], blocked };
-  const { overruledBy } = await changeOption(NODE_CONFIG_SPEC, OPTION, [...current, ...blocked], flags);
+  // The file's own list is extended, because the running value may come from a flag.
+  const { configFile } = resolveOptionsWithProblems(NODE_CONFIG_SPEC, flags);
+  const written = readConfig(NODE_CONFIG_SPEC.specs, {
+    ...EMPTY_CONFIG_SOURCES,
+    ...(configFile && { file: configFile }),
+  });
+  const extended = [...new Set([...written.values[OPTION], ...blocked])];
+  const { overruledBy } = await changeOption(NODE_CONFIG_SPEC, OPTION, extended, flags);
   return overruledBy ? { allowed: [], blocked, overruledBy } : { allowed: blocked, blocked: [] };
 }
 

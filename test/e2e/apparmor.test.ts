@@ -47,8 +47,8 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the AppArmor profile', ()
     expect(machine.read(`/etc/apparmor.d/galaxy-sandbox-${uid}`)).toContain(
       `profile galaxy-sandbox-${uid} ${COPIES}/${uid}/bwrap flags=(unconfined) {\n  userns,\n}`,
     );
-    expect(await machine.run(`cd ${COPIES}; stat -c %U:%a . ${uid} ${uid}/bwrap | xargs`)).toBe(
-      'root:755 root:755 galaxy-node:500',
+    expect(await machine.run(`cd ${COPIES}; stat -c %U:%G:%a . ${uid} ${uid}/bwrap | xargs`)).toBe(
+      'root:root:755 root:root:755 root:galaxy-node:550',
     );
 
     await machine.run('galaxy-node service install --user other');

@@ -131,6 +131,10 @@ it("shows any tool's pictures, styles and further pages, but runs no script", as
   const frame = await openReport(reports.plain);
   expect(await frame.evaluate('[origin, typeof own]')).toEqual(['null', 'undefined']);
   expect(await browser.page.getByRole('note').textContent()).toContain('Scripts and files from other addresses');
+  const [tab] = await Promise.all([browser.page.context().waitForEvent('page'), frame.getByText('Tab').click()]);
+  await tab.getByText('A framed part').waitFor();
+  expect(await tab.evaluate('[origin, document.referrer]')).toEqual(['null', '']);
+  await tab.close();
   await frame.getByText('More').click();
   await frame.getByText('Details').waitFor();
   await frame.waitForLoadState();

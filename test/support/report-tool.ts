@@ -35,6 +35,7 @@ window.tryToLoad = (url) => Promise.all(
 const FILES = {
   'main.html': `<!DOCTYPE html><html><meta name="referrer" content="unsafe-url"><link rel="stylesheet" href="style.css">
 <h1>Results</h1><img src="a plot.svg"><iframe src="data/part.html"></iframe><a href="data/more.html">More</a>
+<a href="data/part.html" target="_blank">Tab</a>
 <script src="probes.js"></script></html>`,
   'style.css': 'h1 { color: rgb(1, 2, 3) }',
   'a plot.svg': '<svg xmlns="http://www.w3.org/2000/svg" width="90" height="40"/>',

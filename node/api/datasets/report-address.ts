@@ -65,7 +65,8 @@ export function buildReportFilePolicy(sources: string, mayRunScripts: boolean): 
   const own = `${sources} data: blob:`.trim();
   return buildContentSecurityPolicy({
     // A script could carry the address to another site in a new tab. Without scripts, only a click opens one.
-    sandbox: `${mayRunScripts ? 'allow-scripts allow-modals' : 'allow-popups'} allow-downloads`,
+    // Chromium shows no PDF in a tab that inherits a sandbox. The report's other pages get theirs from this policy.
+    sandbox: `${mayRunScripts ? 'allow-scripts allow-modals' : 'allow-popups allow-popups-to-escape-sandbox'} allow-downloads`,
     'default-src': own,
     'script-src': mayRunScripts ? `'unsafe-inline' 'unsafe-eval' ${own}` : "'none'",
     'style-src': `'unsafe-inline' ${own}`,

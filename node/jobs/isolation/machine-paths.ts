@@ -26,6 +26,7 @@ const PRIVATE_IN_RUN = [
   'systemd/private',
   'user',
 ];
+const USER_SERVICE_FOLDERS = ['galaxy-node', 'galaxy-coordinator'];
 const PRIVATE_IN_HOME = [
   '.ssh',
   '.aws',
@@ -34,6 +35,7 @@ const PRIVATE_IN_HOME = [
   '.config/containers',
   '.config/distributed-galaxy',
   '.local/share/containers',
+  ...USER_SERVICE_FOLDERS.map((name) => `.local/share/${name}`),
 ];
 const PRIVATE_FOLDERS = [
   '/etc/distributed-galaxy',
@@ -72,6 +74,7 @@ export function listSystemPathsHiddenFromJobs(environment: Environment): string[
     ...below('/run', PRIVATE_IN_RUN),
     ...below(environment.HOME, PRIVATE_IN_HOME),
     ...below(environment.XDG_CONFIG_HOME, ['distributed-galaxy']),
+    ...below(environment.XDG_DATA_HOME, USER_SERVICE_FOLDERS),
     ...below(environment.XDG_RUNTIME_DIR, ['docker.sock', 'podman', 'containers', 'bus', 'systemd']),
     ...named.filter((path) => !path.includes('://')),
   ];
