@@ -5,7 +5,11 @@ import { doScriptsReadSlots } from './tool-digest.js';
 
 const verdicts = new WeakMap<Tool, boolean>();
 
+/** Its report quotes the number of threads, and a bundled tool keeps its bytes from release to release. */
+const SINGLE_THREADED_TOOL = 'samtools_stats';
+
 export function canUseThreads(tool: Tool): boolean {
+  if (tool.bundled && tool.id === SINGLE_THREADED_TOOL) return false;
   const verdict =
     verdicts.get(tool) ?? (asLoadedTool(tool).templateText?.includes('GALAXY_SLOTS') || doScriptsReadSlots(tool));
   verdicts.set(tool, verdict);
