@@ -36,6 +36,7 @@ export interface PeerLoad {
   slots: number;
   queued: number;
   running: number;
+  slotsUsed?: number | undefined;
   spareCores?: number | undefined;
   freeBytes: number;
   /** Free space for the node's own users. Older nodes omit it. */

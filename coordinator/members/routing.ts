@@ -68,7 +68,7 @@ export function toUserRoutingCandidateNode(
     ...(peer.location ? { location: peer.location } : {}),
     slots: peer.load?.slots ?? 1,
     queued: peer.load?.queued ?? 0,
-    running: peer.load?.running ?? 0,
+    running: peer.load?.slotsUsed ?? peer.load?.running ?? 0,
     assigned: peer.assigned,
     ...(partners ? { hasLog: partners.includes(peerId) } : {}),
   };

@@ -50,6 +50,11 @@ export async function serveToolCatalogRpc(deps: ToolCatalogRpcHandlerDeps): Prom
     defineRpcHandler(toolAndReferenceCatalogCalls.nodesWith, async ({ needs }, { peer }) => ({
       nodes: catalogs.nodesWith(needs, peer),
     })),
+    defineRpcHandler(toolAndReferenceCatalogCalls.freeSlots, async () => ({
+      nodes: (deps.registry?.list() ?? []).flatMap(({ record, load }) =>
+        load ? { node: record.peerId, free: Math.max(0, load.slots - (load.slotsUsed ?? load.running)) } : [],
+      ),
+    })),
     defineRpcHandler(toolAndReferenceCatalogCalls.unique, async ({ needs }, { peer }) =>
       catalogs.uniqueTo(peer, needs),
     ),

@@ -57,10 +57,14 @@ export class PeerStatusBroadcaster {
   }
 }
 
-/** Whether a status change is worth broadcasting. Job counts and small changes in free space are ignored. */
+/**
+ * Whether a status change is worth broadcasting. Small changes in free space are ignored, and so are job counts, unless
+ * members were told that the node is full: they would never again ask it for a slot.
+ */
 function isSignificant(told: PeerStatus, now: PeerStatus): boolean {
   const lasting = ({ freeBytes: _, queued: __, running: ___, ...rest }: PeerStatus) => JSON.stringify(rest);
-  return lasting(told) !== lasting(now) || isSignificantFreeSpaceChange(told.freeBytes, now.freeBytes);
+  const isFreed = told.running >= told.slots && now.running < now.slots;
+  return isFreed || lasting(told) !== lasting(now) || isSignificantFreeSpaceChange(told.freeBytes, now.freeBytes);
 }
 
 export function toPeerStatus(peer: CoordinatorPeerView): PeerStatus {

@@ -26,6 +26,8 @@ export function createIdleMemberSurvey(
         return (await callPeer(host, record.coordinator, toolAndReferenceCatalogCalls.nodesWith, request, signal))
           .nodes;
       },
+      listFreeSlots: async (signal) =>
+        (await callPeer(host, record.coordinator, toolAndReferenceCatalogCalls.freeSlots, {}, signal)).nodes,
       volunteerRules: domain.volunteerRules,
     },
     core.live.follow(() => ({

@@ -171,6 +171,7 @@ function currentLoad({ core, domain: { jobs, volunteers }, replication, drain }:
     slots,
     queued,
     running,
+    slotsUsed: jobs.slotsUsed > running ? jobs.slotsUsed : undefined,
     spareCores: jobs.spareCores() || undefined,
     freeBytes: blobs.usage().freeBytes,
     roomBytes: blobs.room(),

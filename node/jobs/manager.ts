@@ -318,6 +318,11 @@ export class JobManager implements JobService, LifecycleService {
     return this.keeper.counts();
   }
 
+  /** The number of this machine's slots that jobs take. */
+  get slotsUsed(): number {
+    return this.deps.executor.figures?.().slotsTaken ?? 0;
+  }
+
   /** The components from which job metrics are read. */
   get watched(): {
     keeper: Pick<JobTracker, 'get' | 'all' | 'onChange'>;

@@ -117,6 +117,15 @@ export const toolAndReferenceCatalogCalls = {
       institutions: z.array(z.object({ name: z.string().max(255), node: peerId })).max(ADMITTING_INSTITUTIONS_MAX),
     }),
   }),
+  /** Returns the members' free slots as of their last heartbeats, which broadcasts do not keep current. Since 0.6.0. */
+  freeSlots: defineCall({
+    protocol,
+    name: 'free-slots',
+    request: z.object({}),
+    response: z.object({
+      nodes: z.array(z.object({ node: peerId, free: z.number().int().nonnegative() })).max(TRACKED_PEERS_MAX),
+    }),
+  }),
   /** Which of `needs` no other serving node has. `unknown` counts the serving nodes that advertise no catalog. */
   unique: defineCall({
     protocol,

@@ -52,6 +52,8 @@ export const peerLoadSchema = z.object({
   slots: z.number().int().nonnegative(),
   queued: z.number().int().nonnegative(),
   running: z.number().int().nonnegative(),
+  /** The slots that the running jobs take, if they exceed their number. Absent in versions up to 0.5.0. */
+  slotsUsed: z.number().int().nonnegative().optional(),
   /** Cores that the node can lend besides its `slots`. Absent if there are none, and in versions up to 0.3.0. */
   spareCores: z.number().int().nonnegative().optional(),
   freeBytes: z.number().int().nonnegative(),

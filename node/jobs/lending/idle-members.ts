@@ -44,6 +44,8 @@ export interface IdleMemberSurveyDeps extends WaitingKindsDeps {
   peers: { list(): Member[] };
   /** Asks the coordinator, and never a member, which nodes advertise a tool or reference data. */
   listAdvertisers(need: ToolOrDataRequirement, signal: AbortSignal): Promise<string[]>;
+  /** Asks the coordinator, because the job counts in `peers` date from a member's last other change. */
+  listFreeSlots(signal: AbortSignal): Promise<{ node: string; free: number }[]>;
   volunteerRules: Pick<VolunteerConsent, 'whyNot'> | undefined;
 }
 
@@ -105,8 +107,12 @@ export class IdleMemberSurvey {
   }
 
   private async survey(items: TrackedJob[], signal: AbortSignal | undefined): Promise<IdleMemberReport> {
-    const idle = this.deps.peers
+    const { side, peers, listFreeSlots } = this.deps;
+    const current = await runWithTimeout(side.clock, STEP_TIMEOUT_MS, signal, listFreeSlots).catch(() => undefined);
+    const freeSlots = new Map(current?.map(({ node, free }) => [node, free]));
+    const idle = peers
       .list()
+      .map((one) => ({ ...one, running: one.slots - (freeSlots.get(one.peerId) ?? countFreeSlots(one)) }))
       .filter((one) => one.state === 'serving' && (countFreeSlots(one) > 0 || one.spareCores))
       .sort((a, b) => countFreeSlots(b) - countFreeSlots(a) || a.name.localeCompare(b.name));
     const kinds = idle.length === 0 ? [] : await listWaitingJobKinds(this.deps, items, idle);
@@ -133,7 +139,10 @@ export class IdleMemberSurvey {
       waitingJobs: items.length,
       examinedJobs: kinds.reduce((sum, { count }) => sum + count, 0),
       members,
-      gaps: isIncomplete ? ['The coordinator did not respond, so members may also lack tools or reference data.'] : [],
+      gaps: [
+        ...(isIncomplete ? ['The coordinator did not respond, so members may also lack tools or reference data.'] : []),
+        ...(current ? [] : ['The coordinator did not report the free slots, so their numbers may be outdated.']),
+      ],
     };
   }
 

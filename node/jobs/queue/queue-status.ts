@@ -80,6 +80,8 @@ export class JobWaitExplainer {
     const start =
       waitMs === undefined || waitMs === 0 ? undefined : `expected to start ${formatEstimatedJobWait(waitMs)}`;
     const more = hindrance() ?? queue.heldBy(item.job)?.say ?? start;
-    return describeTrackedJob(item, queue, { running: this.localRuns().length, slots: slots(), hindrance: more });
+    const runs = this.localRuns();
+    const slotsUsed = runs.reduce((sum, { cost = 1 }) => sum + cost, 0);
+    return describeTrackedJob(item, queue, { running: runs.length, slots: slots(), slotsUsed, hindrance: more });
   }
 }

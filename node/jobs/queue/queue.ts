@@ -157,8 +157,8 @@ export class JobQueue<T extends FairShareQueueEntry = FairShareQueueEntry> exten
 const ORDINALS = ['first', 'second', 'third', 'fourth', 'fifth', 'sixth', 'seventh', 'eighth', 'ninth', 'tenth'];
 
 /** Formats a queue position, such as "second in the queue; 2 jobs running, 2 slots". */
-export function describeQueuePosition(position: number, running: number, slots: number): string {
+export function describeQueuePosition(position: number, running: number, slots: number, slotsUsed = running): string {
   const place = ORDINALS[position - 1] ?? `number ${position}`;
   const runs = `${pluralise(running, 'job')} running`;
-  return `${place} in the queue; ${runs}, ${pluralise(slots, 'slot')}`;
+  return `${place} in the queue; ${runs}${slotsUsed > running ? ` in ${slotsUsed} of` : ','} ${pluralise(slots, 'slot')}`;
 }

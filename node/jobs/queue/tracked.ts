@@ -116,13 +116,15 @@ export function phaseToJobState(phase: JobPhase, lender?: string): InMemoryActiv
 export function describeTrackedJob(
   job: TrackedJob,
   queue: Pick<JobQueue<TrackedJob>, 'position'>,
-  now: { running: number; slots: number; hindrance?: string | undefined },
+  now: { running: number; slots: number; slotsUsed?: number; hindrance?: string | undefined },
 ): InMemoryActiveJobState {
   const position = job.phase === 'queued' ? queue.position(job.job) : undefined;
   const reason =
     position === undefined
       ? job.reason
-      : [describeQueuePosition(position, now.running, now.slots), now.hindrance, job.reason].filter(Boolean).join('; ');
+      : [describeQueuePosition(position, now.running, now.slots, now.slotsUsed), now.hindrance, job.reason]
+          .filter(Boolean)
+          .join('; ');
   const state = phaseToJobState(job.phase, job.lender);
   return { state, reason, ...(job.isHindered ? { notice: asSentence(job.reason) } : {}) };
 }

@@ -20,3 +20,17 @@ it.each([
   expect(told).toEqual(expected);
   expect(clock.timersLeft).toBe(0);
 });
+
+it('ignores job counts, unless a node that members know as full has a free slot again', () => {
+  const told: number[] = [];
+  const broadcaster = new PeerStatusBroadcaster({
+    clock: new ManualClock(),
+    listeners: () => 3,
+    tell: (statuses) => told.push(...statuses.map(({ running }) => running)),
+  });
+  for (const running of [2, 1, 0, 1]) {
+    const load = { state: 'serving', slots: 2, running, queued: 0, freeBytes: 0, atRiskBytes: 0, sequence: 1 } as const;
+    broadcaster.changed({ ...createRegistryPeer('a'), load });
+  }
+  expect(told).toEqual([2, 1]);
+});

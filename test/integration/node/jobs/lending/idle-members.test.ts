@@ -37,6 +37,7 @@ async function createScene(prepare: (pair: LendingNodePair) => void = () => {}) 
         peers: { list: () => [pair.status] },
         whyNotPlaced: () => undefined,
         listAdvertisers: async () => [pair.status.peerId],
+        listFreeSlots: async () => [],
         volunteerRules: undefined,
         ...deps,
       },
@@ -53,6 +54,15 @@ it('a lender that would take the job has no obstacle, and is offered nothing', a
     members: [{ name: 'Lyon', freeSlots: 2, obstacles: [], acceptableJobs: 1 }],
   });
   expect(pair.offers).toEqual([]);
+});
+
+it("the coordinator's count of free slots outranks the last broadcast", async () => {
+  const { pair, survey } = await createScene();
+  const withFree = (free: number) => survey({}, { listFreeSlots: async () => [{ node: pair.status.peerId, free }] });
+  expect((await withFree(1)).members).toMatchObject([{ freeSlots: 1 }]);
+  expect((await withFree(0)).members).toEqual([]);
+  const unanswered = await survey({}, { listFreeSlots: () => Promise.reject(new Error('unreachable')) });
+  expect(unanswered).toMatchObject({ members: [{ freeSlots: 2 }], gaps: [expect.stringContaining('may be outdated')] });
 });
 
 it('a member hears nothing of a job that may not be sent there', async () => {
