@@ -1,17 +1,21 @@
 /** `galaxy-node bundle …`: exchanges tools and reference data with other members. The running node does the work. */
+
 import { type Command, InvalidArgumentError } from 'commander';
 import type { ToolAndDataBundleListing, ToolOrDataBundleCommandResult } from '../../node/network/bundles/bundles.js';
 import { shortenToolOrDataBundleId } from '../../node/network/bundles/names.js';
 import type { ToolAndDataSubscriptionStatus } from '../../node/network/bundles/subscriptions.js';
 import type { NodeOptions } from '../../node/options.js';
 import { type ControlCommandProgressCallback, sendControlCommand } from '../../protocol/runtime/control.js';
+import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { formatBytes } from '../../protocol/runtime/text/amounts.js';
 import { formatColumns } from '../cli/columns.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { createProgressBar } from '../cli/progress.js';
 import { runCommandAndExit } from '../cli/run.js';
+import { ensurePrerequisites, INSTALL_CONDA_FLAG, type PrerequisiteFlags } from './tool-prerequisites.js';
 
 type Flags = CommonCliFlags &
+  PrerequisiteFlags &
   Partial<Record<'all' | 'dryRun' | 'allowCode' | 'allowShadowing' | 'programs' | 'from' | 'budget', unknown>>;
 type Results = { bundles?: ToolOrDataBundleCommandResult[] };
 
@@ -33,6 +37,10 @@ export function addToolAndDataBundleCommands(program: Command, optionsOf: Option
     text: (result: T) => string[],
   ) =>
     runCommandAndExit(async () => {
+      if (flags.programs && flags.allowCode && DataFolder.running(optionsOf(flags).folder)) {
+        const needs = { needsMercurial: false, environments: 1, needsPackages: false };
+        await ensurePrerequisites(optionsOf(flags), needs, flags, new AbortController().signal);
+      }
       const result = (await sendBundleCommand(optionsOf(flags).folder, `bundle-${verb}`, args)) as T;
       printResult(flags, result, () => text(result));
       return result.bundles?.some(({ state }) => state === 'failed') ? 1 : 0;
@@ -64,6 +72,7 @@ export function addToolAndDataBundleCommands(program: Command, optionsOf: Option
     .option('--allow-code', ALLOW_CODE)
     .option('--allow-shadowing', 'install a tool even if it could be selected in place of a local tool')
     .option('--programs', PROGRAMS)
+    .option(...INSTALL_CONDA_FLAG)
     .addHelpText('after', example('install data:bwa_mem_indexes/hg38', 'install repository:devteam/bwa --allow-code'))
     .action((names: string[], flags: Flags) => {
       const { all, from, allowCode, allowShadowing, programs } = flags;
@@ -78,6 +87,7 @@ export function addToolAndDataBundleCommands(program: Command, optionsOf: Option
     .requiredOption('--budget <size>', "maximum disk space for the institution's bundles, such as 200GB", parseSize)
     .option('--allow-code', ALLOW_CODE)
     .option('--programs', PROGRAMS)
+    .option(...INSTALL_CONDA_FLAG)
     .addHelpText('after', example('subscribe "Uppsala University" --budget 200GB --allow-code'))
     .action((institution: string, flags: Flags) => {
       const { budget: budgetBytes, allowCode, programs } = flags;

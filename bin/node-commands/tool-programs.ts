@@ -1,10 +1,11 @@
 /** `galaxy-node tool programs`: installs and repairs the programs of tools, and removes unused conda environments. */
+import { basename } from 'node:path';
 import type { Command } from 'commander';
 import type { EnvironmentUse } from '../../node/commands/tool-admin/environment-use.js';
 import type { NodeOptionsAndDataFolder } from '../../node/commands/tool-admin/shed-offline.js';
 import type { NodeOptions } from '../../node/options.js';
 import { programErrors } from '../../node/toolbox/requirements/errors.js';
-import type { Tool, Toolbox } from '../../node/toolbox/tool.js';
+import type { ResolvedToolRequirement, Tool, Toolbox } from '../../node/toolbox/tool.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
@@ -81,7 +82,8 @@ async function installPrograms(
   // A bundled tool that has an environment is included, because that may have moved.
   const hasEnvironment = (tool: Tool) =>
     resolver.lacks(tool) === undefined && resolver.resolve(tool).packages.some(({ by }) => by === 'conda');
-  const tools = choose(toolbox) ?? toolbox.tools().filter((tool) => !tool.bundled || hasEnvironment(tool));
+  const named = choose(toolbox);
+  const tools = named ?? toolbox.tools().filter((tool) => !tool.bundled || hasEnvironment(tool));
   const install = async () => {
     const environments = installer.countMissing(tools, { rebuilds: flags.rebuild });
     await ensurePrerequisites(place, { needsMercurial: false, environments, needsPackages: true }, flags, signal);
@@ -103,7 +105,9 @@ async function installPrograms(
   );
   const moved = listNames(use.filter((one) => one.hasMoved && one.tools > 0));
   const unused = listNames(use.filter(isEnvironmentRemovable));
-  const ready = tools.length - missing.length - readiness.unchecked.length;
+  const unready = new Set([...missing, ...readiness.unchecked].map(({ tool }) => tool));
+  const hasMoved = ({ prefix = '' }: ResolvedToolRequirement) => moved.includes(basename(prefix));
+  const ready = tools.filter((tool) => !unready.has(tool.id) && !resolver.resolve(tool).packages.some(hasMoved));
   printResult(flags, { environments, missing, ...readiness, moved, unused }, () =>
     [
       ...formatCondaOutcomes(environments),
@@ -112,7 +116,7 @@ async function installPrograms(
       ...moved.map((name) => `The environment ${name} was built in another folder, so its programs may fail.`),
       ...unused.map((name) => `No tool needs the environment ${name}.`),
       ...(unused.length > 0 ? ['`galaxy-node tool programs --remove-unused` removes such environments.'] : []),
-      `${ready} of ${pluralise(tools.length, 'tool')} ${ready === 1 ? 'has' : 'have'} the programs that they name.`,
+      `Ready: ${ready.length} of ${pluralise(tools.length, 'tool')}${named && ready.length > 0 ? ` (${ready.map(({ id }) => id).join(', ')})` : ''}.`,
     ].map(withoutControlCharacters),
   );
   const hasFailed = environments.some(({ state }) => state === 'failed') || (flags.check && moved.length > 0);

@@ -102,6 +102,8 @@ it('installs an untidy genome from a URL on a stopped node without accounts, and
   expect(contentOf('bowtie2_indexes', 'phage')).toBe(`bowtie2\n${TIDY}`);
   expect(rowsOf('__dbkeys__', 'phage')).toMatchObject([{ name: 'A phage (1)' }]);
   expect(rowsOf('bowtie_indexes', 'phage')).toEqual([]);
+  // The rows must survive a move of the data folder.
+  expect(fs.readFileSync(join(folder, 'tool-data/bowtie2_indexes.loc'), 'utf8')).not.toContain(folder);
 });
 
 it('accepts the same sequences again, and never replaces them with others', async () => {

@@ -1,6 +1,6 @@
 /** Moves a genome's rows between the node's data tables and those of the temporary node that runs a data manager. */
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { appendMissingTableRows } from '../../toolbox/data-tables/data-table-row.js';
 import { createDataTables, type DataTables } from '../../toolbox/data-tables/data-tables.js';
 import { GENOME_MANAGERS } from '../../toolbox/data-tables/genome-managers.js';
@@ -37,8 +37,16 @@ export function createWorkTables(
 export function adoptGenomeRows(work: DataTables, tables: DataTables, names: readonly string[], key: string): void {
   for (const name of names) {
     const table = work.table(name);
-    if (table && findGenomeRows(tables, name, key).length === 0)
-      appendMissingTableRows(tables, name, groupRowsByKey(table).get(key) ?? []);
+    if (table === undefined || findGenomeRows(tables, name, key).length > 0) continue;
+    // Paths that start from the table's own folder stay right when the data folder is moved or restored.
+    const here = `${dirname(tables.definition(name)?.files[0] ?? '')}/`;
+    const toPortable = (field: string) => (field.startsWith(here) ? `$__HERE__/${field.slice(here.length)}` : field);
+    const rows = groupRowsByKey(table).get(key) ?? [];
+    appendMissingTableRows(
+      tables,
+      name,
+      rows.map((row) => row.map(toPortable)),
+    );
   }
 }
 

@@ -8,8 +8,8 @@ import { findJobTool } from '../../jobs/submit/conversions.js';
 import { findExactCondaEnvironment, INCOMPLETE_CONDA_MARKER_SUFFIX } from '../../toolbox/requirements/conda.js';
 import { PREVIOUS_SUFFIX } from '../../toolbox/requirements/conda-create.js';
 import {
+  isBuiltByNode,
   isEnvironmentMoved,
-  readBuiltPrefix,
   readEnvironmentCreator,
 } from '../../toolbox/requirements/environment-records.js';
 import { condaFolder } from '../../toolbox/requirements/programs.js';
@@ -47,9 +47,7 @@ export function listEnvironmentUse(
   const isOwn = (prefix: string) => {
     const creator = readEnvironmentCreator(prefix);
     // Releases up to 0.5.0 recorded no creator. In the node's own folder, their manner of building identifies them.
-    return creator === ''
-      ? options['tools.conda'] === null && readBuiltPrefix(prefix) !== undefined
-      : creator === peerId;
+    return creator === '' ? options['tools.conda'] === null && isBuiltByNode(prefix) : creator === peerId;
   };
   return [...names]
     .filter((name) => !name.endsWith(PREVIOUS_SUFFIX) && !names.has(name + INCOMPLETE_CONDA_MARKER_SUFFIX))

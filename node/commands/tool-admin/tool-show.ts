@@ -126,7 +126,7 @@ export function formatToolShowReport(tool: ToolShowReport): string[] {
   return lines;
 }
 
-function sourceOf({ by, programs, prefix }: ResolvedToolRequirement): string {
+function sourceOf({ by, programs, prefix, exact }: ResolvedToolRequirement): string {
   switch (by) {
     case 'path':
       return programs.length === 0 ? 'no program to check' : `on PATH: ${programs.join(', ')}`;
@@ -135,7 +135,7 @@ function sourceOf({ by, programs, prefix }: ResolvedToolRequirement): string {
     case 'container':
       return 'in the container';
     case 'conda':
-      return `in the conda environment ${prefix}`;
+      return `in the conda environment ${prefix}${exact ? '' : ', which may have another version'}`;
     case 'nothing':
       return `NOT INSTALLED: ${programs.join(', ')} is not on PATH`;
   }

@@ -276,7 +276,7 @@ export class ToolOrDataBundleInstaller implements LifecycleService {
     const { tools, notes } = code;
     if (manifest.kind === 'tool' && tools.length > 1)
       notes.push(`The bundle contains ${tools.map(formatToolVersion).join(', ')}.`);
-    notes.push(...programs);
+    notes.push(...new Set(programs));
     for (const tool of tools) {
       const lack = local.toolbox.lacks?.(tool);
       if (lack) notes.push(`${tool.id} cannot run yet: ${lack}`);

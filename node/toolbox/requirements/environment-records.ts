@@ -4,12 +4,17 @@ import { basename, join } from 'node:path';
 
 const CREATOR_FILE = '.created-by';
 
-/** Returns the folder in which a node built the environment. Undefined for one that Galaxy or a person created by name. */
-export function readBuiltPrefix(prefix: string): string | undefined {
-  const command = /^# cmd: .* --override-channels .*?--prefix (.*)$/m.exec(readIfPresent(prefix, 'conda-meta/history'));
+/** Returns the folder in which an environment was built. Undefined for one that was created by name, as Galaxy does. */
+function readBuiltPrefix(prefix: string): string | undefined {
+  const rest = / --prefix ["']?(.*)/.exec(readCreatingCommand(prefix))?.[1] ?? '';
   const ending = `/envs/${basename(prefix)}`;
-  const end = command?.[1]?.indexOf(`${ending} `) ?? -1;
-  return end < 0 ? undefined : command?.[1]?.slice(0, end + ending.length);
+  const end = rest.indexOf(ending);
+  return end < 0 ? undefined : rest.slice(0, end + ending.length);
+}
+
+/** Whether an environment was created with the arguments that nodes use. */
+export function isBuiltByNode(prefix: string): boolean {
+  return / --override-channels .*--prefix /.test(readCreatingCommand(prefix));
 }
 
 /** Whether an environment was built in another folder, whose path its scripts and libraries still contain. */
@@ -28,7 +33,7 @@ export function listExactPackages(prefix: string): string[] {
 
 /** Returns the creator that a rebuilt environment keeps, so that rebuilding never makes another's environment this node's. */
 export function readLastingCreator(prefix: string): string {
-  return readEnvironmentCreator(prefix) || (readBuiltPrefix(prefix) === undefined ? 'another program' : '');
+  return readEnvironmentCreator(prefix) || (isBuiltByNode(prefix) ? '' : 'another program');
 }
 
 export function recordEnvironmentCreator(prefix: string, creator: string): void {
@@ -41,6 +46,10 @@ export function recordEnvironmentCreator(prefix: string, creator: string): void 
 /** Returns the id of the node that created an environment, or an empty string if none is recorded. */
 export function readEnvironmentCreator(prefix: string): string {
   return readIfPresent(prefix, CREATOR_FILE);
+}
+
+function readCreatingCommand(prefix: string): string {
+  return /^# cmd: .*/m.exec(readIfPresent(prefix, 'conda-meta/history'))?.[0] ?? '';
 }
 
 function readIfPresent(prefix: string, name: string): string {

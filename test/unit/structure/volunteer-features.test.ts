@@ -10,7 +10,7 @@ const REVIEWED: [feature: string, files: RegExp, digest: string][] = [
   [
     'run',
     /^jobs\/(handler\/(collector|run-environment|tool-exit)|outputs\/(collect|failure-detection|outcome))\.ts/,
-    '34aedef9',
+    '263c372d',
   ],
   ['wrappers', /^jobs\/(runners\/wrapper-environment|outputs\/encoding-note)\.ts/, 'e1cbd95b'],
   ['discovery', /^jobs\/(outputs\/(discover|fitted-list|provided-metadata)|run-folder\/glob)/, '8cdd4ecc'],
