@@ -6,11 +6,7 @@ import { join } from 'node:path';
 import { createJobRunFolder } from '../../node/jobs/handler/run-environment.js';
 import { formatIsolationWarning, ISOLATION_DISABLED_REASON } from '../../node/jobs/isolation/job-isolation.js';
 import type { JobIsolationProblem, JobRunSpec } from '../../node/jobs/run-spec.js';
-import {
-  describeSandboxProfileInstallation,
-  findAppArmorRemedy,
-  probeBubblewrap,
-} from '../../node/jobs/runners/bubblewrap.js';
+import { describeProfileRemedy, findAppArmorRemedy, probeBubblewrap } from '../../node/jobs/runners/bubblewrap.js';
 import { prepareLaunchCommand, type ToolCommandWorkload } from '../../node/jobs/runners/start.js';
 import type { NodeOptions } from '../../node/options.js';
 import {
@@ -83,6 +79,6 @@ function checkBubblewrapCopy(): DoctorCheckResult | undefined {
   if (readFileSync(copy).equals(readFileSync(SYSTEM_BUBBLEWRAP))) return undefined;
   return createDoctorWarning(
     `bubblewrap was updated, but jobs still use the earlier copy ${copy}.`,
-    describeSandboxProfileInstallation(),
+    describeProfileRemedy(),
   );
 }

@@ -102,9 +102,9 @@ export function findAppArmorRemedy(): string | undefined {
     // Some kernels let only root read the setting, which is on by default where it exists.
     if ((error as NodeJS.ErrnoException).code !== 'EACCES') return undefined;
   }
-  return `AppArmor restricts user namespaces here. ${describeSandboxProfileInstallation()}`;
+  return `AppArmor restricts user namespaces here. ${describeProfileRemedy()}`;
 }
 
-export function describeSandboxProfileInstallation(): string {
+export function describeProfileRemedy(): string {
   return `Run \`galaxy-node service apparmor --user ${process.geteuid?.()} | sudo sh\`, or give that script to an administrator (docs/tools/isolation.md). Then start Galaxy again.`;
 }
