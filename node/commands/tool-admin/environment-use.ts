@@ -6,7 +6,7 @@ import { DataFolder } from '../../../protocol/runtime/data-folder.js';
 import type { JobManager } from '../../jobs/manager.js';
 import { findJobTool } from '../../jobs/submit/conversions.js';
 import { findExactCondaEnvironment, INCOMPLETE_CONDA_MARKER_SUFFIX } from '../../toolbox/requirements/conda.js';
-import { PREVIOUS_SUFFIX } from '../../toolbox/requirements/conda-create.js';
+import { PREVIOUS_SUFFIX } from '../../toolbox/requirements/conda-builder.js';
 import {
   isBuiltByNode,
   isEnvironmentMoved,

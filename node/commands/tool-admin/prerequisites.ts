@@ -2,7 +2,8 @@
 import { existsSync, readdirSync, statfsSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { formatBytes, pluralise } from '../../../protocol/runtime/text/amounts.js';
-import { findCondaProgram, isWritableFolder } from '../../toolbox/requirements/conda-create.js';
+import { findCondaProgram } from '../../toolbox/requirements/conda-create.js';
+import { isWritableFolder } from '../../toolbox/requirements/conda-runner.js';
 import { getJobSearchPath } from '../../toolbox/requirements/job-path.js';
 import { condaFolder } from '../../toolbox/requirements/programs.js';
 import { isProgram } from '../../toolbox/requirements/requirements.js';

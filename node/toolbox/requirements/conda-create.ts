@@ -1,33 +1,10 @@
-/** Creates the conda environments of tools with micromamba, mamba or conda, under the names that Galaxy gives them. */
-
-import { execFile } from 'node:child_process';
-import {
-  accessSync,
-  constants,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statfsSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { delimiter, isAbsolute, join } from 'node:path';
 import { acquireBackupLock, type BackupLock } from '../../../protocol/ops/backup/lock.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { getErrorMessage, isDomainError } from '../../../protocol/runtime/errors.js';
-import { fsyncPath } from '../../../protocol/runtime/folders.js';
-import {
-  buildCertificateVariables,
-  buildProxyVariables,
-  readCertificateBundle,
-  redactUrlCredentials,
-} from '../../../protocol/runtime/outgoing/child-environment.js';
-import { getProcessStartTime, isLockOwnerAlive } from '../../../protocol/runtime/process-lock.js';
 import type { Random } from '../../../protocol/runtime/random.js';
-import { formatBytes, formatDuration } from '../../../protocol/runtime/text/amounts.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import type { Tool } from '../tool.js';
 import {
@@ -36,45 +13,13 @@ import {
   INCOMPLETE_CONDA_MARKER_SUFFIX,
   toCondaPackages,
 } from './conda.js';
-import {
-  isEnvironmentMoved,
-  listExactPackages,
-  readLastingCreator,
-  recordEnvironmentCreator,
-} from './environment-records.js';
+import { CondaBuilder } from './conda-builder.js';
+import { type CondaProgress, type CondaSettings, isWritableFolder } from './conda-runner.js';
+import { isEnvironmentMoved, listExactPackages } from './environment-records.js';
 import type { RequiredToolPackage } from './image-names.js';
 import type { ExactPackagesByEnvironment } from './package-list.js';
-import {
-  buildPostLinkCommand,
-  listDoubtfulScripts,
-  POST_LINK_RECORDER_SCRIPT,
-  PostLinkError,
-  recordPostLinkSuccess,
-} from './post-link.js';
+import { listDoubtfulScripts, PostLinkError } from './post-link.js';
 import { getRequiredPackages, isLanguageLibrary, type ToolDependencyResolver } from './requirements.js';
-
-export interface CondaSettings {
-  /** Root folder of the conda installation, which contains `envs`. */
-  folder: string;
-  channels: readonly string[];
-  path: string;
-  /** Environment variables passed to conda, for proxies, certificates and its own settings. */
-  environment: Readonly<Record<string, string | undefined>>;
-  /** Confines conda and the packages' scripts. Without it, they can do whatever this process can. */
-  confinement?: CondaConfinement;
-  /** The id that new environments record, so that their node can later remove them. */
-  creator?: string;
-  /** The free disk space below which no environment is begun. */
-  minFreeBytes?: number;
-}
-
-export interface CondaConfinement {
-  /** Passes `execute` a command that runs `command` so that it can create or change only the environment `prefix`. */
-  run(command: readonly string[], prefix: string, execute: (command: string[]) => Promise<void>): Promise<void>;
-}
-
-/** The files in the conda folder that conda's environment variables name. */
-export const CONDA_SUPPORT_FILES = { recorder: 'record-post-link.sh', authorities: 'authorities.pem' } as const;
 
 export interface CondaEnvironmentResult {
   name: string;
@@ -91,11 +36,6 @@ export interface CondaEnvironmentResult {
   hasFailedScript?: true;
 }
 
-export interface CondaProgress {
-  signal: AbortSignal;
-  say(line: string): void;
-}
-
 interface WantedEnvironment {
   name: string;
   required: RequiredToolPackage[];
@@ -107,18 +47,9 @@ interface WantedEnvironment {
   counter: string;
 }
 
-interface RunOptions {
-  marker?: string;
-  env?: Record<string, string>;
-}
-
 const PROGRAMS = ['micromamba', 'mamba', 'conda'];
 const CREATE_MS = 2 * 60 * 60_000;
-const PROGRESS_MS = 30_000;
 const WAIT_MS = 1000;
-/** Suffix of an environment that is set aside while it is rebuilt, and put back if that fails. */
-export const PREVIOUS_SUFFIX = '.previous';
-const OUTPUT_BYTES_MAX = 64 * 2 ** 20;
 /** Valid package specifications. Prevents a wrapper from injecting an option, a path or a channel. */
 const SPECIFICATION = /^\w[\w.+-]*(?:=\w[\w.+*!=-]*)?$/;
 
@@ -155,10 +86,14 @@ export function findCondaProgram({ folder, path }: Pick<CondaSettings, 'folder' 
 }
 
 export class CondaEnvironmentCreator {
+  private readonly builder: CondaBuilder;
+
   constructor(
     private readonly deps: { clock: Clock; random: Random },
     private readonly settings: CondaSettings,
-  ) {}
+  ) {
+    this.builder = new CondaBuilder(deps.clock, settings);
+  }
 
   private get envs(): string {
     return join(this.settings.folder, 'envs');
@@ -266,23 +201,23 @@ export class CondaEnvironmentCreator {
         const program = this.findPresent(required) === undefined ? announce('Creating') : undefined;
         const lock = await this.lock(progress);
         try {
-          await this.restoreInterrupted(name, progress);
+          await this.builder.restoreInterrupted(join(this.envs, name), progress);
           const present = this.findPresent(required);
           if (isSound(present)) return describe('present');
           const prefix = join(this.envs, present ?? name);
           const isRebuilt = present !== undefined && needsRebuild(prefix);
           if (present !== undefined && !isRebuilt) {
             say(`${counter} Checking the post-link scripts of the environment for ${packages.join(', ')}.`);
-            if (await this.repair(prefix, progress)) return describe('present');
+            if (await this.builder.repair(prefix, progress)) return describe('present');
             hasFailedScript = true;
           }
           // A rebuilt environment keeps its packages, so that results and their reuse stay the same.
           const exact = listed ?? (isRebuilt ? listExactPackages(prefix) : undefined);
-          await this.waitForOrphan(present ?? name, progress);
+          await this.builder.waitForOrphan(prefix, progress);
           const conda = program ?? announce(isRebuilt ? 'Rebuilding' : 'Creating');
           // With one equals sign, micromamba also accepts the later releases of a version, such as 1.0.1 for 1.0.
           const pins = exact?.map((one) => one.replace('=', '=='));
-          await this.create(conda, prefix, pins ? [[...packages, ...pins], packages] : [packages], progress);
+          await this.builder.create(conda, prefix, pins ? [[...packages, ...pins], packages] : [packages], progress);
           return describe('created', exact);
         } finally {
           await lock.release();
@@ -292,44 +227,6 @@ export class CondaEnvironmentCreator {
       signal.throwIfAborted();
       const failed = { name, packages, state: 'failed', error: getErrorMessage(error) } as const;
       return hasFailedScript || error instanceof PostLinkError ? { ...failed, hasFailedScript: true } : failed;
-    }
-  }
-
-  /** Puts back the environment that a killed rebuild had set aside, so that the next attempt knows its packages. */
-  private async restoreInterrupted(name: string, progress: CondaProgress): Promise<void> {
-    const prefix = join(this.envs, name);
-    const marker = prefix + INCOMPLETE_CONDA_MARKER_SUFFIX;
-    if (!existsSync(prefix + PREVIOUS_SUFFIX) || (existsSync(prefix) && !existsSync(marker))) return;
-    await this.waitForOrphan(name, progress);
-    await rm(prefix, { recursive: true, force: true, maxRetries: 3 });
-    renameSync(prefix + PREVIOUS_SUFFIX, prefix);
-    rmSync(marker, { force: true });
-  }
-
-  /** Repairs an environment in place, where jobs can go on using it. Returns false if it must be rebuilt. */
-  private async repair(prefix: string, progress: CondaProgress): Promise<boolean> {
-    try {
-      await this.completeScripts(prefix, progress);
-      return true;
-    } catch (error) {
-      if (!(error instanceof PostLinkError)) throw error;
-      return false;
-    }
-  }
-
-  /**
-   * Runs the post-link scripts that have no recorded result.
-   * @throws PostLinkError if any script fails, or has failed before
-   */
-  private async completeScripts(prefix: string, progress: CondaProgress): Promise<void> {
-    for (const { package: name, failure } of listDoubtfulScripts(prefix)) {
-      if (failure !== undefined) throw new PostLinkError(name, summariseOutput(failure));
-      const { args, env } = buildPostLinkCommand(prefix, name);
-      await this.runPackageCode(['bash', ...args], prefix, { env }, progress).catch((error: unknown) => {
-        throw progress.signal.aborted ? error : new PostLinkError(name, getErrorMessage(error));
-      });
-      await this.run('sync', ['-f', prefix], {}, progress);
-      recordPostLinkSuccess(prefix, name);
     }
   }
 
@@ -358,148 +255,6 @@ export class CondaEnvironmentCreator {
       await sleep(this.deps.clock, WAIT_MS, signal);
     }
   }
-
-  /**
-   * Waits for a conda process that outlived a killed installation. The marker file holds its process id and start time.
-   */
-  private async waitForOrphan(name: string, { signal, say }: CondaProgress): Promise<void> {
-    const marker = join(this.envs, name + INCOMPLETE_CONDA_MARKER_SUFFIX);
-    const [, pid, started] = (existsSync(marker) && /^([1-9]\d*) (\d+)$/.exec(readFileSync(marker, 'utf8'))) || [];
-    const isRunning = () => started !== undefined && isLockOwnerAlive({ pid: Number(pid), started });
-    if (isRunning()) say(`  Waiting for process ${pid}, which an interrupted installation left running.`);
-    while (isRunning()) await sleep(this.deps.clock, WAIT_MS, signal);
-  }
-
-  /** Builds an environment from the first of the package lists that the channels can provide. */
-  private async create(program: string, prefix: string, lists: string[][], progress: CondaProgress): Promise<void> {
-    const { folder, channels, minFreeBytes = 0 } = this.settings;
-    const { bavail, bsize } = statfsSync(this.envs);
-    if (bavail * bsize < minFreeBytes)
-      throw new Error(`Only ${formatBytes(bavail * bsize)} are free in ${folder}, less than storage.minFreeBytes.`);
-    const marker = prefix + INCOMPLETE_CONDA_MARKER_SUFFIX;
-    const remove = () => rm(prefix, { recursive: true, force: true, maxRetries: 3 });
-    const previous = prefix + PREVIOUS_SUFFIX;
-    const recorder = join(folder, CONDA_SUPPORT_FILES.recorder);
-    // Retry without strict channel priority, because old versions of a package may exist only in a lower-priority channel.
-    const priorities = [['--strict-channel-priority'], ...(channels.length > 1 ? [[]] : [])];
-    const sources = ['--override-channels', ...channels.flatMap((channel) => ['--channel', channel])];
-    // With --quiet, micromamba does not say why it fails.
-    const commands = lists.flatMap((packages) =>
-      priorities.map((priority) => [
-        program,
-        'create',
-        '--yes',
-        ...priority,
-        ...sources,
-        '--prefix',
-        prefix,
-        ...packages,
-      ]),
-    );
-    const attempt = async ([command = [], ...rest]: string[][]): Promise<void> => {
-      await remove();
-      await this.runPackageCode(command, prefix, { marker, env: { BASH_ENV: recorder } }, progress).catch(
-        (error: unknown) => {
-          if (rest.length === 0 || progress.signal.aborted) throw error;
-          return attempt(rest);
-        },
-      );
-    };
-    writeFileSync(recorder, POST_LINK_RECORDER_SCRIPT);
-    const isReplaced = existsSync(prefix) && !existsSync(marker);
-    const creator = isReplaced ? readLastingCreator(prefix) : this.settings.creator;
-    if (isReplaced) {
-      await rm(previous, { recursive: true, force: true });
-      renameSync(prefix, previous);
-    }
-    writeFileSync(marker, '');
-    await fsyncPath(this.envs);
-    try {
-      await attempt(commands);
-      await this.completeScripts(prefix, progress);
-      if (creator) recordEnvironmentCreator(prefix, creator);
-      // Conda does not flush its files. After a power cut, truncated ones must not count as a complete environment.
-      await this.run('sync', ['-f', prefix], { marker }, progress);
-    } catch (error) {
-      await remove();
-      // Keep the marker after an abort: package scripts can outlive conda and write into the folder again.
-      if (progress.signal.aborted && !existsSync(previous)) throw error;
-      // The previous environment may work: a script also fails when it cannot run twice, or the network is down.
-      if (existsSync(previous)) renameSync(previous, prefix);
-      rmSync(marker, { force: true });
-      throw error;
-    }
-    rmSync(marker, { force: true });
-    await rm(previous, { recursive: true, force: true });
-  }
-
-  /** Writes the trusted authorities to a file if there are private ones, and returns the variables that name it. */
-  private writeCertificateBundle(): Record<string, string> {
-    const bundle = readCertificateBundle(this.settings.environment);
-    if (bundle === undefined) return {};
-    const file = join(this.settings.folder, CONDA_SUPPORT_FILES.authorities);
-    writeFileSync(file, bundle);
-    return { ...buildCertificateVariables(file), CONDA_SSL_VERIFY: file, MAMBA_SSL_VERIFY: file };
-  }
-
-  private runPackageCode(
-    command: string[],
-    prefix: string,
-    options: RunOptions,
-    progress: CondaProgress,
-  ): Promise<void> {
-    const { confinement } = this.settings;
-    const execute = ([program = '', ...args]: string[]) => this.run(program, args, options, progress);
-    if (confinement === undefined) return execute(command);
-    // The confinement copies this file before the command starts.
-    this.writeCertificateBundle();
-    return confinement.run(command, prefix, execute);
-  }
-
-  private run(
-    program: string,
-    args: string[],
-    { marker, env: own }: RunOptions,
-    { signal, say }: CondaProgress,
-  ): Promise<void> {
-    const { folder, path, environment } = this.settings;
-    const inherited = Object.entries(environment).filter(([name]) => !name.startsWith('GALAXY_'));
-    // The node's user may have no writable home. A cache on the same file system also lets environments share files.
-    const env = {
-      CONDA_PKGS_DIRS: join(folder, 'pkgs'),
-      ...this.writeCertificateBundle(),
-      ...Object.fromEntries(inherited),
-      ...buildProxyVariables(environment, { withCredentials: true }),
-      HOME: isWritableFolder(environment.HOME) ? environment.HOME : folder,
-      MAMBA_ROOT_PREFIX: folder,
-      XDG_CACHE_HOME: join(folder, 'cache'),
-      PATH: path,
-      ...own,
-    };
-    let waitedMs = 0;
-    const tick = () => {
-      waitedMs += PROGRESS_MS;
-      say(`  Still working (${formatDuration(waitedMs)} elapsed).`);
-      stopTicking = this.deps.clock.after(PROGRESS_MS, tick);
-    };
-    let stopTicking = this.deps.clock.after(PROGRESS_MS, tick);
-    return new Promise<void>((resolve, reject) => {
-      const options = { env, cwd: folder, signal, killSignal: 'SIGKILL', maxBuffer: OUTPUT_BYTES_MAX } as const;
-      const child = execFile(program, args, options, (cause, stdout, stderr) => {
-        if (cause === null) resolve();
-        else
-          reject(
-            signal.aborted
-              ? signal.reason
-              : new Error(
-                  summariseOutput(stderr.trim() || stdout) || `${program} exited with ${cause.code ?? cause.signal}.`,
-                ),
-          );
-      });
-      if (marker !== undefined && child.pid !== undefined)
-        writeFileSync(marker, `${child.pid} ${getProcessStartTime(child.pid)}`);
-    }).finally(() => stopTicking());
-  }
 }
 
 /** Says how an environment differs from the exact packages that it should have, if it does. */
@@ -511,26 +266,6 @@ function describeDifference(prefix: string, exact: readonly string[], listed: un
   return listed
     ? `It lacks ${lacking} of its publisher's packages, so results may differ between the nodes. \`galaxy-node tool programs TOOL --rebuild\` asks this node's channels for them.`
     : `The channels did not provide ${lacking} of its former packages, so it has other builds now.`;
-}
-
-/** Returns the last lines of a program's output as one line, without credentials. */
-function summariseOutput(output: string): string {
-  const lines = redactUrlCredentials(output.trim()).split('\n').slice(-6);
-  return lines
-    .map((line) => line.trim())
-    .join(' ')
-    .slice(-600);
-}
-
-/** Whether a path is a writable folder. Micromamba must write to ~/.conda, but the service user has no home folder. */
-export function isWritableFolder(path: string | undefined): boolean {
-  if (!path) return false;
-  try {
-    accessSync(`${path}/`, constants.W_OK);
-    return true;
-  } catch {
-    return false;
-  }
 }
 
 /** Lists conda channels for display, without the password or token that a private channel's URL may contain. */

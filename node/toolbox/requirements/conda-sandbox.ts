@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs';
 import { chmod, copyFile, lstat, mkdir, readdir, realpath, rename, rm } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { CONDA_SUPPORT_FILES, type CondaConfinement, type CondaSettings } from './conda-create.js';
+import { CONDA_SUPPORT_FILES, type CondaConfinement, type CondaSettings } from './conda-runner.js';
 import { SANDBOX_PROGRAM } from './requirements.js';
 
 /** What a program needs to resolve names and verify certificates. */

@@ -14,11 +14,10 @@ import { getCondaEnvironmentName } from './conda.js';
 import {
   CondaEnvironmentCreator,
   type CondaEnvironmentResult,
-  type CondaProgress,
   findEnvironmentFailure,
-  isWritableFolder,
   needsCondaEnvironment,
 } from './conda-create.js';
+import { type CondaProgress, isWritableFolder } from './conda-runner.js';
 import { isEnvironmentMoved } from './environment-records.js';
 import { formatImageQuery, getImageQueryForPackages } from './image-names.js';
 import { BIOCONTAINERS_REGISTRY, ImagePuller } from './image-puller.js';

@@ -3,11 +3,8 @@ import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { pickOutgoingVariables } from '../../../protocol/runtime/outgoing/child-environment.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import { listSandboxSystemFolders } from '../../jobs/runners/start.js';
-import {
-  CondaEnvironmentCreator,
-  type CondaSettings,
-  findCondaProgram,
-} from '../../toolbox/requirements/conda-create.js';
+import { CondaEnvironmentCreator, findCondaProgram } from '../../toolbox/requirements/conda-create.js';
+import type { CondaSettings } from '../../toolbox/requirements/conda-runner.js';
 import { CondaSandbox } from '../../toolbox/requirements/conda-sandbox.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { measureTree, type SupplyShelf } from './shelf.js';

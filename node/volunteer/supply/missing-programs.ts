@@ -1,7 +1,8 @@
 /** Names the programs that a volunteer's owner must install, because the volunteer cannot. */
 import { existsSync } from 'node:fs';
 import { delimiter, isAbsolute, join } from 'node:path';
-import { type CondaSettings, findCondaProgram } from '../../toolbox/requirements/conda-create.js';
+import { findCondaProgram } from '../../toolbox/requirements/conda-create.js';
+import type { CondaSettings } from '../../toolbox/requirements/conda-runner.js';
 
 const NEEDED_PROGRAMS = [
   { program: 'bwrap', name: 'bubblewrap', effect: 'no job can run here' },
