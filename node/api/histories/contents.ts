@@ -316,7 +316,7 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
         recursive: wanted.recursive ?? false,
         // Scripts for earlier releases expect a job without any output to stop, whatever they send.
         stopsJob: deps.options['api.strictGalaxy'] ? wanted.stop_job : true,
-        keepsElements: wanted.stop_job === false,
+        keepsElements: !(wanted.stop_job ?? (purge || wanted.recursive || isWebClient(request))),
       });
       return serializeCollectionLazily(collections, caller.view, facts);
     });

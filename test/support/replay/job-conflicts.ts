@@ -59,16 +59,10 @@ export const JOB_CONFLICTS: JobConflict[] = [
     note: 'Deleting a collection in the web client, or with `stop_job=true`, stops the jobs of its hidden datasets.',
   },
   {
-    jobCase: / mapped owner DELETE .*\$outputList$/,
-    overruled: ['0.1.0', '0.2.0', '0.3.0', '0.4.0'],
-    decidedBy: '0.5.0',
-    note: "A script's plain deletion stops them too. This breaks earlier scripts, which lose those datasets.",
-  },
-  {
-    jobCase: / mapped owner PUT \S+\/contents(\/bulk)? /,
+    jobCase: / mapped owner (DELETE .*\$outputList$|PUT \S+\/contents(\/bulk)? )/,
     overruled: ['0.5.0'],
     decidedBy: '0.4.0',
-    note: "A script's bulk deletion of a collection lets its jobs finish, which keeps their data.",
+    note: "A script's plain or bulk deletion of a collection lets its jobs finish, which keeps their data.",
   },
 ];
 

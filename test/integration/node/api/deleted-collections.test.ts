@@ -47,6 +47,7 @@ async function openScene() {
   return {
     api,
     ana,
+    page,
     history,
     contents: `/api/histories/${history}/contents`,
     start,
@@ -89,12 +90,20 @@ it('keeps a job with a visible output, or a visible copy of one', async () => {
   expect(await getCancelled()).toEqual([]);
 });
 
-it('stops the jobs of a single deleted collection, unless the request says stop_job=false', async () => {
-  const { ana, contents, start, collect, getCancelled } = await openScene();
-  const [kept, gone] = [await start('out'), await start('out')];
-  await ana.delete(`${contents}/dataset_collections/${await collect(kept.outputs[0])}?stop_job=false`);
-  await ana.delete(`${contents}/dataset_collections/${await collect(gone.outputs[0])}`);
-  expect(await getCancelled()).toEqual([gone.job]);
+it.each([
+  ['a script', '', false],
+  ['a script', '?stop_job=false', false],
+  ['a script', '?stop_job=true', true],
+  ['a script', '?recursive=true', true],
+  ['the web client', '', true],
+  ['the web client', '?stop_job=false', false],
+])('when %s deletes one collection with "%s", stopping its jobs is %s', async (sender, query, stops) => {
+  const { ana, page, contents, start, collect, getCancelled } = await openScene();
+  const { job, outputs } = await start('out');
+  const path = `${contents}/dataset_collections/${await collect(outputs[0])}${query}`;
+  if (sender === 'a script') await ana.delete(path);
+  else await page.request('DELETE', path, undefined, { 'sec-fetch-site': 'same-origin' });
+  expect(await getCancelled()).toEqual(stops ? [job] : []);
 });
 
 it('keeps a job whose hidden output remains after a dataset, not a collection, was deleted', async () => {
