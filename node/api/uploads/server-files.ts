@@ -5,7 +5,6 @@
 
 import { relative, resolve, sep } from 'node:path';
 import { uploadErrors } from '../../data/datasets/errors.js';
-import { isArrivingName } from '../../data/file-sources/arriving-files.js';
 import {
   type FileSourceLocation,
   type FolderFileSource,
@@ -56,11 +55,11 @@ export async function listFileSourceFolder(
   const files = entries.filter(({ isFolder }) => !isFolder);
   if (total > entries.length || files.length > UPLOAD_ITEMS_MAX) throw createTooManyUploadFilesError();
   const depth = place.path === '' ? 0 : place.path.split('/').length;
-  return files.map(({ path }) => {
+  return files.map(({ path, isArriving }) => {
     const names = path.split('/').slice(depth);
     const file = toFileSourceFileToImport({ source: place.source, path });
     // Skipping the file would give a collection that lacks a sample and looks complete.
-    if (isArrivingName(file.name)) throw fileSourceErrors('arriving', { uri: file.uri });
+    if (isArriving) throw fileSourceErrors('arriving', { uri: file.uri });
     return { ...file, folders: names.slice(0, -1) };
   });
 }

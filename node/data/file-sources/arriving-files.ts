@@ -4,6 +4,9 @@ import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 /** How long a file must stay unchanged to count as complete. */
 export const QUIET_PERIOD_MS = 2000;
 
+/** How long after its last write a file with a temporary name counts as an upload that may go on. */
+const ARRIVAL_MS_MAX = 24 * 3_600_000;
+
 /** `NAME.part` is not among them, because partition files for phylogenies have that name. */
 const TEMPORARY_NAMES = {
   ProFTPD: /^\.in\..+\.(?:\d+\.?)?$/,
@@ -19,6 +22,12 @@ const TEMPORARY_NAMES = {
 /** Whether a transfer program gives a file this name until all of it has arrived. */
 export function isArrivingName(name: string): boolean {
   return Object.values(TEMPORARY_NAMES).some((pattern) => pattern.test(name));
+}
+
+/** Whether a file has a temporary name and was written recently. A name alone may also be that of a finished file. */
+export function isArrivingFile(name: string, modifiedAt: number, now: number): boolean {
+  // A server that reports no time gives no sign that the file is old.
+  return isArrivingName(name) && !(modifiedAt > 0 && now - modifiedAt > ARRIVAL_MS_MAX);
 }
 
 /**

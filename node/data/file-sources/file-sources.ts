@@ -110,6 +110,8 @@ export interface FileSourceEntry {
   isFolder: boolean;
   size: number;
   changedAt: Date;
+  /** Set for another program's unfinished upload, in a listing that includes those. */
+  isArriving?: true;
 }
 
 export interface FileSourceListing {

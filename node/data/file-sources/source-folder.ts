@@ -5,11 +5,11 @@
 import { constants, type Dirent, type Stats } from 'node:fs';
 import { type FileHandle, lstat, open, opendir, realpath, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import type { Clock } from '../../../protocol/runtime/clock.js';
+import { type Clock, systemClock } from '../../../protocol/runtime/clock.js';
 import { isInside } from '../../../protocol/runtime/paths.js';
 import { downloadTooLargeError, type UrlDownloadOptions } from '../../remote/download.js';
 import { fileSourceErrors } from '../../remote/errors.js';
-import { awaitQuietPeriod } from './arriving-files.js';
+import { awaitQuietPeriod, isArrivingFile, isArrivingName } from './arriving-files.js';
 import {
   type FileSource,
   type FileSourceEntry,
@@ -35,11 +35,13 @@ export async function listFolder(
   location: FileSourceLocation<FolderFileSource>,
   options: FileSourceListOptions,
   scannedMax = SCANNED_MAX,
+  now = systemClock.now(),
 ) {
   const uri = formatFileSourceUri(location.source, location.path);
   const { root, real } = await resolveInside(location, 'folder');
   const found: string[] = [];
   const undecoded = new Map<string, FileSourceEntry>();
+  const arriving = new Set<string>();
   let scanned = 0;
   const visit = async (folder: string, path: string): Promise<void> => {
     const folders: string[] = [];
@@ -48,7 +50,8 @@ export async function listFolder(
       if (scanned > scannedMax) throw fileSourceErrors('too-many', { uri, max: scannedMax });
       const own = path === '' ? entry.name : `${path}/${entry.name}`;
       if (entry.isDirectory() && options.recursive) folders.push(entry.name);
-      const isListed = isListedName(entry.name, entry.isDirectory(), options);
+      if (!entry.isDirectory() && (await isStillArriving(folder, entry.name, now))) arriving.add(own);
+      const isListed = isListedName(entry.name, entry.isDirectory(), options, arriving.has(own));
       if (isListed && (await isShown(root, join(folder, entry.name), entry))) {
         found.push(own);
         // Such a name cannot be looked up. It is listed, so that no import of its folder omits it silently.
@@ -74,7 +77,14 @@ export async function listFolder(
       .map(async (path) => (await entryOf(root, path)) ?? undecoded.get(path));
     entries.push(...(await Promise.all(batch)).flatMap((entry) => entry ?? []));
   }
+  for (const entry of entries) if (arriving.has(entry.path)) entry.isArriving = true;
   return { entries, total: found.length } satisfies FileSourceListing;
+}
+
+async function isStillArriving(folder: string, name: string, now: number): Promise<boolean> {
+  if (!isArrivingName(name)) return false;
+  const seen = await stat(join(folder, name)).catch(() => undefined);
+  return isArrivingFile(name, seen?.mtimeMs ?? now, now);
 }
 
 /**

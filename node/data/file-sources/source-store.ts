@@ -71,6 +71,7 @@ export async function listBucket(
   return selectListingPage(
     found.filter((entry) => entry.path !== path && !(options.recursive && entry.isFolder)),
     options,
+    deps.clock.now(),
   );
 }
 

@@ -46,11 +46,11 @@ export async function listFileSource(
   { source, path }: FileSourceLocation,
   options: FileSourceListOptions,
 ): Promise<FileSourceListing> {
-  if ('folder' in source) return listFolder({ source, path }, options);
+  if ('folder' in source) return listFolder({ source, path }, options, undefined, deps.clock.now());
   checkSourcePath({ source, path }, 'read');
   if ('bucket' in source) return listBucket(deps, { source, path }, options);
   const { listRemoteFolder } = await import('./rclone/rclone-reader.js');
-  return selectListingPage(await listRemoteFolder(deps, { source, path }, options), options);
+  return selectListingPage(await listRemoteFolder(deps, { source, path }, options), options, deps.clock.now());
 }
 
 /**

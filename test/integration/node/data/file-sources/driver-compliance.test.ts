@@ -58,6 +58,17 @@ describe.each(Object.entries(ALL_DRIVERS))('%s', (_, start) => {
   });
 });
 
+describe.each(Object.entries(FOLDER_DRIVERS))('%s', (_, start) => {
+  it('offers and imports an old file, whatever its name', async () => {
+    const folder = createTestFolder();
+    const client = new SourceClient(await start(folder));
+    await client.write('run/sample.assembly.partial', 'contigs');
+    utimesSync(join(folder, 'run/sample.assembly.partial'), 1.6e9, 1.6e9);
+    expect(await client.list('run')).toEqual(['run/sample.assembly.partial']);
+    expect(await listFileSourceFolder(client.deps, { source: client.source, path: 'run' }, true)).toHaveLength(1);
+  });
+});
+
 /** The sources that rclone reaches keep the code that they had in 0.4.0. */
 const getChangeError = ({ source }: SourceClient): [code: string, text: string] =>
   'connection' in source ? ['unreadable', 'while being read'] : ['changed', 'while it was being read'];
