@@ -40,6 +40,12 @@ export interface CopyGuard {
 const OLDER_NODE_NOTICE =
   'This is a copy of restricted data, which only a node with version 0.5.0 or later can open. Its content is not lost. Ask your administrator.';
 
+/** Whether a dataset is an older version's copy of the placeholder that `hideControlledContent` wrote. */
+export function isPlaceholderCopy(dataset: { copiedFrom?: string | undefined; content?: DatasetContent | undefined }) {
+  const { copiedFrom, content } = dataset;
+  return copiedFrom !== undefined && content?.state === 'error' && content.info === OLDER_NODE_NOTICE;
+}
+
 /**
  * Moves the content of controlled copies into fields that versions up to 0.4.0 ignore, because those would give it to
  * the holder unchecked. They show a failed dataset instead, and retain the files as those of any unknown field.

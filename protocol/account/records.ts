@@ -76,6 +76,8 @@ export interface AccountView {
   usageBySource?(): Map<string, number>;
   /** Returns the ids of the unpurged controlled copies, by the originals' owner. Not available on temporary views. */
   controlledCopies?(): ReadonlyMap<string, ReadonlySet<string>>;
+  /** Returns the ids of the histories' unpurged datasets that `isPlaceholderCopy`. Not available on temporary views. */
+  placeholderCopies?(): ReadonlySet<string>;
   /** Without it, no controlled copy can be read. */
   readonly copyGuard?: CopyGuard | undefined;
   /** Returns the histories in which two items have the same number (hid). */

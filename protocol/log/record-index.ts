@@ -11,6 +11,7 @@ import {
   type AccountRecordIndexEntry,
   isHistoryItemKind,
   isSameRecordIndexEntry,
+  mayBePlaceholderCopy,
   TAGGED_RECORD_KINDS,
 } from './record-index-entry.js';
 
@@ -62,6 +63,7 @@ export class AccountRecordIndex {
   private open: Set<string> | undefined;
   private withRivals: Set<string> | undefined;
   private controlled: Map<string, Set<string>> | undefined;
+  private placeholders: Set<string> | undefined;
 
   /**
    * Loads stored summaries, with later ones replacing earlier ones. `areNew` promises that they replace none.
@@ -130,6 +132,7 @@ export class AccountRecordIndex {
       else this.open.delete(summary.id);
     }
     if (before?.controller !== summary.controller) this.indexController(before, summary);
+    if (kind === 'dataset') this.indexPlaceholder(summary);
     if (summary.hasRivals) this.withRivals?.add(summary.id);
     if (!isHistoryItemKind(kind)) return true;
     if (!areSame(before?.from, summary.from)) this.dependents.change(kind, before, summary);
@@ -195,6 +198,20 @@ export class AccountRecordIndex {
       for (const entry of this.entriesOf('dataset')) this.indexController(undefined, entry);
     }
     return this.controlled;
+  }
+
+  /** Returns the datasets that may be copies of a placeholder. The caller removes those whose records say otherwise. */
+  placeholderCandidates(): Set<string> {
+    if (!this.placeholders) {
+      this.placeholders = new Set();
+      for (const entry of this.entriesOf('dataset')) this.indexPlaceholder(entry);
+    }
+    return this.placeholders;
+  }
+
+  private indexPlaceholder(entry: AccountRecordIndexEntry): void {
+    if (this.placeholders && mayBePlaceholderCopy(entry, (job) => this.get('job', job)?.open === true))
+      this.placeholders.add(entry.id);
   }
 
   private indexController(before: AccountRecordIndexEntry | undefined, { id, controller }: AccountRecordIndexEntry) {

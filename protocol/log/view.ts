@@ -6,7 +6,7 @@
  * would otherwise be rewritten 1,000 times.
  */
 
-import type { CopyGuard } from '../account/copy-control.js';
+import { type CopyGuard, isPlaceholderCopy } from '../account/copy-control.js';
 import type { HybridTimeWriterStamp, JsonObject } from '../account/entry.js';
 import type { HistoryItemSummariesByKind } from '../account/item-summary.js';
 import type { ProducedFilesByJobOutputName } from '../account/kind.js';
@@ -266,6 +266,18 @@ export class MaterialisedAccountView implements AccountView {
 
   controlledCopies(): ReadonlyMap<string, ReadonlySet<string>> {
     return (this.successor ?? this.outlines).controlledCopies();
+  }
+
+  placeholderCopies(): ReadonlySet<string> {
+    if (this.successor) return this.successor.placeholderCopies();
+    const candidates = this.outlines.placeholderCandidates();
+    for (const id of candidates) {
+      const dataset = this.get('dataset', id);
+      // A library cannot have controlled copies.
+      if (!dataset || dataset.purged || !isPlaceholderCopy(dataset) || !this.get('history', dataset.history))
+        candidates.delete(id);
+    }
+    return candidates;
   }
 
   get copyGuard(): CopyGuard | undefined {

@@ -58,14 +58,17 @@ it.skipIf(!hasRelease('0.4.0') && process.env.CI !== 'true')(
       misc_info: expect.stringContaining('0.5.0'),
     });
     expect([await isReadable(copy), await isReadable(released)]).toEqual([false, true]);
+    const second = await send(cleo, `histories/${history.id}/contents`, { source: 'hda', content: copy.id });
     await cleo.script.waitForDataset((await cleo.script.paste(history.id, 'notes')).id);
     await allSafe();
 
     await stop('freiburg');
     await start('freiburg', 'new');
     await eventually('the copy opens', () => isReadable(copy));
+    await eventually('its copy opens', () => isReadable(second));
     expect((await fetch(`${network.node('freiburg').ready.url}/api/datasets/${copy.id}/display`)).status).toBe(403);
     await admit(ada);
     await eventually('the copy closes', async () => !(await isReadable(copy)));
+    expect(await isReadable(second)).toBe(false);
   },
 );

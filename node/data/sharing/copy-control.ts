@@ -30,7 +30,9 @@ export function hasControlledCopies(view: AccountView): boolean {
 
 /** Updates the roles that an account's copies depend on. Requests do this for the accounts that they read. */
 export async function refreshCopyControls(view: AccountView | undefined): Promise<void> {
-  if (view && hasControlledCopies(view)) await getOwnerView(view).copyGuard?.refresh(view.account);
+  const owner = view && getOwnerView(view);
+  if (owner && (hasControlledCopies(owner) || owner.placeholderCopies?.().size))
+    await owner.copyGuard?.refresh(view.account);
 }
 
 /** Returns the control of a copy, unless it has none or its original is unrestricted now. */
@@ -72,6 +74,17 @@ export function assertCopyOpen(view: AccountView, record: DatasetRecord | undefi
 export function mayLiftControl(view: AccountView, record: Copy, user = view.account): boolean {
   const control = getCopyControl(view, record);
   return control === undefined || getOwnerView(view).copyGuard?.isManager(view.account, control, user) === true;
+}
+
+/** Whether a change of permissions gives nobody but the holder a right that they did not have. */
+export function isClosingChange(
+  holder: string,
+  record: Pick<DatasetRecord, 'manage'>,
+  { access, manage = [], modify = [] }: { access?: string[]; manage?: string[]; modify?: string[] },
+): boolean {
+  // A reader needs all access roles, and only the holder has their private one.
+  const isPrivate = access?.includes(holder) ?? false;
+  return isPrivate && modify.length === 0 && manage.every((role) => role === holder || record.manage?.includes(role));
 }
 
 /** Returns a copy with only the state, datatype and size of its content, which the history's totals have anyway. */

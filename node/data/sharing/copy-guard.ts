@@ -18,6 +18,7 @@ import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { MultiLogDataLibraryView } from '../libraries/library-view.js';
 import { readOriginalControl } from './copy-control.js';
+import { PlaceholderCopyRecovery } from './placeholder-copies.js';
 
 export interface ControlledCopyGuardDeps {
   log: Pick<AccountLog, 'view' | 'append' | 'ownerOf' | 'onApplied'>;
@@ -49,6 +50,10 @@ interface HolderState {
   institutions: Set<string>;
   /** The owners whose originals were found, or are permanently unavailable to this node. */
   settled: Set<string>;
+  /** The sources of copied placeholders that no node has. */
+  missing: Set<string>;
+  /** The number of copied placeholders that the last check left. */
+  placeholders: number;
   /** The result of `countChanges` at the last comparison. */
   changes: number;
   checkedAt: number;
@@ -86,11 +91,14 @@ export class ControlledCopyGuard implements CopyGuard, LifecycleService {
   }
 
   async refresh(holder: string): Promise<void> {
-    const { log, clock, institutions } = this.deps;
-    const owners = listOwners(await log.view(holder));
+    const { log, clock, institutions, isHome } = this.deps;
+    const view = await log.view(holder);
+    const owners = listOwners(view);
     const state = this.stateOf(holder);
     const isOutdated = () =>
-      state.changes !== this.countChanges(owners) || clock.monotonic() - state.checkedAt > AGE_MAX_MS;
+      state.changes !== this.countChanges(owners) ||
+      (isHome(holder) && state.placeholders < countPlaceholders(view)) ||
+      clock.monotonic() - state.checkedAt > AGE_MAX_MS;
     // A running check may have begun before the latest change.
     if (isOutdated()) await state.check;
     if (isOutdated()) await this.beginCheck(holder, state);
@@ -145,7 +153,7 @@ export class ControlledCopyGuard implements CopyGuard, LifecycleService {
     if (known) return known;
     const state: HolderState = {
       ...{ newer: new Map(), compared: new Set(), samples: new Map(), institutions: new Set(), settled: new Set() },
-      ...{ changes: -1, checkedAt: Number.NEGATIVE_INFINITY, check: undefined },
+      ...{ missing: new Set(), placeholders: 0, changes: -1, checkedAt: Number.NEGATIVE_INFINITY, check: undefined },
     };
     this.holders.set(holder, state);
     return state;
@@ -189,6 +197,7 @@ export class ControlledCopyGuard implements CopyGuard, LifecycleService {
       if (found !== 'unreachable' && getPlace(found) !== place) state.changes = -1;
     };
     await Promise.all(Array.from(state.samples, fetchSample));
+    await this.recoverPlaceholders(holder, state);
     const view = await log.view(holder);
     const owners = listOwners(view);
     const changes = this.countChanges(owners);
@@ -196,6 +205,19 @@ export class ControlledCopyGuard implements CopyGuard, LifecycleService {
     await Promise.all(owners.map((owner) => limit.run(() => this.compareCopies(view, owner, state))));
     state.changes = changes;
     await Promise.all(Array.from(state.institutions, (id) => institutions.refresh(id)));
+  }
+
+  private async recoverPlaceholders(holder: string, state: HolderState): Promise<void> {
+    const { log, isHome } = this.deps;
+    if (!isHome(holder)) return;
+    const { missing } = state;
+    const findView = async (id: string) => {
+      const found = missing.has(id) ? 'gone' : await this.findOriginal(id);
+      if (found === 'gone') missing.add(id);
+      return found;
+    };
+    await new PlaceholderCopyRecovery({ log, findView }, await log.view(holder)).run();
+    state.placeholders = countPlaceholders(await log.view(holder));
   }
 
   private async findOriginal(id: string): Promise<AccountView | 'gone' | 'unreachable'> {
@@ -265,6 +287,10 @@ export class ControlledCopyGuard implements CopyGuard, LifecycleService {
 
 function getPlace(found: AccountView | 'gone'): string {
   return found === 'gone' ? found : found.account;
+}
+
+function countPlaceholders(view: AccountView): number {
+  return view.placeholderCopies?.().size ?? 0;
 }
 
 function listOwners(view: AccountView): string[] {

@@ -22,7 +22,13 @@ import {
   type UserDataAccessSettings,
   type UserRequestingDataAccess,
 } from './access.js';
-import { buildCopyReleaseDrafts, getCopyAccess, getCopyControl, mayLiftControl } from './copy-control.js';
+import {
+  buildCopyReleaseDrafts,
+  getCopyAccess,
+  getCopyControl,
+  isClosingChange,
+  mayLiftControl,
+} from './copy-control.js';
 import {
   DatasetCopyAccessPropagator,
   type DatasetCopyAccessPropagatorDeps,
@@ -212,7 +218,8 @@ export class HistorySharingService {
         const { access = [] } = change;
         const control = getCopyControl(now, record);
         const isInCharge = control && reader.admin && !community.isForeign?.(control.owner);
-        if (!isInCharge && !mayLiftControl(now, record, reader.view?.account ?? ''))
+        const opensNothing = !isPublic && isClosingChange(now.account, record, change);
+        if (!isInCharge && !opensNothing && !mayLiftControl(now, record, reader.view?.account ?? ''))
           throw controlledCopyErrors('not-manager', { name: record.name, what: 'change its permissions' });
         if (control && change.access?.length === 0) yield* buildCopyReleaseDrafts(record);
         // The right to manage one dataset does not extend to its copies.

@@ -1,13 +1,15 @@
 /** Tests what the holder of a copy from a restricted library can do, with the role and after losing it. */
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { createOriginalLookup } from '../../../../node/app/copy-services.js';
 import { createCopyCommands } from '../../../../node/commands/copies.js';
+import { isClosingChange } from '../../../../node/data/sharing/copy-control.js';
 import { decideJobScheduling } from '../../../../node/jobs/dispatch/placement.js';
 import { hideControlledContent } from '../../../../protocol/account/copy-control.js';
 import { getReferencedBlobs, logEntryToRecordPatches } from '../../../../protocol/account/entries.js';
-import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../../../../protocol/account/entry.js';
 import type { JobRecord } from '../../../../protocol/account/records.js';
 import { closeTestApis, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
+import { HANG_MS } from '../../../support/deadlines.js';
 
 let api: Awaited<ReturnType<typeof openTestApi>>;
 let [admin, ana, bob, eve] = [] as unknown as [TestUser, TestUser, TestUser, TestUser];
@@ -145,6 +147,61 @@ it('copies of library data count against no quota, and one from before the restr
   const commands = createCopyCommands({ ...api.core, viewWith: createOriginalLookup(api.core) });
   expect(await commands['copy-list']({ older: true }, () => {}, new AbortController().signal)).toMatchObject({
     copies: [copy, further].map((id) => ({ id, state: 'unrestricted' })),
+  });
+});
+
+it('its holder can make a copy private, but cannot add a manager with it', async () => {
+  const { history, copy } = await openCohort();
+  await ana.put(`/api/histories/${history}/share_with_users`, { user_ids: [bob.account], share_option: 'make_public' });
+  const set = async (body: object) => (await ana.put(`/api/datasets/${copy}/permissions`, body)).status;
+  expect(await read(bob, copy)).toBe(200);
+  expect(await set({ action: 'make_private' })).toBe(200);
+  expect([await read(ana, copy), await read(bob, copy)]).toEqual([200, 403]);
+  expect(await set({ action: 'set_permissions', access: [ana.account], manage: [ana.account] })).toBe(200);
+  expect(await set({ action: 'set_permissions', access: [], manage: [ana.account] })).toBe(403);
+  expect(isClosingChange(ana.account, {}, { access: [ana.account], manage: [bob.account] })).toBe(false);
+});
+
+/** Writes the entry with which 0.4.0 copies a controlled copy, or a copy of one. */
+async function copyAsOlderNode(user: TestUser, copiedFrom: string, more: JsonObject = {}): Promise<string> {
+  const [id, history] = [api.core.ids.next(), await newHistory(user)];
+  const [hidden] = hideControlledContent([{ type: 'dataset.created', payload: { id } }], () => true);
+  const fields = { id, history, hid: 1, uuid: id, createdAt: 1, name: 'copy', extension: 'txt', copiedFrom };
+  const payload = { ...fields, content: hidden?.payload.content ?? null, ...more };
+  await api.core.log.append(user.account, () => [{ type: 'dataset.created', payload }]);
+  return id;
+}
+
+const readSoon = (user: TestUser, id: string) =>
+  vi.waitFor(async () => expect((await user.get(`/api/datasets/${id}/display`)).text).toContain('genotypes'), HANG_MS);
+
+it('copies that 0.4.0 made of a controlled copy get its content and its control', async () => {
+  const { copy, setMembers } = await openCohort();
+  const { job = null } = (await api.core.log.view(ana.account)).get('dataset', copy) ?? {};
+  const plain = await copyAsOlderNode(ana, copy, { job });
+  const own = [
+    plain,
+    await copyAsOlderNode(ana, plain, { annotation: 'not in the index' }),
+    await copyAsOlderNode(ana, copy, { made: { epoch: 1, attempt: 1 } }),
+  ];
+  const [bobs, eves] = [await copyAsOlderNode(bob, plain), await copyAsOlderNode(eve, copy)];
+  for (const id of own) await readSoon(ana, id);
+  await readSoon(bob, bobs);
+  expect([await read(eve, eves), await lift(ana, plain)]).toEqual([403, 403]);
+  expect((await api.core.log.view(eve.account)).get('dataset', eves)?.content?.state).toBe('ok');
+  await setMembers(bob);
+  expect(await Promise.all(own.map((id) => read(ana, id)))).toEqual([403, 403, 403]);
+});
+
+it('such a copy takes the files of a purged source only if the original still has them', async () => {
+  const [kept, gone] = [await openCohort(), await openCohort()];
+  for (const { copy } of [kept, gone]) await ana.delete(`/api/datasets/${copy}?purge=true`);
+  await api.core.log.append(admin.account, () => [{ type: 'dataset.purged', payload: { id: gone.original } }]);
+  const [recovered, lost] = [await copyAsOlderNode(ana, kept.copy), await copyAsOlderNode(ana, gone.copy)];
+  await readSoon(ana, recovered);
+  expect((await ana.get(`/api/datasets/${lost}`)).body).toMatchObject({
+    state: 'error',
+    misc_info: expect.stringContaining('has since been purged'),
   });
 });
 
