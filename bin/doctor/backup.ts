@@ -1,8 +1,10 @@
-/** Checks whether backups are encrypted, and whether `backup verify` has found damage. */
+/** Checks whether backups are encrypted and in their place, and whether `backup verify` has found damage. */
 import { isAgeProgramUsable } from '../../protocol/ops/backup/age.js';
 import { isNewestSnapshotMarked } from '../../protocol/ops/backup/damage-marks.js';
 import { BackupEncryption } from '../../protocol/ops/backup/encryption.js';
-import { readBackupStatus, readBackupTargetPaths } from '../../protocol/ops/backup/record.js';
+import { listPathsInUse } from '../../protocol/ops/backup/known-targets.js';
+import { readBackupStatus, readBackupTargetPaths, readRecordedTargets } from '../../protocol/ops/backup/record.js';
+import { inspectTarget } from '../../protocol/ops/backup/target-check.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
@@ -24,6 +26,50 @@ export async function checkBackupDamage(folder: string): Promise<DoctorCheckResu
     `The newest snapshot in ${damaged.join(' and ')} has failed a verification.`,
     'Check the disk, create a new backup, and verify it.',
   );
+}
+
+/** Reports the targets that the next backup would refuse. */
+export async function checkBackupTargets(folder: string): Promise<DoctorCheckResult | undefined> {
+  const { known, paths, hasBackup } = readRecordedTargets(folder);
+  const inUse = listPathsInUse(known);
+  // An earlier release lists its targets among its exports, and does not say which it still uses.
+  const examined = inUse.length > 0 || !hasBackup ? inUse : paths;
+  if (examined.length === 0) return undefined;
+  const states = await Promise.all(examined.map((path) => readTargetState(folder, path)));
+  const listStates = (wanted: TargetState['is']) => states.filter(({ is }) => is === wanted).map(({ text }) => text);
+  const [present, unknown] = [listStates('present'), listStates('unknown')];
+  const mayBeRetired = inUse.length === 0 && present.length + unknown.length > 0;
+  const problems = [...(mayBeRetired ? [] : listStates('vanished')), ...listStates('incomplete')];
+  if (problems.length > 0) {
+    return createDoctorWarning(
+      problems.join(' '),
+      'Mount the disk, or finish copying the folder. To go on with it as it is, back up once with --accept-target.',
+    );
+  }
+  return present.length === 0 ? undefined : createDoctorOkResult(present.join(' '));
+}
+
+interface TargetState {
+  is: 'present' | 'vanished' | 'incomplete' | 'blank' | 'unknown';
+  text: string;
+}
+
+async function readTargetState(folder: string, path: string): Promise<TargetState> {
+  let state: TargetState = { is: 'unknown', text: '' };
+  const inspect = async () => {
+    const { hasVanished, gap, isBlank, place } = await inspectTarget(folder, path);
+    const where = place.isOnOwnDisk ? ', on the disk of the data folder or the system' : '';
+    if (hasVanished) state = { is: 'vanished', text: `The backups that were written to ${path} are not there.` };
+    else if (gap !== undefined) state = { is: 'incomplete', text: `The backups in ${path} are incomplete: ${gap}.` };
+    else state = { is: isBlank ? 'blank' : 'present', text: `The backups are in ${path}${where}.` };
+  };
+  // Ignore errors: the service's user cannot read a target that belongs to root.
+  await waitAtMost(
+    systemClock,
+    TARGET_WAIT_MS,
+    inspect().catch(() => {}),
+  );
+  return state;
 }
 
 export async function checkBackupEncryption({ path, info }: DataFolder): Promise<DoctorCheckResult> {

@@ -10,7 +10,7 @@ import type { StandbyStatus } from '../../coordinator/standby/status.js';
 import { formatStandbyStatus, getStandbyWarnings } from '../../coordinator/standby/status.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
-import { checkBackupDamage, checkBackupEncryption } from './backup.js';
+import { checkBackupDamage, checkBackupEncryption, checkBackupTargets } from './backup.js';
 import {
   createDoctorFailure,
   createDoctorOkResult,
@@ -73,6 +73,7 @@ export async function createCoordinatorDoctorChecks(
     backup: () => assessOwnConditions('no-backup'),
     'background tasks': () => assessOwnConditions('task-failing'),
     'backup encryption': () => checkBackupEncryption(folder),
+    'backup target': () => checkBackupTargets(folder.path),
     'backup damage': () => checkBackupDamage(folder.path),
     repository: () => status && (problem ? createDoctorFailure(problem, remedy) : assessCompleteness(status)),
     nodes: () =>

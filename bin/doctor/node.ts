@@ -18,7 +18,7 @@ import { systemClock } from '../../protocol/runtime/clock.js';
 import type { EffectiveConfig } from '../../protocol/runtime/config/live-options.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
-import { checkBackupDamage, checkBackupEncryption } from './backup.js';
+import { checkBackupDamage, checkBackupEncryption, checkBackupTargets } from './backup.js';
 import {
   assessCoordinatorConnection,
   assessCredentialExpiry,
@@ -105,6 +105,7 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
     certificate: () => report && checkCertificate(report.node.url),
     key: () => checkIdentityKey(folder),
     'backup encryption': () => checkBackupEncryption(folder),
+    'backup target': () => checkBackupTargets(folder.path),
     'backup damage': () => checkBackupDamage(folder.path),
     credential: () => diagnosis && assessCredentialExpiry(diagnosis.credential, systemClock.now()),
     LDAP: () => report?.ldapProblems && createDoctorWarning(report.ldapProblems.join(' '), LDAP_PROBLEM_REMEDY),

@@ -4,6 +4,7 @@
 import type { Command } from 'commander';
 import type { ObjectStorageClient } from '../../protocol/blobs/bucket-storage.js';
 import type { BackupDeps } from '../../protocol/ops/backup/copying.js';
+import { backupErrors } from '../../protocol/ops/backup/errors.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { DataFolder, type DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
@@ -22,6 +23,7 @@ import {
   backupResultToJson,
   formatBackupResult,
   formatBackupVerification,
+  formatDivergedSnapshots,
   formatPruneResult,
   formatRecipient,
   formatRestoreResult,
@@ -43,6 +45,8 @@ export interface AddBackupCommandsDeps<T> {
 
 interface Flags extends CommonCliFlags {
   keep?: number;
+  alsoRemove?: number[];
+  acceptTarget?: boolean;
   full?: boolean;
   unencrypted?: boolean;
   identity?: string;
@@ -55,6 +59,11 @@ interface Flags extends CommonCliFlags {
 
 const TARGET = 'the folder that holds the backups';
 const JSON_FLAG = ['--json', 'print one JSON object for scripts'] as const;
+const ALSO_REMOVE_FLAG = [
+  '--also-remove <ids>',
+  'also prune these snapshots, such as 7,9, although another copy of the data folder wrote them or they cannot be read',
+  (text: string, earlier: number[] = []) => [...earlier, ...text.split(',').map(parsePositiveIntegerFlag)],
+] as const;
 
 export function addBackupCommands<T>(
   program: Command,
@@ -71,11 +80,14 @@ export function addBackupCommands<T>(
     .description('Create a backup; the word "create" is optional. Only changes since the last backup are copied.')
     .argument('<target>', `${TARGET}; created if it does not exist`)
     .option('--keep <count>', 'after the backup, keep only this many of the newest snapshots', parsePositiveIntegerFlag)
+    .option(...ALSO_REMOVE_FLAG)
+    .option('--accept-target', 'back up although the target has vanished or is incomplete; do not use it in a schedule')
     .option('--full', 'read the whole database, so that the snapshot holds no deleted rows')
     .option('--unencrypted', 'do not encrypt this backup, although `backup encrypt` has set a key')
     .addHelpText('after', example(`backup /backups/${kind} --keep 14 --data /srv/galaxy`))
     .action((target: string, flags: Flags) =>
       run(flags, 'Interrupted. Earlier backups are intact.', async (deps, print) => {
+        if (flags.alsoRemove !== undefined && flags.keep === undefined) throw backupErrors('needs-keep');
         const { options, folder, configFile } = optionsOf(flags);
         const { takeBackup } = await import('../../protocol/ops/backup/take.js');
         // A file that arrives during the backup may not be in it, so this comes first.
@@ -84,6 +96,8 @@ export function addBackupCommands<T>(
           target,
           folder: DataFolder.open(folder, kind),
           keep: flags.keep,
+          alsoRemove: flags.alsoRemove,
+          acceptsTarget: flags.acceptTarget,
           full: flags.full,
           unencrypted: flags.unencrypted,
           skipBucket: flags.skipBucket,
@@ -144,9 +158,13 @@ export function addBackupCommands<T>(
 
   backup
     .command('prune')
-    .description('Remove all but the newest snapshots, and the files that no remaining snapshot needs.')
+    .description(
+      'Remove old snapshots, except those of other copies of the data folder, and the files that no snapshot needs.',
+    )
     .argument('<target>', TARGET)
     .requiredOption('--keep <count>', 'number of snapshots to keep', parsePositiveIntegerFlag)
+    .option(...ALSO_REMOVE_FLAG)
+    .option('--accept-target', 'prune although the target is incomplete')
     .option(...JSON_FLAG)
     .addHelpText('after', example(`backup prune /backups/${kind} --keep 7`))
     .action((path: string, flags: Flags & { keep: number }) =>
@@ -154,9 +172,12 @@ export function addBackupCommands<T>(
         const { withLockedBackupTarget } = await import('../../protocol/ops/backup/target.js');
         const { pruneBackups } = await import('../../protocol/ops/backup/prune.js');
         const pruned = await withLockedBackupTarget(deps, { path, kind, use: 'write' }, (target) =>
-          pruneBackups(deps, target, flags.keep),
+          pruneBackups(deps, target, flags.keep, {
+            alsoRemove: flags.alsoRemove ?? [],
+            acceptsTarget: flags.acceptTarget ?? false,
+          }),
         );
-        print(pruned, () => [formatPruneResult(pruned)]);
+        print(pruned, () => [formatPruneResult(pruned), ...formatDivergedSnapshots(pruned)]);
         return 0;
       }),
     );

@@ -58,7 +58,7 @@ export function formatBackupResult({ snapshot, lacking, isGood, recipient, prune
     ...(isGood
       ? []
       : ['This backup is incomplete, so no older snapshot was removed. Run the `status` command for details.']),
-    ...(pruned === null ? [] : [formatPruneResult(pruned)]),
+    ...(pruned === null ? [] : [formatPruneResult(pruned), ...formatDivergedSnapshots(pruned)]),
     ...notes.map(sanitiseForDisplay),
   ];
 }
@@ -72,6 +72,7 @@ export function listedSnapshotToJson(listed: BackupSnapshotListItem) {
   return {
     ...summarizeBackupSnapshot(listed.snapshot),
     ...(listed.failedVerification && { failedVerification: true }),
+    ...(listed.isDiverged && { isDiverged: true }),
   };
 }
 
@@ -91,7 +92,12 @@ export function formatSnapshotList(listed: readonly BackupSnapshotListItem[]): s
       String(blobs.files),
       formatBytes(copied.bytes),
       version,
-      [one.failedVerification && 'failed a verification', remark, isFull ? '' : 'incremental']
+      [
+        one.failedVerification && 'failed a verification',
+        remark,
+        isFull ? '' : 'incremental',
+        one.isDiverged && 'of another copy',
+      ]
         .filter(Boolean)
         .join(', '),
     ];
@@ -113,6 +119,13 @@ export function formatBackupVerification({ whole, damaged, damage, checked }: Ba
 
 export function formatPruneResult({ removed, kept, freed }: BackupPruneResult): string {
   return `Removed ${pluralise(removed.length, 'snapshot')} and freed ${formatBytes(freed.bytes)}; ${kept.length} left.`;
+}
+
+export function formatDivergedSnapshots({ diverged }: BackupPruneResult): string[] {
+  if (diverged.length === 0) return [];
+  return [
+    `Kept ${pluralise(diverged.length, 'snapshot')} that another copy of the data folder wrote, such as a trial restore or the original of one. If that copy's changes are not needed, prune once with --also-remove ${diverged.join(',')}`,
+  ];
 }
 
 const AFTER_RESTORE_NOTES: Record<DataFolderKind | 'standby', string> = {

@@ -210,4 +210,9 @@ it("0.5.0's encrypted, incremental backup is restored, and continued with its st
     for (const { id, text } of datasets)
       expect(String((await reader.fetch(`/api/datasets/${id}/display`)).body)).toBe(text);
   }
+  // The first of these is a trial of an older snapshot, and the second replaces the original.
+  const backUp = (data: string) => node('backup', target, '--keep', '1', '--data', at(data));
+  expect(await backUp('050-2')).toMatchObject({ pruned: { removed: [1, 2], kept: [3, 4] } });
+  expect(await backUp('050-3')).toMatchObject({ pruned: { removed: [3], kept: [4, 5] } });
+  await node('backup', 'verify', target, '--identity', KEY);
 });

@@ -12,6 +12,26 @@ export const backupErrors = defineErrors('backup', {
     say: '{target} holds other files ({files}) and no backups; nothing was written there.',
     mend: 'Choose a new or empty folder for backups.',
   },
+  vanished: {
+    kind: 'conflict',
+    say: 'The backups that this data folder wrote to {target} are not there; nothing was written.',
+    mend: 'Mount their disk. To back up to that place as it is now, run the command once with --accept-target.',
+  },
+  incomplete: {
+    kind: 'conflict',
+    say: 'The backups in {target} are incomplete: {reason}. Nothing was written or removed.',
+    mend: 'If the folder is a copy, finish copying it. To go on without the missing part, run the command once with --accept-target.',
+  },
+  'nothing-to-keep': {
+    kind: 'conflict',
+    say: 'Nothing was removed from {target}, because no snapshot would remain.',
+    mend: 'If the folder is a copy, finish copying it. Otherwise create a backup there first, or delete the whole folder.',
+  },
+  'needs-keep': {
+    kind: 'bad-request',
+    say: '--also-remove is a part of pruning, which needs --keep.',
+    mend: 'Add --keep with the number of snapshots to keep.',
+  },
   'no-backups': {
     kind: 'not-found',
     say: 'There is no finished backup in {target}.',
@@ -119,8 +139,8 @@ export const backupErrors = defineErrors('backup', {
   },
   'not-pruned': {
     kind: 'corrupt',
-    say: 'Nothing was removed from {target}, because snapshot {id} must be kept but cannot be read: {reason}.',
-    mend: 'Delete {file}, and prune again.',
+    say: 'Nothing was removed from {target}, because snapshot {id} cannot be read: {reason}.',
+    mend: 'Check {file} with `backup verify`. To give that snapshot up, prune with --also-remove {id}.',
   },
   occupied: {
     kind: 'conflict',

@@ -5,6 +5,7 @@ import { getErrnoCode } from '../../blobs/disk.js';
 import type { DataFolderKind } from '../../runtime/data-folder.js';
 import { formatSchemaProblem, validateWithSchema } from '../../runtime/text/schema-messages.js';
 import { tryParseJsonBytes } from './copying.js';
+import { type BackupKey, getEncryptionLabel } from './encryption.js';
 import { backupErrors } from './errors.js';
 import {
   BACKUP_FORMAT_VERSION,
@@ -17,6 +18,13 @@ import { fromSnapshotFile } from './snapshot-file.js';
 export const BACKUP_OWNER_FILE = 'backup.json';
 
 const getFormat = (isEncrypted: boolean) => (isEncrypted ? ENCRYPTED_BACKUP_FORMAT_VERSION : BACKUP_FORMAT_VERSION);
+
+export function describeNewTarget(
+  { kind, peerId }: Pick<BackupTargetOwnerFile, 'kind' | 'peerId'>,
+  key: BackupKey | undefined,
+): BackupTargetOwnerFile {
+  return { format: getFormat(key !== undefined), kind, peerId, ...(key && { encryption: getEncryptionLabel(key) }) };
+}
 
 /**
  * Returns undefined if the folder has neither that file nor a snapshot.
@@ -48,7 +56,10 @@ export async function readOwnerFile(target: string, kind: DataFolderKind): Promi
 }
 
 /** Every snapshot repeats the file's content, except that an encrypted one hides the kind. */
-async function reconstructOwnerFile(target: string, kind: DataFolderKind): Promise<BackupTargetOwnerFile | undefined> {
+export async function reconstructOwnerFile(
+  target: string,
+  kind: DataFolderKind,
+): Promise<BackupTargetOwnerFile | undefined> {
   const folder = join(target, 'snapshots');
   const names = await readdir(folder).catch(() => []);
   for (const name of names.filter((one) => /^\d+\.json$/.test(one))) {

@@ -4,19 +4,23 @@
  */
 import { lstat, rm } from 'node:fs/promises';
 import { isBlobId } from '../../blobs/manifest.js';
-import { isDomainError } from '../../runtime/errors.js';
 import { fsyncPath } from '../../runtime/folders.js';
-import { type BackupDeps, createProgressCounter } from './copying.js';
+import { type DatedSnapshot, listDivergedSnapshots, toDatedSnapshot } from './ancestry.js';
+import { type BackupDeps, createProgressCounter, isCausedByFullDisk } from './copying.js';
 import { hasDamageMark, setDamageMark } from './damage-marks.js';
 import { backupErrors } from './errors.js';
 import { withTaskPool } from './pool.js';
 import { SnapshotReferencedBackupFiles } from './referenced-files.js';
+import { continueSeries, findTargetGap, readTargetContents, writeBackupSeries } from './series.js';
 import { type FileCountAndSize, selectBackupsToPrune } from './snapshot.js';
 import { BACKUP_CONTENT_FOLDERS, type BackupTarget, readdirOrEmpty } from './target.js';
+import { extractBackupDamage } from './verify.js';
 
 export interface BackupPruneResult {
   removed: number[];
   kept: number[];
+  /** Those of `kept` that another copy of the data folder wrote. They do not count towards the number to keep. */
+  diverged: number[];
   freed: FileCountAndSize;
 }
 
@@ -26,34 +30,81 @@ function getObjectName(file: string): string | undefined {
   return isBlobId(name) || /^[0-9a-f]{64}$/.test(name) ? name : undefined;
 }
 
+export interface BackupPruneOptions {
+  /** Snapshots to remove as well, whichever copy of the data folder wrote them, and even if they cannot be read. */
+  alsoRemove: readonly number[];
+  /** Go on although the target is incomplete. */
+  acceptsTarget: boolean;
+}
+
+/** @throws `backup/no-snapshot` */
+export async function assertSnapshotsExist(target: BackupTarget, ids: readonly number[]): Promise<void> {
+  const present = await target.ids();
+  const id = ids.find((one) => !present.includes(one));
+  if (id !== undefined) throw backupErrors('no-snapshot', { target: target.path, id });
+}
+
 /**
- * Keeps the newest `keep` snapshots and deletes all other data. `target` must be locked for writing.
- * @throws `backup/not-pruned`, `backup/keeps-only-damage`
+ * Keeps the newest `keep` snapshots of the data folder that wrote last, and those of other copies of that folder.
+ * Deletes all other data. `target` must be locked for writing.
+ * @throws `backup/nothing-to-keep`, `backup/incomplete`, `backup/not-pruned`, `backup/keeps-only-damage`
  */
-export async function pruneBackups(deps: BackupDeps, target: BackupTarget, keep: number): Promise<BackupPruneResult> {
-  const ids = await target.ids();
-  const removed = selectBackupsToPrune(ids, keep);
-  const kept = ids.slice(removed.length);
+export async function pruneBackups(
+  deps: BackupDeps,
+  target: BackupTarget,
+  keep: number,
+  { alsoRemove, acceptsTarget }: BackupPruneOptions = { alsoRemove: [], acceptsTarget: false },
+): Promise<BackupPruneResult> {
+  await assertSnapshotsExist(target, alsoRemove);
+  const contents = await readTargetContents(target.path);
+  const { ids, series } = contents;
+  const candidates = ids.filter((id) => !alsoRemove.includes(id));
+  if (candidates.length === 0) throw backupErrors('nothing-to-keep', { target: target.path });
+  const gap = acceptsTarget ? undefined : findTargetGap(contents);
+  if (gap !== undefined) throw backupErrors('incomplete', { target: target.path, reason: gap });
+
+  const unreadable = (id: number, reason: string) =>
+    backupErrors('not-pruned', { target: target.path, id, reason, file: target.snapshotFile(id) });
+  const read = (id: number) =>
+    target.snapshot(id).catch((error: unknown) => Promise.reject(unreadable(id, extractBackupDamage(error).reason)));
+  const dated: DatedSnapshot[] = [];
+  for (const id of candidates) dated.push(toDatedSnapshot(await read(id)));
+  const diverged = listDivergedSnapshots(dated);
+  const own = candidates.filter((id) => !diverged.includes(id));
+  const outdated = selectBackupsToPrune(own, keep);
+  const kept = candidates.filter((id) => !outdated.includes(id));
+  const removed = ids.filter((id) => !kept.includes(id));
   const referenced = new SnapshotReferencedBackupFiles(target, deps.signal);
   for (const id of kept) {
-    const reason = await target.snapshot(id).then(
-      (snapshot) => referenced.add(snapshot),
-      (error: unknown) => (isDomainError(error, 'backup/damaged') ? String(error.data.reason) : Promise.reject(error)),
-    );
-    if (reason !== undefined) {
-      throw backupErrors('not-pruned', { target: target.path, id, reason, file: target.snapshotFile(id) });
-    }
+    const reason = await referenced.add(await read(id));
+    if (reason !== undefined) throw unreadable(id, reason);
   }
   const isMarked = (id: number) => hasDamageMark(target, id);
-  if (kept.every(isMarked) && !removed.every(isMarked))
+  if (own.slice(outdated.length).every(isMarked) && !outdated.every(isMarked))
     throw backupErrors('keeps-only-damage', { target: target.path });
+
   await target.assertHeld();
+  const remaining = continueSeries(deps.random, series, { ids, kept });
+  // A full disk may have space for the list only afterwards.
+  const isListed = await writeBackupSeries(target, remaining).then(
+    () => true,
+    (error: unknown) => (isCausedByFullDisk(error) ? false : Promise.reject(error)),
+  );
   for (const id of removed) {
     await rm(target.snapshotFile(id));
     await setDamageMark(target, id, false);
   }
   if (removed.length > 0) await fsyncPath(target.file('snapshots'));
+  const freed = await removeUnreferenced(deps, target, referenced);
+  if (!isListed && findTargetGap({ ...contents, ids: kept }) !== undefined) await writeBackupSeries(target, remaining);
+  return { removed, kept, diverged, freed };
+}
 
+async function removeUnreferenced(
+  deps: BackupDeps,
+  target: BackupTarget,
+  referenced: SnapshotReferencedBackupFiles,
+): Promise<FileCountAndSize> {
   const freed: FileCountAndSize = { files: 0, bytes: 0 };
   const onBytes = createProgressCounter(deps, 'removing unreferenced files', 0);
   await withTaskPool(deps.signal, async (begin) => {
@@ -75,5 +126,5 @@ export async function pruneBackups(deps: BackupDeps, target: BackupTarget, keep:
       }
     }
   });
-  return { removed, kept, freed };
+  return freed;
 }

@@ -5,10 +5,12 @@
 import { existsSync, lchownSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { writeDurably } from '../../runtime/data-folder.js';
+import { type DataFolder, writeDurably } from '../../runtime/data-folder.js';
 import { formatUtcDateTime } from '../../runtime/text/amounts.js';
+import type { FolderHistory } from './ancestry.js';
+import { type KnownTarget, knownTargetSchema } from './known-targets.js';
 import { LAST_BACKUP_FILE, RESTORED_FROM_BACKUP_FILE } from './layout.js';
-import { BACKUP_CHAIN_AGE_MS_MAX, type BackupSnapshot } from './snapshot.js';
+import { BACKUP_CHAIN_AGE_MS_MAX, type BackupAncestry, type BackupSnapshot, backupAncestrySchema } from './snapshot.js';
 
 /** A timestamp in ms since 1970, up to the largest value that `Date` accepts. */
 export const backupTimestampSchema = z.number().int().nonnegative().max(8.64e15);
@@ -19,6 +21,12 @@ const lastBackup = z.object({
   chains: z.array(z.object({ fullAt: z.number(), position: z.number() })).optional(),
   /** The lowest of these positions. The store keeps its journal from there on. */
   journalFrom: z.number().optional(),
+  /**
+   * The targets that have been written to, the latest last, and the snapshots that the folder descends from. Releases
+   * up to 0.5.0 drop both keys when they write the file, so neither is ever outdated.
+   */
+  known: z.array(knownTargetSchema).optional(),
+  ancestry: backupAncestrySchema.optional(),
 });
 const TARGETS_MAX = 100;
 const restored = z.object({
@@ -67,6 +75,37 @@ export function readBackupTargetPaths(folder: string): string[] {
 export function recordBackupTarget(folder: string, target: string): void {
   const known = readBackupTargetPaths(folder);
   if (!known.includes(target)) updateLastBackup(folder, { targets: [...known, target].slice(-TARGETS_MAX) });
+}
+
+export interface RecordedTargets {
+  known: KnownTarget[];
+  /** All paths of targets and exports, including those that an earlier release recorded. */
+  paths: string[];
+  hasBackup: boolean;
+}
+
+export function readRecordedTargets(folder: string): RecordedTargets {
+  const { known = [], targets = [], takenAt } = readRecord(folder, LAST_BACKUP_FILE, lastBackup) ?? {};
+  return { known, paths: targets, hasBackup: takenAt !== undefined };
+}
+
+export function readFolderHistory({ path, info: { storeId } }: DataFolder): FolderHistory {
+  const { ancestry, takenAt } = readRecord(path, LAST_BACKUP_FILE, lastBackup) ?? {};
+  return {
+    storeId,
+    copy: `${storeId}/${statSync(path, { bigint: true }).ino}`,
+    ancestry,
+    lastBackupAt: takenAt,
+    restoredFromAt: readRecord(path, RESTORED_FROM_BACKUP_FILE, restored)?.takenAt,
+  };
+}
+
+export function recordKnownTargets(folder: string, known: readonly KnownTarget[]): void {
+  updateLastBackup(folder, { known: known.slice(-TARGETS_MAX) });
+}
+
+export function recordAncestry(folder: string, ancestry: BackupAncestry): void {
+  updateLastBackup(folder, { ancestry });
 }
 
 /** Records where the backup after `snapshot` will continue in the change journal, instead of after `previous`. */

@@ -20,6 +20,7 @@ import { createStoreFromRows } from '../../runtime/store/store-snapshots.js';
 import { formatBytes, formatUtcDateTime } from '../../runtime/text/amounts.js';
 import { REGISTRATION_CLOCK_SKEW_MS_MAX } from '../../wire/limits.js';
 import type { AgeKeyPair } from './age.js';
+import { getSnapshotAncestry, isAncestor } from './ancestry.js';
 import {
   BACKUP_CHECKSUM_MISMATCH_REASON,
   type BackupDeps,
@@ -34,10 +35,11 @@ import {
 import { backupErrors } from './errors.js';
 import { BACKUP_ENCRYPTION_FILE } from './layout.js';
 import { withTaskPool } from './pool.js';
-import { recordBackupTarget, recordRestore } from './record.js';
+import { recordAncestry, recordBackupTarget, recordKnownTargets, recordRestore } from './record.js';
 import { chownAndSyncTree, RestoreDestination } from './restore-destination.js';
 import { createRestoreChooser, prepareRestoredFolders } from './restored-folders.js';
 import { fromChangeRow, getEncodedBackupRowSize } from './rows.js';
+import { formatSnapshotIds } from './series.js';
 import { type BackupFileEntry, type BackupSnapshot, getSnapshotRestoreBytes } from './snapshot.js';
 import {
   BACKUP_TABLE_LABELS,
@@ -48,7 +50,8 @@ import {
 } from './tables.js';
 import { assertPathsNotNested } from './take.js';
 import type { BackupTarget } from './target.js';
-import { extractBackupDamage } from './verify.js';
+import { describeRestoredTarget } from './target-check.js';
+import { extractBackupDamage, listDatedSnapshots } from './verify.js';
 
 /**
  * Matches key and configuration files. They are never skipped, because the server would not start correctly without
@@ -164,6 +167,7 @@ class Restore {
     await this.writeStore();
     const links = await this.writeFiles();
     this.writeIdentity();
+    const divergence = await this.recordOrigin();
     const owned: AddedFolderRecord[] = [];
     for (const { record, isNew } of prepared) if (await this.claim(getStorageRoot(record), isNew)) owned.push(record);
     const share = sharedFolder && (await this.prepareShare(sharedFolder));
@@ -172,7 +176,7 @@ class Restore {
     if (added.length > 0) updateBlobLocations(folder.staging, { added });
     await this.writeLinks(links);
     await folder.finish();
-    return { folder: folder.path, snapshot, leftOut: this.leftOut, notes: await this.notes() };
+    return { folder: folder.path, snapshot, leftOut: this.leftOut, notes: [...divergence, ...(await this.notes())] };
   }
 
   /** Claims a folder that the administrator named, unless the original still exists or runs. Returns whether it did. */
@@ -330,6 +334,25 @@ class Restore {
       clock.now(),
     );
     write({ ...folder, storeId, boot, copiedAfter: takenAt });
+  }
+
+  /** Records the target, and the snapshots that the folder descends from. Returns a note on those of other copies. */
+  private async recordOrigin(): Promise<string[]> {
+    const { target, snapshot, folder } = this;
+    const all = await listDatedSnapshots(target);
+    // The stored form of an encrypted snapshot may name another writer than the decrypted one.
+    const stored = all.find(({ id }) => id === snapshot.id) ?? snapshot;
+    const ancestry = [
+      ...getSnapshotAncestry(snapshot, all),
+      ...getSnapshotAncestry(stored, all, snapshot.folder.copiedAfter),
+    ];
+    recordAncestry(folder.staging, ancestry);
+    recordKnownTargets(folder.staging, await describeRestoredTarget(folder.path, target.path));
+    const others = all.filter((one) => !isAncestor(one, ancestry)).map(({ id }) => id);
+    if (this.options.snapshot !== undefined || others.length === 0) return [];
+    return [
+      `Another copy of the data folder wrote ${formatSnapshotIds(others)}, and those changes were not restored. If snapshot ${snapshot.id} is from a trial, restore again with --snapshot ${others.at(-1)}.`,
+    ];
   }
 
   private async notes(): Promise<string[]> {

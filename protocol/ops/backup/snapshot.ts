@@ -47,6 +47,22 @@ export const backupTargetOwnerFileSchema = z.object({
 });
 export type BackupTargetOwnerFile = z.output<typeof backupTargetOwnerFileSchema>;
 
+/** A set of snapshots, as spans of their `order` for each writer (ancestry.ts). */
+export const backupAncestrySchema = z.array(z.object({ writer: z.string().max(128), from: count, until: count }));
+export type BackupAncestry = z.output<typeof backupAncestrySchema>;
+
+const origin = z.object({
+  /** The copy of the data folder that wrote the snapshot, and its target, as `STORE_ID/INODE/SERIES_ID`. */
+  writer: z.string().max(128),
+  /** The snapshot's time, or just after that of its writer's previous one if the clock has stepped back. */
+  order: count,
+  /** The snapshots that this one descends from, and itself. */
+  ancestry: backupAncestrySchema,
+  /** Whether the data folder was full or read-only, and so does not know that it wrote this snapshot. */
+  isUnrecorded: z.boolean().optional(),
+});
+export type SnapshotOrigin = z.output<typeof origin>;
+
 export const backupSnapshotSchema = z.object({
   /** Sequence number, starting at 1. Timestamps cannot order snapshots, because clocks can step back. */
   id: z.number().int().positive(),
@@ -89,6 +105,8 @@ export const backupSnapshotSchema = z.object({
       tail: table,
     })
     .optional(),
+  /** Absent in snapshots of 0.5.0 and earlier. */
+  origin: origin.optional(),
   /** `sealed` is an age file in base64, with the real `path`, `uid` and `folder` (snapshot-file.ts). */
   encryption: encryptionLabel.extend({ sealed: z.string() }).optional(),
   blobs: amount,

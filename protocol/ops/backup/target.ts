@@ -2,6 +2,7 @@
  * A backup target: the folder that holds the backups of one node or coordinator.
  *
  * - `backup.json`: the owner and the format
+ * - `series.json`: the target's identity, and the snapshots that it must have (series.ts)
  * - `snapshots/N.json`: one backup (snapshot.ts), with its hash
  * - `snapshots/N.damaged`: a finding of `verify` (damage-marks.ts)
  * - `pieces/xx/HASH`: a gzipped piece of a table or file, named by the BLAKE3 of its content
@@ -11,8 +12,9 @@
  * In an encrypted target, pieces and blobs are age files (objects.ts) with keyed names (naming.ts). The tables that list
  * those names are in `lists/xx/HASH`, unencrypted, so that backing up, pruning and verifying need no private key.
  *
- * Every file is written under a temporary name, synced, read back and renamed, and never modified afterwards. The
- * snapshot file is written last. A killed command therefore leaves only complete files, which the next backup reuses.
+ * Every file is written under a temporary name, synced, read back and renamed, and only `series.json` is ever replaced.
+ * A snapshot file is written after its data. A killed command therefore leaves only complete files, which the next
+ * backup reuses.
  */
 import { chmod, mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
@@ -36,13 +38,11 @@ import { backupErrors } from './errors.js';
 import { acquireBackupLock, BACKUP_LOCKS_FOLDER, type BackupLock } from './lock.js';
 import { type BackupNaming, createKeyedNaming, PLAIN_NAMING } from './naming.js';
 import { type BackupObjects, EncryptedObjects, PlainObjects } from './objects.js';
-import { BACKUP_OWNER_FILE, readOwnerFile } from './owner-file.js';
+import { BACKUP_OWNER_FILE, describeNewTarget, readOwnerFile } from './owner-file.js';
 import { BackupPieces } from './pieces.js';
 import {
-  BACKUP_FORMAT_VERSION,
   type BackupSnapshot,
   type BackupTargetOwnerFile,
-  ENCRYPTED_BACKUP_FORMAT_VERSION,
   type FileCountAndSize,
   isSameEncryption,
 } from './snapshot.js';
@@ -112,7 +112,7 @@ export class BackupTarget {
   static async prepare(
     deps: BackupDeps,
     path: string,
-    { kind, peerId }: Omit<BackupTargetOwnerFile, 'format'>,
+    owner: Omit<BackupTargetOwnerFile, 'format'>,
     key?: BackupKey,
   ): Promise<BackupTarget> {
     const target = resolve(path);
@@ -120,8 +120,7 @@ export class BackupTarget {
       if (getErrnoCode(cause) === 'EEXIST') return;
       throw getErrnoCode(cause) === 'ENOENT' ? backupErrors('no-parent', { target, parent: dirname(target) }) : cause;
     });
-    const encrypted = key && { format: ENCRYPTED_BACKUP_FORMAT_VERSION, encryption: getEncryptionLabel(key) };
-    const prepared = new BackupTarget(deps, target, { format: BACKUP_FORMAT_VERSION, kind, peerId, ...encrypted }, key);
+    const prepared = new BackupTarget(deps, target, describeNewTarget(owner, key), key);
     await prepared.isInitialized();
     return prepared;
   }
@@ -163,8 +162,7 @@ export class BackupTarget {
     await chmod(this.path, 0o700).catch(() => {});
     await this.writer.clearScratch();
     if (await this.isInitialized()) return;
-    await this.writer.put(this.file(BACKUP_OWNER_FILE), Buffer.from(`${JSON.stringify(this.info, null, 2)}\n`));
-    await fsyncPath(this.path);
+    await this.putTopFile(BACKUP_OWNER_FILE, this.info);
     await fsyncPath(dirname(this.path));
   }
 
@@ -260,6 +258,12 @@ export class BackupTarget {
     await this.assertHeld();
     await this.writer.put(this.snapshotFile(snapshot.id), toSnapshotFile(stored));
     await fsyncPath(this.file('snapshots'));
+    await fsyncPath(this.path);
+  }
+
+  /** Durably replaces a small file in the target's top folder. */
+  async putTopFile(name: string, value: object): Promise<void> {
+    await this.writer.put(this.file(name), Buffer.from(`${JSON.stringify(value, null, 2)}\n`));
     await fsyncPath(this.path);
   }
 

@@ -2,6 +2,7 @@
 
 import { isDomainError } from '../../runtime/errors.js';
 import type { AgeKeyPair } from './age.js';
+import { type DatedSnapshot, listDivergedSnapshots, toDatedSnapshot } from './ancestry.js';
 import {
   BACKUP_CHECKSUM_MISMATCH_REASON,
   type BackupDeps,
@@ -18,7 +19,7 @@ import { type BackupSnapshot, type FileCountAndSize, isSameEncryption } from './
 import type { BackupTarget } from './target.js';
 
 export type BackupSnapshotListItem =
-  | { id: number; snapshot: BackupSnapshot; failedVerification?: boolean; damage?: undefined }
+  | { id: number; snapshot: BackupSnapshot; failedVerification?: boolean; isDiverged?: boolean; damage?: undefined }
   | { id: number; damage: DamagedBackupItem };
 
 export interface BackupVerifyResult {
@@ -40,7 +41,17 @@ export async function listSnapshots(target: BackupTarget, ids: readonly number[]
       ),
     );
   }
-  return listed;
+  const diverged = listDivergedSnapshots(listed.flatMap((one) => (one.damage === undefined ? [one.snapshot] : [])));
+  return listed.map((one) => (diverged.includes(one.id) ? { ...one, isDiverged: true } : one));
+}
+
+/** Returns the snapshots that can be read, oldest first. */
+export async function listDatedSnapshots(target: BackupTarget): Promise<DatedSnapshot[]> {
+  const dated: DatedSnapshot[] = [];
+  for (const id of await target.ids()) {
+    await target.snapshot(id).then((snapshot) => dated.push(toDatedSnapshot(snapshot)), extractBackupDamage);
+  }
+  return dated;
 }
 
 /**

@@ -29,6 +29,7 @@ export const NODE_E2E_FILES = [
   'apparmor',
   'allow-reports',
   'api-shapes',
+  'backup-disks',
   'backup-encrypted',
   'bad-input',
   'campus-network',

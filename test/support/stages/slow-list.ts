@@ -32,6 +32,7 @@ export const SLOW_INTEGRATION_FILES = [
   'fuzz/readers',
   'protocol/ops/backup/encrypted',
   'protocol/ops/backup/incremental',
+  'protocol/ops/backup/targets',
   'protocol/ops/monitor/event-loop-blocking',
   'node/import/first-day',
   // HTCondor takes seconds to start each job, and only the full run unpacks it.

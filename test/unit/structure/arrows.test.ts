@@ -223,6 +223,7 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
       'node/remote/assets/npm-pack.ts',
       'protocol/ops/usage/engine.ts',
       'protocol/ops/backup/age.ts',
+      'protocol/ops/backup/target-disk.ts',
       'bin/demo/processes.ts',
       'bin/doctor/machine.ts',
       'bin/install/system.ts',

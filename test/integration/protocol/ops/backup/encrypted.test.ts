@@ -265,7 +265,7 @@ describe('a key', () => {
     await expectCode(site.verify([{ identity, recipient }]), 'not-encrypted');
     await site.backup({ unencrypted: true });
     rmSync(site.target, { recursive: true });
-    expect((await site.backup()).recipient).toBe(recipient);
+    expect((await site.backup({ acceptsTarget: true })).recipient).toBe(recipient);
   });
 
   it('that is changed, switched off or damaged never adds to the old target', async () => {

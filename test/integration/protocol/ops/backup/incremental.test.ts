@@ -89,7 +89,8 @@ describe.each([{ isEncrypted: false }, { isEncrypted: true }])('with %o', (setti
       cpSync(intact, site.target, { recursive: true });
       rmSync(file);
       expect((await site.verify()).damaged, file).toEqual([2]);
-      await site.backup({ keep: 1 });
+      // The target was put back, and so is behind the data folder's record.
+      await site.backup({ keep: 1, acceptsTarget: true });
       expect(await site.verify(), file).toMatchObject({ whole: [3], damage: [] });
     }
   });
