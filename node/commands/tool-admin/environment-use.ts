@@ -1,5 +1,5 @@
 /** Finds out which of a node's conda environments are needed, have moved, or can be removed. */
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync, readdirSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
@@ -67,10 +67,15 @@ export function listEnvironmentUse(
  */
 export function findUnloadedTools({ options }: NodeOptionsAndDataFolder, toolbox: Toolbox): string | undefined {
   const isLasting = (file: string) => file.includes('/.shed/') && basename(file) !== SHED_INSTALL_RECORD_FILE;
+  // An unmounted disk leaves an empty folder behind.
   return (
-    options['tools.folders'].find((one) => !existsSync(one)) ??
+    options['tools.folders'].find((one) => !existsSync(one) || isEmptyFolder(one)) ??
     toolbox.problems().find(({ file }) => !isLasting(file))?.file
   );
+}
+
+function isEmptyFolder(path: string): boolean {
+  return statSync(path).isDirectory() && readdirSync(path).length === 0;
 }
 
 export function isEnvironmentRemovable({ tools, isUsedByJob, isOwn }: EnvironmentUse): boolean {

@@ -16,7 +16,7 @@ export const programErrors = defineErrors('programs', {
   'tools-unknown': {
     kind: 'conflict',
     say: '{path} could not be loaded, and its tools may need these environments; nothing was removed.',
-    mend: 'Repair or remove it first. `galaxy-node tool list` shows the cause.',
+    mend: 'Mount, repair or remove it first; take an empty folder out of tools.folders. `galaxy-node tool list` shows other causes.',
   },
   'jobs-unknown': {
     kind: 'conflict',
