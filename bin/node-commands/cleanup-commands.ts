@@ -93,7 +93,7 @@ function formatStatus({ rules, warnings }: CleanupStatus): string[] {
   return [...formatColumns([['rule', 'for', 'period', 'notice', 'since'], ...rows]), ...notes];
 }
 
-function formatDryRun({ totals, items, itemCount, exempt, isComplete }: CleanupDryRun): string[] {
+function formatDryRun({ totals, items, itemCount, exempt, hiddenElements, isComplete }: CleanupDryRun): string[] {
   const rows = items.map((item) => [
     item.rule,
     item.kind,
@@ -112,6 +112,7 @@ function formatDryRun({ totals, items, itemCount, exempt, isComplete }: CleanupD
     return `${rule}: ${what}, unless users keep them. Purging them frees ${formatBytes(freedBytes)} per copy; ${idle}.`;
   });
   const exemptions = Object.entries(exempt).map(([reason, count]) => `${reason} (${count})`);
+  const hidden = `${pluralise(hiddenElements.datasets, 'hidden dataset')} of deleted collections (${formatBytes(hiddenElements.bytes)})`;
   return [
     ...(itemCount === 0
       ? ['The rules would remove nothing.']
@@ -119,6 +120,9 @@ function formatDryRun({ totals, items, itemCount, exempt, isComplete }: CleanupD
     ...(itemCount > items.length ? [`These are the largest ${items.length} of ${itemCount} items. See --limit.`] : []),
     ...sums,
     ...(exemptions.length > 0 ? [`Exempt items: ${exemptions.join(', ')}.`] : []),
+    ...(hiddenElements.datasets > 0
+      ? [`No rule purges the ${hidden}. Only their owners can delete them; see docs/users/expiry.md.`]
+      : []),
     ...(isComplete ? [] : ['The list may be incomplete, because some accounts at other nodes could not be fetched.']),
     'This dry run has changed nothing.',
   ];

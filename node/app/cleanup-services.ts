@@ -1,40 +1,46 @@
 /** Builds the services that apply clean-up rules. Called by services.ts. */
 import { Cleanup } from '../accounts/cleanup/cleanup.js';
 import { RunningTime } from '../accounts/cleanup/counted-time.js';
-import type { WorkflowVersionReader } from '../accounts/cleanup/exemptions.js';
 import { HistoryUse } from '../accounts/cleanup/history-use.js';
 import { NoticeMailer } from '../accounts/cleanup/notice-mail.js';
 import type { OutgoingMailQueue } from '../accounts/mail/mail.js';
 import { createCleanupCommands } from '../commands/cleanup.js';
 import type { BulkAccountLogWriteService } from '../data/bulk/changes.js';
+import type { WorkflowVersionReader } from '../data/histories/referrers.js';
 import { hasAllDefinitionParts, loadWorkflowDefinition } from '../workflows/versions.js';
 import type { NodeCore } from './core.js';
 
 interface CleanupServicesDeps {
   use: HistoryUse;
+  mailer: NoticeMailer;
   mail: OutgoingMailQueue;
   changes: Pick<BulkAccountLogWriteService, 'whenWritten'>;
-  siteUrl: () => string;
   isPaused: () => boolean;
 }
 
 const readWorkflow: WorkflowVersionReader = (view, version) =>
   hasAllDefinitionParts(version) ? loadWorkflowDefinition(view, version.id) : undefined;
 
-export function createHistoryUse({ log, homeCalls, accounts, lifecycle, runtime }: NodeCore): HistoryUse {
-  const { clock, logger } = runtime;
-  const isHome = (account: string) => accounts.isHome(account);
-  return lifecycle.add('use of histories', new HistoryUse({ log, homeCalls, isHome, clock, logger }));
-}
-
-export function createCleanupServices(core: NodeCore, { use, mail, changes, siteUrl, isPaused }: CleanupServicesDeps) {
-  const { log, ids, leases, institutions, accounts, audit, neighbours, placement, lifecycle } = core;
+export function createHistoryUse(
+  core: NodeCore,
+  { mail, siteUrl }: { mail: OutgoingMailQueue; siteUrl: () => string },
+) {
+  const { log, ids, homeCalls, accounts, placement, lifecycle } = core;
   const { clock, logger } = core.runtime;
-  const common = { log, ids, institutions, mail, readWorkflow, network: () => neighbours.now.cleanup, clock, logger };
+  const isLocalOnly = (account: string) => placement.isLocalOnly(account);
+  const isHome = (account: string) => accounts.isHome(account);
   const mailer = lifecycle.add(
     'notices of expiry',
-    new NoticeMailer({ ...common, siteUrl, isLocalOnly: (account) => placement.isLocalOnly(account) }),
+    new NoticeMailer({ log, mail, siteUrl, isLocalOnly, clock, logger }),
   );
+  const use = lifecycle.add('use of histories', new HistoryUse({ log, ids, homeCalls, mailer, isHome, clock, logger }));
+  return { use, mailer };
+}
+
+export function createCleanupServices(core: NodeCore, { use, mailer, mail, changes, isPaused }: CleanupServicesDeps) {
+  const { log, ids, leases, institutions, accounts, audit, neighbours, lifecycle } = core;
+  const { clock, logger } = core.runtime;
+  const common = { log, ids, institutions, mail, readWorkflow, network: () => neighbours.now.cleanup, clock, logger };
   const cleanup = lifecycle.add(
     'clean-up',
     new Cleanup({
@@ -43,7 +49,7 @@ export function createCleanupServices(core: NodeCore, { use, mail, changes, site
       use,
       mailer,
       isPaused,
-      identity: { node: core.key.peerId, storeId: core.info.storeId },
+      identity: { node: core.key.peerId, storeId: core.info.storeId, olderRun: core.olderRun },
       // The time is saved even on an idle node, so it must not advance the counter that detects a restore.
       time: new RunningTime({ store: core.lineage.uncounted, clock }),
       isMember: () => core.membership.record !== undefined,

@@ -31,6 +31,7 @@ import { createDefaultLibp2pHost, type P2pHostFactory } from '../../protocol/run
 import { type Random, randomHex, systemRandom } from '../../protocol/runtime/random.js';
 import { DataFolderStartHistory } from '../../protocol/runtime/store/lineage.js';
 import { upgradeDataFolder } from '../../protocol/runtime/store/migrations/upgrade.js';
+import { noteReleaseStart } from '../../protocol/runtime/store/older-run.js';
 import {
   type KeyValueStore,
   type KeyValueStoreFactory,
@@ -137,6 +138,8 @@ export interface NodeCore {
   key: NodeKey;
   store: KeyValueStore;
   lineage: DataFolderStartHistory;
+  /** Changes whenever an older release has run on the data folder; see `noteReleaseStart`. */
+  olderRun: number;
   tombstones: AccountTombstoneStore;
   ids: EntityIdGenerator;
   log: AccountLog;
@@ -237,7 +240,7 @@ export async function openNodeCore(
     const storage = await openStorage(base);
     await lifecycle.start();
 
-    const { store, lineage, info, sharedFolder } = storage;
+    const { store, lineage, info, olderRun, sharedFolder } = storage;
     const { unclaimed, ...ownership } = await openOwnership(base, storage);
     if (options.rehearsal && ownership.membership.record)
       throw importRunErrors('rehearsal', { action: 'be a member of a network' });
@@ -255,6 +258,7 @@ export async function openNodeCore(
       ...base,
       store,
       lineage,
+      olderRun,
       info,
       sharedFolder,
       ...ownership,
@@ -291,10 +295,11 @@ async function openStorage({ options, runtime, folder, key, monitor, lifecycle }
   const opened = await stores.open(storeFolder, clock);
   lifecycle.add('store', { stop: () => opened.close() });
   monitor?.watchStore(opened, storeFolder);
+  const olderRun = await noteReleaseStart(opened, folder.info.boot);
   const lineage = lifecycle.add('lineage', await DataFolderStartHistory.open(opened, clock, randomHex(random, 16)));
   const { store } = lineage;
   const info = folder.countStart();
-  return { store, lineage, info, sealer, storeFolder, sharedFolder, blobFolder };
+  return { store, lineage, info, olderRun, sealer, storeFolder, sharedFolder, blobFolder };
 }
 
 /** Loads which network this node belongs to, and which accounts it may write. */

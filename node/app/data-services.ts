@@ -9,6 +9,7 @@ import { JumpResistantClock } from '../../protocol/runtime/cautious-clock.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { isRoleGroupQuotaLogId } from '../../protocol/trust/institution.js';
 import { getTimeFromId } from '../../protocol/wire/ids.js';
+import type { HistoryUse } from '../accounts/cleanup/history-use.js';
 import { BulkAccountLogWriteService } from '../data/bulk/changes.js';
 import { DatasetCollectionService } from '../data/collections/collections.js';
 import type { UnloggedJobStateChangeTracker } from '../data/datasets/activity.js';
@@ -96,7 +97,7 @@ export function createBlobMaintenance(core: NodeCore, { ledger, jobs, isDeletion
 }
 
 /** Builds the dependencies common to all shareable items: histories, pages, workflows, libraries and visualisations. */
-export function createShareableItemDeps(core: NodeCore, onRead?: UserDataAccessSettings['onRead']) {
+export function createShareableItemDeps(core: NodeCore, use?: Pick<HistoryUse, 'noteRead' | 'restore'>) {
   const { options, live, ids, log, accounts, neighbours } = core;
   const { clock } = core.runtime;
   const community = live.follow(
@@ -115,7 +116,7 @@ export function createShareableItemDeps(core: NodeCore, onRead?: UserDataAccessS
       findUnsharedPageIds,
       onRead(read) {
         void core.audit.record({ type: 'read', ...read });
-        onRead?.(read);
+        use?.noteRead(read);
       },
     }),
   );
@@ -132,6 +133,7 @@ export function createShareableItemDeps(core: NodeCore, onRead?: UserDataAccessS
     },
     otherHomes: () => neighbours.now.otherHomes,
     elsewhere: () => neighbours.now.accountCalls,
+    restoreExpired: use?.restore.bind(use),
   };
 }
 

@@ -94,8 +94,8 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
   const volunteerServices = await createVolunteerServices(core, tools, jobs, notifications);
   const maintenance = createBlobMaintenance(core, { ledger, jobs, isDeletionPaused });
   addFileMoving(core, jobs);
-  const use = createHistoryUse(core);
-  const sharing = createShareableItemDeps(core, (read) => use.noteRead(read));
+  const { use, mailer } = createHistoryUse(core, { mail, siteUrl });
+  const sharing = createShareableItemDeps(core, use);
   const historyServices = createHistoryServices(core, { sharing, datatypes, activity, unwanted, bringBlob, refresher });
   lifecycle.add('libraries', createInstitutionLibraryMirror(core, sharing.libraryHost, isDeletionPaused));
   const { leases, store, runtime } = core;
@@ -134,9 +134,9 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
     publishedResults: reuse.results,
     ...createCleanupServices(core, {
       use,
+      mailer,
       mail,
       changes: historyServices.changes,
-      siteUrl,
       isPaused: isDeletionPaused,
     }),
     audit: core.audit,

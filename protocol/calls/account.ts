@@ -106,7 +106,8 @@ export const homeNodeAccountCalls = {
   recordUse: defineCall({
     protocol: 'account',
     name: 'record-use',
-    request: z.object({ account: entityId, history: entityId }),
+    // `isByOwner` also restores an expired history. Absent up to 0.5.0.
+    request: z.object({ account: entityId, history: entityId, isByOwner: z.literal(true).optional() }),
     response: z.object({}),
   }),
   /** Tells the home of `account` that these jobs ran, without a check, on a volunteer that has turned out to be faulty. */

@@ -2,6 +2,13 @@
 import { join } from 'node:path';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { TestBrowser } from '../support/chromium.js';
+import {
+  applyToSelection,
+  clickDialogButton,
+  clickItemButton,
+  locateItem,
+  searchHistory,
+} from '../support/client-walk/history-panel.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { programPath } from '../support/programs.js';
 import { eventually, getTestPassword, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
@@ -81,3 +88,64 @@ it.skipIf(lacksBrowser)('one click keeps a history, and one restores it after a 
   await page.getByText('Unnamed history').locator('visible=true').first().waitFor();
   await browser.screenshot('returned');
 });
+
+it.skipIf(lacksBrowser)(
+  'opening restores an expired history, listing does not, and hidden elements can be freed',
+  async () => {
+    const folder = join(scratch.path, 'second');
+    const { url } = await startStandaloneTestNode({ folder, listen: '127.0.0.1:0' });
+    const { visitor, history: current } = await signUpTestUser(url, 'ada');
+    const send = (method: string, path: string, json: object) => visitor.api<{ id: string }>(path, { method, json });
+    const cleanup = async (...words: string[]) =>
+      (await runProgramToExit('galaxy-node', ['cleanup', ...words, '--user', 'ada', '--data', folder])).stdout;
+    await send('PUT', `/api/histories/${current}/publish`, {});
+    const { id } = await send('POST', '/api/histories', { name: 'thesis' });
+    const elements = [{ src: 'pasted', paste_content: 'a\n', ext: 'txt', name: 'a' }];
+    const targets = [{ destination: { type: 'hdca' }, collection_type: 'list', name: 'samples', elements }];
+    await send('POST', '/api/tools/fetch', { history_id: id, targets });
+    await cleanup('set', '--expire-unused', '6s', '--notice', '5s');
+    const isListed = async () => JSON.stringify(await visitor.api('/api/histories')).includes(id);
+    await eventually('the history has expired', async () => {
+      const notice = (await visitor.api<{ id: string }[]>('/api/cleanup/notices'))[0];
+      if (notice) await send('PUT', `/api/notifications/${notice.id}`, { seen: true }).catch(() => {});
+      return !(await isListed());
+    });
+    await cleanup('set', '--expire-unused', '30', '--purge-deleted', '30');
+
+    const browser = await TestBrowser.open('restoring');
+    onTestFinished(() => browser.close());
+    const { page } = browser;
+    await browser.signIn(url, 'ada', getTestPassword('ada'));
+    await page.goto(`${url}/histories/list`);
+    const size = page.waitForResponse((response) => response.url().includes(`/api/histories/${id}`));
+    await page
+      .locator('#center')
+      .getByPlaceholder(/search/i)
+      .fill('is:deleted');
+    await size;
+    await browser.screenshot('list');
+    expect(await isListed()).toBe(false);
+    await page.goto(`${url}/histories/view?id=${id}`);
+    expect(await isListed()).toBe(true);
+    await visitor.api(`/history/set_as_current?id=${id}`);
+    await page.goto(`${url}/user/notifications`);
+    await page.getByText('An expired history was restored').waitFor();
+    await browser.screenshot('notification');
+
+    // These are the steps of docs/users/expiry.md.
+    await clickItemButton(page, 'samples', 'delete');
+    await locateItem(page, 'samples').getByText('Collection only').click();
+    await locateItem(page, 'samples').waitFor({ state: 'detached' });
+    expect(await cleanup('dry-run')).toContain('No rule purges the 1 hidden dataset of deleted collections (2 B)');
+    await searchHistory(page, 'deleted:true');
+    await locateItem(page, 'samples').waitFor();
+    await browser.screenshot('deleted-collection');
+    await applyToSelection(page, ['samples'], 'purge option');
+    await clickDialogButton(page, 'OK');
+    await eventually('the element is purged', async () => {
+      const [element] = await visitor.api<{ purged: boolean }[]>(`/api/histories/${id}/contents/datasets`);
+      return element?.purged;
+    });
+    expect(await cleanup('dry-run')).not.toContain('hidden');
+  },
+);

@@ -37,13 +37,13 @@ export interface CleanupNetwork {
 }
 
 export interface CleanupDeps extends Pick<AccountReviewDeps, 'readWorkflow' | 'ids' | 'clock'> {
-  identity: { node: string; storeId: string };
+  identity: { node: string; storeId: string; olderRun: number };
   log: Pick<AccountLog, 'append' | 'view' | 'census' | 'onApplied'>;
   /** Without the leases of a temporary home, which applies no rule. */
   leases: Pick<HeldAccountLeases, 'current' | 'accounts' | 'onChange'>;
   institutions: Pick<InstitutionRoleGroupQuotaLogs, 'id' | 'idOf' | 'loaded' | 'refresh' | 'isFetched'>;
   time: RunningTime;
-  use: Pick<HistoryUse, 'flush'>;
+  use: Pick<HistoryUse, 'flush' | 'restore' | 'hasUnsaved'>;
   mailer: Pick<NoticeMailer, 'send' | 'isDue'>;
   /** Undefined on a standalone node. */
   network(): CleanupNetwork | undefined;

@@ -66,7 +66,7 @@ export class RunningTime {
 
 export type CleanupHome = Pick<
   CleanupClockReading,
-  'epoch' | 'node' | 'storeId' | 'isMixed' | 'tracksUse' | 'isLockedOut'
+  'epoch' | 'node' | 'storeId' | 'isMixed' | 'tracksUse' | 'isLockedOut' | 'olderRun'
 >;
 
 export function getCountedMs(reading: CleanupClockReading, runningMs: number): number {
@@ -85,15 +85,18 @@ export function takeReading(
   time: Pick<RunningTime, 'savedMs' | 'currentMs'>,
 ): CleanupClockReading {
   const serial = (last?.serial ?? 0) + 1;
+  const start = `${home.epoch}.${serial}.${home.storeId}`;
+  // An older release may have served the user from this folder without recording use.
+  const wasDowngraded = last?.storeId === home.storeId && (last.olderRun ?? 0) !== (home.olderRun ?? 0);
   if (last !== undefined && isReadingOf(last, home)) {
     const runningMs = Math.max(last.runningMs, last.isLockedOut ? time.currentMs : time.savedMs);
-    return { ...last, ...home, serial, runningMs, countedMs: getCountedMs(last, runningMs) };
+    const starts = wasDowngraded ? { ...last.starts, 'expire-unused': start } : last.starts;
+    return { ...last, ...home, serial, starts, runningMs, countedMs: getCountedMs(last, runningMs) };
   }
-  const start = `${home.epoch}.${serial}.${home.storeId}`;
   // A restored folder may lack the change with which the user has kept an item.
   const kept = last?.node === home.node && last.storeId !== home.storeId ? undefined : last?.starts;
   // An older version may have been the home since the last reading, and has then recorded no use.
-  const isUseKnown = !home.isMixed && !last?.isMixed;
+  const isUseKnown = !home.isMixed && !last?.isMixed && !wasDowngraded;
   const starts = {
     'purge-deleted': kept?.['purge-deleted'] ?? start,
     'expire-unused': kept && isUseKnown ? kept['expire-unused'] : start,

@@ -1,21 +1,18 @@
 /** Finds what no clean-up rule may touch in an account. No I/O. The generator yields so that its caller can pause. */
 import { deriveImportedId, type ImportedIdKind } from '../../../protocol/account/imported-ids.js';
-import { isInvocationInProgress } from '../../../protocol/account/kinds/invocation.js';
 import { isAccountReadOnly, listImportedServers } from '../../../protocol/account/read-only.js';
 import {
   type AccountView,
   type DatasetRecord,
   type HistoryRecord,
   isAnonymousAccount,
-  type WorkflowVersionRecord,
 } from '../../../protocol/account/records.js';
 import { iterateNestedCollections } from '../../data/collections/traversal.js';
+import { findPossibleIds, iterateReferrers, type WorkflowVersionReader } from '../../data/histories/referrers.js';
 import { isExplicitAccessGrant } from '../../data/sharing/restrictions.js';
+import { findAbandonedJobs } from './abandoned-jobs.js';
 
 export type CleanupExemption = 'published' | 'shared' | 'archived' | 'unfinished work' | 'referenced';
-
-/** Returns the definition of a workflow version, or undefined if parts are missing. A removal fetches all first. */
-export type WorkflowVersionReader = (view: AccountView, version: WorkflowVersionRecord) => object | undefined;
 
 export interface CleanupExemptions {
   /** Datasets, and histories with all their datasets. */
@@ -31,14 +28,6 @@ const IMPORTED_KINDS: readonly ImportedIdKind[] = [
   'job',
   'workflow_invocation',
 ];
-
-/** Returns everything in a text that looks like an id here or on a Galaxy server. A needless match only keeps an item. */
-export function findPossibleIds(text: string): string[] {
-  // The digits of an escape such as `%22` or `\u0022` would become part of the id.
-  return (
-    text.replace(/%[0-9a-f]{2}|\\u[0-9a-f]{4}/gi, ' ').match(/(?<![0-9a-f])(?:[0-9a-f]{16}){1,2}(?![0-9a-f])/g) ?? []
-  );
-}
 
 /** Whether the owner cannot keep anything: the account is disabled, anonymous or still being imported. */
 export function isAccountExempt(view: AccountView): boolean {
@@ -74,7 +63,8 @@ export function* findCleanupExemptions(
     if (reason !== undefined) items.set(history.id, reason);
     yield;
   }
-  for (const [reason, source] of iterateReferrers(view, readWorkflow)) {
+  const abandoned = yield* findAbandonedJobs(view);
+  for (const [reason, source] of iterateReferrers(view, readWorkflow, abandoned)) {
     const named = findPossibleIds(JSON.stringify(source) ?? '');
     // The set grows while it is read, with what its members refer to in turn.
     const ids = new Set(named);
@@ -95,7 +85,8 @@ export function* findCleanupExemptions(
     }
     yield;
   }
-  for (const { history, cancelled } of view.openJobs()) if (!cancelled) containers.set(history, 'unfinished work');
+  for (const { id, history, cancelled } of view.openJobs())
+    if (!cancelled && !abandoned.has(id)) containers.set(history, 'unfinished work');
   for (const outer of view.list('collection')) {
     yield;
     if (outer.deleted || outer.parent !== undefined || view.get('history', outer.history)?.purged) continue;
@@ -116,32 +107,6 @@ function getOwnExemption({ published, importable, sharedWith, archived }: Histor
   if (published) return 'published';
   if (importable || Object.keys(sharedWith).length > 0) return 'shared';
   return archived ? 'archived' : undefined;
-}
-
-/** Yields values that contain the ids of exempt items. Earlier revisions count, because users can return to them. */
-function* iterateReferrers(
-  view: AccountView,
-  readWorkflow: WorkflowVersionReader,
-): Iterable<[CleanupExemption, unknown]> {
-  const runningVersions = new Set<string>();
-  for (const { id, params, valuesFrom, cancelled } of view.openJobs())
-    yield ['unfinished work', !cancelled && [id, params, valuesFrom]];
-  for (const run of view.list('invocation')) {
-    if (isInvocationInProgress(run)) runningVersions.add(run.version);
-    yield ['unfinished work', isInvocationInProgress(run) && run];
-  }
-  for (const { outcome, item } of view.list('export')) yield ['unfinished work', outcome === undefined && item];
-  for (const { deleted, history, invocation } of view.list('page'))
-    yield ['referenced', !deleted && [history, invocation]];
-  for (const { page, text } of view.list('pageRevision'))
-    yield ['referenced', !view.get('page', page)?.deleted && text?.join('')];
-  for (const { visualization, config } of view.list('visualizationRevision'))
-    yield ['referenced', !view.get('visualization', visualization)?.deleted && config];
-  for (const version of view.list('workflowVersion')) {
-    const remains = runningVersions.has(version.id) || !view.get('workflow', version.workflow)?.deleted;
-    yield ['referenced', remains && readWorkflow(view, version)];
-  }
-  for (const { deleted, fasta } of view.list('genomeBuild')) yield ['referenced', !deleted && fasta];
 }
 
 /** Returns the ids that a reference to a collection, job or workflow run includes. */

@@ -5,8 +5,11 @@ import { DAY_MS } from '../../../protocol/deletion/decision.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
+import { findUnusedConversions } from '../../data/histories/conversion-purge.js';
+import type { WorkflowVersionReader } from '../../data/histories/referrers.js';
 import type { Cleanup } from './cleanup.js';
-import type { CleanupExemption, WorkflowVersionReader } from './exemptions.js';
+import type { CleanupExemption } from './exemptions.js';
 import type { CleanupRules } from './rules.js';
 import {
   type CleanupCandidate,
@@ -48,6 +51,8 @@ export interface CleanupForecastReport {
   items: ForecastItem[];
   itemCount: number;
   exempt: CleanupSurvey['exempt'];
+  /** The hidden datasets that only deleted collections contain. No rule purges them, since nobody has deleted them. */
+  hiddenElements: { datasets: number; bytes: number };
 }
 
 /** A file that some accounts would no longer need. */
@@ -69,7 +74,13 @@ export class CleanupForecast {
     private readonly options: { itemsMax: number },
   ) {
     const totals = CLEANUP_RULE_NAMES.map((rule) => [rule, { histories: 0, datasets: 0, freedBytes: 0, idleBytes: 0 }]);
-    this.report = { totals: Object.fromEntries(totals), items: [], itemCount: 0, exempt: {} };
+    this.report = {
+      totals: Object.fromEntries(totals),
+      items: [],
+      itemCount: 0,
+      exempt: {},
+      hiddenElements: { datasets: 0, bytes: 0 },
+    };
   }
 
   async add(view: AccountView, rules: CleanupRules): Promise<void> {
@@ -78,6 +89,11 @@ export class CleanupForecast {
     const { candidates, exempt } = await slices.run(surveyAccount(view, rules, starts, deps.readWorkflow));
     for (const [reason, count] of Object.entries(exempt) as [CleanupExemption, number][])
       report.exempt[reason] = (report.exempt[reason] ?? 0) + count;
+    for (const dataset of await slices.run(findHiddenElements(view))) {
+      report.hiddenElements.datasets += 1;
+      for (const { size } of getDatasetContent(view, dataset)?.files ?? []) report.hiddenElements.bytes += size;
+      if (slices.isDue()) await slices.pause();
+    }
     if (candidates.length === 0) return;
     const sizes = await this.addFiles(view, candidates);
     const user = view.get('account', view.account)?.email ?? '';
@@ -114,6 +130,12 @@ export class CleanupForecast {
   private async addFiles(view: AccountView, candidates: readonly CleanupCandidate[]): Promise<Map<string, number>> {
     const byId = new Map(candidates.map((candidate) => [candidate.id, candidate]));
     const candidateOf = ({ id, history }: DatasetRecord) => byId.get(id) ?? byId.get(history);
+    const going = new Set<string>();
+    await this.slices.each(view.list('dataset'), (dataset) => {
+      if (!dataset.purged && candidateOf(dataset) !== undefined) going.add(dataset.id);
+    });
+    for (const [conversion, source] of await this.slices.run(findUnusedConversions(view, going)))
+      byId.set(conversion, candidateOf(view.get('dataset', source) as DatasetRecord) as CleanupCandidate);
     const filesOf = (dataset: DatasetRecord) => (dataset.purged ? [] : (getDatasetContent(view, dataset)?.files ?? []));
     const kept = new Set<string>();
     await this.slices.each(view.list('dataset'), (dataset) => {
@@ -137,4 +159,22 @@ export class CleanupForecast {
     });
     return sizes;
   }
+}
+
+/** Returns the hidden datasets that only deleted collections contain. Those in a deleted history go with it. */
+function* findHiddenElements(view: AccountView): Generator<void, DatasetRecord[]> {
+  const hidden = new Map<string, DatasetRecord>();
+  const reachable = new Set<string>();
+  for (const collection of view.list('collection')) {
+    yield;
+    if (collection.parent !== undefined) continue;
+    const isDeleted = collection.deleted || view.get('history', collection.history)?.purged;
+    for (const dataset of iterateCollectionDatasets(view, collection)) {
+      const isLeft = !dataset.deleted && !dataset.purged && !view.get('history', dataset.history)?.deleted;
+      if (!isDeleted) reachable.add(dataset.id);
+      else if (dataset.visible === false && isLeft) hidden.set(dataset.id, dataset);
+      yield;
+    }
+  }
+  return [...hidden.values()].filter(({ id }) => !reachable.has(id));
 }

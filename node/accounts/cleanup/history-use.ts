@@ -1,4 +1,7 @@
-/** Records the use of histories that leaves no other trace in the log: opening, downloading and keeping. */
+/**
+ * Records the use of histories that leaves no other trace in the log: opening, downloading and keeping.
+ * A use by the owner also restores an expired history.
+ */
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
 import { homeNodeAccountCalls } from '../../../protocol/calls/account.js';
@@ -9,16 +12,24 @@ import { describeError, isDomainError } from '../../../protocol/runtime/errors.j
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
+import { hasExpired } from '../../data/histories/expired.js';
 import type { HomeCalls } from '../home-calls.js';
 import { isAccountExempt } from './exemptions.js';
+import type { NoticeMailer } from './notice-mail.js';
+import { buildRestoredDraft } from './notices.js';
 
 export interface HistoryUseDeps {
   log: Pick<AccountLog, 'append' | 'view' | 'writer'>;
   homeCalls: Pick<HomeCalls, 'serve'>;
+  mailer: Pick<NoticeMailer, 'sendRestored'>;
   isHome(account: string): boolean;
+  ids: { next(): string };
   clock: Clock;
   logger: Logger;
 }
+
+/** A read by someone else keeps a history in use, but only the owner's use restores an expired one. */
+type UseReport = { account: string; history: string; isByOwner?: true };
 
 const RETRY = { firstMs: 1000, mostMs: 60_000 };
 /** The home may never accept a report: the account may have been erased, or moved to a version before 0.5.0. */
@@ -39,14 +50,14 @@ export function listExpiringHistories(view: AccountView, notice: string): Histor
 
 export class HistoryUse implements LifecycleService {
   /** The histories whose use is not in the log yet, for example because the home is full or down, by account. */
-  private readonly unsaved = new Map<string, Set<string>>();
+  private readonly unsaved = new Map<string, Map<string, UseReport>>();
   private readonly background: BackgroundTasks;
-  private readonly recordAtHome: (use: { account: string; history: string }) => Promise<unknown>;
+  private readonly recordAtHome: (use: UseReport) => Promise<unknown>;
 
   constructor(private readonly deps: HistoryUseDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
-    this.recordAtHome = deps.homeCalls.serve(homeNodeAccountCalls.recordUse, async ({ account, history }) => {
-      await deps.log.append(account, (view) => (this.needsRecord(view, history) ? [this.buildUseDraft(history)] : []));
+    this.recordAtHome = deps.homeCalls.serve(homeNodeAccountCalls.recordUse, async (use) => {
+      await this.record(use.account, use.history, use.isByOwner === true);
       return {};
     });
   }
@@ -56,30 +67,48 @@ export class HistoryUse implements LifecycleService {
   }
 
   /** Records the use of those of these items that are in the account. A request neither waits for it nor fails. */
-  note(view: AccountView, ids: readonly string[]): void {
-    const { account } = view;
+  note(view: AccountView, ids: readonly string[], { isByOwner }: { isByOwner: boolean }): void {
     for (const id of ids) {
       const history = findHistoryId(view, id);
-      if (!this.needsRecord(view, history)) continue;
-      const unsaved = this.unsaved.get(account);
-      this.unsaved.set(account, (unsaved ?? new Set<string>()).add(history));
-      if (unsaved === undefined) this.flushUntilSaved(account);
+      // The history may have expired while the request was being served.
+      if (this.needsRecord(view, history) || (isByOwner && hasExpired(view, history)))
+        this.report({ account: view.account, history, ...(isByOwner && { isByOwner }) });
     }
+  }
+
+  /**
+   * Restores the expired histories that are or contain these items, which their owner is about to use. If that cannot
+   * be saved now, as on a full disk, it is retried, and nothing of the account is purged meanwhile.
+   */
+  async restore(view: AccountView, ids: readonly string[]): Promise<void> {
+    for (const history of new Set(ids.map((id) => findHistoryId(view, id)))) {
+      if (!hasExpired(view, history)) continue;
+      const use = { account: view.account, history, isByOwner: true as const };
+      await this.recordAtHome(use).catch((error: unknown) => {
+        if (!isDomainError(error)) throw error;
+        this.report(use);
+      });
+    }
+  }
+
+  /** Whether a use of the account is waiting to be saved. */
+  hasUnsaved(account: string): boolean {
+    return this.unsaved.has(account);
   }
 
   /** Records a permitted read by someone other than the owner, whose home may be another node. */
   noteRead({ owner, id }: { owner: string; id: string }): void {
     this.background.run('find the history of a read', async () => {
       const view = await this.deps.log.view(owner, { inPassing: true });
-      if (isUseTracked(view)) this.note(view, [id]);
+      if (isUseTracked(view)) this.note(view, [id], { isByOwner: false });
     });
   }
 
   async flush(account: string): Promise<void> {
-    const unsaved = this.unsaved.get(account) ?? new Set();
-    for (const history of unsaved) {
-      await this.recordAtHome({ account, history });
-      unsaved.delete(history);
+    const unsaved = this.unsaved.get(account) ?? new Map<string, UseReport>();
+    for (const [key, use] of unsaved) {
+      await this.recordAtHome(use);
+      unsaved.delete(key);
     }
     if (this.unsaved.get(account)?.size === 0) this.unsaved.delete(account);
   }
@@ -102,6 +131,30 @@ export class HistoryUse implements LifecycleService {
       ];
     });
     return list(view);
+  }
+
+  private report(use: UseReport): void {
+    const unsaved = this.unsaved.get(use.account);
+    this.unsaved.set(
+      use.account,
+      (unsaved ?? new Map<string, UseReport>()).set(`${use.history} ${use.isByOwner}`, use),
+    );
+    if (unsaved === undefined) this.flushUntilSaved(use.account);
+  }
+
+  private async record(account: string, history: string, isByOwner: boolean): Promise<void> {
+    const { log, ids, mailer, clock } = this.deps;
+    let notification: string | undefined;
+    const { view } = await log.append(account, (now) => {
+      notification = isByOwner && hasExpired(now, history) ? ids.next() : undefined;
+      if (notification === undefined) return this.needsRecord(now, history) ? [this.buildUseDraft(history)] : [];
+      return [
+        createDraftEntry('history.updated', { id: history, deleted: false }),
+        this.buildUseDraft(history),
+        buildRestoredDraft(now, { id: notification, history }, clock.now()),
+      ];
+    });
+    if (notification !== undefined) await mailer.sendRestored(view, { id: notification, history });
   }
 
   private buildUseDraft(id: string) {
@@ -149,10 +202,4 @@ function findHistoryId(view: AccountView, id: string): string {
 function findNewUse(view: AccountView, history: string): string | undefined {
   const stamp = view.stampOf?.('cleanupItem', history, 'usedAt');
   return stamp === view.get('cleanupItem', history)?.timer?.use ? undefined : stamp;
-}
-
-/** Whether a deleted history was deleted by the rule, and not by its owner. */
-function hasExpired(view: AccountView, history: string): boolean {
-  const removal = view.stampOf?.('cleanupItem', history, 'removedBy') ?? '';
-  return removal > (view.stampOf?.('history', history, 'deleted') ?? '');
 }

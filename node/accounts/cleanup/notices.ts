@@ -1,10 +1,10 @@
-/** The notifications and e-mails about histories that will expire or have expired. No I/O. */
+/** The notifications and e-mails about histories that will expire, have expired or were restored. No I/O. */
 
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { withoutControlCharacters } from '../../../protocol/runtime/text/text.js';
-import { EXPIRED_NOTICE_SOURCE, EXPIRY_NOTICE_SOURCE } from '../notifications/schemas.js';
+import { EXPIRED_NOTICE_SOURCE, EXPIRY_NOTICE_SOURCE, RESTORED_NOTICE_SOURCE } from '../notifications/schemas.js';
 import { type CleanupRules, formatCleanupPeriod } from './rules.js';
 
 /** Followed by the id of a history or a notice. */
@@ -18,14 +18,21 @@ export interface CleanupNotice {
   rules: CleanupRules;
 }
 
+/** An expired history that a use has restored. `id` is that of the notification. */
+export interface RestoredNotice {
+  id: string;
+  history: string;
+}
+
+const RESTORED_SUBJECT = 'An expired history was restored';
+
 /** The notification is urgent, so the user's preferences do not hide it. It has no end, which a wrong clock could reach. */
 export function buildNoticeDrafts(view: AccountView, notice: CleanupNotice, now: number): DraftLogEntry[] {
   const { id, histories, hasExpired } = notice;
   const { subject, text } = describeNotice(notice);
   const verb = hasExpired ? 'Restore' : 'Keep';
-  // The client renders Markdown, in which any punctuation may be escaped.
   const lines = histories.map(
-    (history) => `- ${getName(view, history).replace(/[!-/:-@[-`{-~]/g, '\\$&')}: [${verb}](${KEEP_PATH}/${history})`,
+    (history) => `- ${escapeMarkdown(getName(view, history))}: [${verb}](${KEEP_PATH}/${history})`,
   );
   const all = histories.length > 1 ? [`[${verb} all of them](${KEEP_PATH}/${id})`] : [];
   return [
@@ -53,6 +60,39 @@ export function buildNoticeMail(
   const lines = notice.histories.map((id) => `Keep ${showsNames ? `"${getName(view, id)}"` : id}:\n${link(id)}`);
   const all = lines.length > 1 ? [`Keep all of them:\n${link(notice.id)}`] : [];
   return { subject: `Galaxy: ${subject}`, text: [text, ...lines, ...all].join('\n\n') };
+}
+
+export function buildRestoredDraft(view: AccountView, { id, history }: RestoredNotice, now: number): DraftLogEntry {
+  const message = describeRestoration(`[${escapeMarkdown(getName(view, history))}](/histories/view?id=${history})`);
+  return createDraftEntry('notification.received', {
+    id,
+    source: RESTORED_NOTICE_SOURCE,
+    variant: 'urgent',
+    category: 'message',
+    content: { category: 'message', subject: RESTORED_SUBJECT, message },
+    createdAt: now,
+    publishedAt: now,
+    expiresAt: null,
+  });
+}
+
+export function buildRestoredMail(
+  view: AccountView,
+  { history }: RestoredNotice,
+  { siteUrl, showsNames }: { siteUrl: string; showsNames: boolean },
+): { subject: string; text: string } {
+  const text = describeRestoration(showsNames ? `"${getName(view, history)}"` : history);
+  const link = `${siteUrl.replace(/\/+$/, '')}/histories/view?id=${history}`;
+  return { subject: `Galaxy: ${RESTORED_SUBJECT}`, text: `${text}\n\n${link}` };
+}
+
+function describeRestoration(name: string): string {
+  return `Your history ${name} had been deleted as unused. It was restored, because you or a program with your API key used it again. If you no longer need it, delete it yourself; it then stays deleted.`;
+}
+
+/** The client renders Markdown, in which any punctuation may be escaped. */
+function escapeMarkdown(text: string): string {
+  return text.replace(/[!-/:-@[-`{-~]/g, '\\$&');
 }
 
 function describeNotice({ histories, hasExpired, rules }: CleanupNotice): { subject: string; text: string } {

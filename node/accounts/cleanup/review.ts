@@ -14,12 +14,13 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { findUnusedConversions } from '../../data/histories/conversion-purge.js';
 import { requireOwnHistory } from '../../data/histories/mutable.js';
-import { generateHistoryDeletion } from '../../data/histories/purge.js';
+import { generateHistoryPurge } from '../../data/histories/purge.js';
+import type { WorkflowVersionReader } from '../../data/histories/referrers.js';
 import { EXPIRY_NOTICE_SOURCE } from '../notifications/schemas.js';
 import { type CleanupHome, getCountedMs, type RunningTime, takeReading } from './counted-time.js';
-import type { WorkflowVersionReader } from './exemptions.js';
-import { listExpiringHistories } from './history-use.js';
+import { type HistoryUse, listExpiringHistories } from './history-use.js';
 import type { NoticeMailer } from './notice-mail.js';
 import { buildNoticeDrafts } from './notices.js';
 import type { CleanupRules } from './rules.js';
@@ -29,6 +30,7 @@ export interface AccountReviewDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
   time: Pick<RunningTime, 'savedMs' | 'currentMs' | 'unconfirmedMs'>;
   mailer: Pick<NoticeMailer, 'send'>;
+  use: Pick<HistoryUse, 'restore' | 'hasUnsaved'>;
   readWorkflow: WorkflowVersionReader;
   /** Fetches the account's and the rules' latest changes from other nodes. Returns false if some may be missing. */
   confirm(): Promise<boolean>;
@@ -107,7 +109,9 @@ export class AccountReview {
 
   private async survey(): Promise<CleanupCandidate[]> {
     const work = surveyAccount(this.view, this.rules, this.reading.starts, this.deps.readWorkflow);
-    return (await this.slices.run(work)).candidates;
+    const { candidates, usedAgain } = await this.slices.run(work);
+    if (this.deps.isCurrent()) await this.deps.use.restore(this.view, usedAgain);
+    return candidates;
   }
 
   private selectDue(candidates: readonly CleanupCandidate[], wanted: CleanupStep['is']): CleanupCandidate[] {
@@ -182,16 +186,16 @@ export class AccountReview {
    * review, since it could exempt an item. The writer of bulk changes would go on, even after a restore.
    */
   private async removeDue(): Promise<void> {
-    const { log, isCurrent } = this.deps;
+    const { log, use, isCurrent } = this.deps;
     const view = await log.view(this.account);
     this.view = view;
     let expected = view.patchCount ?? Number.NaN;
     const due = this.selectDue(await this.survey(), 'removal');
     for (const rule of CLEANUP_RULE_NAMES) {
-      for (const batch of inBatches(generateRemovals(view, due, rule))) {
+      for (const batch of inBatches(await this.slices.run(planRemovals(view, due, rule)))) {
         const drafts = [...batch, ...this.describeRemovals(rule, batch)];
         const { entries } = await log.append(this.account, (now) =>
-          now === view && now.patchCount === expected && isCurrent() ? drafts : [],
+          now === view && now.patchCount === expected && isCurrent() && !use.hasUnsaved(this.account) ? drafts : [],
         );
         if (entries.length === 0) return;
         expected += drafts.flatMap(({ type, payload }) => logEntryToRecordPatches(type, payload)).length;
@@ -213,19 +217,27 @@ export class AccountReview {
   }
 }
 
-function* generateRemovals(
+function* planRemovals(
   view: AccountView,
   due: readonly CleanupCandidate[],
   rule: CleanupRuleName,
-): Iterable<DraftLogEntry> {
+): Generator<void, DraftLogEntry[]> {
   const own = due.filter((candidate) => candidate.rule === rule);
+  if (rule === 'expire-unused') return own.map(({ id }) => createDraftEntry('history.updated', { id, deleted: true }));
   const ids = new Set(own.map(({ id }) => id));
+  const drafts: DraftLogEntry[] = [];
   for (const { kind, id } of own) {
     if (kind === 'history') {
-      for (const step of generateHistoryDeletion(view, requireOwnHistory(view, id), rule === 'purge-deleted'))
-        if (step !== undefined) yield step;
-    } else if (!ids.has(view.get(kind, id)?.history ?? '')) yield createDraftEntry('dataset.purged', { id });
+      for (const step of generateHistoryPurge(view, requireOwnHistory(view, id))) {
+        if (step !== undefined) drafts.push(step);
+        yield;
+      }
+    } else if (!ids.has(view.get(kind, id)?.history ?? '')) drafts.push(createDraftEntry('dataset.purged', { id }));
   }
+  const purged = drafts.filter(({ type }) => type === 'dataset.purged').map(({ payload }) => String(payload.id));
+  const conversions = yield* findUnusedConversions(view, new Set(purged));
+  // Conversions come first, because a removal that is interrupted after their source would leave them for good.
+  return [...Array.from(conversions.keys(), (id) => createDraftEntry('dataset.purged', { id })), ...drafts];
 }
 
 /** Gives the candidates new timers, and returns the entry that records them. */

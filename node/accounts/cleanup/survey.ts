@@ -7,14 +7,15 @@ import type { CleanupClockReading, CleanupRuleName, CleanupTimer } from '../../.
 import { type AccountView, getLastChangeTime, type HistoryRecord } from '../../../protocol/account/records.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
+import { getExpiryStamp, hasExpired } from '../../data/histories/expired.js';
 import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
+import type { WorkflowVersionReader } from '../../data/histories/referrers.js';
 import {
   type CleanupExemption,
   findCleanupExemptions,
   getAccountExemptionStamps,
   isAccountExempt,
   isDatasetShared,
-  type WorkflowVersionReader,
 } from './exemptions.js';
 import type { CleanupRules, CleanupSetting } from './rules.js';
 
@@ -35,12 +36,16 @@ export interface CleanupCandidate {
 export interface CleanupSurvey {
   candidates: CleanupCandidate[];
   exempt: Partial<Record<CleanupExemption, number>>;
+  /** The expired histories that were used without being restored. They are no candidates. */
+  usedAgain: string[];
 }
 
 /** Sums up the write times of a history's records. Unlike the latest time, the sum also shows a change that arrives late. */
 class Activity {
   sum = 0;
   lastAt = 0;
+  /** The stamp of the last job's submission. */
+  lastJob = '';
 
   add(record: { writtenAt: number; applied: number }): void {
     this.sum = (this.sum + record.writtenAt) % 2 ** 52;
@@ -54,10 +59,12 @@ export function* surveyAccount(
   starts: CleanupClockReading['starts'] | undefined,
   readWorkflow: WorkflowVersionReader,
 ): Generator<void, CleanupSurvey> {
-  const survey: CleanupSurvey = { candidates: [], exempt: {} };
+  const survey: CleanupSurvey = { candidates: [], exempt: {}, usedAgain: [] };
   if (isAccountExempt(view) || Object.keys(rules).length === 0) return survey;
   const { items, containers } = yield* findCleanupExemptions(view, readWorkflow);
-  const inputUse = rules['expire-unused'] ? yield* findInputUse(view) : undefined;
+  const histories = [...view.list('history')].filter(({ purged }) => !purged);
+  const needsInputUse = rules['expire-unused'] || histories.some(({ id }) => hasExpired(view, id));
+  const inputUse = needsInputUse ? yield* findInputUse(view) : undefined;
   const accountStamps = getAccountExemptionStamps(view);
   const consider = (
     item: Pick<CleanupCandidate, 'kind' | 'id' | 'rule' | 'lastUsedAt'>,
@@ -73,15 +80,21 @@ export function* surveyAccount(
     }
     const use = rule === 'expire-unused' ? view.stampOf?.('cleanupItem', id, 'usedAt') : undefined;
     const deletion = view.stampOf?.(kind, id, 'deleted') ?? '';
-    const start = starts?.[rule] ?? '';
+    // Whatever may have hidden a use also restarts the period of an expired history. The longer text differs from that
+    // of 0.5.0, which restores nothing, so time under that version does not count either.
+    const start = `${starts?.[rule] ?? ''}${hasExpired(view, id) ? ` ${starts?.['expire-unused']}` : ''}`;
     const state = deriveEntityId(id, rule, setting.version, start, accountStamps, deletion, use ?? '', changes);
     const timer = view.get('cleanupItem', id)?.timer;
     survey.candidates.push({ ...item, setting, state, use, timer: timer?.state === state ? timer : undefined });
   };
 
-  for (const history of [...view.list('history')].filter(({ purged }) => !purged)) {
+  for (const history of histories) {
     const { id, deleted } = history;
     const activity = inputUse?.get(id) ?? new Activity();
+    if (isUsedAfterExpiry(view, id, activity)) {
+      survey.usedAgain.push(id);
+      continue;
+    }
     const isShared = yield* readHistory(view, history, activity);
     const exemption = items.get(id) ?? containers.get(id) ?? (isShared && !deleted ? 'shared' : undefined);
     const usedAt = view.get('cleanupItem', id)?.usedAt ?? 0;
@@ -107,6 +120,18 @@ export function* surveyAccount(
   return survey;
 }
 
+/**
+ * Whether the log shows a use that no request has reported as one of an expired history: a job whose request did not
+ * name the history's items, or any use at a temporary home that did not know of the expiry.
+ */
+function isUsedAfterExpiry(view: AccountView, history: string, { lastJob }: Activity): boolean {
+  const expiry = getExpiryStamp(view, history);
+  return (
+    expiry !== undefined &&
+    [lastJob, view.stampOf?.('cleanupItem', history, 'usedAt') ?? ''].some((use) => use > expiry)
+  );
+}
+
 /** Adds a history and its items to `activity`. Returns whether one of its datasets is shared. */
 function* readHistory(view: AccountView, history: HistoryRecord, activity: Activity): Generator<void, boolean> {
   let isShared = false;
@@ -122,9 +147,10 @@ function* readHistory(view: AccountView, history: HistoryRecord, activity: Activ
 /** Returns, by history, the activity of the jobs that ran in it or read from it, and of the copying from it. */
 function* findInputUse(view: AccountView): Generator<void, Map<string, Activity>> {
   const activities = new Map<string, Activity>();
-  const add = (history: string, event: Parameters<Activity['add']>[0]) => {
+  const add = (history: string, event: Parameters<Activity['add']>[0], job = '') => {
     const activity = activities.get(history) ?? new Activity();
     activity.add(event);
+    if (job > activity.lastJob) activity.lastJob = job;
     activities.set(history, activity);
   };
   for (const { copiedFrom, createdAt, applied } of view.list('dataset')) {
@@ -151,7 +177,8 @@ function* findInputUse(view: AccountView): Generator<void, Map<string, Activity>
       for (const history of found) if (history !== undefined) histories.add(history);
       yield;
     }
-    for (const history of histories) add(history, job);
+    const submitted = view.stampOf?.('job', job.id);
+    for (const history of histories) add(history, job, submitted);
     yield;
   }
   return activities;

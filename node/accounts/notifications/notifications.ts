@@ -19,6 +19,7 @@ import {
   NOTIFICATION_CATEGORIES,
   type NotificationPreferences,
   notificationPreferencesSchema,
+  RESTORED_NOTICE_SOURCE,
 } from './schemas.js';
 
 export interface NewNotification {
@@ -35,7 +36,7 @@ export interface NewNotification {
 /** Default lifetime of a notification, as in Galaxy. */
 export const NOTIFICATION_LIFETIME_MS = 180 * 24 * 3_600_000;
 /** A clock that was fast when such a notification was written must not hide it. */
-const UNDATED_SOURCES = [EXPIRY_NOTICE_SOURCE, EXPIRED_NOTICE_SOURCE];
+const UNDATED_SOURCES = [EXPIRY_NOTICE_SOURCE, EXPIRED_NOTICE_SOURCE, RESTORED_NOTICE_SOURCE];
 const PREFERENCE = 'notifications';
 const MAIL_LIFETIME_MS = 3 * 24 * 3_600_000;
 

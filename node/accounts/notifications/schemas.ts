@@ -38,3 +38,4 @@ export function isNotificationActive(
 /** The sources of the notifications about histories that will expire, and about those that have. */
 export const EXPIRY_NOTICE_SOURCE = 'galaxy_expiry';
 export const EXPIRED_NOTICE_SOURCE = 'galaxy_expired';
+export const RESTORED_NOTICE_SOURCE = 'galaxy_restored';

@@ -1,36 +1,70 @@
 /** Lets requests count as use of a history, and users keep the histories that a clean-up rule would delete. */
 
-import type { FastifyInstance } from 'fastify';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
 import type { HistoryRecord } from '../../../protocol/account/records.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
-import { findPossibleIds } from '../../accounts/cleanup/exemptions.js';
 import { type HistoryUse, isUseTracked, listExpiringHistories } from '../../accounts/cleanup/history-use.js';
 import { KEEP_PATH } from '../../accounts/cleanup/notices.js';
+import { findPossibleIds } from '../../data/histories/referrers.js';
 import { isAnonymousCaller, requireSignedInUser } from '../http/auth.js';
 import { renderFormPage, sendFormPage } from '../http/form-page.js';
 import { isPageLoad } from '../http/moved.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
-import { entityIdParam } from '../http/validation.js';
+import { booleanParam, entityIdParam } from '../http/validation.js';
+import { isBrowserNavigation, isWebClient } from '../http/web-client.js';
 
 const VALUES_MAX = 200;
 const VALUE_CHARS_MAX = 200;
+const HISTORY_ROUTE = '/api/histories/:id';
+/** The routes that list, delete or undelete histories, or that report on storage. */
+const MANAGING_ROUTES = /^\/(api\/(histories\/(deleted|batch|archived)|storage)\b|cleanup\/keep\/)/;
+/** The routes from which Galaxy's client gets the states of jobs and workflow runs, also for the rows of its lists. */
+const PROGRESS_ROUTES = /^\/api\/(invocations|jobs)\b|\/jobs_summary$/;
 
 /**
  * Every successful request uses those of the caller's own items that it names, so a new route for reading data needs no
- * code of its own. The access checks report reads of other users' items.
+ * code of its own. The access checks report reads of other users' items. An expired history is restored before the
+ * request is handled, so that the request finds it as it was.
  */
 export function installHistoryUseTracking(app: FastifyInstance, use: HistoryUse): void {
+  app.addHook('preHandler', (request, _reply, done) => {
+    const view = request.caller?.view;
+    // Histories stay expired after the rule is switched off, so this does not depend on whether use is tracked.
+    if (!view?.get('cleanupClock', view.account) || !isRestoringUse(request)) return done();
+    use.restore(view, listNamedIds(request)).then(() => done(), done);
+  });
   app.addHook('onSend', (request, reply, _payload, done) => {
     // `caller` is unset if an earlier hook has already sent the response.
-    const { caller, params, query, body } = request;
+    const { caller } = request;
     if (caller?.view && isUseTracked(caller.view) && reply.statusCode < 400 && !request.is404)
-      use.note(caller.view, listNamedIds([params, caller.viewerGrant, query, body]));
+      use.note(caller.view, listNamedIds(request), { isByOwner: isRestoringUse(request) });
     done();
   });
 }
 
-function listNamedIds(parts: readonly unknown[]): string[] {
-  const values = [...parts];
+/** Whether a request uses the histories that it names, as opposed to listing, polling or deleting them. */
+function isRestoringUse(request: FastifyRequest): boolean {
+  const { method, body, query } = request;
+  const route = request.routeOptions.url;
+  // The client's own pages match no route. Opening one that names a history is a use.
+  if (route === undefined) return method === 'GET' && isBrowserNavigation(request);
+  if (MANAGING_ROUTES.test(route)) return false;
+  if (method !== 'GET' && method !== 'HEAD') {
+    const { deleted, purged } = (body ?? {}) as { deleted?: unknown; purged?: unknown };
+    const setsDeletion = method === 'DELETE' || deleted !== undefined || booleanParam.safeParse(purged).data === true;
+    return route !== HISTORY_ROUTE || !setsDeletion;
+  }
+  if (route === '/api/histories') return false;
+  if (!isWebClient(request) || isBrowserNavigation(request)) return true;
+  const { q, keys } = query as { q?: unknown; keys?: unknown };
+  // The client asks for a few fields of every history that one of its lists mentions.
+  const isListRow = route === HISTORY_ROUTE && keys !== undefined;
+  const isPoll = [q].flat().includes('update_time-ge');
+  return !isListRow && !isPoll && !PROGRESS_ROUTES.test(route);
+}
+
+function listNamedIds({ params, caller, query, body }: FastifyRequest): string[] {
+  const values: unknown[] = [params, caller.viewerGrant, query, body];
   const ids = new Set<string>();
   for (const value of values) {
     if (typeof value === 'string') for (const id of findPossibleIds(value.slice(0, VALUE_CHARS_MAX))) ids.add(id);

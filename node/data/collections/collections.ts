@@ -23,6 +23,7 @@ import {
   getComputedDatasetState,
   type LiveJobStates,
 } from '../datasets/item-info.js';
+import { withConversionPurges } from '../histories/conversion-purge.js';
 import type { IdSource } from '../histories/histories.js';
 import { requireMutableHistory } from '../histories/mutable.js';
 import { CopiedItemToJobLinker } from '../provenance/job-links.js';
@@ -383,19 +384,22 @@ export class DatasetCollectionService {
     id: string,
     options: { recursive: boolean; purge: boolean; stopsJob?: boolean; keepsElements?: boolean },
   ): Promise<ComputedCollectionState> {
-    const view = await getBulkAccountLogWriter(this.deps).write(account, {
-      name: 'deleting a collection',
-      *steps(now): Iterable<BulkChangeDraftLogEntry> {
-        const record = requireCollection(now, id);
-        requireMutableHistory(now, record.history);
-        yield* buildItemUpdateDrafts(record, { deleted: true });
-        if (!options.recursive && !options.purge) return;
-        for (const dataset of iterateCollectionDatasets(now, record)) {
-          yield* buildItemUpdateDrafts(dataset, { deleted: true });
-          if (options.purge) yield { type: 'dataset.purged', payload: { id: dataset.id } };
-        }
-      },
-    });
+    const view = await getBulkAccountLogWriter(this.deps).write(
+      account,
+      withConversionPurges({
+        name: 'deleting a collection',
+        *steps(now): Iterable<BulkChangeDraftLogEntry> {
+          const record = requireCollection(now, id);
+          requireMutableHistory(now, record.history);
+          yield* buildItemUpdateDrafts(record, { deleted: true });
+          if (!options.recursive && !options.purge) return;
+          for (const dataset of iterateCollectionDatasets(now, record)) {
+            yield* buildItemUpdateDrafts(dataset, { deleted: true });
+            if (options.purge) yield { type: 'dataset.purged', payload: { id: dataset.id } };
+          }
+        },
+      }),
+    );
     const { stopsJob = true, keepsElements } = options;
     if (stopsJob) this.deps.unwanted.deleted(account, [{ kind: 'collection', id, keepsElements }]);
     return this.read(view, id);

@@ -13,6 +13,7 @@ import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.j
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { type BulkAccountLogWriter, getBulkAccountLogWriter } from '../bulk/changes.js';
 import { iterateCollectionDatasets } from '../collections/traversal.js';
+import { withConversionPurges } from '../histories/conversion-purge.js';
 import type { IdSource } from '../histories/histories.js';
 import { requireMutableHistory } from '../histories/mutable.js';
 import { getViewAsDatasetOwner } from '../libraries/library-view.js';
@@ -222,8 +223,12 @@ export class Datasets {
     id: string,
     options: { purge: boolean; stopsJob?: boolean | undefined },
   ): Promise<ComputedDatasetState> {
-    const { view } = await this.deps.log.append(account, (now) =>
-      buildDatasetDeletionDrafts(requireMutableDataset(now, id), options.purge),
+    const view = await getBulkAccountLogWriter(this.deps).write(
+      account,
+      withConversionPurges({
+        name: 'deleting a dataset',
+        steps: (now) => buildDatasetDeletionDrafts(requireMutableDataset(now, id), options.purge),
+      }),
     );
     if (options.stopsJob ?? true) this.deps.unwanted.deleted(account, [{ kind: 'dataset', id }]);
     return this.get(view, id);
@@ -238,22 +243,25 @@ export class Datasets {
     if (ids.length > BULK_CHANGE_HISTORY_ITEMS_MAX)
       throw datasetErrors('bulk-too-large', { max: BULK_CHANGE_HISTORY_ITEMS_MAX });
     const errors: HistoryItemBulkOperationResult['errors'] = [];
-    await getBulkAccountLogWriter(this.deps).write(account, {
-      name: 'deleting datasets',
-      *steps(now) {
-        for (const id of ids) {
-          yield;
-          const record = now.get('dataset', id);
-          const history = record && now.get('history', record.history);
-          const message = record
-            ? 'The history of this dataset is archived or purged, and cannot be changed.'
-            : 'There is no such dataset.';
-          if (record && !history?.purged && !history?.archived)
-            yield* buildDatasetDeletionDrafts(record, options.purge);
-          else errors.push({ item: { kind: 'dataset', id }, message });
-        }
-      },
-    });
+    await getBulkAccountLogWriter(this.deps).write(
+      account,
+      withConversionPurges({
+        name: 'deleting datasets',
+        *steps(now) {
+          for (const id of ids) {
+            yield;
+            const record = now.get('dataset', id);
+            const history = record && now.get('history', record.history);
+            const message = record
+              ? 'The history of this dataset is archived or purged, and cannot be changed.'
+              : 'There is no such dataset.';
+            if (record && !history?.purged && !history?.archived)
+              yield* buildDatasetDeletionDrafts(record, options.purge);
+            else errors.push({ item: { kind: 'dataset', id }, message });
+          }
+        },
+      }),
+    );
     this.deps.unwanted.deleted(
       account,
       ids.map((id) => ({ kind: 'dataset', id })),
@@ -321,15 +329,18 @@ export class Datasets {
       await this.inspectAll(account, items, action.datatype, inspected);
     }
     const errors: HistoryItemBulkOperationResult['errors'] = [];
-    await getBulkAccountLogWriter(this.deps).write(account, {
-      name: 'changing many items',
-      steps: (now) => {
-        requireMutableHistory(now, history);
-        return generateHistoryBulkEditSteps(now, { history, items, action }, inspected, errors, {
-          deletesHiddenElements: this.deps.activity.isStrictGalaxy ?? false,
-        });
-      },
-    });
+    await getBulkAccountLogWriter(this.deps).write(
+      account,
+      withConversionPurges({
+        name: 'changing many items',
+        steps: (now) => {
+          requireMutableHistory(now, history);
+          return generateHistoryBulkEditSteps(now, { history, items, action }, inspected, errors, {
+            deletesHiddenElements: this.deps.activity.isStrictGalaxy ?? false,
+          });
+        },
+      }),
+    );
     const deletes =
       action.operation === 'update' ? action.change.deleted : ['delete', 'purge'].includes(action.operation);
     if (deletes) {

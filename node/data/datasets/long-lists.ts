@@ -64,7 +64,11 @@ export async function listHistoryItemsLazily(
     total: matching.length,
     size: matching.reduce((sum, row) => sum + row.size, 0),
   });
-  const { rows, total, size } = only?.select(compiled) ?? (await sorted(all.flatMap((one) => one.matching(compiled))));
+  // Up to 0.5.0, the purge of a history left its collections undeleted. A list of several histories leaves those out.
+  const isShown = (row: HistoryIndexRow) =>
+    all.length === 1 || row.kind === 'dataset' || row.deleted || !view.get('history', row.history)?.purged;
+  const { rows, total, size } =
+    only?.select(compiled) ?? (await sorted(all.flatMap((one) => one.matching(compiled).filter(isShown))));
   if (rows.length > ROWS_PER_TURN) await new EventLoopYielder(LISTING).pause();
   if (compiled.limit !== undefined) await computeCollectionStates(rows);
   const items = {

@@ -24,6 +24,7 @@ import { HistorySharingService } from '../sharing/sharing.js';
 import { buildShareableUpdate } from '../sharing/sharing-start.js';
 import { refreshHistoryIndexes } from './account-indexes.js';
 import { listAllHistories } from './all-histories.js';
+import { withConversionPurges } from './conversion-purge.js';
 import { historyErrors } from './errors.js';
 import { generateHistoryItemCopySteps } from './item-copies.js';
 import { requireMutable, requireOwnHistory } from './mutable.js';
@@ -50,6 +51,8 @@ export interface HistoriesDeps extends Pick<SharedItemOwnerLookupDeps, 'libraryH
   /** Gives access to items of users on other home nodes. Undefined on a standalone node. */
   otherHomes: (() => OtherNodeSharedItemAccess) | undefined;
   elsewhere: (() => LibraryDatasetCopyRestrictor) | undefined;
+  /** Restores those of these histories that have expired. */
+  restoreExpired: ((view: AccountView, ids: readonly string[]) => Promise<void>) | undefined;
 }
 
 export type { HistoryListQuery };
@@ -161,12 +164,15 @@ export class Histories {
   /** Deletes or purges several histories. If any id is unknown, nothing is changed. */
   async deleteAll(account: string, ids: readonly string[], { purge }: { purge: boolean }): Promise<HistoryRecord[]> {
     const write = () =>
-      getBulkAccountLogWriter(this.deps).write(account, {
-        name: 'deleting histories',
-        *steps(now) {
-          for (const id of new Set(ids)) yield* generateHistoryDeletion(now, requireOwnHistory(now, id), purge);
-        },
-      });
+      getBulkAccountLogWriter(this.deps).write(
+        account,
+        withConversionPurges({
+          name: 'deleting histories',
+          *steps(now) {
+            for (const id of new Set(ids)) yield* generateHistoryDeletion(now, requireOwnHistory(now, id), purge);
+          },
+        }),
+      );
     const view = await write();
     // Purge again, because a job may have added datasets to a history while the first pass was being written.
     if (purge) await write();
@@ -291,14 +297,18 @@ export class Histories {
 
   /**
    * Returns a history of the caller to which items can be added; the current history if `id` is undefined.
+   * An expired history is restored.
    * @throws `histories/not-found`, `histories/not-owner`, `histories/deleted`, `histories/immutable`
    */
   async target(view: AccountView, id: string | undefined): Promise<HistoryRecord> {
     const record =
       id === undefined ? await this.current(view.account) : await this.changeable({ view, admin: false }, id);
     requireMutable(record);
-    if (record.deleted) throw historyErrors('deleted', { name: record.name });
-    return record;
+    if (!record.deleted) return record;
+    await this.deps.restoreExpired?.(view, [record.id]);
+    const restored = view.get('history', record.id);
+    if (restored === undefined || restored.deleted) throw historyErrors('deleted', { name: record.name });
+    return restored;
   }
 
   /**

@@ -1,6 +1,7 @@
 /** Builds the steps that delete or purge a history. No I/O. */
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
 import type { BulkChangeDraftLogEntry } from '../bulk/plan.js';
+import { hasExpired } from './expired.js';
 import { iterateHistoryRecords } from './item-walk.js';
 
 /**
@@ -13,11 +14,24 @@ export function* generateHistoryDeletion(
   purge: boolean,
 ): Iterable<BulkChangeDraftLogEntry | undefined> {
   const { id } = record;
-  if (!record.deleted) yield { type: 'history.updated', payload: { id, deleted: true } };
-  if (!purge) return;
+  // Deleting an expired history again makes the deletion the owner's, which no use reverses.
+  if (!record.deleted || hasExpired(view, id)) yield { type: 'history.updated', payload: { id, deleted: true } };
+  if (purge) yield* generateHistoryPurge(view, record);
+}
+
+/** Generates the steps that purge a deleted history. */
+export function* generateHistoryPurge(
+  view: AccountView,
+  record: HistoryRecord,
+): Iterable<BulkChangeDraftLogEntry | undefined> {
+  const { id } = record;
   // Purge the datasets too, so that they no longer count towards disk usage.
   for (const dataset of iterateHistoryRecords(view, id, 'dataset')) {
     yield dataset.purged ? undefined : { type: 'dataset.purged', payload: { id: dataset.id } };
+  }
+  for (const { id: collection, deleted, parent } of iterateHistoryRecords(view, id, 'collection')) {
+    const isListed = !deleted && parent === undefined;
+    yield isListed ? { type: 'collection.updated', payload: { id: collection, deleted: true } } : undefined;
   }
   if (!record.purged) yield { type: 'history.purged', payload: { id } };
 }

@@ -69,6 +69,8 @@ const reading = z.object({
   tracksUse: z.boolean(),
   /** Whether no time counts, because the user cannot sign in. */
   isLockedOut: z.boolean(),
+  /** The boot number up to which an older release last ran on the home's folder, or 0. Absent up to 0.5.0. */
+  olderRun: count.optional(),
   /** A new value restarts the periods of that rule. */
   starts: z.object({ 'purge-deleted': token, 'expire-unused': token }),
 });

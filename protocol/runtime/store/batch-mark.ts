@@ -26,6 +26,11 @@ export class DatabaseBatchMarkerGenerator {
   }
 }
 
+/** Whether a release before 0.5.0 wrote this marker, which then has no time. */
+export function isMarkerBefore050(mark: string): boolean {
+  return mark.endsWith('.');
+}
+
 /**
  * Whether the batch with this marker is complete in LevelDB's write-ahead log, and so would be recovered. Read-only.
  */

@@ -4,7 +4,9 @@ import { buildEmailUnverifiedDraft } from '../../../node/accounts/admission/admi
 import type { MailMessage } from '../../../node/accounts/mail/mail.js';
 import type { CleanupDryRun, CleanupStatus } from '../../../node/commands/cleanup.js';
 import { DAY_MS } from '../../../protocol/deletion/decision.js';
+import { DataFolder } from '../../../protocol/runtime/data-folder.js';
 import { getFirstHistoryId, SimScenarioDriver } from '../../sim/mutations/scenario.js';
+import { submitTool } from '../../sim/requests.js';
 import { HISTORY_USE_TASK } from '../../sim/task-faults.js';
 import { SimHttpServers } from '../../sim/web.js';
 import { SimCluster } from '../../sim/world.js';
@@ -352,6 +354,137 @@ describe('expire-unused', () => {
     await pass(0.1);
     expect(await notices()).toEqual([]);
   });
+});
+
+describe('an expired history', () => {
+  async function setUpExpired() {
+    const all = await setUp(1);
+    const { call, command, pass, see, stateOf, history } = all;
+    const { id: other } = await call('POST', '/api/histories', { name: 'other' });
+    await call('PUT', `/api/histories/${other}/publish`, {});
+    await command('set', { purgeDeleted: '30s', expireUnused: '20s', notice: '10s', force: true });
+    const expire = async () => {
+      await pass(0.25);
+      await see();
+      await pass(0.25);
+      expect(await stateOf(history)).toBe('deleted');
+    };
+    await expire();
+    const countRestored = async () => (await all.notices()).filter(({ source }) => source === 'galaxy_restored').length;
+    return { ...all, other, expire, countRestored };
+  }
+
+  it('is restored by each kind of use, and its owner gets a notification and an e-mail', async () => {
+    const { world, home, account, history, other, dataset, call, command, view, expire, stateOf, countRestored } =
+      await setUpExpired();
+    const subjects: string[] = [];
+    await world.until(
+      home.services.domain.mail.use({
+        carry: async ({ subject }) => (subjects.push(subject) ? 'accepted' : 'refused'),
+      }),
+    );
+    const inputs = { input1: { src: 'hda', id: dataset } };
+    const uses = [
+      async () => expect(await call('GET', `/api/histories/${history}`)).toMatchObject({ deleted: false }),
+      () => call('GET', `/api/datasets/${dataset}/display?to_ext=txt`),
+      () => call('PUT', `/api/histories/${history}/contents/${dataset}`, { name: 'renamed' }),
+      () => call('POST', '/api/tools', { tool_id: 'cat1', history_id: other, inputs }),
+      () => call('POST', '/api/tools', { tool_id: 'cat1', history_id: history, inputs }),
+      // The routes that read a multipart form learn the history only when they ask for it.
+      async () => world.until(home.services.domain.histories.target(await view(), history)),
+    ];
+    for (const [index, use] of uses.entries()) {
+      await use();
+      expect([await stateOf(history), await countRestored()], `use ${index}`).toEqual(['kept', index + 1]);
+      await world.pass(3000);
+      await expire();
+    }
+    expect(subjects.filter((subject) => subject.includes('restored'))).toHaveLength(uses.length);
+    await command('off', { rule: 'expire-unused' });
+    await world.pass(3000);
+    expect((await view()).get('cleanupClock', account)?.reading.tracksUse).toBe(false);
+    await call('GET', `/api/histories/${history}/contents`);
+    expect(await stateOf(history)).toBe('kept');
+  });
+
+  it('is restored by a job whose request did not name it', async () => {
+    const { world, home, account, history, other, dataset, pass, stateOf, countRestored } = await setUpExpired();
+    await world.until(
+      home.ask(() => submitTool(home, account, { history: other as string, tool: 'cat1', input: dataset })),
+    );
+    await pass(0.1);
+    expect([await stateOf(history), await countRestored()]).toEqual(['kept', 1]);
+  });
+
+  it('is restored after a download from a full disk, and not purged meanwhile', async () => {
+    const { home, history, dataset, call, pass, stateOf } = await setUpExpired();
+    home.isFull = true;
+    await call('GET', `/api/datasets/${dataset}/display?to_ext=txt`);
+    await pass(1);
+    home.isFull = false;
+    await pass(1.5);
+    expect(await stateOf(history)).toBe('kept');
+  });
+
+  it("is purged despite lists and an administrator's reads", async () => {
+    const { world, scene, home, history, dataset, call, pass, stateOf } = await setUpExpired();
+    const grace = await scene.user('grace', home);
+    await world.until(home.ask(({ accounts }) => accounts.grantAdmin(grace.account as string)));
+    const admin = await createTimedSimApiClient(scene, grace);
+    expect((await admin(home, 'GET', `/api/datasets/${dataset}/display?to_ext=txt`)).status).toBe(200);
+    for (const list of [`histories?deleted=true&q=name-contains&qv=${history}`, 'histories/deleted', 'datasets'])
+      await call('GET', `/api/${list}`);
+    await pass(0.6);
+    expect(await stateOf(history)).toBe('purged');
+  });
+
+  it.each(['DELETE', 'PUT'])('stays deleted once its owner has deleted it with %s', async (method) => {
+    const { history, dataset, call, pass, stateOf, countRestored } = await setUpExpired();
+    await call(method, `/api/histories/${history}`, method === 'PUT' ? { deleted: true } : undefined);
+    await call('GET', `/api/histories/${history}`);
+    await call('GET', `/api/datasets/${dataset}/display?to_ext=txt`);
+    expect([await stateOf(history), await countRestored()]).toEqual(['deleted', 0]);
+    await pass(0.6);
+    expect(await stateOf(history)).toBe('purged');
+  });
+
+  it('gets a whole period again after an older release has started on the folder', async () => {
+    const { world, scene, home, history, pass, stateOf } = await setUpExpired();
+    await pass(0.25);
+    await world.until(home.stop());
+    DataFolder.open(home.folder, 'node').countStart();
+    await scene.restart(home);
+    await pass(0.3);
+    expect(await stateOf(history)).toBe('deleted');
+    await pass(0.4);
+    expect(await stateOf(history)).toBe('purged');
+  });
+});
+
+it("a deleted collection's hidden datasets are only counted, and a purged history has no collection", async () => {
+  const { history, dataset, call, command, pass, stateOf } = await setUp(1);
+  const element_identifiers = [{ src: 'hda', id: dataset, name: 'a' }];
+  const list = {
+    history_id: history,
+    collection_type: 'list',
+    name: 'list',
+    copy_elements: false,
+    element_identifiers,
+  };
+  const create = () => call('POST', '/api/dataset_collections', { ...list, hide_source_items: true });
+  const count = async () => (await command<CleanupDryRun>('dry-run')).hiddenElements;
+  await command('set', { purgeDeleted: '30s', force: true });
+  const lists = [await create(), await create()];
+  for (const [datasets, { id }] of lists.entries()) {
+    await call('DELETE', `/api/histories/${history}/contents/dataset_collections/${id}`);
+    expect(await count()).toEqual({ datasets, bytes: 12 * datasets });
+  }
+  await pass(1);
+  expect(await stateOf(dataset)).toBe('kept');
+  await create();
+  await call('DELETE', `/api/histories/${history}`);
+  await pass(1);
+  expect([await stateOf(dataset), await call('GET', '/api/datasets?q=deleted&qv=false')]).toEqual(['purged', []]);
 });
 
 it('a dry run counts a file only if nothing else needs it, and changes nothing', async () => {

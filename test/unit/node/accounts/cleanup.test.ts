@@ -7,6 +7,8 @@ import { deriveImportedId } from '../../../../protocol/account/imported-ids.js';
 import { formatHybridTime } from '../../../../protocol/log/hybrid-clock.js';
 import { MaterialisedAccountView } from '../../../../protocol/log/view.js';
 import { runAtOnce } from '../../../../protocol/runtime/event-loop-yielder.js';
+import { LAST_WRITE_BATCH_MARKER_KEY } from '../../../../protocol/runtime/store/batch-mark.js';
+import { noteReleaseStart } from '../../../../protocol/runtime/store/older-run.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { MemoryStore } from '../../../support/memory-store.js';
 
@@ -112,6 +114,48 @@ describe('exemptions', () => {
   });
 });
 
+describe('a deleted history with an unfinished job', () => {
+  const deleted: Entry = ['history.updated', { id: HISTORY, deleted: true }];
+  const [OUTPUT, NEXT] = [toId('7'), toId('8')];
+  const job = (id: string, input: string, history = HISTORY): Entry => [
+    'job.submitted',
+    { ...JOB[1], id, history, params: { input }, inputs: { input: [{ kind: 'dataset', id: input }] } },
+  ];
+  const output = (history: string, id = OUTPUT): Entry => [
+    'dataset.created',
+    { ...DATASET, id, history, job: X, output: 'out' },
+  ];
+
+  it.each<[string, Entry[], boolean]>([
+    ['is paused', [job(X, DELETED)], true],
+    ['waits for a paused one', [job(X, DELETED), output(HISTORY), job(Y, OUTPUT)], true],
+    ['can run', [job(X, LIVE)], false],
+    [
+      'has started',
+      [job(X, DELETED), ['job.started', { id: X, attempt: 1, epoch: 0, executor: 'a', startedAt: 1 }]],
+      false,
+    ],
+    ['is paused, with a copy of its output elsewhere', [job(X, DELETED), output(HISTORY), output(OTHER, NEXT)], false],
+    ['is paused, and awaited elsewhere', [job(X, DELETED), output(HISTORY), job(Y, OUTPUT, OTHER)], false],
+  ])('that %s', (_name, entries, isPurged) => {
+    expect(survey(...entries, deleted).has(HISTORY)).toBe(isPurged);
+    expect(survey(...entries).has(HISTORY)).toBe(false);
+  });
+});
+
+it('an expired history is no candidate once the log shows a later job or use', () => {
+  const expiry: Entry[] = [
+    ['history.updated', { id: HISTORY, deleted: true }],
+    ['cleanup.applied', { rule: 'expire-unused', periodMs: 10_000, histories: [HISTORY], datasets: [] }],
+  ];
+  const uses: Entry[][] = [[JOB, ['job.cancelled', { id: X }]], [['cleanup.used', { id: HISTORY, usedAt: 0 }]]];
+  for (const use of uses) {
+    expect(survey(...use, ...expiry).has(HISTORY)).toBe(true);
+    expect(survey(...expiry, ...use).has(HISTORY)).toBe(false);
+    expect(survey(...expiry.slice(0, 1), ...use).has(HISTORY)).toBe(true);
+  }
+});
+
 it('a change, a use, a copy and a job input restart the period of a history, but a purge by the other rule does not', () => {
   const isRestarted = (...entries: Entry[]) => survey(...entries).get(HISTORY) !== survey().get(HISTORY);
   expect(isRestarted(['dataset.updated', { id: LIVE }])).toBe(true);
@@ -134,6 +178,10 @@ it('a move keeps the periods, unless an older version may have recorded no use; 
   expect(listKept({ isMixed: true }, { epoch: 3 })).toEqual(['purge-deleted']);
   expect(listKept({}, { epoch: 3, isMixed: true })).toEqual(['purge-deleted']);
   expect(listKept({}, { storeId: 'restored' })).toEqual([]);
+  expect(listKept({}, { olderRun: 0 })).toHaveLength(2);
+  expect(listKept({ olderRun: 4 }, { olderRun: 4, epoch: 2 })).toHaveLength(2);
+  expect(listKept({ olderRun: 4 }, { olderRun: 0, epoch: 2, node: 'b', storeId: 'b' })).toHaveLength(2);
+  for (const epoch of [1, 2]) expect(listKept({ olderRun: 0 }, { olderRun: 4, epoch })).toEqual(['purge-deleted']);
 });
 
 it('the running time leaves out a suspension, and the time between two processes', async () => {
@@ -147,4 +195,16 @@ it('the running time leaves out a suspension, and the time between two processes
     }
     expect([time.savedMs, time.unconfirmedMs]).toEqual([expected, expected]);
   }
+});
+
+it.each([
+  ['0.5.0', 'a-1.mcx3', 0],
+  ['0.4.0', 'a-1.', 3],
+])('a start notices every downgrade, and whether the first upgrade is from %s', async (_from, marker, first) => {
+  const store = new MemoryStore();
+  await store.commit([{ ...LAST_WRITE_BATCH_MARKER_KEY, value: marker }]);
+  const found: number[] = [];
+  // The second start fails before it is counted, and an older release starts between the third and the fourth.
+  for (const boot of [3, 4, 4, 6, 7]) found.push(await noteReleaseStart(store, boot));
+  expect(found).toEqual([first, first, first, 6, 6]);
 });

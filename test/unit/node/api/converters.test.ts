@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { accountErrors } from '../../../../node/accounts/errors.js';
 import { ArchiveOmissions } from '../../../../node/data/exports/omissions.js';
 import { buildHistoryArchiveMembers } from '../../../../node/data/model-store/export.js';
@@ -177,5 +177,90 @@ it('converts a dataset to another datatype once, and again after an edit', async
   expect(await ana.get(`${url}/bam`)).toMatchObject({
     status: 400,
     body: { err_msg: expect.stringContaining('the available conversions are tabular') },
+  });
+});
+
+describe("a hidden conversion at its source's purge", () => {
+  async function convert() {
+    writeFileSync(join(folder, 'csv_to_tabular.xml'), CONVERTER);
+    const { user, jobs } = await openToolApi(folder);
+    const ana = await user('ana');
+    const [history, other] = [
+      (await ana.post('/api/histories', {})).body.id,
+      (await ana.post('/api/histories', {})).body.id,
+    ];
+    const contents = `/api/histories/${history}/contents`;
+    const id = (await ana.paste(history, 'a,b\n', { file_type: 'csv' })).body.outputs[0].id;
+    // An earlier purge has scanned the history before the conversion exists.
+    await ana.delete(`${contents}/${(await ana.paste(history, 'c\n')).body.outputs[0].id}?purge=true`);
+    const { id: conversion, creating_job: job } = (await ana.get(`/api/datasets/${id}/converted/tabular`)).body;
+    await jobs.finish(ana.account, job, { output1: 'a\tb\n' });
+    const collect = async (element: string) => {
+      const element_identifiers = [{ name: 'a', src: 'hda', id: element }];
+      const list = {
+        collection_type: 'list',
+        name: 'all',
+        history_id: history,
+        copy_elements: false,
+        element_identifiers,
+      };
+      return (await ana.post('/api/dataset_collections', list)).body.id;
+    };
+    const isPurged = async () => ((await ana.get(`/api/datasets/${conversion}`)).body as { purged?: boolean }).purged;
+    return { ana, other, contents, id, conversion, collect, isPurged };
+  }
+  type Converted = Awaited<ReturnType<typeof convert>>;
+
+  it.each<[string, (converted: Converted) => Promise<unknown>]>([
+    ['alone', ({ ana, contents, id }) => ana.delete(`${contents}/${id}?purge=true`)],
+    [
+      'in a selection',
+      ({ ana, contents, id }) =>
+        ana.put(`${contents}/bulk`, { operation: 'purge', items: [{ id, history_content_type: 'dataset' }] }),
+    ],
+    ['in a batch', ({ ana, id }) => ana.delete('/api/datasets', { purge: true, datasets: [{ id, src: 'hda' }] })],
+    [
+      'with a collection',
+      async ({ ana, contents, id, collect }) =>
+        ana.delete(`${contents}/dataset_collections/${await collect(id)}?purge=true`),
+    ],
+  ])('goes if the source is purged %s', async (_how, purge) => {
+    const converted = await convert();
+    await converted.ana.delete(`${converted.contents}/${converted.id}`);
+    expect(await converted.isPurged()).toBe(false);
+    await converted.ana.put(`${converted.contents}/${converted.id}`, { deleted: false });
+    await purge(converted);
+    expect(await converted.isPurged()).toBe(true);
+  });
+
+  it.each<[string, (converted: Converted) => Promise<unknown>]>([
+    ['is in a collection', ({ collect, conversion }) => collect(conversion)],
+    [
+      'was ever shown',
+      async ({ ana, contents, conversion }) => {
+        for (const visible of [true, false]) await ana.put(`${contents}/${conversion}`, { visible });
+      },
+    ],
+    [
+      'is in a visualisation',
+      ({ ana, conversion }) =>
+        ana.post('/api/visualizations', { title: 'a', type: 'chart', config: { dataset_id: conversion } }),
+    ],
+  ])('stays if it %s', async (_how, use) => {
+    const converted = await convert();
+    await use(converted);
+    expect((await converted.ana.delete(`${converted.contents}/${converted.id}?purge=true`)).body).toMatchObject({
+      purged: true,
+    });
+    expect(await converted.isPurged()).toBe(false);
+  });
+
+  it('stays for a copy of the source, and goes with the last one', async () => {
+    const { ana, other, contents, id, isPurged } = await convert();
+    await ana.post(`/api/histories/${other}/contents`, { source: 'hda', content: id });
+    await ana.delete(`${contents}/${id}?purge=true`);
+    expect(await isPurged()).toBe(false);
+    await ana.delete(`/api/histories/${other}?purge=true`);
+    expect(await isPurged()).toBe(true);
   });
 });
