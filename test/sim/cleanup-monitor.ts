@@ -1,4 +1,5 @@
 /** Checks every removal by a clean-up rule against what users did and were told, in true time. */
+import { RESTORED_NOTICE_SOURCE } from '../../node/accounts/notifications/schemas.js';
 import { logEntrySchemas } from '../../protocol/account/entries.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { InvariantViolation } from './checks.js';
@@ -14,9 +15,13 @@ export interface WatchedItem {
   id: string;
   owner: SimResearcher;
   /** Undefined for a history. */
-  history?: WatchedItem;
+  history?: WatchedItem | undefined;
   usedAt: number;
   deletedAt?: number | undefined;
+  /** Whether a rule has deleted the history, and its owner has neither used nor deleted it since. */
+  isExpired?: boolean;
+  /** The node that has acknowledged the owner's own deletion. */
+  deletedBy?: NodeMachine | undefined;
   /** When the owner was first mailed, or saw, a notice after the last use. */
   toldAt?: number | undefined;
   isShared?: boolean;
@@ -41,6 +46,8 @@ export class CleanupMonitor {
   watch(node: NodeMachine, log: AccountLog): void {
     log.onApplied(({ entries, own }) => {
       for (const { type, payload } of entries) {
+        if (own && type === 'notification.received' && payload.source === RESTORED_NOTICE_SOURCE)
+          this.checkRestoration(node, JSON.stringify(payload.content));
         if (!own || type !== 'cleanup.applied') continue;
         const { rule, histories, datasets } = logEntrySchemas[type].parse(payload);
         for (const id of [...datasets, ...histories]) {
@@ -51,10 +58,25 @@ export class CleanupMonitor {
           this.counts[rule] += 1;
           if (fault) this.world.watch.report(new InvariantViolation(NOT_EARLY, `${what}, which ${fault}`, [node.name]));
           else if (item && rule === 'purge-deleted') item.isPurged = true;
-          else if (item) item.deletedAt ??= this.now();
+          else if (item && item.deletedAt === undefined)
+            Object.assign(item, { deletedAt: this.now(), isExpired: true });
         }
       }
     });
+  }
+
+  /** Notes that the owner has used an expired history, which must then not be purged before it has expired again. */
+  noteRestored(history: WatchedItem): void {
+    Object.assign(history, { isExpired: false, deletedAt: undefined, toldAt: undefined });
+  }
+
+  /** Another node may not have received the owner's deletion yet. */
+  private checkRestoration(node: NodeMachine, notification: string): void {
+    for (const { id, owner, deletedBy } of this.items.values()) {
+      if (deletedBy !== node || !notification.includes(id)) continue;
+      const what = `${node.name} restores ${id}, which ${owner.name} has deleted`;
+      this.world.watch.report(new InvariantViolation("an owner's deletion stands", what, [node.name]));
+    }
   }
 
   /** Notes that the owner of the histories that a text links to has got it. */

@@ -1,6 +1,7 @@
 /**
  * Two institutions switch their clean-up rules on. Users use, delete, restore, share and keep their data, between moves,
- * clock jumps, restores, outages and an erasure. The rules and their monitor stay on for the rest of the run.
+ * clock jumps, restores, outages and an erasure. A use restores an expired history. The rules and their monitor stay on
+ * for the rest of the run.
  */
 import type { NodeHttpServerDeps } from '../../../node/app/http.js';
 import { DAY_MS } from '../../../protocol/deletion/decision.js';
@@ -10,10 +11,11 @@ import type { NodeMachine } from '../node-machine.js';
 import { SimRandom } from '../random.js';
 import { SimResearcher } from '../researcher.js';
 import { requireSuccessBody } from '../web.js';
+import { ExpiredUseRun } from './expired-use.js';
 import type { Incident, IncidentScene } from './incident.js';
 
 export const CLEANUP_ROUTES =
-  /^(\/cleanup\/keep\/:id|\/api\/(cleanup\/notices|notifications|histories\/:\w+\/(disable_link_access|contents\/:\w+)))$/;
+  /^(\/cleanup\/keep\/:id|\/api\/(cleanup\/notices|notifications|histories\/:\w+\/(disable_link_access|contents\/:\w+(\/display)?)))$/;
 const WITH_RULES = ['Uppsala', 'Freiburg'];
 const HISTORIES_PER_USER = 2;
 const EVENTS = ['move', 'clock jump', 'restore', 'outage', 'temporary home', 'erasure'] as const;
@@ -50,7 +52,22 @@ class CleanupRun {
       await this.work(chance.int(2, 6));
       for (const event of events.splice(chance.int(0, events.length), 1)) await this.cause(event);
     }
+    await this.useExpiredHistory();
     await this.finish();
+  }
+
+  private async useExpiredHistory(): Promise<void> {
+    const { scene, monitor } = this;
+    const { world, chance } = scene;
+    const user = await scene.signUp(
+      chance.pick(world.nodes.filter(({ name }) => WITH_RULES.includes(name))) as NodeMachine,
+    );
+    if (user === undefined || !monitor.rulesSince.has(user.institution))
+      throw new InvariantViolation('everybody is served', 'no user can sign up at an institution with rules');
+    await new ExpiredUseRun(scene, monitor, user).play({
+      readNotices: () => this.readNotices(user),
+      disturb: () => this.cause(chance.is(0.5) ? 'move' : 'restore', [user]),
+    });
   }
 
   /** Watches each process of a node. Only Freiburg has a mail server, which knows only this incident's users. */
@@ -112,12 +129,18 @@ class CleanupRun {
     const at = this.monitor.now();
     const action = chance.pick(['open', 'open', 'keep', 'read', 'delete', 'delete', 'share'] as const);
     if (action === 'read') return this.readNotices(user);
+    const wasExpired = history.isExpired;
     if (item.deletedAt !== undefined && chance.is(0.5)) {
+      item.deletedBy = undefined;
+      item.isExpired = false;
       await call('PUT', path, { deleted: false });
       item.deletedAt = undefined;
     } else if (action === 'delete') {
       item.deletedAt ??= at;
-      await call('PUT', path, { deleted: true });
+      item.isExpired = false;
+      const response = await user.call('PUT', path, { deleted: true });
+      requireSuccessBody(response);
+      item.deletedBy = response.node;
     } else if (action === 'share') {
       const isShared = !history.isShared;
       history.isShared = false;
@@ -129,7 +152,11 @@ class CleanupRun {
       if (errors.length > 0) return;
       history.isShared = isShared;
       history.reader = reader;
-    } else if ((await call('GET', action === 'keep' ? `/cleanup/keep/${history.id}` : historyPath)).deleted) return;
+    } else {
+      const { deleted } = await call('GET', action === 'keep' ? `/cleanup/keep/${history.id}` : historyPath);
+      if (deleted && !wasExpired) return;
+    }
+    if (wasExpired && history.isExpired) this.monitor.noteRestored(history);
     history.usedAt = at;
     history.toldAt = undefined;
   }
@@ -143,8 +170,8 @@ class CleanupRun {
     requireSuccessBody(await user.call('PUT', '/api/notifications', request));
   }
 
-  private async cause(event: (typeof EVENTS)[number]): Promise<void> {
-    const { scene, users } = this;
+  private async cause(event: (typeof EVENTS)[number], users = this.users): Promise<void> {
+    const { scene } = this;
     const { world, chance } = scene;
     const user = chance.pick(
       users.filter(({ institution }) => this.monitor.rulesSince.has(institution)),
@@ -163,7 +190,7 @@ class CleanupRun {
       home.calendar.offsetMs = 0;
     } else if (event === 'restore') {
       const backup = home.backUp();
-      await this.work(2, [user]);
+      await this.work(2, users === this.users ? [user] : []);
       await world.pass(END_MS_MAX, () => world.nodes.every((node) => node.isAllSafe));
       home.burn();
       home.restore(backup);

@@ -247,6 +247,18 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
     edits: [['node/accounts/cleanup/survey.ts', 'atMs: endMs };', 'atMs: endMs - setting.periodMs / 4 };']],
   },
   {
+    name: 'unrestored-history',
+    incident: 'clean-up',
+    breaks: 'nothing is purged early or without its notice',
+    edits: [['node/accounts/cleanup/history-use.ts', 'isByOwner && hasExpired(now, history)', 'false']],
+  },
+  {
+    name: 'shared-conversion',
+    incident: 'clean-up',
+    breaks: 'nothing is purged early or without its notice',
+    edits: [['node/data/histories/conversion-purge.ts', 'if (used.has(record.id)) continue;', '']],
+  },
+  {
     name: 'hosts-rules',
     incident: 'clean-up',
     breaks: 'nothing is purged early or without its notice',
