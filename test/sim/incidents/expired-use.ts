@@ -42,6 +42,8 @@ export class ExpiredUseRun {
     const element = await world.until(this.addHiddenElement());
     await world.until(this.addConversions());
     await world.until(this.addPausedJob());
+    for (const { id } of (await world.until(this.readView())).items(history.id).datasets)
+      if (!this.monitor.items.has(id)) this.watch(id, history);
     await world.pass(STEP_MS);
     const absent = chance.pick(world.nodes.filter((node) => node !== scene.homeOf(user))) as NodeMachine;
     world.trace.step(`${absent.name} is absent while a history of ${user.name} expires`);
