@@ -47,7 +47,9 @@ export async function planExport(
     admin: false,
     links: new Set(record.link ? [record.link] : []),
   };
-  const omissions = new ArchiveOmissions({ ignoresErrors: record.ignoresErrors ?? false });
+  // A run deletes its intermediate datasets after its export on completion was requested.
+  const requestedAt = record.isOnCompletion ? undefined : record.createdAt;
+  const omissions = new ArchiveOmissions({ ignoresErrors: record.ignoresErrors ?? false }, requestedAt);
   const format = record.format === 'bco.json' ? 'tar' : ARCHIVE_FORMATS[record.format];
   const wanted = { format, includeFiles, includeDeleted, includeHidden, omissions };
   const forReader = (view: AccountView) => ({

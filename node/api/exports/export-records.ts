@@ -72,7 +72,7 @@ export async function serializeExportRecords(
   });
 }
 
-/** A download that a user has asked for. It is generated on request, so it is always ready and current. */
+/** A download that a user has asked for. */
 export interface PreparedHistoryDownload {
   id: string;
   createdAt: number;
@@ -82,10 +82,10 @@ export interface PreparedHistoryDownload {
 const DOWNLOAD_SHOWN_SECONDS = 24 * 3600;
 
 /** Serialises a download as the record from which Galaxy's wizard takes its button. */
-export function serializeDownloadRecord({
-  id,
-  createdAt,
-}: PreparedHistoryDownload): Schemas['ObjectExportTaskResponse'][] {
+export function serializeDownloadRecord(
+  { id, createdAt }: PreparedHistoryDownload,
+  { problem, isCurrent }: { problem: string | undefined; isCurrent: boolean },
+): Schemas['ObjectExportTaskResponse'][] {
   const wanted = decodeExportId(id);
   if (wanted.of !== 'history') return [];
   const payload = {
@@ -97,8 +97,10 @@ export function serializeDownloadRecord({
     include_hidden: wanted.includeHidden,
   } as const;
   const request = { object_id: wanted.history, object_type: 'history', payload } as const;
-  const state = { ready: true, preparing: false, up_to_date: true, create_time: formatGalaxyTime(createdAt) };
-  return [{ id, task_uuid: id, ...state, export_metadata: { request_data: request, result_data: { success: true } } }];
+  const ready = problem === undefined;
+  const state = { ready, preparing: false, up_to_date: ready && isCurrent, create_time: formatGalaxyTime(createdAt) };
+  const result = ready ? { success: true } : { success: false, error: problem };
+  return [{ id, task_uuid: id, ...state, export_metadata: { request_data: request, result_data: result } }];
 }
 
 /** Returns `export_record_data` for an archived history that has an export. */

@@ -7,14 +7,15 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { requirePopulated } from '../../data/collections/new-collection.js';
 import {
-  belongsInArchive,
   type DatasetWithArchivePath,
   getCollectionArchivePaths,
   hasReadableContent,
   iterateHistoryArchivePaths,
 } from '../../data/datasets/archive-paths.js';
 import type { HistoryContentsQuery } from '../../data/datasets/contents.js';
+import type { ComputedHistoryItemState } from '../../data/datasets/item-info.js';
 import { preloadCollectionElements } from '../../data/datasets/long-lists.js';
+import { explainUnrequested, labelHistoryItem, requireNotLost, requireUnpurged } from '../../data/exports/omissions.js';
 import { isCopyOpen } from '../../data/sharing/copy-control.js';
 import { coalesceChunks } from '../../formats/archives/coalesce.js';
 import { streamZipArchive, type ZipEntryToWrite } from '../../formats/archives/zip-writer.js';
@@ -25,6 +26,7 @@ import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { listFilterQuerySchemas, pagingQuerySchemas } from '../http/queries.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
+import { buildZipNote, countWithheld, listIncomplete, type OmittedZipFile } from './zip-note.js';
 
 type Uses = 'histories' | 'datasets' | 'collections';
 
@@ -59,16 +61,33 @@ export const zipDownloadRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const query = parseRequestInput(archiveQuery, { ...(request.query as object), ...namesIn(request) });
       if (query.format === 'tgz') throw apiErrors('bad-parameter', { parameter: 'format', reason: 'must be zip' });
       await histories.catchUp(view, [record]);
-      const { items } = await datasets.longPage(view, record.id, toContentsQuery(query));
+      const yielder = new EventLoopYielder('listing an archive');
+      const items: ComputedHistoryItemState[] = [];
+      const page = await datasets.longPage(view, record.id, toContentsQuery(query));
+      await yielder.each(page.items, (item) => void items.push(item));
       const name = query.filename || record.name;
       const files: DatasetWithArchivePath[] = [];
       const isDryRun = query.dry_run ?? true;
-      const isListed = isDryRun ? hasReadableContent : belongsInArchive;
+      const isListed = isDryRun ? hasReadableContent : () => true;
       const paths = iterateHistoryArchivePaths(view, items, (id) => datasets.get(view, id), name, isListed);
-      await new EventLoopYielder('listing an archive').each(paths, (some) => {
+      let listed = 0;
+      await yielder.each(paths, (some) => {
+        listed += some.length;
         for (const file of filterReadable(deps, request, view, some)) files.push(file);
       });
-      return isDryRun ? files.map(({ path: at }) => at) : sendZip(deps, reply, view, files, name);
+      if (isDryRun) return files.map(({ path: at }) => at);
+      requireUnpurged(view, record.id);
+      const remarks = [...listIncomplete(items), ...countWithheld(listed - files.length)];
+      // A caller who filters has chosen the items. Any other expects the whole history.
+      if (!query.q?.length && query.limit === undefined && query.offset === undefined) {
+        const named = new Set([...items, ...files].map(({ id }) => id));
+        const mayRead = histories.items.readableBy(request.caller, view);
+        await yielder.each(await datasets.allItems(view, record.id), (item) => {
+          if (!named.has(item.id) && (item.deleted || !item.visible) && mayRead(item.kind, item.id))
+            remarks.push(`${labelHistoryItem(item)}: ${explainUnrequested(item)}`);
+        });
+      }
+      return sendZip(deps, reply, view, files, name, remarks);
     });
   }
 };
@@ -97,15 +116,11 @@ export function sendCollectionZip(
   const item = deps.collections.get(view, id, history);
   // The files that a failed job did write can still be downloaded, but an empty archive would look like a result.
   if (item.population.is === 'new' || item.record.elements.length === 0) requirePopulated(view, item.record);
-  const files = getCollectionArchivePaths(
-    view,
-    item,
-    (dataset) => deps.datasets.get(view, dataset),
-    undefined,
-    '',
-    belongsInArchive,
-  );
-  return sendZip(deps, reply, view, filterReadable(deps, request, view, files), `${item.hid} ${item.record.name}`);
+  const facts = (dataset: string) => deps.datasets.get(view, dataset);
+  const listed = getCollectionArchivePaths(view, item, facts, undefined, '', () => true);
+  const files = filterReadable(deps, request, view, listed);
+  const remarks = [...listIncomplete([item]), ...countWithheld(listed.length - files.length)];
+  return sendZip(deps, reply, view, files, `${item.hid} ${item.record.name}`, remarks);
 }
 
 /** Filters out datasets that the caller may not read. Access to a history does not cover its restricted datasets. */
@@ -147,38 +162,25 @@ function toContentsQuery({
   };
 }
 
-/** Builds the note that names the deferred datasets and closed copies, so that an archive without them does not look complete. */
-function buildOmissionNote(
-  omitted: readonly { path: string; isClosed: boolean }[],
-  used: ReadonlySet<string>,
-): ZipEntryToWrite {
-  const describe = (isClosed: boolean, advice: string) => {
-    const paths = omitted.flatMap((one) => (one.isClosed === isClosed ? one.path : []));
-    return paths.length > 0 ? [advice, '', ...paths, ''] : [];
-  };
-  const lines = [
-    ...describe(false, 'These datasets are deferred, so this archive lacks them. Fetch them in the history first.'),
-    ...describe(true, 'These are copies of restricted data that you may no longer read, so this archive lacks them.'),
-  ];
-  const text = Buffer.from(lines.join('\n'));
-  let path = 'NOT_INCLUDED.txt';
-  while (used.has(path.toLowerCase())) path = `_${path}`;
-  return { path, size: text.length, open: async () => Readable.from([text]) };
-}
-
-/** Streams datasets as a zip archive. The response has no Content-Length. */
+/**
+ * Streams datasets as a zip archive, with a note that has the `remarks` and names the datasets without a file. The
+ * response has no Content-Length.
+ * @throws `exports/no-data`
+ */
 export function sendZip(
   { datasets }: Pick<ApiDeps, 'datasets'>,
   reply: FastifyReply,
   view: AccountView,
   listed: readonly (DatasetWithArchivePath & { view?: AccountView })[],
   name: string,
+  remarks: readonly string[] = [],
 ): unknown {
-  const omitted: { path: string; isClosed: boolean }[] = [];
-  const files = listed.filter((file) => {
-    const { state, isClosed = false } = datasets.get(file.view ?? view, file.id);
-    const isOmitted = isClosed || state === 'deferred';
-    if (isOmitted) omitted.push({ path: file.path, isClosed });
+  const omitted: OmittedZipFile[] = [];
+  const files = listed.filter(({ id, path, view: holder = view }) => {
+    const dataset = datasets.get(holder, id);
+    const isOmitted = !hasReadableContent(dataset);
+    if (isOmitted) omitted.push({ path, dataset });
+    else requireNotLost([dataset]);
     return !isOmitted;
   });
   const used = new Set(files.map(({ path }) => path.toLowerCase()));
@@ -199,7 +201,7 @@ export function sendZip(
     ...listIndexZipEntries({ datasets }, holder, id, path, signal).filter((one) => !used.has(one.path.toLowerCase())),
     ...listExtraZipEntries({ datasets }, holder, id, `${path.replace(/\.[^./]*$/, '')}/`, signal),
   ]);
-  if (omitted.length > 0) members.push(buildOmissionNote(omitted, used));
+  if (omitted.length + remarks.length > 0) members.push(buildZipNote(omitted, remarks, used));
   reply.type('application/zip').header('content-disposition', formatContentDisposition(`${name}.zip`));
   reply.header('x-content-type-options', 'nosniff').header('cache-control', 'private, no-cache');
   return reply.send(

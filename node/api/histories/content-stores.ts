@@ -4,8 +4,8 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { ComputedHistoryItemState } from '../../data/datasets/item-info.js';
-import { planArchiveMembers } from '../../data/model-store/export.js';
-import { type ArchiveExportRequest, encodeExportId } from '../../data/model-store/exports.js';
+import { type FilteredHistoryExportOptions, planArchiveMembers } from '../../data/model-store/export.js';
+import type { ArchiveExportRequest } from '../../data/model-store/exports.js';
 import { createDisconnectSignal } from '../datasets/display.js';
 import { serializeExportRecords } from '../exports/export-records.js';
 import { acceptWriteStore } from '../exports/export-requests.js';
@@ -16,6 +16,7 @@ import { getCallerFairShare } from '../http/request-share.js';
 import { entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
 import { serializeHistoryItem } from './contents.js';
 import { type HistoryImportDepKeys, loadModelStoreFromBody, modelStoreImportRequestSchema } from './history-import.js';
+import { type PreparedDownloadDeps, prepareDownload } from './prepared-downloads.js';
 import {
   type ArchivePlanDeps,
   type ArchivePlanOptions,
@@ -27,7 +28,7 @@ import {
   toPreparedDownload,
 } from './store-download.js';
 
-type Uses = HistoryImportDepKeys | 'datasets' | 'collections' | 'datatypes' | 'archiveExports';
+type Uses = HistoryImportDepKeys | keyof PreparedDownloadDeps | 'datatypes' | 'archiveExports';
 type Item = ArchiveExportRequest & { of: 'item' };
 
 const exportsQuery = z.object({
@@ -90,7 +91,9 @@ export const historyItemImportExportRoutes: ApiRouteRegistrar<Uses> = (app, deps
 
     app.post(`${one}/prepare_store_download`, async (request) => {
       const { id } = own(request);
-      return toPreparedDownload(encodeExportId({ of: 'item', kind, id, ...parseArchiveExportRequest(request.body) }));
+      const source = { view: requireUserOrAnonymousAccount(request).view, mayRead: undefined };
+      const wanted = { of: 'item', kind, id, ...parseArchiveExportRequest(request.body) } as const;
+      return toPreparedDownload(await prepareDownload(deps, source, wanted));
     });
 
     app.post(`${one}/write_store`, async (request) => {
@@ -108,7 +111,7 @@ export async function sendHistoryItemArchive(
   deps: Pick<ApiDeps, 'histories' | 'datasets' | 'collections' | 'datatypes' | 'clock' | 'fileSourceCatalog'>,
   reply: FastifyReply,
   view: AccountView,
-  wanted: Item,
+  wanted: Item & FilteredHistoryExportOptions,
 ): Promise<unknown> {
   const item = wanted.kind === 'dataset' ? deps.datasets.get(view, wanted.id) : deps.collections.get(view, wanted.id);
   if (wanted.kind === 'collection') await reserveExportSlot(reply, view, item.record.history);

@@ -4,14 +4,15 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { isAccountReadOnly } from '../../../protocol/account/read-only.js';
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { requirePopulated } from '../../data/collections/new-collection.js';
 import { sanitizePathSegment } from '../../data/datasets/archive-paths.js';
-import { requireUnpurged } from '../../data/exports/omissions.js';
+import { ArchiveOmissions, requireUnpurged } from '../../data/exports/omissions.js';
 import { historyErrors } from '../../data/histories/errors.js';
 import { planArchiveMembers } from '../../data/model-store/export.js';
 import { type ArchiveExportRequest, decodeExportId, encodeExportId } from '../../data/model-store/exports.js';
-import type { ReadPermissionCheck } from '../../data/provenance/lineage.js';
+import type { PreparedContents } from '../../data/model-store/prepared-contents.js';
 import { getSharingLinkKey, type UserRequestingDataAccess } from '../../data/sharing/access.js';
 import { getOwnerView } from '../../data/sharing/owner-view.js';
 import {
@@ -23,10 +24,11 @@ import {
 import { acceptWriteStore, requestExport } from '../exports/export-requests.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
+import { toGalaxyErrorResponse } from '../http/errors.js';
 import { pagingQuerySchemas } from '../http/queries.js';
 import { getRequestBaseUrl } from '../http/request-address.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
-import { isWebClient } from '../http/web-client.js';
+import { isBrowserNavigation, isWebClient } from '../http/web-client.js';
 import { isVisitorPageRequest } from '../site/visitor-pages.js';
 import {
   findSharedInvocationHolder,
@@ -35,6 +37,7 @@ import {
 } from '../workflows/invocation-archives.js';
 import { loadAndSendCollectionZip } from './archives.js';
 import { sendHistoryItemArchive } from './content-stores.js';
+import { catchDownloadProblem, checkDownload, type DownloadSource, prepareDownload } from './prepared-downloads.js';
 import {
   type ArchivePlanDeps,
   type ArchivePlanOptions,
@@ -63,6 +66,7 @@ const OMITTED_ITEMS_WARNING =
 const EXPORT_RECORDS_TYPE = 'application/vnd.galaxy.task.export+json';
 
 const DOWNLOADS_MAX = 1000;
+const [SHORT_TERM, PERMANENT] = [{ isShortTerm: true }, { isShortTerm: false }];
 
 const requestId = z.object({ id: z.string().regex(/^[0-9a-f]{8}(-?[0-9a-f]{4}){4}[0-9a-f]{8}$/i, 'must be a UUID') });
 const linkQuery = z.object({ slug: z.string().max(1024).optional() });
@@ -75,8 +79,13 @@ export const historyExportRoutes: ApiRouteRegistrar<
   /** The last download that each history's owner asked for. After a restart, the user asks again. */
   const downloads = new LruCache<string, PreparedHistoryDownload>(DOWNLOADS_MAX);
 
+  const toSource = (reader: UserRequestingDataAccess, view: AccountView): DownloadSource => ({
+    view,
+    mayRead: view.account === reader.view?.account ? undefined : histories.items.readableBy(reader, view),
+  });
+
   /** Finds the account to export from. Shared histories, their collections and shared runs can be exported; other items only by their owner. */
-  const findSource = async (request: FastifyRequest, wanted: ArchiveExportRequest) => {
+  const findSource = async (request: FastifyRequest, wanted: ArchiveExportRequest): Promise<DownloadSource> => {
     if (wanted.of === 'invocation' && isVisitorPageRequest(request, deps.options)) {
       const shared = await findSharedInvocationHolder(deps, request.caller, wanted.invocation);
       if (shared) return { view: shared, mayRead: histories.items.readableBy(request.caller, shared) };
@@ -92,7 +101,7 @@ export const historyExportRoutes: ApiRouteRegistrar<
       deps.collections.record(view, wanted.collection);
     } else if (wanted.kind === 'collection') requirePopulated(view, deps.collections.record(view, wanted.id));
     else deps.datasets.get(view, wanted.id);
-    return { view, mayRead: view.account === reader.account ? undefined : histories.items.readableBy(reader, view) };
+    return toSource(reader, view);
   };
 
   /** A user who leaves items out of an export may not expect it to name them. */
@@ -108,8 +117,10 @@ export const historyExportRoutes: ApiRouteRegistrar<
 
   app.post('/api/histories/:id/prepare_store_download', async (request) => {
     const id = entityIdParam(request.params);
-    const { view } = await histories.readableOrNotFound(requireUserOrAnonymousAccount(request), id);
-    const name = encodeExportId({ of: 'history', history: id, ...parseArchiveExportRequest(request.body) });
+    const reader = requireUserOrAnonymousAccount(request);
+    const { view } = await histories.readableOrNotFound(reader, id);
+    const wanted = { of: 'history', history: id, ...parseArchiveExportRequest(request.body) } as const;
+    const name = await prepareDownload(deps, toSource({ ...reader, admin: false }, view), wanted);
     if (view.account === request.caller.account) downloads.set(id, { id: name, createdAt: deps.clock.now() });
     return { ...toPreparedDownload(name), ...(await warnOfOmittedItems(view, name)) };
   });
@@ -126,19 +137,22 @@ export const historyExportRoutes: ApiRouteRegistrar<
 
   app.post('/api/dataset_collections/:id/prepare_download', async (request) => {
     const wanted = { of: 'collection', collection: entityIdParam(request.params) } as const;
-    await findSource(request, wanted);
-    return toPreparedDownload(encodeExportId(wanted));
+    return toPreparedDownload(await prepareDownload(deps, await findSource(request, wanted), wanted));
   });
 
   app.get('/api/short_term_storage/:id/ready', async (request) => {
-    await findSource(request, decodeExportId(parseRequestInput(requestId, request.params).id));
+    const { id } = parseRequestInput(requestId, request.params);
+    await checkDownload(deps, await findSource(request, decodeExportId(id)), id, SHORT_TERM);
     return true;
   });
 
   app.get('/api/short_term_storage/:id', async (request, reply) => {
-    const wanted = decodeExportId(parseRequestInput(requestId, request.params).id);
-    const { view, mayRead } = await findSource(request, wanted);
-    return send(deps, request, reply, view, wanted, mayRead);
+    const { id } = parseRequestInput(requestId, request.params);
+    const wanted = decodeExportId(id);
+    const source = await findSource(request, wanted);
+    return explainToBrowser(reply, async () =>
+      send(deps, reply, source, wanted, await checkDownload(deps, source, id, SHORT_TERM)),
+    );
   });
 
   const serializeExport = (request: FastifyRequest, history: HistoryRecord, name: string, job: string | null) => {
@@ -159,6 +173,25 @@ export const historyExportRoutes: ApiRouteRegistrar<
     };
   };
 
+  /** Offers the present contents, unless the last export has lost some of its own: then the user must export again. */
+  const offerExport = async (request: FastifyRequest, history: HistoryRecord, source: DownloadSource) => {
+    const last = source.mayRead ? undefined : histories.exports.last(source.view, history.id);
+    const wanted = last ? decodeExportId(last.name) : toExportRequest(history.id, {});
+    const renew = async () => {
+      if (last) await checkDownload(deps, source, last.name, PERMANENT);
+      return prepareDownload(deps, source, wanted);
+    };
+    const { result: name, problem } = await catchDownloadProblem(renew());
+    const offer = serializeExport(request, history, name ?? encodeExportId(wanted), last?.job ?? null);
+    return problem === undefined ? offer : { ...offer, ready: false, up_to_date: false, error: problem };
+  };
+
+  const serializeDownload = async (view: AccountView, download: PreparedHistoryDownload) => {
+    const check = checkDownload(deps, { view, mayRead: undefined }, download.id, SHORT_TERM);
+    const { result, problem } = await catchDownloadProblem(check);
+    return serializeDownloadRecord(download, { problem, isCurrent: !result?.later.size });
+  };
+
   // Clients poll this route, without a body, until the export is ready. On this node it is ready immediately.
   app.put('/api/histories/:id/exports', async (request, reply) => {
     const { view } = requireUserOrAnonymousAccount(request);
@@ -175,8 +208,9 @@ export const historyExportRoutes: ApiRouteRegistrar<
       return { job_id: await requestExport(deps, request, view, wanted) };
     }
     const last = histories.exports.last(view, history.id);
-    const name =
-      last?.isCurrent && request.body == null && Object.keys(body).length === 0 ? last.name : nameOf(history.id, body);
+    const isPoll = last?.isCurrent && request.body == null && Object.keys(body).length === 0;
+    const wanted = isPoll ? decodeExportId(last.name) : toExportRequest(history.id, body);
+    const name = await prepareDownload(deps, { view, mayRead: undefined }, wanted);
     // A read-only account can be exported too, since the archive is built during the download.
     const job = isAccountReadOnly(view)
       ? null
@@ -186,14 +220,15 @@ export const historyExportRoutes: ApiRouteRegistrar<
     return { ...serializeExport(request, history, name, job), ...(await warnOfOmittedItems(view, name)) };
   });
 
-  // Archives are generated on download, so the default export is always ready for the client to offer.
+  // Archives are generated on download, so there is an export to offer even if the user has not requested one.
   app.get('/api/histories/:id/exports', async (request) => {
     const id = entityIdParam(request.params);
     // The client offers its export page to every reader of a history.
     if (isWebClient(request) && !request.caller.view?.get('history', id)) {
-      const { record } = await histories.readableOrNotFound({ ...request.caller, admin: false }, id);
+      const reader = { ...request.caller, admin: false };
+      const { view, record } = await histories.readableOrNotFound(reader, id);
       const wantsRecords = request.headers.accept?.includes(EXPORT_RECORDS_TYPE);
-      return wantsRecords ? [] : [serializeExport(request, record, nameOf(id, {}), null)];
+      return wantsRecords ? [] : [await offerExport(request, record, toSource(reader, view))];
     }
     const { view } = requireUserOrAnonymousAccount(request);
     const history = histories.own(view, id);
@@ -204,13 +239,12 @@ export const historyExportRoutes: ApiRouteRegistrar<
       const { limit, offset = 0 } = parseRequestInput(z.object(pagingQuerySchemas), request.query);
       const records = [
         ...(await serializeExportRecords(deps, view, written)),
-        ...(download ? serializeDownloadRecord(download) : []),
+        ...(download ? await serializeDownload(view, download) : []),
       ].reverse();
       records.sort((a, b) => b.create_time.localeCompare(a.create_time));
       return records.slice(offset).slice(0, limit);
     }
-    const last = histories.exports.last(view, history.id);
-    return [serializeExport(request, history, last?.name ?? nameOf(history.id, {}), last?.job ?? null)];
+    return [await offerExport(request, history, { view, mayRead: undefined })];
   });
 
   app.get('/api/histories/:id/exports/:export', async (request, reply) => {
@@ -220,40 +254,57 @@ export const historyExportRoutes: ApiRouteRegistrar<
     const reader: UserRequestingDataAccess = { ...request.caller, admin: false, links, request: request.id };
     const { view } = await histories.readableOrNotFound(reader, id);
     const { export: name } = parseRequestInput(exportParams, request.params);
-    const wanted = decodeExportId(
-      name === 'latest' ? (histories.exports.last(getOwnerView(view), id)?.name ?? nameOf(id, {})) : name,
-    );
-    if (wanted.of !== 'history' || wanted.history !== id) throw historyErrors('no-export', { id: name });
-    const mayRead = view.account === reader.view?.account ? undefined : histories.items.readableBy(reader, view);
-    return send(deps, request, reply, view, wanted, mayRead);
+    const source = toSource(reader, view);
+    return explainToBrowser(reply, async () => {
+      const recorded = name === 'latest' ? histories.exports.last(getOwnerView(view), id)?.name : name;
+      const download = recorded ?? (await prepareDownload(deps, source, toExportRequest(id, {})));
+      const wanted = decodeExportId(download);
+      if (wanted.of !== 'history' || wanted.history !== id) throw historyErrors('no-export', { id: name });
+      const prepared = await checkDownload(deps, source, download, PERMANENT);
+      // Scripts fetch `latest` to get the additions too.
+      return send(deps, reply, source, wanted, name === 'latest' ? undefined : prepared);
+    });
   });
 };
 
-function nameOf(history: string, options: z.output<typeof exportBody>): string {
-  return encodeExportId({
+function toExportRequest(history: string, options: z.output<typeof exportBody>): ArchiveExportRequest {
+  return {
     of: 'history',
     history,
     format: (options.gzip ?? true) ? 'tar.gz' : 'tar',
     includeFiles: true,
     includeDeleted: options.include_deleted ?? false,
     includeHidden: options.include_hidden ?? false,
-  });
+  };
+}
+
+/** The client opens a download's address in its tab, where an error should be a sentence instead of JSON. */
+async function explainToBrowser(reply: FastifyReply, respond: () => Promise<unknown>): Promise<unknown> {
+  try {
+    return await respond();
+  } catch (error) {
+    if (!isDomainError(error) || !error.code.startsWith('exports/') || !isBrowserNavigation(reply.request)) throw error;
+    const { status, body } = toGalaxyErrorResponse(error);
+    reply.code(status).type('text/plain; charset=utf-8').header('x-content-type-options', 'nosniff');
+    return `${body.err_msg}\n`;
+  }
 }
 
 async function send(
   deps: Pick<ApiDeps, InvocationArchiveDepKeys>,
-  request: FastifyRequest,
   reply: FastifyReply,
-  view: AccountView,
+  { view, mayRead }: DownloadSource,
   wanted: ArchiveExportRequest,
-  mayRead?: ReadPermissionCheck,
+  prepared: PreparedContents | undefined,
 ): Promise<unknown> {
-  if (wanted.of === 'collection') return loadAndSendCollectionZip(deps, request, reply, view, wanted.collection);
-  if (wanted.of === 'invocation') return sendInvocationExport(deps, reply, view, wanted, mayRead);
-  if (wanted.of === 'item') return sendHistoryItemArchive(deps, reply, view, wanted);
+  if (wanted.of === 'collection') return loadAndSendCollectionZip(deps, reply.request, reply, view, wanted.collection);
+  const omissions = ArchiveOmissions.forDownload(prepared);
+  if (wanted.of === 'invocation') return sendInvocationExport(deps, reply, view, { ...wanted, omissions }, mayRead);
+  if (wanted.of === 'item') return sendHistoryItemArchive(deps, reply, view, { ...wanted, omissions });
   const history = deps.histories.own(view, wanted.history);
   await reserveExportSlot(reply, view, history.id);
-  return sendModelStore(deps, reply, view, await planHistoryArchive(deps, view, history, { ...wanted, mayRead }));
+  const archive = await planHistoryArchive(deps, view, history, { ...wanted, mayRead, omissions }, prepared);
+  return sendModelStore(deps, reply, view, archive);
 }
 
 export async function planHistoryArchive(
@@ -261,11 +312,16 @@ export async function planHistoryArchive(
   view: AccountView,
   history: HistoryRecord,
   wanted: ArchivePlanOptions,
+  prepared?: PreparedContents,
 ): Promise<ExportArchive> {
   const { datasets } = deps;
-  const items = (await datasets.allItems(view, history.id)).sort((a, b) => a.hid - b.hid);
+  const all = await datasets.allItems(view, history.id);
+  const items = all.filter(({ id }) => !prepared?.later.has(id)).sort((a, b) => a.hid - b.hid);
+  if (items.length < all.length)
+    wanted.omissions?.addRemark(`Items that were added after the download was prepared: ${all.length - items.length}`);
   const members = await planArchiveMembers(datasets.peeks, view, history, items, (id) => datasets.get(view, id), {
     ...wanted,
+    ...(prepared && { isWanted: ({ id }: { id: string }) => prepared.items.has(id) }),
     places: deps.fileSourceCatalog?.places,
   });
   const { name, annotation } = history;

@@ -6,8 +6,8 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 import {
-  belongsInArchive,
   type DatasetWithArchivePath,
+  hasReadableContent,
   sanitizePathSegment,
   UniquePathAllocator,
 } from '../../data/datasets/archive-paths.js';
@@ -69,17 +69,19 @@ export const libraryDownloadRoutes: ApiRouteRegistrar<'libraries' | 'datasets'> 
         .header('x-content-type-options', 'nosniff');
       return reply.send(Readable.from(open.stream(), { objectMode: false }));
     }
-    const paths = new UniquePathAllocator();
-    const files = found.flatMap(({ view, dataset, folders }): (DatasetWithArchivePath & { view: AccountView })[] => {
+    // A dataset that is only named must not take the path of one that has a file.
+    const [paths, omittedPaths] = [new UniquePathAllocator(), new UniquePathAllocator()];
+    const files = found.map(({ view, dataset, folders }): DatasetWithArchivePath & { view: AccountView } => {
       const facts = datasets.facts(view, dataset);
-      if (!belongsInArchive(facts)) return [];
       const above = folders.map((name) => `${sanitizePathSegment(name)}/`).join('');
       const ending = `.${sanitizePathSegment(facts.extension)}`;
       const name = sanitizePathSegment(dataset.name);
-      return [{ view, id: dataset.id, path: paths.free(above, name, name.endsWith(ending) ? '' : ending) }];
+      const allocator = hasReadableContent(facts) ? paths : omittedPaths;
+      return { view, id: dataset.id, path: allocator.free(above, name, name.endsWith(ending) ? '' : ending) };
     });
     // A browser does not show the header, but it shows the name.
-    return sendZip(deps, reply, first.view, files, isCut ? 'library-incomplete' : 'library');
+    const remarks = isCut ? [`All datasets after the first ${DATASETS_MAX}: download fewer folders at a time`] : [];
+    return sendZip(deps, reply, first.view, files, isCut ? 'library-incomplete' : 'library', remarks);
   };
   app.route({ method: ['GET', 'POST'], url: '/api/libraries/datasets/download/:format', handler });
 };

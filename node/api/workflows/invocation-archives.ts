@@ -5,23 +5,14 @@
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { planArchiveMembers } from '../../data/model-store/export.js';
-import {
-  type ArchiveExportRequest,
-  encodeExportId,
-  type InvocationExportFormat,
-} from '../../data/model-store/exports.js';
+import { type FilteredHistoryExportOptions, planArchiveMembers } from '../../data/model-store/export.js';
+import type { ArchiveExportRequest, InvocationExportFormat } from '../../data/model-store/exports.js';
 import { RoCrateBuilder } from '../../data/model-store/ro-crate.js';
 import type { ReadPermissionCheck } from '../../data/provenance/lineage.js';
 import type { UserRequestingDataAccess } from '../../data/sharing/access.js';
 import { markAsForeign } from '../../workflows/authorship.js';
 import { applySourceInstitution, markSourceInstitution } from '../../workflows/default-sources.js';
-import {
-  buildInvocationExportData,
-  buildWorkflowArchiveMembers,
-  isIncludedInExport,
-  listInvocationItems,
-} from '../../workflows/invocations/archive.js';
+import { buildInvocationExportData, buildWorkflowArchiveMembers } from '../../workflows/invocations/archive.js';
 import { addInvocationToRoCrate } from '../../workflows/invocations/crate.js';
 import { hasOverlongReplacement } from '../../workflows/invocations/import.js';
 import type { ResolvedWorkflowInvocation } from '../../workflows/invocations/progress.js';
@@ -32,6 +23,7 @@ import {
   loadModelStoreFromBody,
   modelStoreImportRequestSchema,
 } from '../histories/history-import.js';
+import { prepareDownload, selectInvocationItems } from '../histories/prepared-downloads.js';
 import {
   ARCHIVE_FORMATS,
   type ArchivePlanDeps,
@@ -110,12 +102,13 @@ export const invocationArchiveRoutes: ApiRouteRegistrar<
   app.post('/api/invocations/:invocation/prepare_store_download', async (request) => {
     const id = entityIdParam(request.params, 'invocation');
     const shared = await findSharedInvocationHolder(deps, request.caller, id);
-    const { record } = invocations.get(shared ?? requireSignedInUser(request).view, id);
+    const { view, record } = invocations.get(shared ?? requireSignedInUser(request).view, id);
+    const reader = { ...request.caller, admin: false };
+    const mayRead = view.account === reader.account ? undefined : histories.items.readableBy(reader, view);
     const input = parseRequestInput(body, request.body ?? {});
     const format = FORMATS[input.model_store_format ?? 'tar.gz'];
-    return toPreparedDownload(
-      encodeExportId({ of: 'invocation', invocation: record.id, format, ...toExportOptions(input) }),
-    );
+    const wanted = { of: 'invocation', invocation: record.id, format, ...toExportOptions(input) } as const;
+    return toPreparedDownload(await prepareDownload(deps, { view, mayRead }, wanted));
   });
 
   app.get('/api/invocations/:invocation/biocompute/download', async (request, reply) =>
@@ -158,7 +151,7 @@ export async function sendInvocationExport(
   deps: Pick<ApiDeps, InvocationArchiveDepKeys>,
   reply: FastifyReply,
   view: AccountView,
-  wanted: ArchiveExportRequest & { of: 'invocation' },
+  wanted: ArchiveExportRequest & { of: 'invocation' } & FilteredHistoryExportOptions,
   mayRead?: ReadPermissionCheck,
 ): Promise<unknown> {
   const invocation = deps.invocations.get(view, wanted.invocation);
@@ -178,22 +171,12 @@ export async function planInvocationArchive(
   invocation: ResolvedWorkflowInvocation,
   wanted: ArchivePlanOptions,
 ): Promise<ExportArchive> {
-  const { histories, datasets, collections, toolbox } = deps;
+  const { histories, datasets, toolbox } = deps;
   const { view, definition, record } = invocation;
-  const { format, mayRead } = wanted;
-  const withFiles = new Set<string>();
-  const items = listInvocationItems(invocation).flatMap((ref) => {
-    if (view.get(ref.kind, ref.id) === undefined || mayRead?.(ref.kind, ref.id) === false) {
-      wanted.omissions?.addWithheld();
-      return [];
-    }
-    const item = ref.kind === 'dataset' ? datasets.get(view, ref.id) : collections.get(view, ref.id);
-    if (isIncludedInExport(item, ref, wanted)) withFiles.add(item.id);
-    return [item];
-  });
-  items.sort((a, b) => a.hid - b.hid);
+  const { format } = wanted;
+  const { items, isWanted } = selectInvocationItems(deps, invocation, wanted);
   const places = deps.fileSourceCatalog?.places;
-  const options = { ...wanted, places, isWanted: ({ id }: { id: string }) => withFiles.has(id) };
+  const options = { ...wanted, places, isWanted };
   const history = histories.own(view, record.history);
   const facts = (id: string) => datasets.get(view, id);
   const dataMembers = await planArchiveMembers(

@@ -98,7 +98,9 @@ export class HistoryExport {
       omissions: {
         add: (item) => note(item, this.withheld.get(item.id) ?? explainGap(item)),
         addUnwanted: (item) => note(item, { type: 'omitted', reason: 'It was deleted.' }),
+        addUnlisted: (item) => note(item, explainGap(item)),
         addWithheld: () => {},
+        addRemark: () => {},
         listNotes: () => buildOmissionNote(gaps.map(({ hid, name }) => `${hid}: ${String(name).replace(/\s/g, ' ')}`)),
       },
     });

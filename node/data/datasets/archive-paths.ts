@@ -37,14 +37,18 @@ export function sanitizePathSegment(name: string): string {
 /** Allocates unique file paths by adding a number to duplicates. */
 export class UniquePathAllocator {
   private readonly taken = new Set<string>();
+  /** The last number of each name, so that many equal names do not take quadratic time. */
+  private readonly numbers = new Map<string, number>();
 
   free(folder: string, name: string, extension: string): string {
-    for (let number = 1; ; number += 1) {
+    const wanted = `${folder}${name}/${extension}`.toLowerCase();
+    for (let number = (this.numbers.get(wanted) ?? 0) + 1; ; number += 1) {
       const path = `${folder}${name}${number === 1 ? '' : ` (${number})`}${extension}`;
       // Some file systems are case-insensitive.
       const key = path.toLowerCase();
       if (this.taken.has(key)) continue;
       this.taken.add(key);
+      this.numbers.set(wanted, number);
       return path;
     }
   }
@@ -64,9 +68,8 @@ export function getCollectionArchivePaths(
     for (const { identifier, dataset, collection } of listPositionedCollectionElements(view, record)) {
       const name = sanitizePathSegment(identifier);
       if (collection && depth < COLLECTION_NESTING_MAX) visit(collection, `${folder}${name}/`, depth + 1);
-      if (dataset && isListed(facts(dataset.id))) {
-        found.push({ id: dataset.id, path: paths.free(folder, name, getFileSuffix(facts(dataset.id), identifier)) });
-      }
+      const element = dataset && facts(dataset.id);
+      if (element && isListed(element)) found.push(allocatePath(paths, element, folder, name, identifier));
     }
   };
   visit(item.record, `${prefix}${sanitizePathSegment(item.record.name)}/`, 0);
@@ -87,10 +90,7 @@ export function* iterateHistoryArchivePaths(
     const name = `${item.hid} ${sanitizePathSegment(item.record.name)}`;
     if (item.kind === 'collection')
       yield getCollectionArchivePaths(view, item, facts, paths, `${prefix}${item.hid} `, isListed);
-    else
-      yield isListed(item)
-        ? [{ id: item.id, path: paths.free(prefix, name, getFileSuffix(item, item.record.name)) }]
-        : [];
+    else yield isListed(item) ? [allocatePath(paths, item, prefix, name, item.record.name)] : [];
   }
 }
 
@@ -100,9 +100,19 @@ export function hasReadableContent({ purged, content, state, staysAt }: Computed
   return (state === 'ok' || state === 'empty') && getPrimaryFile(content) !== undefined;
 }
 
-/** Whether an archive accounts for the dataset: it holds the content, or says that the content is deferred or closed. */
-export function belongsInArchive(facts: ComputedDatasetState): boolean {
-  return hasReadableContent(facts) || ((facts.state === 'deferred' || facts.isClosed === true) && !facts.purged);
+/** A dataset that an archive only names must not take the path of one that has a file. */
+function allocatePath(
+  paths: UniquePathAllocator,
+  dataset: ComputedDatasetState,
+  folder: string,
+  name: string,
+  givenName: string,
+): DatasetWithArchivePath {
+  const suffix = getFileSuffix(dataset, givenName);
+  return {
+    id: dataset.id,
+    path: hasReadableContent(dataset) ? paths.free(folder, name, suffix) : folder + name + suffix,
+  };
 }
 
 function getFileSuffix({ extension }: ComputedDatasetState, name: string): string {

@@ -1,4 +1,4 @@
-/** Errors of exports to file sources. */
+/** Errors of prepared downloads and of exports to file sources. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
 export const INTERNAL_EXPORT_ERROR = "An internal error occurred. Ask the administrator to check the node's log.";
@@ -45,6 +45,16 @@ export const exportErrors = defineErrors('exports', {
     kind: 'conflict',
     say: '{what} cannot be exported: {reason}.',
     mend: '',
+  },
+  changed: {
+    kind: 'conflict',
+    say: 'This download is no longer available, because some of its data has been deleted, hidden, changed or closed to you since it was prepared.',
+    mend: 'Export again to get what is there now.',
+  },
+  'maybe-changed': {
+    kind: 'conflict',
+    say: 'This download is no longer available, because data that it may have been prepared for has been deleted.',
+    mend: 'Export again to get what is there now.',
   },
   'gave-up': {
     kind: 'conflict',

@@ -11,23 +11,18 @@ import {
 } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { sanitizeArchivePath } from '../../formats/archives/member-path.js';
-import {
-  COLLECTION_NESTING_MAX,
-  getPopulatedState,
-  iterateCollectionDatasets,
-  listPositionedCollectionElements,
-} from '../collections/traversal.js';
+import { COLLECTION_NESTING_MAX, listPositionedCollectionElements } from '../collections/traversal.js';
 import { sanitizePathSegment } from '../datasets/archive-paths.js';
 import { getKnownChecksums } from '../datasets/checksums.js';
 import type { ComputedDatasetState, ComputedHistoryItemState } from '../datasets/item-info.js';
 import { isLargeMetadataFile } from '../datasets/large-metadata.js';
 import type { DatasetPeeks } from '../datasets/peeks.js';
+import { labelHistoryItem } from '../exports/omissions.js';
 import type { SourcePlaces } from '../file-sources/source-places.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
-import { isCopyOpen } from '../sharing/copy-control.js';
-import { toDiscardedElement } from '../sharing/withheld.js';
 import { MODEL_STORE_FILES, MODEL_STORE_FORMAT_VERSION } from './attributes.js';
 import { ExportArchiveJobSerializer, formatModelStoreTime } from './export-jobs.js';
+import { type ArchiveItems, selectItems, type UnlistedItemListener, withoutContent } from './export-selection.js';
 
 export interface ArchiveExportOptions {
   includeFiles: boolean;
@@ -54,10 +49,9 @@ interface ArchiveMemberOptions extends FilteredHistoryExportOptions {
   redact?: { job(record: JobRecord): JobRecord; collection(record: CollectionRecord): CollectionRecord };
 }
 
-export interface ArchiveOmissionListener {
-  add(requested: ComputedHistoryItemState): void;
+export interface ArchiveOmissionListener extends UnlistedItemListener {
   addUnwanted(item: ComputedHistoryItemState, isRepeatable: boolean): void;
-  addWithheld(): void;
+  addRemark(text: string): void;
   listNotes(): ExportArchiveFile[];
 }
 
@@ -80,13 +74,6 @@ const OTHER_HISTORY = 'other';
 
 const WITHHELD_SOURCE_NOTE =
   'This deferred dataset was exported without its URL, which is private to another user. Fetch its data before exporting it.';
-
-interface ArchiveItems {
-  collections: CollectionRecord[];
-  listed: Map<string, ComputedDatasetState>;
-  /** The listed datasets that were requested. The others only connect the jobs. */
-  wanted: Set<string>;
-}
 
 /** Builds the member list of a history archive, with the datasets' peeks, which Galaxy does not compute on import. */
 export async function planArchiveMembers(
@@ -118,49 +105,6 @@ export function* buildHistoryArchiveMembers(
   return yield* serializeItems(view, history, yield* selectItems(view, items, facts, options), options, run);
 }
 
-function* selectItems(
-  view: AccountView,
-  items: readonly ComputedHistoryItemState[],
-  facts: (id: string) => ComputedDatasetState,
-  options: ArchiveMemberOptions,
-): Generator<void, ArchiveItems> {
-  const { includeDeleted, includeHidden, mayRead, isWanted, omissions } = options;
-  const isIncluded = isWanted ?? ((item) => (includeDeleted || !item.deleted) && (includeHidden || item.visible));
-  const isReadable = (id: string) =>
-    (options.listsClosedCopies || isCopyOpen(view, view.get('dataset', id) ?? {})) &&
-    (mayRead?.('dataset', id) ?? true);
-  const collections: CollectionRecord[] = [];
-  const listed = new Map<string, ComputedDatasetState>();
-  const wanted = new Set<string>();
-  for (const item of items) {
-    yield;
-    if (item.kind === 'dataset' && !isReadable(item.id) && isIncluded(item)) omissions?.addWithheld();
-    if (item.kind !== 'dataset' || !isReadable(item.id) || (item.purged && !isIncluded(item))) continue;
-    listed.set(item.id, item);
-    if (isIncluded(item)) wanted.add(item.id);
-  }
-  for (const item of items) {
-    if (item.kind !== 'collection' || (item.deleted && !isIncluded(item))) continue;
-    const inside = Array.from(iterateCollectionDatasets(view, item.record));
-    // Omit a partly readable collection, which would be mistaken for the complete one.
-    if (!inside.every((one) => isReadable(one.id) || toDiscardedElement(view, one))) {
-      omissions?.addWithheld();
-      continue;
-    }
-    // The same applies to a collection with unknown elements, but the datasets that it already has are exported.
-    if (getPopulatedState(view, item.record).is === 'ok') collections.push(item.record);
-    else if (isIncluded(item)) omissions?.add(item);
-    for (const element of inside) {
-      const { id } = element;
-      const record = toDiscardedElement(view, element);
-      if (!listed.has(id)) listed.set(id, record ? withoutContent({ ...facts(id), record }) : facts(id));
-      if (isIncluded(item)) wanted.add(id);
-      yield;
-    }
-  }
-  return { collections, listed, wanted };
-}
-
 function* serializeItems(
   view: AccountView,
   history: HistoryRecord,
@@ -175,6 +119,7 @@ function* serializeItems(
   for (const record of collections) yield* jobs.addCollection(record);
   for (const { id } of run?.jobs ?? []) jobs.addJob(id);
   const files: ExportArchiveFile[] = [];
+  if (!includeFiles && wanted.size > 0) omissions?.addRemark('All datasets: the export was requested without files');
   // A conversion that was hidden from the start is the node's own. One that the user hid may have outlived its source.
   const isRepeatable = ({ id, record: { derivedFrom } }: ComputedDatasetState) =>
     derivedFrom !== undefined &&
@@ -183,6 +128,8 @@ function* serializeItems(
     const isUsable = one.state !== 'error' || options.includeFailed;
     const members = includeFiles && isUsable && wanted.has(one.id) ? filesOf(one) : [];
     files.push(...members);
+    if (members.length > 0 && one.content?.files.some(isLargeMetadataFile))
+      omissions?.addRemark(`${labelHistoryItem(one)}: only its very large metadata, which can be detected again`);
     if (!wanted.has(one.id)) omissions?.addUnwanted(one, isRepeatable(one));
     else if (includeFiles && (members.length === 0 || one.isLost)) omissions?.add(one);
     return {
@@ -239,12 +186,6 @@ function* listMember<T>(
   }
   const text = Buffer.concat([Buffer.from('['), ...lines, Buffer.from(']')]);
   return { path, size: text.length, text };
-}
-
-/** Strips the content from a dataset that was not requested but is listed to connect the jobs. */
-function withoutContent(facts: ComputedDatasetState): ComputedDatasetState {
-  const { annotation: _annotation, hashes: _hashes, ...record } = facts.record;
-  return { ...facts, record, content: undefined, info: '', metadata: {}, state: 'discarded' };
 }
 
 function serializeHistory(

@@ -4,6 +4,7 @@
  */
 import { historyErrors } from '../histories/errors.js';
 import type { ArchiveExportOptions } from './export.js';
+import { CONTENTS_DIGEST_CHARS } from './prepared-contents.js';
 
 export type ArchiveFormat = 'tar.gz' | 'tar' | 'zip';
 /** Export formats of an invocation: an archive, or a BioCompute Object without the data. */
@@ -22,15 +23,26 @@ const FORMATS: readonly InvocationExportFormat[] = ['tar.gz', 'tar', 'zip', 'bco
 const [FILES, DELETED, HIDDEN, COLLECTION, INVOCATION, ITEM] = [1 << 4, 1 << 5, 1 << 6, 1 << 7, 1 << 8, 1 << 9];
 /**
  * A download id, formatted as a UUID as clients expect: the item's id, a byte of options, a byte for the kind, and
- * zeros.
+ * the digest of the contents, or zeros.
  */
-const NAME = /^([0-9a-f]{8})-([0-9a-f]{4})-([0-9a-f]{4})-([0-9a-f]{2})(0[0-2])-0{12}$/;
+const NAME = /^([0-9a-f]{8})-([0-9a-f]{4})-([0-9a-f]{4})-([0-9a-f]{2})(0[0-2])-([0-9a-f]{12})$/;
+const NO_DIGEST = '0'.repeat(CONTENTS_DIGEST_CHARS);
 
 export function encodeExportId(request: ArchiveExportRequest): string {
   const id = idOf(request);
   const flags = encodeFlags(request);
   const hex = (byte: number) => byte.toString(16).padStart(2, '0');
-  return `${id.slice(0, 8)}-${id.slice(8, 12)}-${id.slice(12)}-${hex(flags & 0xff)}${hex(flags >> 8)}-${'0'.repeat(12)}`;
+  return `${id.slice(0, 8)}-${id.slice(8, 12)}-${id.slice(12)}-${hex(flags & 0xff)}${hex(flags >> 8)}-${NO_DIGEST}`;
+}
+
+export function withContentsDigest(name: string, digest = NO_DIGEST): string {
+  return name.slice(0, -CONTENTS_DIGEST_CHARS) + digest;
+}
+
+/** Returns the digest of what a download was prepared for. Ids from 0.5.0 and earlier have none. */
+export function getContentsDigest(name: string): string | undefined {
+  const digest = NAME.exec(name)?.at(-1);
+  return digest === NO_DIGEST ? undefined : digest;
 }
 
 function idOf(request: ArchiveExportRequest): string {

@@ -6,6 +6,7 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
+import { getContentsDigest, withContentsDigest } from './exports.js';
 import { buildFinishedJobDrafts, EXPORT_HISTORY_TOOL_ID } from './import-job.js';
 
 export class HistoryExportJobRecorder {
@@ -16,7 +17,10 @@ export class HistoryExportJobRecorder {
    */
   last(view: AccountView, history: string): { job: string; name: string; isCurrent: boolean } | undefined {
     const job = view.get('job', jobId(history));
-    return job && { job: job.id, name: String(job.params.export), isCurrent: view.changedAt(history) <= job.applied };
+    if (job === undefined) return undefined;
+    const { export: stored, contents } = job.params;
+    const name = typeof contents === 'string' ? withContentsDigest(String(stored), contents) : String(stored);
+    return { job: job.id, name, isCurrent: view.changedAt(history) <= job.applied };
   }
 
   /**
@@ -24,14 +28,14 @@ export class HistoryExportJobRecorder {
    */
   async record(account: string, history: string, name: string, node: string): Promise<string> {
     const id = jobId(history);
+    // Older releases reject an id with a digest, so that has its own key.
+    const contents = getContentsDigest(name);
+    const params = { export: withContentsDigest(name), ...(contents && { contents }) };
     await this.deps.log.append(account, (now) => {
       const last = this.last(now, history);
       if (last?.name === name && last.isCurrent) return [];
       const createdAt = now.get('job', id)?.createdAt ?? this.deps.clock.now();
-      return buildFinishedJobDrafts(
-        { id, tool: EXPORT_HISTORY_TOOL_ID, history, params: { export: name }, createdAt },
-        node,
-      );
+      return buildFinishedJobDrafts({ id, tool: EXPORT_HISTORY_TOOL_ID, history, params, createdAt }, node);
     });
     return id;
   }

@@ -1,5 +1,6 @@
 /** Builds the metadata file that turns an archive into a Research Object Crate: https://w3id.org/ro/crate/1.1 */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import { NOTE_PATH } from '../exports/omissions.js';
 import { MODEL_STORE_FILES } from './attributes.js';
 import type { ExportArchiveFile } from './export.js';
 
@@ -117,7 +118,7 @@ export class RoCrateBuilder {
         : path;
       return this.add(id, 'File', {
         name,
-        encodingFormat: path.endsWith('.yml') ? 'application/yaml' : 'application/json',
+        encodingFormat: path === NOTE_PATH ? 'text/plain' : `application/${path.endsWith('.yml') ? 'yaml' : 'json'}`,
         ...common,
       });
     }

@@ -147,6 +147,18 @@ it('waits for unfinished datasets, and names failed and purged ones in the archi
   expect(single).toMatchObject({ state: 'FAILURE', result: expect.stringContaining('it was purged') });
 });
 
+it('warns of a dataset that was purged while its export waited', async () => {
+  const purged = await scene.paste('gone\n');
+  scene.api.jobs.endsUploads = false;
+  const late = (await ana.paste(scene.history, 'x')).body.jobs[0].id;
+  const id = await scene.start(scene.historyPath, `${OUT}/h.tar`, tar);
+  await waitForExport(ana, id, ({ result }) => result.includes('has not finished'));
+  await ana.delete(`${scene.historyPath}/contents/${purged}?purge=true`);
+  await scene.api.jobs.finish(ana.account, late, { output0: 'the late result\n' });
+  expect(await waitForExport(ana, id)).toEqual({ state: 'SUCCESS', result: expect.stringContaining('of 1 item;') });
+  expect(await read('h.tar')).toMatch(/NOT_INCLUDED.*Dataset 1 .*purged/s);
+});
+
 it('exports a dataset and a collection', async () => {
   const id = await scene.paste('an element\n');
   const element_identifiers = [{ src: 'hda', id, name: 'one' }];

@@ -269,3 +269,12 @@ it('yields to the event loop while exporting an invocation', async () => {
   await download('tgz');
   expect(run).toHaveBeenCalled();
 });
+
+it('rejects the prepared download of a run once one of its results is purged', async () => {
+  const { url, status } = await download('tar');
+  expect(status).toBe(200);
+  const { history_id: history, outputs } = JSON.parse((await anna.get(`/api/invocations/${invocation}`)).text);
+  await anna.delete(`/api/histories/${history}/contents/${outputs.twice.id}?purge=true`);
+  for (const path of [url, `${url}/ready`]) expect((await anna.get(path)).status).toBe(409);
+  expect(String((await download('tar')).bytes)).toMatch(/NOT_INCLUDED.*it was purged/s);
+});
