@@ -243,7 +243,7 @@ export interface OpenedOfflineNodeDataFolder {
   commands: ReturnType<typeof createOfflineUserCommands> & AuditCommands;
   /** Only `import-status` and `import-release` work for a member, because the others need its network. */
   importCommands: GalaxyImportCommands['handlers'];
-  /** Rejects a member, because that needs its network. */
+  /** Exports a member only with `includeUnconfirmed`, because it cannot ask its network. */
   exportUsers: ControlCommandHandler;
   /** Also starts moving files between storage folders, until `close`. */
   openStorageCommands(): Promise<StorageCommands | undefined>;

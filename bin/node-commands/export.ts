@@ -16,6 +16,7 @@ interface ExportFlags extends CommonCliFlags {
   since?: number;
   user: string[];
   includeDeleted?: boolean;
+  includeUnconfirmed?: boolean;
 }
 
 export function addExportCommand(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
@@ -25,10 +26,15 @@ export function addExportCommand(program: Command, optionsOf: OptionsResolver<No
     .option('--since <time>', 'only what has changed from this date or time on (ISO 8601)', parseTime)
     .option('--user <email>', 'only this user, and no libraries; may be repeated', collectRepeatedFlag, [])
     .option('--include-deleted', 'also export what users have deleted but not purged')
+    .option(
+      '--include-unconfirmed',
+      "also export, and mark, this node's copies of accounts that no node confirms as current",
+    )
     .addHelpText(
       'after',
       `
-The exit code is 0 if the export is complete. A member of a network must be running.
+The exit code is 0 if the export is complete. Without --include-unconfirmed, a member of a network must be
+running and connected.
 
 Example:
   $ galaxy-node export /srv/export/march --since 2026-03-01
@@ -37,8 +43,8 @@ Example:
     .action((target: string, flags: ExportFlags) =>
       runInterruptible(
         async (signal) => {
-          const { since, user: users, includeDeleted } = flags;
-          const request = { folder: resolve(target), since, users, includeDeleted };
+          const { since, user: users, includeDeleted, includeUnconfirmed } = flags;
+          const request = { folder: resolve(target), since, users, includeDeleted, includeUnconfirmed };
           const bar = createProgressBar('exporting', 'share');
           const onProgress: ControlCommandProgressCallback = ({ done, total }) =>
             bar.update(Number(done), Number(total));

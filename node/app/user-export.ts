@@ -1,4 +1,4 @@
-/** Builds `galaxy-node export`, for a running node and for the data folder of a stopped standalone one. */
+/** Builds `galaxy-node export`, for a running node and for the data folder of a stopped one. */
 import { recordBackupTarget } from '../../protocol/ops/backup/record.js';
 import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
 import { streamExportArchive } from '../api/histories/store-download.js';
@@ -17,22 +17,29 @@ import { Workflows } from '../workflows/workflows.js';
 import type { NodeCore } from './core.js';
 import { createLinkedFileReader, createShareableItemDeps } from './data-services.js';
 import { followFileSourceConf } from './file-source-catalog.js';
+import { openOfflineUserHomes } from './offline-user-homes.js';
 import type { NodeFeatureServices } from './services.js';
 
 type ExportServices = Pick<NodeFeatureServices, 'datasets' | 'workflows' | 'pages' | 'libraryHost'> &
   Parameters<typeof createWorkflowExportDeps>[0];
 
+const STOPPED_MEMBER =
+  'accounts and files may be at other nodes (--include-unconfirmed exports what this data folder has instead)';
+
 export function createUserExportCommand(core: NodeCore, running?: ExportServices): ControlCommandHandler {
   let isRunning = false;
   return async (args, progress, signal) => {
     const request = parseControlCommandArguments(userExportRequestSchema, args);
-    if (core.membership.record !== undefined && core.neighbours.now.userHomes === undefined)
-      throw nodeCliCommandErrors('needs-running', { reason: 'accounts and files may be at other nodes' });
+    const { userHomes } = core.neighbours.now;
+    const stoppedMember = userHomes ? undefined : core.membership.record;
+    if (stoppedMember && !request.includeUnconfirmed)
+      throw nodeCliCommandErrors('needs-running', { reason: STOPPED_MEMBER });
     if (isRunning) throw userExportErrors('busy');
     isRunning = true;
     try {
       const { runUserExport } = await import('../commands/export/run.js');
-      const deps = createExportDeps(core, running ?? (await openStoppedNodeServices(core)));
+      const homes = stoppedMember ? await openOfflineUserHomes(core, stoppedMember) : userHomes;
+      const deps = createExportDeps(core, running ?? (await openStoppedNodeServices(core)), homes);
       return await runUserExport(deps, request, progress, signal);
     } finally {
       isRunning = false;
@@ -40,12 +47,25 @@ export function createUserExportCommand(core: NodeCore, running?: ExportServices
   };
 }
 
-function createExportDeps(core: NodeCore, services: ExportServices): UserExportDeps {
-  const { options, folder, log, blobs, accounts, audit, placement, neighbours } = core;
-  const { datasets, workflows, pages, libraryHost } = services;
-  const { userHomes } = neighbours.now;
+function createExportDeps(
+  core: NodeCore,
+  services: ExportServices,
+  userHomes: UserExportDeps['userHomes'],
+): UserExportDeps {
+  const { options, folder, log, blobs, accounts, audit, placement } = core;
+  const { datasets, workflows, pages, libraryHost, toolbox } = services;
   return {
-    ...{ accounts, audit, datasets, workflows, pages, userHomes, node: core.key.peerId, clock: core.runtime.clock },
+    ...{
+      accounts,
+      audit,
+      datasets,
+      workflows,
+      pages,
+      toolbox,
+      userHomes,
+      node: core.key.peerId,
+      clock: core.runtime.clock,
+    },
     reservedFolders: [
       folder.path,
       options['storage.sharedFolder'] ?? [],

@@ -56,7 +56,11 @@ function listFiles(folder: string) {
 async function runExport(place: Place, name: string, more = {}) {
   const folder = join(scratch.path, name);
   const result = (await command(place, 'export', { folder, ...more })) as UserExportResult;
-  const lines = readFileSync(result.manifest, 'utf8')
+  return { ...result, ...readExport(folder) };
+}
+
+function readExport(folder: string) {
+  const lines = readFileSync(join(folder, 'manifest.jsonl'), 'utf8')
     .trim()
     .split('\n')
     .map((line): ManifestLine => JSON.parse(line));
@@ -66,7 +70,6 @@ async function runExport(place: Place, name: string, more = {}) {
     .join('\n');
   const of = (type: ManifestLine['type']) => lines.filter((line) => line.type === type);
   return {
-    ...result,
     folder,
     lines,
     content,
@@ -133,6 +136,10 @@ it('writes private files without secrets, lists sharing and what is omitted, and
   expect(of('omitted').map(({ kind }) => kind)).toEqual(
     expect.arrayContaining(['dataset', 'page', 'key', 'workflowSecret']),
   );
+  expect(of('omitted').find(({ kind }) => kind === 'workflowSecret')?.parameters).toEqual([
+    { step: '1', name: 'url' },
+    { step: '1', name: 'api_key' },
+  ]);
   expect(await command('own', 'audit', { limit: 5, type: ['admin'], user: 'ada' })).toMatchObject({
     events: [{ action: 'exported' }],
   });
@@ -235,7 +242,8 @@ it("exports the institution's users at any home, and nobody else", async () => {
   const moved = new UpgradeTestUser('ada', ada.key, network.networkUrl).script;
   await eventually('the new home serves', () => paste(moved, ada.history, 'written abroad\n', 'late'));
 
-  const own = await runExport('own', 'all');
+  // While the network confirms everything, the flag changes nothing.
+  const own = await runExport('own', 'all', { includeUnconfirmed: true });
   expect([own.of('problem'), own.users, own.of('library').length]).toEqual([[], ['ada', 'bea', 'lia'], 1]);
   expect(own.of('user').filter(({ localOnly }) => localOnly)).toMatchObject([{ username: 'lia' }]);
   for (const text of ['written abroad', 'the data of lia']) expect(own.content).toContain(text);
@@ -257,6 +265,28 @@ it('loses nothing of a user whose home drains during the export', async () => {
   expect(after.content).not.toMatch(/of gus|of hal|gus@|hal@/);
 });
 
+it('honours a controlled copy in a restored backup', async () => {
+  const [target, restored, folder] = ['backups', 'restored', 'recovered'].map((name) => join(scratch.path, name)) as [
+    string,
+    string,
+    string,
+  ];
+  await runProgramToExit('galaxy-node', ['backup', target, '--data', network.folderOf('own')]);
+  await runProgramToExit('galaxy-node', ['restore', target, '--data', restored]);
+  await runProgramToExit('galaxy-node', [
+    'export',
+    folder,
+    '--data',
+    restored,
+    '--user',
+    'ada',
+    '--include-unconfirmed',
+  ]);
+  const { content, of } = readExport(folder);
+  expect([content.includes('the data of ada'), content.includes('the patients')]).toEqual([true, false]);
+  expect(of('omitted').filter(({ reason }) => String(reason).includes('copy of restricted data'))).toHaveLength(1);
+});
+
 it('removes an erased user from the folder, and is incomplete while other homes cannot be asked', async () => {
   await command('own', 'user-erase', { login: 'ada', yes: true });
   await eventually('the user is gone', async () => !(await runExport('own', 'all')).users.includes('ada'));
@@ -265,5 +295,28 @@ it('removes an erased user from the folder, and is incomplete while other homes 
   const { isComplete, users, content } = await runExport('own', 'all');
   expect([isComplete, users.includes('bea'), content.includes('the data of lia')]).toEqual([false, true, true]);
   await network.node('own').program.killGroup();
-  expect((await runProgram('all')).stderr).toContain('may be at other nodes');
+  expect((await runProgram('all')).stderr).toMatch(/may be at other nodes.*--include-unconfirmed/);
+});
+
+it.each(['stopped', 'running'])('exports and marks its own unconfirmed users on request, while %s', async (state) => {
+  if (state === 'running') {
+    await start('own');
+    const refused = await runProgram('refused');
+    expect([refused.code, refused.stdout]).toEqual([
+      1,
+      expect.stringMatching(/Exported 0 users.*--include-unconfirmed/s),
+    ]);
+  }
+  const folder = join(scratch.path, 'all');
+  const confirmed = listFiles(folder).filter((file) => /\/(?!unconfirmed_)[^/]+gz$/.test(file));
+  expect((await runProgram('all', '--include-unconfirmed')).code).toBe(1);
+  const { users, content, of } = readExport(folder);
+  expect([users, of('folder').length]).toEqual([['bea', 'lia'], 1]);
+  expect(content).not.toMatch(/of ada|of gus|of hal|gus@|hal@/);
+  for (const line of [...of('history'), ...of('folder')])
+    expect(line).toMatchObject({ unconfirmed: true, file: expect.stringContaining('/unconfirmed_') });
+  const archive = join(folder, of('history').find(({ id }) => id === bea.history)?.file ?? '');
+  expect(String(gunzipSync(readFileSync(archive)))).toMatch(/may be outdated.*the data of bea/s);
+  expect(of('problem').find(({ id }) => id === bea.id)?.reason).toMatch(/Later changes are unknown.*erasure/);
+  expect(listFiles(folder)).toEqual(expect.arrayContaining(confirmed));
 });

@@ -1,7 +1,7 @@
 /** Exports a history, or a library folder in the form of one, and lists its restrictions and what its archive lacks. */
 import { createHash } from 'node:crypto';
 import { getPrimaryFile } from '../../../protocol/account/entries.js';
-import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
+import type { AccountView, HistoryRecord, JobRecord } from '../../../protocol/account/records.js';
 import { getErrorMessage, isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
@@ -16,11 +16,23 @@ import { withholdLinks } from '../../workflows/withheld-links.js';
 import { hasHistoryChangedSince } from './changes.js';
 import { findCopyGap } from './copies.js';
 import { type ExportedFile, toExportFileName } from './folder.js';
-import type { ExportContext, ExportGap, ManifestLine } from './manifest.js';
-import { withoutDatasetSecrets, withoutJobSecrets } from './secrets.js';
+import {
+  type ExportContext,
+  type ExportGap,
+  type ManifestLine,
+  markUnconfirmed,
+  UNCONFIRMED_WARNING,
+} from './manifest.js';
+import { listEmptiedParameters, withoutDatasetSecrets, withoutJobSecrets } from './secrets.js';
 
-type ArchivePlan = { members: ExportArchiveFile[]; gaps: ManifestLine[] };
+type ArchivePlan = { members: ExportArchiveFile[]; gaps: ManifestLine[]; emptied: ManifestLine[] };
 
+const JOB_SECRET = {
+  type: 'omitted',
+  kind: 'jobSecret',
+  reason: 'Enter its credentials and signed links again.',
+} as const;
+const PURGED: ExportGap = { type: 'omitted', reason: 'It was purged.' };
 const UNFINISHED: ExportGap = { type: 'problem', reason: 'Its job has not finished.' };
 
 export class HistoryExport {
@@ -60,7 +72,7 @@ export class HistoryExport {
       return this.store(subfolder, plan);
     });
     const restrictions = await this.listRestrictions();
-    return [{ ...head, ...file, restrictions: restrictions.length }, ...restrictions, ...plan.gaps];
+    return [{ ...head, ...file, restrictions: restrictions.length }, ...restrictions, ...plan.gaps, ...plan.emptied];
   }
 
   private async loadItems(): Promise<void> {
@@ -91,20 +103,33 @@ export class HistoryExport {
     });
     const texts = withholdLinks({ name: history.name, annotation: history.annotation });
     const { peeks } = this.context.deps.datasets;
+    const emptied: ManifestLine[] = [];
+    const redactJob = (job: JobRecord) => {
+      const clean = withoutJobSecrets(job, this.context.deps.toolbox);
+      const parameters = listEmptiedParameters(job.params, clean.params);
+      if (parameters.length > 0)
+        emptied.push({ ...JOB_SECRET, id: job.id, parent: history.id, tool: job.tool, parameters });
+      return clean;
+    };
+    const remarks = this.context.isUnconfirmed ? [`Whatever the history got later. ${UNCONFIRMED_WARNING}`] : [];
     const members = await planArchiveMembers(peeks, view, { ...history, ...texts }, items, (id) => this.prepare(id), {
       ...{ includeFiles: true, includeHidden: true, includeFailed: true, includeDeleted, places: undefined },
       listsClosedCopies: true,
-      redact: { job: withoutJobSecrets, collection: toSharedCollection },
+      redact: { job: redactJob, collection: toSharedCollection },
       omissions: {
         add: (item) => note(item, this.withheld.get(item.id) ?? explainGap(item)),
         addUnwanted: (item) => note(item, { type: 'omitted', reason: 'It was deleted.' }),
         addUnlisted: (item) => note(item, explainGap(item)),
         addWithheld: () => {},
         addRemark: () => {},
-        listNotes: () => buildOmissionNote(gaps.map(({ hid, name }) => `${hid}: ${String(name).replace(/\s/g, ' ')}`)),
+        listNotes: () =>
+          buildOmissionNote([
+            ...remarks,
+            ...gaps.map(({ hid, name }) => `${hid}: ${String(name).replace(/\s/g, ' ')}`),
+          ]),
       },
     });
-    return { members, gaps };
+    return { members, gaps, emptied };
   }
 
   private getDataset(id: string): ComputedDatasetState {
@@ -118,7 +143,7 @@ export class HistoryExport {
   }
 
   private prepare(id: string): ComputedDatasetState {
-    const dataset = withoutDatasetSecrets(this.view, this.getDataset(id));
+    const dataset = withoutDatasetSecrets(this.view, this.getDataset(id), this.context.deps.toolbox);
     if (dataset.isLost) this.withheld.set(id, { type: 'problem', reason: 'Its file is lost.' });
     if (!this.withheld.has(id)) return dataset;
     return { ...dataset, content: undefined, info: '', metadata: {}, state: 'discarded' };
@@ -133,7 +158,8 @@ export class HistoryExport {
       .map(({ id }) => id);
     const mark =
       missing.length > 0 ? `incomplete ${createHash('sha256').update(missing.join()).digest('hex').slice(0, 8)} ` : '';
-    const path = `${subfolder}/${toExportFileName({ id: history.id, name: mark + withholdLinks(history.name) }, 'tar.gz')}`;
+    const name = markUnconfirmed(this.context, mark + withholdLinks(history.name));
+    const path = `${subfolder}/${toExportFileName({ id: history.id, name }, 'tar.gz')}`;
     const hash = createHash('sha256');
     await this.yielder.each(members, (member) => {
       if ('text' in member) hash.update(member.text);
@@ -201,7 +227,7 @@ function explainGap(item: ComputedHistoryItemState): ExportGap {
     const isWaiting = item.population.is === 'new' && !item.jobs.paused;
     return isWaiting ? UNFINISHED : { type: 'omitted', reason: 'Its elements are unknown.' };
   }
-  if (item.purged) return { type: 'omitted', reason: 'It was purged.' };
+  if (item.purged) return PURGED;
   if (item.staysAt !== undefined) return { type: 'problem', reason: `It is a linked file at ${item.staysAt}.` };
   if (UNFINISHED_STATES.has(item.state)) return UNFINISHED;
   if (item.state !== 'deferred')

@@ -26,12 +26,22 @@ export interface ManifestLine extends Partial<ExportedFile> {
 /** Why an archive lacks an item's content. */
 export type ExportGap = { type: 'omitted' | 'problem'; reason: string };
 
+export const UNCONFIRMED_WARNING =
+  'It was exported from a copy that may be outdated. Later changes are unknown, including new data, deletions, restrictions and an erasure of the account.';
+
+/** Marks the name of a file from an unconfirmed copy, which thereby never replaces a confirmed one. */
+export function markUnconfirmed({ isUnconfirmed }: Pick<ExportContext, 'isUnconfirmed'>, name: string): string {
+  return isUnconfirmed ? `unconfirmed ${name}` : name;
+}
+
 export interface ExportContext {
   libraries: readonly MultiLogDataLibraryView[];
   deps: UserExportDeps;
   request: UserExportRequest;
   folder: ExportFolder;
   names: ManifestNames;
+  /** Whether the account or library is exported from a copy that no node has confirmed as current. */
+  isUnconfirmed: boolean;
   signal: AbortSignal;
 }
 

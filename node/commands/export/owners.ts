@@ -19,8 +19,8 @@ import { withholdLinks } from '../../workflows/withheld-links.js';
 import { HistoryExport } from './archives.js';
 import { hasChangedSince } from './changes.js';
 import { toExportFileName } from './folder.js';
-import type { ExportContext, ManifestLine } from './manifest.js';
-import { withoutWorkflowSecrets } from './secrets.js';
+import { type ExportContext, type ManifestLine, markUnconfirmed } from './manifest.js';
+import { listEmptiedWorkflowParameters, withoutWorkflowSecrets } from './secrets.js';
 
 const NO_FORMAT = 'Galaxy imports no file for this.';
 const CREDENTIAL = 'Credentials are never exported.';
@@ -91,11 +91,12 @@ export async function exportUser(
 }
 
 async function exportWorkflow(
-  { deps, request, folder, names }: ExportContext,
+  context: ExportContext,
   view: AccountView,
   record: WorkflowRecord,
   subfolder: string,
 ): Promise<ManifestLine[]> {
+  const { deps, request, folder, names } = context;
   const { id, deleted = false, hidden = false } = record;
   const name = withholdLinks(record.name);
   const versions = listWorkflowVersions(view, id);
@@ -107,10 +108,11 @@ async function exportWorkflow(
     ...serializeWorkflowForDownload(prepareWorkflowForExport(definition, deps.toolsOf(view))),
     version,
   };
-  const clean = withoutWorkflowSecrets(document);
+  const clean = withoutWorkflowSecrets(document, deps.toolbox);
   const text = Buffer.from(JSON.stringify(clean, null, 4));
   const fingerprint = createHash('sha256').update(text).digest('hex');
-  const file = await folder.ensure(`${subfolder}/${toExportFileName({ id, name }, 'ga')}`, fingerprint, () => [text]);
+  const path = `${subfolder}/${toExportFileName({ id, name: markUnconfirmed(context, name) }, 'ga')}`;
+  const file = await folder.ensure(path, fingerprint, () => [text]);
   const imported = record.importedUpdate !== undefined;
   return [
     { type: 'workflow', id, name, deleted, hidden, imported, sharing: names.sharing(view, record), ...file },
@@ -119,7 +121,13 @@ async function exportWorkflow(
       : []),
     ...(clean === document
       ? []
-      : [{ ...omit('Enter its credentials and signed links again.'), kind: 'workflowSecret' }]),
+      : [
+          {
+            ...omit('Enter its credentials and signed links again.'),
+            kind: 'workflowSecret',
+            parameters: listEmptiedWorkflowParameters(document, clean),
+          },
+        ]),
   ];
 }
 

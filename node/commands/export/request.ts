@@ -12,12 +12,14 @@ import type { ExportArchiveFile } from '../../data/model-store/export.js';
 import type { GalaxyPageService } from '../../data/pages/pages.js';
 import type { WorkflowExportDeps } from '../../workflows/editing/exported.js';
 import type { Workflows } from '../../workflows/workflows.js';
+import type { ExportToolLookup } from './secrets.js';
 
 export const userExportRequestSchema = z.object({
   folder: z.string().max(4096).refine(isAbsolute, 'must be an absolute path'),
   since: z.number().int().min(0).max(8.64e15).optional(),
   users: z.array(z.string().max(320)).max(1000).default([]),
   includeDeleted: z.boolean().default(false),
+  includeUnconfirmed: z.boolean().default(false),
 });
 export type UserExportRequest = z.output<typeof userExportRequestSchema>;
 
@@ -25,7 +27,10 @@ export interface UserExportResult {
   manifest: string;
   /** False if a further run may bring more. */
   isComplete: boolean;
-  counts: Record<'users' | 'archives' | 'workflows' | 'bytes' | 'restrictions' | 'omitted' | 'problems', number>;
+  counts: Record<
+    'users' | 'archives' | 'workflows' | 'bytes' | 'restrictions' | 'omitted' | 'problems' | 'unconfirmed',
+    number
+  >;
   /** The number of files that an earlier run had written. */
   reused: number;
   text: string[];
@@ -38,6 +43,7 @@ export interface UserExportDeps {
   audit: Pick<AuditLog, 'record'>;
   datasets: Pick<Datasets, 'allItems' | 'get' | 'open' | 'peeks'>;
   workflows: Pick<Workflows, 'definition'>;
+  toolbox: ExportToolLookup;
   pages: Pick<GalaxyPageService, 'list'>;
   /** Undefined on a standalone node, whose users are all its own. */
   userHomes:

@@ -13,12 +13,14 @@ import { coalesceChunks } from '../../formats/archives/coalesce.js';
 import { withholdLinks } from '../../workflows/withheld-links.js';
 import { userExportErrors } from './errors.js';
 import { EXPORT_MANIFEST_FILE, ExportFolder } from './folder.js';
-import { type ExportContext, type ManifestLine, ManifestNames } from './manifest.js';
+import { type ExportContext, type ManifestLine, ManifestNames, UNCONFIRMED_WARNING } from './manifest.js';
 import { exportLibrary, exportUser, reportFailure } from './owners.js';
 import type { UserExportDeps, UserExportRequest, UserExportResult } from './request.js';
 
 const PRINTED_PROBLEMS_MAX = 10;
 const UNCONFIRMED = "No node confirmed that this node's copy of the account is current.";
+const REFUSED = `${UNCONFIRMED} Add --include-unconfirmed to export it all the same.`;
+const NO_COPY = 'This node has no copy of the account, and no other node supplied one.';
 const NEVER_EXPORTED = [
   'passwords, API keys, sign-in identities, preferences and favourites',
   "jobs' command lines, metrics and credentials, and the secrets of URLs",
@@ -35,7 +37,7 @@ export async function runUserExport(
   onProgress: ControlCommandProgressCallback,
   signal: AbortSignal,
 ): Promise<UserExportResult> {
-  const { since, includeDeleted } = request;
+  const { since, includeDeleted, includeUnconfirmed } = request;
   const startedAt = deps.clock.now();
   if (since !== undefined && since > startedAt)
     throw userExportErrors('future-date', { time: formatUtcDateTime(since) });
@@ -50,13 +52,30 @@ export async function runUserExport(
   const folder = await ExportFolder.open(request.folder, selection, deps.reservedFolders);
   deps.hideFromJobs(folder.path);
   const libraries = await deps.listOwnLibraries();
-  const context = { deps, libraries, request, folder, signal, names: new ManifestNames(deps.accounts, users) };
-  const counts = { users: 0, archives: 0, workflows: 0, bytes: 0, restrictions: 0, omitted: 0, problems: 0 };
+  const names = new ManifestNames(deps.accounts, users);
+  const context = { deps, libraries, request, folder, signal, names, isUnconfirmed: false };
+  const counts = {
+    users: 0,
+    archives: 0,
+    workflows: 0,
+    bytes: 0,
+    restrictions: 0,
+    omitted: 0,
+    problems: 0,
+    unconfirmed: 0,
+  };
   const printed: string[] = [];
   let localOnly = 0;
 
   async function* generateLines(): AsyncIterable<ManifestLine> {
-    yield { type: 'export', format: 1, ...selection, startedAt: new Date(startedAt), neverExported: NEVER_EXPORTED };
+    yield {
+      type: 'export',
+      format: 1,
+      ...selection,
+      includeUnconfirmed,
+      startedAt: new Date(startedAt),
+      neverExported: NEVER_EXPORTED,
+    };
     if (named.length === 0) yield* problems;
     await deps.accounts.refreshRights(undefined);
     if (deps.areRolesUnconfirmed())
@@ -76,6 +95,7 @@ export async function runUserExport(
       }
       if (type === 'user' || type === 'restriction' || type === 'problem') counts[`${type}s`] += 1;
       if (type === 'omitted') counts.omitted += 1;
+      if ((type === 'user' || type === 'library') && line.unconfirmed) counts.unconfirmed += 1;
       if (type === 'user' && line.localOnly) localOnly += 1;
       if (type === 'problem' && printed.length < PRINTED_PROBLEMS_MAX) printed.push(formatProblem(line));
       yield Buffer.from(`${JSON.stringify(line)}\n`);
@@ -92,6 +112,10 @@ export async function runUserExport(
   if (folder.reused > 0) text.push(`An earlier run had written ${folder.reused} of the files.`);
   if (localOnly > 0)
     text.push(`The folder has ${pluralise(localOnly, 'local-only account')}, so keep it within the institution.`);
+  if (counts.unconfirmed > 0)
+    text.push(
+      `No node confirmed ${counts.unconfirmed} of the users and libraries, whose files are named unconfirmed_…. Check for later erasures and restrictions before you hand them on.`,
+    );
   if (counts.problems > 0)
     text.push(
       `The export is incomplete, with ${pluralise(counts.problems, 'problem')}:`,
@@ -125,7 +149,7 @@ async function findOwnUsers({ accounts, userHomes, isErased }: UserExportDeps, s
     if (!purged && !isErased(id) && ((await userHomes?.isOwnUser(id)) ?? true)) users.set(id, { email, username });
   }
   for (const id of missing)
-    if (!users.has(id) && !isErased(id)) problems.push({ type: 'problem', kind: 'user', id, reason: UNCONFIRMED });
+    if (!users.has(id) && !isErased(id)) problems.push({ type: 'problem', kind: 'user', id, reason: NO_COPY });
   return { users, problems };
 }
 
@@ -148,12 +172,21 @@ async function* exportOwners(
     kind: 'user' | 'library',
     id: string,
     owner: string,
-    write: (subfolder: string) => Promise<ManifestLine[]>,
+    write: (checked: ExportContext, subfolder: string) => Promise<ManifestLine[]>,
   ) => {
     const subfolder = `${kind === 'user' ? 'users' : 'libraries'}/${id}`;
     const lines = await reportFailure(context, { kind, id }, async () => {
       await deps.audit.record({ type: 'admin', via: 'command', action: 'exported', owner, kind, id });
-      const written = await write(subfolder);
+      // An outdated copy could lack both data and restrictions. Without the flag, a library is exported as it is.
+      const isChecked = kind === 'user' || request.includeUnconfirmed;
+      const isUnconfirmed = isChecked && (await deps.userHomes?.fetch(owner)) === false;
+      if (isUnconfirmed && !request.includeUnconfirmed) return [{ type: 'problem', kind, id, reason: REFUSED }];
+      const written = await write({ ...context, isUnconfirmed }, subfolder);
+      if (isUnconfirmed)
+        return [
+          { type: 'problem', kind, id, reason: `${UNCONFIRMED} ${UNCONFIRMED_WARNING}` },
+          ...written.map((line) => ({ ...line, unconfirmed: true })),
+        ];
       // After a failure, the file of an earlier run may be the only good one.
       if (!written.some((line) => line.type === 'problem' && line.parent === undefined))
         await folder.keepOnly(
@@ -169,16 +202,15 @@ async function* exportOwners(
     return lines.map(({ type, ...rest }): ManifestLine => ({ type, owner: names.user(owner), ...rest }));
   };
   for (const id of accounts) {
-    yield* await visit('user', id, id, async (subfolder) => {
-      // An outdated copy could lack both data and restrictions.
-      if ((await deps.userHomes?.fetch(id)) === false)
-        return [{ type: 'problem', kind: 'user', id, reason: UNCONFIRMED }];
+    yield* await visit('user', id, id, async (checked, subfolder) => {
       await deps.accounts.refreshRights(id);
-      return exportUser(context, await deps.accounts.homed.view(id), subfolder);
+      return exportUser(checked, await deps.accounts.homed.view(id), subfolder);
     });
   }
   for (const view of libraries)
-    yield* await visit('library', view.library, view.account, (subfolder) => exportLibrary(context, view, subfolder));
+    yield* await visit('library', view.library, view.account, (checked, subfolder) =>
+      exportLibrary(checked, view, subfolder),
+    );
   const purged = new Set<string>();
   for await (const { record } of deps.accounts.homed.users(() => true)) if (record.purged) purged.add(record.id);
   for (const id of await folder.list('users'))

@@ -136,5 +136,6 @@ export const NETWORK_E2E_FILES = [
   'usage',
   'volunteer-rights',
   'way-back',
+  'history-recovery',
   'imported-site',
 ];

@@ -4,8 +4,15 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { hasChangedSince, hasHistoryChangedSince } from '../../../../node/commands/export/changes.js';
 import { ExportFolder, toExportFileName } from '../../../../node/commands/export/folder.js';
-import { withoutJobSecrets, withoutWorkflowSecrets } from '../../../../node/commands/export/secrets.js';
+import {
+  type ExportToolLookup,
+  listEmptiedParameters,
+  listEmptiedWorkflowParameters,
+  withoutJobSecrets,
+  withoutWorkflowSecrets,
+} from '../../../../node/commands/export/secrets.js';
 import type { ComputedHistoryItemState } from '../../../../node/data/datasets/item-info.js';
+import type { ToolParameter } from '../../../../node/toolbox/tool.js';
 import type { AccountView, HistoryRecord, JobRecord } from '../../../../protocol/account/records.js';
 
 async function createScratch() {
@@ -76,4 +83,47 @@ it('empties credentials, and keeps the other parameters', () => {
     steps: { 0: { subworkflow: { steps: { 0: { tool_state: JSON.stringify(state) } } } } },
   });
   expect(withoutWorkflowSecrets(nest(params))).toEqual(nest(clean));
+});
+
+it("keeps a parameter that its tool's version shows not to be free text, and names the emptied ones", () => {
+  const field = (name: string, type: ToolParameter['type'], more = {}) =>
+    ({ name, type, attributes: {}, ...more }) as ToolParameter;
+  const choice = (name: string) => field(name, 'select', { options: [{ value: 'a' }, { value: 'b' }] });
+  const site = [choice('pwd_mode'), field('max_token', 'integer'), field('password', 'text'), choice('secret')];
+  const inputs = [field('sites', 'repeat', { inputs: site }), choice('tokens_token'), field('api_key', 'hidden')];
+  const tools: ExportToolLookup = { tool: (_id, version) => (version === '1' ? { inputs } : undefined) };
+  const build = (text: string) => ({
+    sites: [{ pwd_mode: 'a', max_token: '12', password: text, secret: text }],
+    ...{ tokens_token: ['a', 'b'], api_key: text, undeclared_pwd: text, PWDNAMATRIX: 'IUB' },
+  });
+  const [params, kept] = [build('hush'), build('')];
+  const emptied = ['sites_0|password', 'sites_0|secret', 'api_key', 'undeclared_pwd'];
+  const cleanJob = (toolVersion: string, given: object) =>
+    withoutJobSecrets(
+      { tool: 'submit', toolVersion, params: given, outcome: { stdout: 'done', stderr: '' } } as JobRecord,
+      tools,
+    );
+  expect(cleanJob('1', params)).toMatchObject({ params: kept, outcome: { stdout: '' } });
+  expect(cleanJob('1', { tokens_token: 'a' }).outcome?.stdout).toBe('done');
+  expect(listEmptiedParameters(params, cleanJob('1', params).params)).toEqual(emptied);
+  expect(listEmptiedParameters(kept, cleanJob('2', kept).params)).toEqual([
+    'sites_0|pwd_mode',
+    'sites_0|max_token',
+    'tokens_token',
+  ]);
+
+  const nest = (state: object) => {
+    const connections = { api_key: { id: 0, output_name: 'output' } };
+    const step = {
+      tool_id: 'submit',
+      tool_version: '1',
+      tool_state: JSON.stringify(state),
+      input_connections: connections,
+    };
+    return { steps: { 1: { subworkflow: { steps: { 2: { ...step, in: { tokens_token: { default: 'a' } } } } } } } };
+  };
+  expect(withoutWorkflowSecrets(nest(params), tools)).toEqual(nest(kept));
+  expect(listEmptiedWorkflowParameters(nest(params), nest(kept))).toEqual(
+    emptied.map((name) => ({ step: '2.3', name })),
+  );
 });
