@@ -37,6 +37,7 @@ import {
   startMemberNetworkClient,
 } from './app/network-services.js';
 import { createOfflineUserCommands } from './app/offline-commands.js';
+import { createOfflineReclaimCommand } from './app/reclaim-services.js';
 import { createNodeFeatureServices, type NodeFeatureServices } from './app/services.js';
 import { NodeHttpUrlsAndActivity } from './app/site.js';
 import { createStatusReports, type NodeStatusDetails } from './app/status.js';
@@ -247,6 +248,8 @@ export interface OpenedOfflineNodeDataFolder {
   exportUsers: ControlCommandHandler;
   /** Also starts moving files between storage folders, until `close`. */
   openStorageCommands(): Promise<StorageCommands | undefined>;
+  /** Rejects a member, because that needs its network. */
+  reclaimSpace: ControlCommandHandler | undefined;
   isMember: boolean;
   hasUnfinishedJobs(): Promise<boolean>;
   join(line: string, onProgress: (progress: Record<string, unknown>) => void): Promise<NetworkJoinResult>;
@@ -260,6 +263,7 @@ export async function openCore(
 ): Promise<OpenedOfflineNodeDataFolder> {
   const core = await openNodeCore(options, folder, runtime);
   const imports = createGalaxyImportCommands(core);
+  const reclaim = createOfflineReclaimCommand(core);
   return {
     commands: withAudit(core, createOfflineUserCommands(core)),
     importCommands: withAudit(core, imports.handlers),
@@ -270,6 +274,7 @@ export async function openCore(
       const commands = createNodeStorageCommands(core);
       return commands && withAudit(core, commands);
     },
+    reclaimSpace: reclaim && withAudit(core, { 'storage-reclaim': reclaim })['storage-reclaim'],
     isMember: core.membership.record !== undefined,
     async hasUnfinishedJobs() {
       for await (const _ of core.store.iterate(JOB_DB_NAMESPACES.queue, { limit: 1 })) return true;

@@ -86,17 +86,19 @@ export function assessClock(observed: {
   );
 }
 
-export function assessDiskSpace(observed: {
-  folder: string;
-  freeBytes: number;
-  totalBytes: number;
-  /** Number of free inodes, or null if the file system has no inode limit. */
-  freeFiles: number | null;
-  minFreeBytes: number;
-}): DoctorCheckResult {
+export function assessDiskSpace(
+  observed: {
+    folder: string;
+    freeBytes: number;
+    totalBytes: number;
+    /** Number of free inodes, or null if the file system has no inode limit. */
+    freeFiles: number | null;
+    minFreeBytes: number;
+  },
+  hint = 'Free some space, or move the data to a larger disk.',
+): DoctorCheckResult {
   const { folder, freeBytes, totalBytes, freeFiles, minFreeBytes } = observed;
   const found = `${formatBytes(freeBytes)} of ${formatBytes(totalBytes)} are free in ${folder}`;
-  const hint = 'Free some space, or move the data to a larger disk.';
   if (freeBytes < minFreeBytes)
     return createDoctorFailure(`${found}; below ${formatBytes(minFreeBytes)} new data is refused.`, hint);
   if (freeFiles !== null && freeFiles < 10_000) {

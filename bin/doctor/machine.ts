@@ -92,11 +92,11 @@ export async function checkClock(folder: DataFolder, aheadMs: number | null): Pr
   });
 }
 
-export function checkDisk(folder: string, minFreeBytes: number): DoctorCheckResult {
+export function checkDisk(folder: string, minFreeBytes: number, hint?: string): DoctorCheckResult {
   accessSync(folder, constants.W_OK);
   const { bsize, blocks, bavail, files, ffree } = statfsSync(folder);
   const sizes = { freeBytes: bavail * bsize, totalBytes: blocks * bsize, freeFiles: files > 0 ? ffree : null };
-  return assessDiskSpace({ folder, minFreeBytes, ...sizes });
+  return assessDiskSpace({ folder, minFreeBytes, ...sizes }, hint);
 }
 
 /**

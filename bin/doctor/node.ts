@@ -56,6 +56,9 @@ import { assessReuse } from './reuse.js';
 import { checkStorageFolders } from './storage.js';
 import { checkConda, checkProgramVersions } from './tool-programs.js';
 
+const FREE_SPACE_HINT =
+  'Delete purged files now with `galaxy-node storage reclaim`, free other space, or add a disk with `galaxy-node storage add`.';
+
 export async function createNodeDoctorChecks(options: NodeOptions, folder: DataFolder): Promise<DoctorChecks> {
   const probe = new DoctorServerProbe(folder.path);
   const { isRunning } = probe;
@@ -76,8 +79,9 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
     process: () => probe.failure,
     clock: () => checkClock(folder, diagnosis?.clockAheadMs ?? null),
     folder: () => checkDataFolderHealth(folder, isRunning),
-    disk: () => checkDisk(folder.path, options['storage.minFreeBytes']),
-    'shared disk': () => (shared === null ? undefined : checkDisk(shared, options['storage.minFreeBytes'])),
+    disk: () => checkDisk(folder.path, options['storage.minFreeBytes'], FREE_SPACE_HINT),
+    'shared disk': () =>
+      shared === null ? undefined : checkDisk(shared, options['storage.minFreeBytes'], FREE_SPACE_HINT),
     'storage folders': () => checkStorageFolders(folder, report?.storage),
     ports: () =>
       isRunning

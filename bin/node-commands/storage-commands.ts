@@ -1,6 +1,7 @@
-/** `galaxy-node storage …`: adds, empties and removes the folders that hold a running or stopped node's files. */
+/** `galaxy-node storage …`: adds, empties, frees and removes the folders with a running or stopped node's files. */
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
+import type { ReclaimResult } from '../../node/commands/reclaim.js';
 import type { StorageCommandResult, StorageCommands } from '../../node/commands/storage.js';
 import type { NodeOptions } from '../../node/options.js';
 import type { EmptyingProgress } from '../../protocol/blobs/storage-folders.js';
@@ -13,6 +14,7 @@ import { createProgressBar, type ProgressBar } from '../cli/progress.js';
 import { promptConfirmation } from '../cli/prompt.js';
 import { runInterruptible } from '../cli/run.js';
 import { importNodeServerLazily } from './load-node.js';
+import { createReclaimProgress, formatReclaimResult } from './storage-reclaim.js';
 
 type Ask = (
   command: keyof StorageCommands,
@@ -23,7 +25,7 @@ type Ask = (
 export function addStorageCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
   const storage = program
     .command('storage')
-    .description("Manage the folders that hold this node's files: add a disk, or empty and remove one.")
+    .description("Manage the folders that hold this node's files: free space, add a disk, or empty and remove one.")
     .addHelpText('after', '\nExample:\n  $ galaxy-node storage add /mnt/disk2/galaxy\n');
   const define = (name: string, description: string, example = '') =>
     addCommonFlags(storage.command(name))
@@ -32,7 +34,9 @@ export function addStorageCommands(program: Command, optionsOf: OptionsResolver<
   const run = (flags: CommonCliFlags, work: (ask: Ask, signal: AbortSignal) => Promise<void>) =>
     runInterruptible(
       async (signal) => {
-        await work((...request) => runStorageCommand(optionsOf(flags), signal, ...request), signal);
+        const ask: Ask = async (...request) =>
+          (await runStorageCommand(optionsOf(flags), signal, ...request)) as StorageCommandResult;
+        await work(ask, signal);
         return 0;
       },
       { json: flags.json ?? false, interrupted: 'Interrupted. The node continues an emptying that has begun.' },
@@ -56,6 +60,19 @@ export function addStorageCommands(program: Command, optionsOf: OptionsResolver<
         if (state === 'read-only') return print(flags, result, `The node only reads the files in ${result.folder}.`);
         print(flags, result, `The node ${state === 'waiting' ? 'will store' : 'stores'} files in ${result.folder}.`);
       }),
+    );
+  define('reclaim', "Delete this node's copies of purged files now, before their grace period ends.", ' --dry-run')
+    .option('--dry-run', 'show what would be deleted and what must wait, and delete nothing')
+    .action((flags: CommonCliFlags & { dryRun?: boolean }) =>
+      runInterruptible(
+        async (signal) => {
+          const request = ['storage-reclaim', { dryRun: flags.dryRun ?? false }, createReclaimProgress()] as const;
+          const result = (await runStorageCommand(optionsOf(flags), signal, ...request)) as ReclaimResult;
+          printResult(flags, result, () => formatReclaimResult(result));
+          return result.problem === null ? 0 : 1;
+        },
+        { json: flags.json ?? false, interrupted: 'Interrupted. Run the command again to delete the remaining files.' },
+      ),
     );
   define('take-over', 'Let this data folder write to and delete from the storage of the one that it replaces.')
     .argument('[folder]', 'a folder from `storage list` (default: all that belong to another data folder)')
@@ -112,17 +129,18 @@ export function addStorageCommands(program: Command, optionsOf: OptionsResolver<
 async function runStorageCommand(
   { folder, options: configured }: { folder: string; options: NodeOptions },
   signal: AbortSignal,
-  ...[command, args = {}, onProgress = () => {}]: Parameters<Ask>
-): Promise<StorageCommandResult> {
-  if (DataFolder.running(folder))
-    return (await sendControlCommand(folder, command, args, onProgress, signal)) as StorageCommandResult;
+  command: keyof StorageCommands | 'storage-reclaim',
+  args: Record<string, unknown> = {},
+  onProgress: ControlCommandProgressCallback = () => {},
+): Promise<unknown> {
+  if (DataFolder.running(folder)) return sendControlCommand(folder, command, args, onProgress, signal);
   // The node's log would break up the progress bar.
   const options = { ...configured, logLevel: configured.logLevel === 'info' ? 'warn' : configured.logLevel };
   const { openCore } = await importNodeServerLazily();
   const core = await openCore(options, DataFolder.open(folder, 'node'));
   try {
-    const commands = await core.openStorageCommands();
-    return (await commands?.[command](args, onProgress, signal)) as StorageCommandResult;
+    const handler = command === 'storage-reclaim' ? core.reclaimSpace : (await core.openStorageCommands())?.[command];
+    return await handler?.(args, onProgress, signal);
   } finally {
     await core.close();
   }

@@ -5,6 +5,7 @@
 
 import type { Server } from 'node:http';
 import { createFastTunnels } from '../../protocol/blobs/fast-channel.js';
+import { BlobUseReader } from '../../protocol/log/blob-uses.js';
 import {
   findOldestSupportedPeerVersion,
   ImportedServerWatcher,
@@ -239,7 +240,8 @@ async function serveCalls(
     clock,
     log,
   });
-  await serveBlobDeletionRpc({ host, judges, calls: createErasureCallHandlers(core), clock, log });
+  const earlyDeletion = { judges, uses: new BlobUseReader(core.store), reports: core.reports };
+  await serveBlobDeletionRpc({ host, judges, earlyDeletion, calls: createErasureCallHandlers(core), clock, log });
   await serveToolCatalogRpc(core);
   await serveCoordinatorItemSharingRpc(core);
   await serveStandbyReplicationRpc(core);

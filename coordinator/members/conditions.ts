@@ -77,7 +77,8 @@ function listRunningConditions({ row, fullSince, withheldSince, urlFailure }: No
       severity: 'critical',
       cause: `The disk of ${row.name} is full, so its users cannot upload, and it gets no new ones.`,
       sinceMs: fullSince,
-      remedy: 'Ask its administrator to free space, or to add a disk with `galaxy-node storage add`.',
+      remedy:
+        'Ask its administrator to free space with `galaxy-node storage reclaim`, or to add a disk with `galaxy-node storage add`.',
     });
   }
   if (withheldSince !== undefined) {

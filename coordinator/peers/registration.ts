@@ -87,7 +87,7 @@ export interface NodeRegistrationServerDeps {
   directory: CoordinatorAccountDirectory;
   reachability: NodeReachabilityChecker;
   heads: Pick<NodeAccountLogPositionTracker, 'observe'>;
-  reports?: Pick<NodeToCoordinatorLogWatermarks, 'observe'>;
+  reports?: Pick<NodeToCoordinatorLogWatermarks, 'observe' | 'wantedAt'>;
   erasures: Pick<CoordinatorAccountErasureService, 'news'>;
   /** Returns the oldest version that a member may run, which an import raises. It replaces `versionMin`. */
   findOldestVersion?(): Promise<string>;
@@ -486,6 +486,7 @@ export class NodeRegistrationServer {
         kind: 'beat',
         time,
         erasures,
+        reportsWantedAt: this.deps.reports?.wantedAt,
         ...(this.deps.hasImports?.() && { hasImports: true }),
         roster: this.takeRosterUpdate(session),
         ...(witness === undefined ? {} : { witness }),

@@ -10,6 +10,7 @@ import {
   type BlobDeletionDecisionInputs,
   clampFutureTimestamps,
   decideBlobDeletion,
+  decideWithoutGrace,
   type FutureTimestampClampingClock,
 } from '../../protocol/deletion/decision.js';
 import type { BlobDeletionPolicy } from '../../protocol/deletion/deletion.js';
@@ -63,6 +64,32 @@ export class UnreferencedBlobChecker implements BlobDeletionPolicy {
         decideBlobDeletion(clampFutureTimestamps({ isNeeded: neededBy.size > 0, endedAt, keptAt }, clock), context),
       );
     }
+    return this.applyLocalNeeds(blobs, decisions);
+  }
+
+  /** Judges blobs by every condition but the grace period. The holder requires a purge instead. */
+  async judgeEarly(
+    blobs: readonly Omit<BlobRefWithLastKeptTime, 'size'>[],
+  ): Promise<{ verdicts: BlobDeletionDecision[]; endedAts: (number | undefined)[] }> {
+    const { accounts, reports, clock } = this.deps;
+    // As in `judgeFor`, the reports are read before the index.
+    const context = { busySince: undefined, reports: reports.list() };
+    const decisions: BlobDeletionDecision[] = [];
+    const endedAts: (number | undefined)[] = [];
+    for (const { blob, keptAt } of blobs) {
+      const { neededBy, endedAt } = await accounts().needs.of(blob);
+      const times = clampFutureTimestamps({ keptAt, endedAt }, clock);
+      const lastUse = Math.max(times.keptAt, times.endedAt ?? 0);
+      decisions.push(neededBy.size > 0 ? { may: 'stay', because: 'needed' } : decideWithoutGrace(lastUse, context));
+      endedAts.push(times.endedAt);
+    }
+    return { verdicts: await this.applyLocalNeeds(blobs, decisions), endedAts };
+  }
+
+  private async applyLocalNeeds(
+    blobs: readonly { blob: string }[],
+    decisions: readonly BlobDeletionDecision[],
+  ): Promise<BlobDeletionDecision[]> {
     const free = blobs.filter((_, index) => decisions[index]?.may === 'go').map(({ blob }) => blob);
     const { awaited, silent } = (await this.deps.localNeeds?.of(free)) ?? { awaited: new Set(), silent: [] };
     return decisions.map((decision, index): BlobDeletionDecision => {

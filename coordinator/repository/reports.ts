@@ -10,6 +10,8 @@ import type { MemberNodeRegistry } from '../members/registry.js';
 export class NodeToCoordinatorLogWatermarks {
   private readonly written = new Map<string, { until: number; storeId: string }>();
   private readonly deliveries = new Map<string, DeliveryReport | undefined>();
+  /** When a holder last asked for the members' reports. Each new value makes the members report at once. */
+  wantedAt: number | undefined;
 
   constructor(
     private readonly deps: {

@@ -52,7 +52,7 @@ groups:
           description: >-
             Free space is below minFreeBytes. Uploads and copies are rejected, and job outputs wait.
           action: >-
-            Free some space or enlarge the disk. Purging datasets frees space only after the grace period.
+            Free some space or enlarge the disk. On a node, `galaxy-node storage reclaim` deletes purged files now.
 
       - alert: GalaxyDiskFillingUp
         expr: |

@@ -22,6 +22,7 @@ import { createDrainCommandHandler } from '../network/drain/command.js';
 import type { NodeDrainService } from '../network/drain/drain.js';
 import { DRAIN_RECEIPT_FILE } from '../network/drain/receipt-file.js';
 import type { JoinedNetworkRecord } from '../network/network-record.js';
+import { addWaitingCount } from '../status/deletion-status.js';
 import type { NodeStatusReporter } from '../status/node-status.js';
 import type { NodeAdminOverviewService } from '../status/overview.js';
 import { formatNodeStatus } from '../status/status-text.js';
@@ -79,6 +80,7 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
     ...imports?.handlers,
     export: createUserExportCommand(core, domain),
     ...createNodeStorageCommands(core),
+    ...(domain.reclaim && { 'storage-reclaim': domain.reclaim.command }),
     ...createBackupHandlers({ folder, store, blobs: () => blobs, clock, log: logger }),
     ...createUserCommandHandlers(accounts),
     ...createPasswordResetLinkCommands(accounts, passwords),
@@ -177,7 +179,9 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
     diagnosis: async () => neighbours.now.facts()?.diagnosis ?? null,
     overview: async () => deps.overview.report(),
     status: async () => {
-      const report = status.report({ admin: true });
+      const count = await domain.reclaim?.survey.read();
+      const swept = status.report({ admin: true });
+      const report = { ...swept, deletion: swept.deletion && addWaitingCount(swept.deletion, count, clock.now()) };
       const backups = readBackupStatus(folder.path);
       const text = [...formatNodeStatus(report, toolbox.problems()), ...formatBackupStatus(backups)];
       const { isolationProblem = null } = jobs;

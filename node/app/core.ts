@@ -24,6 +24,7 @@ import { type Clock, systemClock } from '../../protocol/runtime/clock.js';
 import type { ConfigSources } from '../../protocol/runtime/config/config.js';
 import { EMPTY_CONFIG_SOURCES, ReloadableConfig } from '../../protocol/runtime/config/live-options.js';
 import { type DataFolder, type DataFolderIdentity, dataFolderErrors } from '../../protocol/runtime/data-folder.js';
+import { DiskReserve, measureFreeBytes } from '../../protocol/runtime/disk-reserve.js';
 import { type EventLoopCpuTimeProbeFactory, openEventLoopCpuTimeProbe } from '../../protocol/runtime/event-loop.js';
 import { type LifecycleService, ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { createLogger, type Logger } from '../../protocol/runtime/logging/logger.js';
@@ -100,6 +101,8 @@ export interface NodeSystemInterfaces {
   visualizations?: boolean;
   /** Whether the usage tables are updated from the account log from startup, instead of from the first query. */
   followsUsage?: boolean;
+  /** Whether the node sets disk space aside, with which it can start and free space on a full disk. */
+  keepsReserve?: boolean;
   /** Executes DuckDB requests for the usage tables. Defaults to child processes. */
   runDuckDb?: DuckDbRunner;
   /** Opens the event loop monitor. If absent, the event loop is not monitored. */
@@ -121,6 +124,7 @@ const DEFAULT_RUNTIME = {
   bundledTools: true,
   visualizations: true,
   followsUsage: false,
+  keepsReserve: false,
   createExecutor: (...given) => new JobHandlerProcessPool(...given),
 } satisfies Partial<NodeSystemInterfaces>;
 
@@ -134,6 +138,7 @@ export interface NodeCore {
   runtime: Omit<Required<NodeSystemInterfaces>, 'hasher' | 'eventLoop' | 'referenceDisk' | 'fetch' | 'runDuckDb'> &
     Pick<NodeSystemInterfaces, 'hasher' | 'referenceDisk' | 'fetch' | 'runDuckDb'>;
   folder: DataFolder;
+  reserve: DiskReserve | undefined;
   info: DataFolderIdentity;
   key: NodeKey;
   store: KeyValueStore;
@@ -208,6 +213,7 @@ export function systemRuntime(options: NodeOptions): NodeSystemInterfaces {
     clock: systemClock,
     eventLoop: openEventLoopCpuTimeProbe,
     followsUsage: true,
+    keepsReserve: true,
     random: systemRandom,
     logger: createLogger({ level: options.logLevel, name: 'galaxy-node' }),
   };
@@ -228,6 +234,8 @@ export async function openNodeCore(
   if (key.peerId !== folder.info.peerId) {
     throw dataFolderErrors('other-owner', { folder: folder.path, found: folder.info.peerId, peer: key.peerId });
   }
+  const reserve = runtime.keepsReserve ? new DiskReserve({ log: logger, measureFreeBytes }, folder.path) : undefined;
+  reserve?.releaseIfFull();
   folder.lock(new Date(clock.now()).toISOString());
   const lifecycle = new ServiceLifecycleManager({ log: logger });
   lifecycle.add('folder', { stop: async () => folder.unlock() });
@@ -256,6 +264,7 @@ export async function openNodeCore(
     await lifecycle.start();
     const core = {
       ...base,
+      reserve,
       store,
       lineage,
       olderRun,

@@ -93,7 +93,10 @@ export function createBlobMaintenance(core: NodeCore, { ledger, jobs, isDeletion
     ),
   );
   log.needs.onNeeded((named) => blobs.refer(named));
-  return { deletion, scrub, judges, releasedAt: () => judges.releasedAt };
+  const releaseNow = async (signal: AbortSignal) => {
+    if (!isDeletionPaused()) await judges.releaseUnneeded(signal);
+  };
+  return { deletion, scrub, judges, residue, releasedAt: () => judges.releasedAt, releaseNow };
 }
 
 /** Builds the dependencies common to all shareable items: histories, pages, workflows, libraries and visualisations. */

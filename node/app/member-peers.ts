@@ -56,6 +56,8 @@ export interface PeerNetworkCallbacks {
   onAway(): void;
   /** Programs written against 0.2.0 may omit it. */
   onErasures(news: AccountErasureSyncDigest): void;
+  /** Programs written against 0.5.0 may omit it. */
+  onReportsWanted(at: number): void;
   onCommand(command: CoordinatorAccountCommand): Promise<void>;
 }
 
@@ -115,6 +117,7 @@ export function createNodePeerNetwork(
       // Accept HTTP tunnels from all members. Each may proxy for some users, and the API checks that per request.
       takesDetours: () => true,
       onErasures: (news) => self().onErasures?.(news),
+      onReportsWanted: (at) => self().onReportsWanted?.(at),
       onImports: () => core.importedServers.noteAnnouncement(),
       onAway: () => self().onAway(),
       onCommand: (command) => self().onCommand(command),

@@ -142,6 +142,7 @@ export function createMemberReplication(
     repository: () => repository.current,
     hasForeign: (peer) => logReplicator.hasForeign(peer),
     releasedAt: deps.domain.releasedAt,
+    releaseNow: deps.domain.releaseNow,
     clock,
     logger,
   });

@@ -462,6 +462,10 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
     return this.services.coordinatorSync.onCommand(command);
   }
 
+  onReportsWanted(at: number): void {
+    this.services.watermark.hurry(at);
+  }
+
   onErasures(news: AccountErasureSyncDigest): void {
     this.erasures?.onNews(news);
   }

@@ -6,7 +6,7 @@
 import type { ToolOrDataRequirement } from '../../protocol/account/needs.js';
 import type { InFlightBlobReaderCallback } from '../../protocol/blobs/blob.js';
 import type { PublicUrlReachability } from '../../protocol/calls/join.js';
-import { queryDeletableBlobs } from '../../protocol/deletion/ask.js';
+import { type EarlyDeletionQuery, queryDeletableBlobs, queryEarlyDeletion } from '../../protocol/deletion/ask.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
@@ -352,6 +352,11 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
   readonly mayDelete: NetworkBlobDeletionCheck = (blobs, holder, signal) =>
     runWithTimeout(this.deps.core.runtime.clock, LIBP2P_PROTOCOL_LIMITS.deletion.deadlineMs, signal, (limit) =>
       queryDeletableBlobs({ host: this.network.host, coordinator: this.deps.record.coordinator }, blobs, holder, limit),
+    );
+
+  readonly queryEarlyDeletion: EarlyDeletionQuery = (blobs, early, signal) =>
+    runWithTimeout(this.deps.core.runtime.clock, LIBP2P_PROTOCOL_LIMITS.deletion.deadlineMs, signal, (limit) =>
+      queryEarlyDeletion({ host: this.network.host, coordinator: this.deps.record.coordinator }, blobs, early, limit),
     );
 
   get fileHolders(): PossibleFileHolders {

@@ -40,6 +40,7 @@ import { createGalaxyImportCommands } from './import.js';
 import { createJobManager, createJobServices } from './job-services.js';
 import { registerOptionChangeHandlers } from './live-options.js';
 import { createExplainedFetch, createMissingFileTracker } from './missing-files.js';
+import { createReclaimServices } from './reclaim-services.js';
 import { createPublishedResultSource } from './reuse-services.js';
 import { followSiteDatatypes } from './site-datatypes.js';
 import { addFileMoving } from './storage.js';
@@ -97,6 +98,16 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
   const { use, mailer } = createHistoryUse(core, { mail, siteUrl });
   const sharing = createShareableItemDeps(core, use);
   const historyServices = createHistoryServices(core, { sharing, datatypes, activity, unwanted, bringBlob, refresher });
+  const imports = createGalaxyImportCommands(core, { histories: historyServices.histories, toolbox, datatypes });
+  const reclaim = createReclaimServices(core, {
+    deletion: maintenance.deletion,
+    residue: maintenance.residue,
+    isPaused: isDeletionPaused,
+    isImporting: () => imports.isRunning,
+    busySince: () => jobs.busySince(),
+    whenChangesWritten: () => historyServices.changes.whenAllWritten(),
+    release: (blobs) => maintenance.judges.release(blobs),
+  });
   lifecycle.add('libraries', createInstitutionLibraryMirror(core, sharing.libraryHost, isDeletionPaused));
   const { leases, store, runtime } = core;
   lifecycle.add('missed roles', new MissedRoleRepair({ ...sharing, leases, store, logger: runtime.logger }));
@@ -126,6 +137,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
     ...accountServices,
     ...volunteerServices,
     ...maintenance,
+    reclaim,
     copyCommands: createCopyCommands({ ...core, viewWith: createOriginalLookup(core) }),
     ...historyServices,
     ...site,
@@ -141,7 +153,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
     }),
     audit: core.audit,
     fileSourceCatalog: core.fileSourceCatalog,
-    imports: createGalaxyImportCommands(core, { histories: historyServices.histories, toolbox, datatypes }),
+    imports,
     homes: neighbours.homes,
     seekTools: (account: string, needs: readonly ToolOrDataRequirement[]) => neighbours.now.seekTools(account, needs),
     namesOfNodesWith: (needs: readonly ToolOrDataRequirement[], signal: AbortSignal) =>

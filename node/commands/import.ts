@@ -147,6 +147,10 @@ export class GalaxyImportCommands {
     return { ...total, text };
   }
 
+  get isRunning(): boolean {
+    return this.running !== undefined;
+  }
+
   private async exclusively<T>(work: () => Promise<T>): Promise<T> {
     if (this.running !== undefined) throw importRunErrors('busy');
     this.running = { doing: 'starting', done: 0, total: 0 };

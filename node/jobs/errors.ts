@@ -82,7 +82,7 @@ export const jobErrors = defineErrors('jobs', {
   'no-space': {
     kind: 'no-space',
     say: 'The disk of this node is full; the pasted text was not saved.',
-    mend: 'Ask the administrator to free disk space, then upload again.',
+    mend: 'Ask the administrator to free disk space, for example with `galaxy-node storage reclaim`, then upload again.',
   },
   'no-home': {
     kind: 'unavailable',

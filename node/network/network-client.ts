@@ -9,6 +9,7 @@ import type { ToolOrDataRequirement } from '../../protocol/account/needs.js';
 import type { InFlightBlobReaderCallback } from '../../protocol/blobs/blob.js';
 import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js';
 import type { PublicUrlReachability } from '../../protocol/calls/join.js';
+import type { EarlyDeletionQuery } from '../../protocol/deletion/ask.js';
 import type { AccountLogWriteLeaseSource } from '../../protocol/log/account-log.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import type { P2pHost, P2pHostStats } from '../../protocol/runtime/p2p/host.js';
@@ -97,6 +98,8 @@ export interface NetworkDataReplicationClient {
   /** Supplies the peeks of files that this node lacks. Absent on a standalone node. */
   readonly remotePeeks?: RemotePeekSource;
   readonly mayDelete: NetworkBlobDeletionCheck;
+  /** Absent on a standalone node. */
+  readonly queryEarlyDeletion?: EarlyDeletionQuery | undefined;
   /** Exchanges tools and reference data with other members. Absent on a standalone node. */
   readonly bundles?: ToolAndDataBundleService | undefined;
   /** Starts and tracks account erasures through the coordinator. Absent on a standalone node. */

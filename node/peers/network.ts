@@ -123,6 +123,8 @@ export interface NodePeerNetworkDeps {
   onErasures: (news: AccountErasureSyncDigest) => void;
   /** Called whenever the coordinator says that the network has an imported Galaxy server. */
   onImports?: () => Promise<void>;
+  /** Programs written against 0.5.0 omit it. */
+  onReportsWanted: ((at: number) => void) | undefined;
   onCommand: (command: CoordinatorAccountCommand) => Promise<void>;
   onClone: (refusal: DomainError) => void;
   /** Kills the process immediately. Present only if the node allows game days (failure drills). */
@@ -394,6 +396,7 @@ export class NodePeerNetwork implements LifecycleService {
           deps.onAway();
         },
         onErasures: deps.onErasures,
+        onReportsWanted: deps.onReportsWanted,
         onImports: () => this.background.run("note the network's imports", async () => deps.onImports?.()),
         onPeers: (statuses) => this.peers.update(statuses),
         onWitness: (witness) => this.background.run('note the witness', () => lineage.note(WITNESS, witness)),

@@ -85,6 +85,8 @@ export interface NodeRegistrationClientDeps {
   onErasures: (news: AccountErasureSyncDigest) => void;
   /** Called with each message that says that the network has an imported Galaxy server. */
   onImports?: () => void;
+  /** Programs written against 0.5.0 omit it. */
+  onReportsWanted: ((at: number) => void) | undefined;
   onPeers: (peers: PeerStatus[]) => void;
   /**
    * Called with the coordinator's signed progress record. The node returns it at its next registration, so that the
@@ -474,6 +476,7 @@ export class NodeRegistrationClient implements LifecycleService {
       this.noteLag(message.lagMs);
       if (message.roster !== undefined) await this.deps.checkTerm?.(message);
       if (message.erasures !== undefined) this.deps.onErasures?.(message.erasures);
+      if (message.reportsWantedAt !== undefined) this.deps.onReportsWanted?.(message.reportsWantedAt);
       if (message.hasImports) this.deps.onImports?.();
       if (message.witness !== undefined) this.deps.onWitness?.(message.witness);
     } else if (message.kind === 'reachable') this.deps.onReachable(message.url);

@@ -53,8 +53,9 @@ export interface LocalNodeHealthCheckFacts {
 
 export const LDAP_PROBLEM_REMEDY = 'Check the directory and accounts.authConf, then run `galaxy-node user recheck`.';
 const CHECK_DISK = 'Check that the disk is mounted and can be written, and read the log.';
+const FREE_SPACE = 'Free some space. `galaxy-node storage reclaim` deletes purged files now.';
 const FAULTS: Partial<Record<ServerNotReadyReason, [what: string, mend: string]>> = {
-  'disk-full': ['The disk is full, so new data is refused.', 'Free some space.'],
+  'disk-full': ['The disk is full, so new data is refused.', FREE_SPACE],
   'store-not-writable': ['The last write to the store failed, so changes are refused.', CHECK_DISK],
   'store-stalled': ['A write to the store has stalled, so changes are delayed.', CHECK_DISK],
 };
@@ -80,7 +81,7 @@ export function findNodeHealthIssues(
   for (const task of report.failingTasks ?? [])
     note('problem', formatFailingTask(task), 'The node retries. If this lasts, read the log.');
   if (inputs.roomBytes > 0 && inputs.roomBytes < 3 * inputs.minFreeBytes) {
-    note('notice', `The disk has room for only ${formatBytes(inputs.roomBytes)} more.`, 'Free some space soon.');
+    note('notice', `The disk has room for only ${formatBytes(inputs.roomBytes)} more.`, FREE_SPACE);
   }
   if (inputs.areJobsLocked)
     note('notice', 'The job lock is on, so no jobs start.', "Turn off the job lock in Galaxy's admin pages.");

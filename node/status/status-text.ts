@@ -1,13 +1,13 @@
 /** Formats the node's status report as text for `galaxy-node status`. */
 
 import type { BlobScrubStatus } from '../../protocol/blobs/scrub.js';
-import { formatDeletionStatus } from '../../protocol/deletion/deletion-text.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
 import { formatFailingTask } from '../../protocol/runtime/logging/task-monitor.js';
 import { formatBytes, formatDuration, formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
 import type { ReplicaRepairStatus } from '../network/network-snapshot.js';
 import { describeOtherNode } from '../network/node-names.js';
+import { formatNodeDeletionStatus } from './deletion-status.js';
 import { LDAP_PROBLEM_REMEDY } from './health.js';
 import type { NodeStatusReport } from './node-status.js';
 import { formatLocalOnlyData, formatUnfetchedChanges } from './restricted-text.js';
@@ -89,7 +89,7 @@ export function formatNodeStatus(
   const { files: away = 0 } = report.storage?.unavailable ?? {};
   if (away > 0) lines.push(`Not available with their storage folder: ${pluralise(away, 'file')}`);
   if (report.scrub) lines.push(...scrubText(report.scrub));
-  if (report.deletion !== null) lines.push(...formatDeletionStatus(report.deletion));
+  if (report.deletion !== null) lines.push(...formatNodeDeletionStatus(report.deletion));
   if (drain !== null) lines.push(...drain.text);
   if (report.ldapProblems) lines.push(`LDAP: ${report.ldapProblems.join(' ')} ${LDAP_PROBLEM_REMEDY}`);
   lines.push(...(report.failingTasks ?? []).map(formatFailingTask));

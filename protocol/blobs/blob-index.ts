@@ -36,8 +36,6 @@ export const SMALL_BLOB_BYTES_MAX = 32 * 1024;
 /** Takes the place of a folder in the record of a file that was not found. */
 const NO_FOLDER = 'none';
 const PIECE_BYTES = 1024 * 1024;
-/** Minimum interval between updates of a blob's retention timestamp. */
-const RENEWAL_INTERVAL_MS = 60_000;
 
 export interface BlobIndexLimits extends RecordTableLimits {
   /** The number of damaged blobs of each kind, missing or stranded, that are kept in memory. */
@@ -265,13 +263,16 @@ export class BlobIndex {
     return this.findAvailable(id)?.addedAt;
   }
 
-  /** Renews the blobs' retention timestamps, which protects them from deletion for a grace period. */
+  /**
+   * Renews the blobs' retention timestamps, which protects them from deletion for a grace period. Even a recent one is
+   * renewed, because an early deletion compares it with the time of a purge.
+   */
   async promise(ids: readonly BlobId[], now: number): Promise<void> {
     const change: RecordEdit['change'] = (record) => (record?.state === 'here' ? { ...record, addedAt: now } : record);
     const edits: RecordEdit[] = [];
     for (const id of ids) {
       const keptAt = await this.keptAt(id);
-      if (keptAt !== undefined && Math.abs(now - keptAt) >= RENEWAL_INTERVAL_MS) edits.push({ id, change });
+      if (keptAt !== undefined && keptAt !== now) edits.push({ id, change });
     }
     await this.records.edit(edits);
   }

@@ -203,6 +203,8 @@ export interface BlobStore extends LifecycleService {
    * it was deleted. A crash leaves the blob either intact or deleted.
    */
   remove(id: BlobId, canDelete: (kept: BlobRefWithLastKeptTime) => Promise<boolean>): Promise<boolean>;
+  /** Absent from a store with a bucket. */
+  readonly earlyRemover?: EarlyBlobRemover;
   /** Deletes a blob's quarantined and partial files. Returns false if the blob is stored or being fetched. */
   removeRemnants?(id: BlobId): Promise<boolean>;
   /** Suspends all deletions, for a backup. Call the returned function exactly once to resume them. */
@@ -246,4 +248,14 @@ export interface ForeignFileOptions {
 
 export interface StoredForeignFile extends BlobRef {
   method: ForeignFileMethod;
+}
+
+/** Deletes blobs on an operator's command, even if the disk is too full to record that. */
+export interface EarlyBlobRemover {
+  /** Returns what prevents the deletion of the blob's file at the moment. */
+  findObstacle(id: BlobId): 'backup' | 'folder' | undefined;
+  /** Like `BlobStore.remove`. If the record cannot be deleted, the file is deleted anyway, and counts as missing. */
+  remove(id: BlobId, canDelete: (kept: BlobRefWithLastKeptTime) => Promise<boolean>): Promise<boolean>;
+  /** Lists the recorded blobs whose files are missing. `BlobStore.removeRemnants` deletes such a record. */
+  listMissing(): AsyncIterable<BlobRefWithLastKeptTime>;
 }

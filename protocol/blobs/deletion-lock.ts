@@ -9,6 +9,7 @@
  * The opposite order would look like damage.
  */
 import type { Clock } from '../runtime/clock.js';
+import { isDomainError } from '../runtime/errors.js';
 import type { BlobId, BlobRefWithLastKeptTime } from './blob.js';
 import type { BlobIndex } from './blob-index.js';
 
@@ -87,10 +88,12 @@ export class BlobDeletionLock {
     }
   }
 
+  /** With `onUnsaved`, a disk that is too full to delete the record does not keep the file. */
   async remove(
     id: BlobId,
     canDelete: (kept: BlobRefWithLastKeptTime) => Promise<boolean>,
     deleteFile: (size: number) => Promise<void>,
+    onUnsaved?: (size: number) => void,
   ): Promise<boolean> {
     const { index } = this.deps;
     if (this.holds > 0) return false;
@@ -103,7 +106,11 @@ export class BlobDeletionLock {
       const size = index.size(id);
       if (keptAt === undefined || size === undefined) return false;
       if (!(await canDelete({ blob: id, size, keptAt })) || removal.isCalledOff) return false;
-      await index.forget(id);
+      await index.forget(id).catch((error: unknown) => {
+        const isFull = isDomainError(error, 'store/full') || isDomainError(error, 'store/unknown');
+        if (onUnsaved === undefined || !isFull) throw error;
+        onUnsaved(size);
+      });
       await deleteFile(size);
       return true;
     } finally {

@@ -55,7 +55,7 @@ export const blobErrors = defineErrors('blobs', {
   'no-space': {
     kind: 'no-space',
     say: 'This node does not have enough free space for {needed} more bytes.',
-    mend: 'Free up disk space or raise storage.capacityBytes. Work then resumes automatically.',
+    mend: 'Free up disk space, on a node for example with `galaxy-node storage reclaim`, or raise storage.capacityBytes. Work then resumes automatically.',
   },
   // Only members that run an earlier version report this.
   'index-full': {

@@ -13,6 +13,7 @@ import type {
   BlobRefWithLastKeptTime,
   BlobStore,
   DamagedBlob,
+  EarlyBlobRemover,
   ForeignFile,
   ForeignFileMethod,
   ForeignFileOptions,
@@ -27,6 +28,7 @@ import { type BlobIndex, SMALL_BLOB_BYTES_MAX } from './blob-index.js';
 import type { BucketBlobStorage } from './bucket-storage.js';
 import type { BlobDeletionLock } from './deletion-lock.js';
 import { type DiskOperations, getErrnoCode } from './disk.js';
+import { createEarlyBlobRemover } from './early-removal.js';
 import { blobErrors } from './errors.js';
 import type { BlobFileReconciler } from './file-reconciler.js';
 import type { FolderComparison } from './folder-comparison.js';
@@ -51,6 +53,7 @@ const WRITE_CONCURRENCY = 32;
 
 export class FileBlobStore implements BlobStore {
   readonly folders?: StorageFolders;
+  readonly earlyRemover?: EarlyBlobRemover;
   private readonly writes = new Semaphore(WRITE_CONCURRENCY);
   private readonly incoming: IncomingBlobs;
   private readonly intake: FileAndStreamBlobWriter;
@@ -100,6 +103,7 @@ export class FileBlobStore implements BlobStore {
     } else {
       const integrity = new BlobIntegrityChecker(this, deps.clock);
       this.integrity = integrity;
+      this.earlyRemover = createEarlyBlobRemover({ ...deps, remove: (...args) => this.remove(...args) });
       this.comparison = () => comparison.status;
       for (const event of [deps.reconciler.lost, deps.reconciler.displaced])
         event.add((id) => integrity.noteDamage(id));
@@ -213,9 +217,13 @@ export class FileBlobStore implements BlobStore {
     this.deps.keeping.refer(ids);
   }
 
-  remove(id: BlobId, canDelete: (kept: BlobRefWithLastKeptTime) => Promise<boolean>): Promise<boolean> {
+  remove(
+    id: BlobId,
+    canDelete: (kept: BlobRefWithLastKeptTime) => Promise<boolean>,
+    onUnsaved?: (size: number) => void,
+  ): Promise<boolean> {
     if (this.stopped) return Promise.resolve(false);
-    return this.track(this.deps.keeping.remove(id, canDelete, (size) => this.deleteFile(id, size)));
+    return this.track(this.deps.keeping.remove(id, canDelete, (size) => this.deleteFile(id, size), onUnsaved));
   }
 
   async removeStalePartials(now: number): Promise<void> {

@@ -19,6 +19,11 @@ export const checkBlobDeletionCall = defineCall({
     graceMs: unixMillisSchema,
     /** Start time of the caller's oldest running job. */
     busySince: unixMillisSchema.optional(),
+    /**
+     * Present if an operator wants to delete purged blobs early. The verdicts then ignore the grace period, and the
+     * response has `uses`. A coordinator of 0.5.0 ignores it.
+     */
+    early: z.object({ wantsReports: z.boolean() }).optional(),
     blobs: z.array(z.object({ blob: z.string().max(128), keptAt: unixMillisSchema })).max(DELETION_CHECK_BLOBS_MAX),
   }),
   response: z.object({
@@ -42,5 +47,15 @@ export const checkBlobDeletionCall = defineCall({
       )
       .max(DELETION_CHECK_BLOBS_MAX),
     late: z.array(shortTextSchema).max(BLOB_DELETION_BLOCKERS_LISTED_MAX),
+    /** For each blob, when its last reference ended, and the last purge of a dataset that had it. */
+    uses: z
+      .array(
+        z.object({
+          endedAt: unixMillisSchema.optional(),
+          purge: z.object({ dataset: shortTextSchema, at: unixMillisSchema }).optional(),
+        }),
+      )
+      .max(DELETION_CHECK_BLOBS_MAX)
+      .optional(),
   }),
 });

@@ -326,6 +326,8 @@ export const coordinatorToNodeSchema = z.discriminatedUnion('kind', [
     witness: signedTokenSchema.optional(),
     roster: coordinatorListTokenSchema.optional(),
     erasures: erasureState.optional(),
+    /** When a holder last asked for current write reports. Nodes of 0.5.0 ignore it. */
+    reportsWantedAt: unixMillisSchema.optional(),
     hasImports: z.boolean().optional(),
     lagMs,
   }),

@@ -63,11 +63,19 @@ export function decideBlobDeletion(
   { isNeeded, endedAt, keptAt }: BlobRetentionInfo,
   context: BlobDeletionDecisionInputs,
 ): BlobDeletionDecision {
-  const { now, graceMs, busySince, reports } = context;
+  const { now, graceMs } = context;
   if (isNeeded) return { may: 'stay', because: 'needed' };
   const lastUse = Math.max(endedAt ?? 0, keptAt);
   const until = lastUse + Math.max(graceMs, BLOB_DELETION_GRACE_DAYS_MIN * DAY_MS);
   if (now < until) return { may: 'stay', because: 'grace', until };
+  return decideWithoutGrace(lastUse, context);
+}
+
+/** Decides about an unreferenced blob by the holder's jobs and the members' reports. */
+export function decideWithoutGrace(
+  lastUse: number,
+  { busySince, reports }: Pick<BlobDeletionDecisionInputs, 'busySince' | 'reports'>,
+): BlobDeletionDecision {
   if (busySince !== undefined && lastUse >= busySince - REGISTRATION_CLOCK_SKEW_MS_MAX)
     return { may: 'stay', because: 'work' };
   const of: string[] = [];

@@ -1,6 +1,6 @@
 /** Formats the status lines about unreferenced blobs, for nodes and the repository. */
-import { formatBytes, pluralise } from '../runtime/text/amounts.js';
 import type { BlobGarbageCollectionStatus } from './deletion.js';
+import { formatFileAmount } from './waiting-files.js';
 
 const NAMED_MAX = 10;
 
@@ -9,17 +9,13 @@ export function formatDeletionStatus({ waiting, heldUp, problem }: BlobGarbageCo
   const lines: string[] = [];
   if (waiting.objects > 0) {
     lines.push(
-      `To be deleted: ${formatAmount(waiting)} (no longer referenced; each is deleted after its grace period)`,
+      `To be deleted: ${formatFileAmount(waiting)} (no longer referenced; each is deleted after its grace period)`,
     );
   }
   for (const { name, ...held } of heldUp.by.slice(0, NAMED_MAX)) {
-    lines.push(`Deletion blocked by ${name}: ${formatAmount(held)}; that node has not reported its latest changes`);
+    lines.push(`Deletion blocked by ${name}: ${formatFileAmount(held)}; that node has not reported its latest changes`);
   }
   if (heldUp.by.length > NAMED_MAX) lines.push(`… and by ${heldUp.by.length - NAMED_MAX} more`);
   if (problem !== null) lines.push(`Deletion of unreferenced files failed: ${problem}`);
   return lines;
-}
-
-function formatAmount({ objects, bytes }: { objects: number; bytes: number }): string {
-  return `${pluralise(objects, 'file')}, ${formatBytes(bytes)}`;
 }

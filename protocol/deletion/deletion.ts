@@ -13,6 +13,7 @@ import { describeError, isExpectedFailure } from '../runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import { getExponentialDelayMs } from '../runtime/waiting/backoff.js';
+import { Listeners } from '../runtime/waiting/listeners.js';
 import type { BlobDeletionDecision } from './decision.js';
 import type { StoreResidueRemover } from './store-residue.js';
 
@@ -75,6 +76,7 @@ export class BlobGarbageCollector implements LifecycleService {
   private readonly deleted: BlobCountAndTotalBytes = { objects: 0, bytes: 0 };
   private lookedAt: number | null = null;
   private problem: string | null = null;
+  private readonly sweeps = new Listeners();
 
   constructor(
     private readonly deps: BlobGarbageCollectorDeps,
@@ -106,6 +108,19 @@ export class BlobGarbageCollector implements LifecycleService {
 
   status(): BlobGarbageCollectionStatus {
     return { ...this.found, deleted: { ...this.deleted }, lookedAt: this.lookedAt, problem: this.problem };
+  }
+
+  onSwept(listener: () => void): () => void {
+    return this.sweeps.add(listener);
+  }
+
+  /** Accounts for waiting blobs that an operator has deleted early. */
+  noteDeleted({ objects, bytes }: BlobCountAndTotalBytes): void {
+    const { waiting } = this.found;
+    this.deleted.objects += objects;
+    this.deleted.bytes += bytes;
+    const left = { objects: Math.max(0, waiting.objects - objects), bytes: Math.max(0, waiting.bytes - bytes) };
+    this.found = { ...this.found, waiting: left };
   }
 
   /**
@@ -154,6 +169,7 @@ export class BlobGarbageCollector implements LifecycleService {
       this.found = found;
       this.lookedAt = clock.now();
       this.problem = null;
+      this.sweeps.tell();
       return true;
     } catch (error) {
       if (signal.aborted) return false;

@@ -22,6 +22,13 @@ export interface BlobUses {
   hasMore: boolean;
 }
 
+export interface PurgedBlobUse {
+  account: string;
+  dataset: string;
+  /** When this node applied the purge, in Unix milliseconds. */
+  at: number;
+}
+
 /** Some content, such as the empty file, has a reference from almost every account. */
 const USES_MAX = 16;
 
@@ -40,6 +47,26 @@ export class BlobUseReader {
       else uses.current.push({ account, kind, id });
     }
     return uses;
+  }
+
+  /**
+   * Returns the last purge of a dataset with the blob. A reference also ends for other reasons, such as a job's later
+   * outcome, so the dataset's record must confirm it.
+   */
+  async findPurge(blob: string): Promise<PurgedBlobUse | undefined> {
+    let newest: PurgedBlobUse[] = [];
+    const keepNewest = () => newest.sort((a, b) => b.at - a.at).slice(0, USES_MAX);
+    for await (const [key, endedAt] of this.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.blob, keyRangeUnder(blob))) {
+      const [, account = '', kind, dataset = ''] = key.split('/');
+      if (kind !== 'dataset' || endedAt.length === 0) continue;
+      const at = Number(Buffer.from(endedAt).toString('latin1'));
+      if (newest.push({ account, dataset, at }) > 2 * USES_MAX) newest = keepNewest();
+    }
+    return keepNewest().find(
+      ({ account, dataset: id }) =>
+        this.readRecord(account, 'dataset', id)?.purged &&
+        this.listFiles({ account, kind: 'dataset', id }).some((file) => file.blob === blob),
+    );
   }
 
   /** Returns undefined if the record is absent or corrupt. Loading its account reports the corruption. */

@@ -91,7 +91,7 @@ export const dataFolderErrors = defineErrors('folder', {
   'no-space': {
     kind: 'no-space',
     say: 'The disk that holds {folder} is full.',
-    mend: 'Free some space and start again.',
+    mend: 'Free some space and start again. On a node, 16 MB suffice for `galaxy-node storage reclaim`, which deletes purged files.',
   },
 });
 

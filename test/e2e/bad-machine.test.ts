@@ -1,8 +1,7 @@
 /** How a node handles a full disk, a wrong clock, and messages that exceed their size limit. */
 
-import { spawnSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
-import { mkdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
+import { rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
@@ -21,6 +20,7 @@ import { LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS } from '../../protocol/wire/li
 import { callPeer } from '../../protocol/wire/rpc.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { killAllPrograms, scratchFolder, spawnProgram } from '../support/processes.js';
+import { SmallDisks } from '../support/small-disk.js';
 import {
   buildNodeStartArguments,
   eventually,
@@ -33,40 +33,20 @@ const ADDRESS = getLoopbackAddress(3, 4);
 const MiB = 2 ** 20;
 
 const scratch = scratchFolder();
-const mounted = new Set<string>();
+const disks = new SmallDisks();
 
 afterEach(() => killAllPrograms());
 afterAll(() => {
-  for (const folder of mounted) spawnSync('umount', [folder]);
+  disks.unmountAll();
   scratch.remove();
 });
 
-/** Mounts a small tmpfs at `folder`. Returns false if the current user may not mount file systems. */
-function mountSmallDisk(folder: string, megabytes: number): boolean {
-  mkdirSync(folder, { recursive: true });
-  const result = spawnSync('mount', ['-t', 'tmpfs', '-o', `size=${megabytes}m`, 'tmpfs', folder]);
-  if (result.status === 0) mounted.add(folder);
-  return result.status === 0;
-}
-
-function unmount(folder: string): void {
-  spawnSync('umount', [folder]);
-  mounted.delete(folder);
-}
-
-function canMount(): boolean {
-  const folder = join(scratch.path, 'trial');
-  const able = mountSmallDisk(folder, 1);
-  if (able) unmount(folder);
-  return able;
-}
-
 describe('a full disk', () => {
-  const itWithDisk = it.skipIf(process.env.CI !== 'true' && !canMount());
+  const itWithDisk = it.skipIf(process.env.CI !== 'true' && !disks.canMount(join(scratch.path, 'trial')));
 
   itWithDisk('rejects uploads that do not fit, serves no partial data, and recovers when space is freed', async () => {
     const folder = join(scratch.path, 'disk');
-    expect(mountSmallDisk(folder, 96)).toBe(true);
+    expect(disks.mount(folder, 96)).toBe(true);
     const { program, url } = await startStandaloneTestNode({
       folder,
       listen: ADDRESS,
@@ -120,7 +100,7 @@ describe('a full disk', () => {
     expect((await visitor.waitForDataset(later.id)).state).toBe('ok');
     expect((await visitor.contents(history)).map(({ state }) => state)).toEqual(['ok', 'ok', 'ok']);
     expect((await program.stop()).code).toBe(0);
-    unmount(folder);
+    disks.unmount(folder);
   });
 });
 

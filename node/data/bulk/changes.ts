@@ -41,7 +41,7 @@ const changeErrors = defineErrors('changes', {
   'cut-short': {
     kind: 'no-space',
     say: 'The disk is full, so only part of the change was saved.',
-    mend: 'Free some disk space. The node then completes the change by itself, so check the result before you try again.',
+    mend: 'Ask the administrator to free disk space, for example with `galaxy-node storage reclaim`. The node then completes the change by itself, so check the result before you try again.',
   },
 });
 

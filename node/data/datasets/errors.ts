@@ -116,7 +116,7 @@ export const datasetErrors = defineErrors('datasets', {
   'no-space': {
     kind: 'no-space',
     say: 'The content of "{name}" is at another node, and cannot be fetched: {reason}.',
-    mend: 'Ask the administrator to free disk space.',
+    mend: 'Ask the administrator to free disk space, for example with `galaxy-node storage reclaim`.',
   },
   withheld: {
     kind: 'forbidden',
@@ -175,7 +175,7 @@ export const uploadErrors = defineErrors('uploads', {
   'no-space': {
     kind: 'no-space',
     say: 'This node does not have enough disk space for the upload ({free} bytes free).',
-    mend: 'Nothing was stored. Try again when space has been freed, or use another node.',
+    mend: 'Nothing was stored. Purge data that you no longer need, and ask the administrator to free its space with `galaxy-node storage reclaim`. Then try again, or use another node.',
   },
   'space-taken': {
     kind: 'no-space',

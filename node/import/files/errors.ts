@@ -32,7 +32,7 @@ export const importFileErrors = defineErrors('import-files', {
   'no-space': {
     kind: 'no-space',
     say: 'The import stopped, because this node has no free space for a file of {size}.',
-    mend: 'Free up disk space, or adopt the files in place, and repeat the command. It continues where it stopped.',
+    mend: 'Free up disk space, for example with `galaxy-node storage reclaim`, or adopt the files in place, and repeat the command. It continues where it stopped.',
   },
 });
 

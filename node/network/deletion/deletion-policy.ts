@@ -67,13 +67,20 @@ export class NodeBlobDeletionPolicy implements BlobDeletionPolicy {
    * copies.
    */
   async prepare(signal: AbortSignal): Promise<void> {
+    this.needed.clear();
+    await this.releaseUnneeded(signal, (blob) => {
+      if (this.needed.size < CACHED_NEEDS_MAX) this.needed.add(blob);
+    });
+  }
+
+  /** Like `prepare`, but outside a garbage collection. */
+  async releaseUnneeded(signal: AbortSignal, onNeeded: (blob: string) => void = () => {}): Promise<void> {
     const at = this.deps.clock.now();
     const isNeeded = async (blob: string) => {
       const needed = await this.isNeeded(blob);
-      if (needed && this.needed.size < CACHED_NEEDS_MAX) this.needed.add(blob);
+      if (needed) onNeeded(blob);
       return needed;
     };
-    this.needed.clear();
     let batch: string[] = [];
     const release = async () => {
       signal.throwIfAborted();

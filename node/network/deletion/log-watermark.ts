@@ -8,6 +8,7 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import type { ReplicationLedger } from '../replication/ledger.js';
 
 const POLL_MS = 30_000;
@@ -24,6 +25,8 @@ export interface AccountLogSyncWatermarkTrackerDeps {
   hasForeign: (peer: string) => boolean;
   /** Returns when the ledger last released the blobs that no account on this node needs. */
   releasedAt: () => number | undefined;
+  /** Advances `releasedAt`, which otherwise waits for the next sweep. Programs written against 0.5.0 omit it. */
+  releaseNow: ((signal: AbortSignal) => Promise<void>) | undefined;
   clock: Clock;
   logger: Logger;
 }
@@ -32,6 +35,9 @@ export class AccountLogSyncWatermarkTracker implements LifecycleService {
   private readonly background: BackgroundTasks;
   private awaited: { at: number; writers: { writer: string; last: number }[] } | undefined;
   private reached: { until: number; storeId: string } | undefined;
+  private readonly requests = new Listeners();
+  private lastRequest: number | undefined;
+  private isWanted = false;
 
   constructor(private readonly deps: AccountLogSyncWatermarkTrackerDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
@@ -40,8 +46,24 @@ export class AccountLogSyncWatermarkTracker implements LifecycleService {
   async start(): Promise<void> {
     this.background.repeat('update the log watermark', {
       clock: this.deps.clock,
-      pass: () => this.look().then(() => POLL_MS),
+      wakeOn: [(wake) => this.requests.add(wake)],
+      pass: async (signal) => {
+        if (this.isWanted) {
+          this.isWanted = false;
+          await this.deps.releaseNow?.(signal);
+        }
+        await this.look();
+        return POLL_MS;
+      },
     });
+  }
+
+  /** Brings the report up to date, once for each request of the coordinator, which repeats it in every heartbeat. */
+  hurry(requestedAt: number): void {
+    if (requestedAt === this.lastRequest) return;
+    this.lastRequest = requestedAt;
+    this.isWanted = true;
+    this.requests.tell();
   }
 
   async stop(): Promise<void> {

@@ -5,6 +5,7 @@
 
 import { STORAGE_TOKENS_FILE } from '../../blobs/ownership/storage-ownership.js';
 import { SHARE_NOTE } from '../../blobs/shared-folder.js';
+import { DISK_RESERVE_FILE } from '../../runtime/disk-reserve.js';
 import { CONTROL_SOCKET } from '../../runtime/process-lock.js';
 import { LAST_BACKUP_FILE } from '../../runtime/store/change-journal.js';
 
@@ -49,7 +50,7 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
   // one.
   'upgrade',
   // These paths are not backed up, because they are specific to this process, machine or data folder.
-  ...['process.lock', CONTROL_SOCKET, SHARE_NOTE, STORAGE_TOKENS_FILE, 'lost+found'],
+  ...['process.lock', DISK_RESERVE_FILE, CONTROL_SOCKET, SHARE_NOTE, STORAGE_TOKENS_FILE, 'lost+found'],
   ...[BACKUP_PARTIAL_UPLOAD_LINKS_FOLDER, RESTORE_STAGING_FOLDER, LAST_BACKUP_FILE, RESTORED_FROM_BACKUP_FILE],
 ]);
 

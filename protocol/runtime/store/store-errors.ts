@@ -20,7 +20,7 @@ export const keyValueStoreErrors = defineErrors('store', {
   full: {
     kind: 'no-space',
     say: 'The disk that holds {folder} is full; the change was not saved.',
-    mend: 'Free up disk space. The node then resumes automatically.',
+    mend: 'Free up disk space, on a node for example with `galaxy-node storage reclaim`. The node then resumes automatically.',
   },
   failed: {
     kind: 'unavailable',

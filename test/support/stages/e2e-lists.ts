@@ -60,6 +60,7 @@ export const NODE_E2E_FILES = [
   'privacy-twins',
   'process',
   'proxies',
+  'reclaim',
   'replay-early',
   'replay-jobs',
   'shared-runs',

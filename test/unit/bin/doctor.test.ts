@@ -141,7 +141,7 @@ describe('doctor', () => {
       key: () => ({ level: 'ok', found: 'Fine.', mend: null }),
     });
     expect(findings.map(({ check, level, mend }) => [check, level, mend])).toEqual([
-      ['disk', 'failed', 'Free some space and start again.'],
+      ['disk', 'failed', expect.stringMatching(/^Free some space and start again. .*storage reclaim/)],
       ['key', 'ok', null],
     ]);
   });

@@ -364,6 +364,7 @@ const FOREGROUND_LOOPS = [
   'node/jobs/runners/local-runner.ts',
   'node/network/away/absence.ts',
   'node/network/away/absence.ts',
+  'node/network/deletion/reclaimer.ts',
   'node/network/drain/bundles.ts',
   'node/network/drain/data.ts',
   'node/network/drain/data.ts',

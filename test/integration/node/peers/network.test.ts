@@ -95,6 +95,7 @@ async function startMember(
   const network = await NodePeerNetwork.create(
     {
       paceRefill: undefined,
+      onReportsWanted: undefined,
       ...omitGuards('placement', 'pacePublished', 'onErasures'),
       key,
       store,

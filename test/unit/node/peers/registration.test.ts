@@ -118,6 +118,7 @@ async function createFixture(change: Partial<NodeRegistrationClientDeps> = {}) {
   const registration = new NodeRegistrationClient(
     {
       ...omitGuards('checkTerm', 'onErasures', 'onWitness', 'askStanding'),
+      onReportsWanted: undefined,
       host: network.host(key.peerId),
       members,
       clock,

@@ -96,6 +96,7 @@ async function member(name: string, account: string) {
     { graceMs },
   );
   const written = new AccountLogSyncWatermarkTracker({
+    releaseNow: undefined,
     log: test.log,
     ledger,
     repository: () => ({ peer: COORDINATOR, storeId: STORE }),
