@@ -17,6 +17,7 @@ import { abandonDisks, refuseFiles, rehearseOnCopy } from './incidents/disks.js'
 import type { Incident, IncidentScene } from './incidents/incident.js';
 import { teachLesson } from './incidents/lesson.js';
 import { useUriElsewhere } from './incidents/moved-uri.js';
+import { reclaimSpace } from './incidents/reclaim.js';
 import { SimUnavailableError } from './machine.js';
 import type { NodeMachine } from './node-machine.js';
 import { SimRandom } from './random.js';
@@ -40,6 +41,7 @@ const COLLECTION_MS = 330_000;
 
 const INCIDENTS = {
   'clean-up': applyCleanupRules,
+  'early deletion': reclaimSpace,
   'crash in a burst': crashInBurst,
   'copied folder': rehearseOnCopy,
   'dead disks': abandonDisks({ isLocalOnly: false }),
@@ -55,6 +57,11 @@ const INCIDENTS = {
 const INCIDENT_SHARE = 0.6;
 
 export type IncidentName = keyof typeof INCIDENTS;
+
+export function parseIncidentName(name: string): IncidentName {
+  if (Object.hasOwn(INCIDENTS, name)) return name as IncidentName;
+  throw new Error(`there is no incident "${name}"; choose one of: ${Object.keys(INCIDENTS).join(', ')}`);
+}
 
 /** With `only`, that incident is played alone. */
 export async function simulateCombinations(
@@ -120,8 +127,9 @@ class CombinationRun implements IncidentScene {
 
   async play({ hasStandby, collectsGarbage }: { hasStandby: boolean; collectsGarbage: boolean }): Promise<void> {
     const { world, chance } = this;
-    const incidents = Object.entries(INCIDENTS).filter(([name]) => name !== 'clean-up');
+    const incidents = Object.entries(INCIDENTS).filter(([name]) => name !== 'clean-up' && name !== 'early deletion');
     await applyCleanupRules(this);
+    await reclaimSpace(this);
     if (hasStandby) await this.pair.enrol();
     const promotion = hasStandby ? chance.int(1, EPISODES) : undefined;
     this.reusedJobs += await teachLesson(this, { isUndisturbed: true });

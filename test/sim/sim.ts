@@ -22,6 +22,7 @@ interface Options {
   keepGoing?: boolean;
   standby?: boolean;
   combinations?: boolean;
+  incident?: string;
   json?: boolean;
   trace?: string;
   logs?: boolean;
@@ -101,9 +102,11 @@ async function runMutation(mutation: BugMutation, { without, trace, logs = false
 async function loadSimulation({
   standby,
   combinations,
+  incident,
 }: Options): Promise<(options: SimulationOptions) => Promise<SimulationReport>> {
   if (standby) return (await import('./standby/takeovers.js')).simulateTakeovers;
-  const { simulateCombinations } = await import('./combinations.js');
+  const { parseIncidentName, simulateCombinations } = await import('./combinations.js');
+  if (incident !== undefined) return (options) => simulateCombinations(options, parseIncidentName(incident));
   if (combinations) return simulateCombinations;
   const { simulate } = await import('./simulation.js');
   return async (options) => {
@@ -137,14 +140,14 @@ async function runSeed(seed: number, options: Options): Promise<SeedResult> {
 
 function printResult(
   { seed, report, error, cpuMs }: SeedResult,
-  { json, minutes, nodes, standby, combinations }: Options,
+  { json, minutes, nodes, standby, combinations, incident }: Options,
 ): void {
   if (json) {
     print(JSON.stringify({ seed, ...report, ...(error === undefined ? {} : { error }), cpuMs: Math.round(cpuMs) }));
     return;
   }
   const cpu = `${(cpuMs / 1000).toFixed(1)} s of CPU`;
-  const again = `npm run sim -- --seed ${seed} --minutes ${minutes}${nodes ? ` --nodes ${nodes}` : ''}${standby ? ' --standby' : ''}${combinations ? ' --combinations' : ''} --logs --trace sim-${seed}.txt`;
+  const again = `npm run sim -- --seed ${seed} --minutes ${minutes}${nodes ? ` --nodes ${nodes}` : ''}${standby ? ' --standby' : ''}${combinations ? ' --combinations' : ''}${incident ? ` --incident "${incident}"` : ''} --logs --trace sim-${seed}.txt`;
   if (error !== undefined) print(`seed ${seed}: FAILED (${cpu})\n${error}\n  to reproduce: ${again}`);
   else if (report !== undefined) {
     const { broken, digest, simulatedMs, steps, reusedJobs } = report;
@@ -251,6 +254,7 @@ const program = new Command('sim')
     '--combinations',
     'run only the short first part of each seed, which combines imports with deletions and rules',
   )
+  .option('--incident <name>', 'run only this incident of the first part, for example "early deletion"')
   .option('--keep-going', 'continue after a violation where possible, and list all violated invariants')
   .option('--workers <number>', 'processes', parseCount, availableParallelism())
   .option('--trace <file>', 'write every step to this file')

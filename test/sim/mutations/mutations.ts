@@ -37,6 +37,7 @@ export type BugMutation = (SimulatedMutation | IncidentMutation | UnitTestedMuta
 const LOST = 'nothing acknowledged is lost';
 const SERVED = 'everybody is served';
 const DELETED = 'no last good copy is deleted';
+const RECLAIM_DECISION = 'protocol/deletion/reclaim-decision.ts';
 const WITHOUT_SURVEY: SourcePatch = [
   'coordinator/repository/local-needs.ts',
   'if (institutions.size === 0) return [];',
@@ -265,6 +266,36 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
     edits: [
       ['node/accounts/cleanup/cleanup.ts', 'const id = institutions.idOf(account);', 'const id = institutions.id;'],
     ],
+  },
+  {
+    name: 'unreported-copy',
+    incident: 'early deletion',
+    breaks: 'no referenced file is deleted early',
+    edits: [
+      [
+        'coordinator/repository/deletion-checker.ts',
+        '{ busySince: undefined, reports: reports.list() }',
+        '{ busySince: undefined, reports: reports.list().filter(({ until }) => until !== undefined) }',
+      ],
+    ],
+  },
+  {
+    name: 'unpurged-file',
+    incident: 'early deletion',
+    breaks: 'only purged files are deleted early',
+    edits: [[RECLAIM_DECISION, 'purgedAt !== undefined && keptAt < purgedAt', 'keptAt < (purgedAt ?? Infinity)']],
+  },
+  {
+    name: 'confirmed-since',
+    incident: 'early deletion',
+    breaks: 'only purged files are deleted early',
+    edits: [[RECLAIM_DECISION, ' && keptAt < purgedAt', '']],
+  },
+  {
+    name: 'nothing-freed',
+    incident: 'early deletion',
+    breaks: 'purged files are freed',
+    edits: [['protocol/deletion/ask.ts', 'graceMs: 0, early }', 'graceMs: 0 }']],
   },
   {
     name: 'same-id',
