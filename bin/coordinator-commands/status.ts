@@ -5,6 +5,7 @@ import type { CoordinatorStatus } from '../../coordinator/coordinator.js';
 import { describeCompleteness } from '../../coordinator/repository/completeness.js';
 import { formatStandbyStatus, getStandbyWarnings } from '../../coordinator/standby/status.js';
 import { formatDeletionStatus } from '../../protocol/deletion/deletion-text.js';
+import { formatAccountRebuilds } from '../../protocol/log/rebuild-monitor.js';
 import { formatBackupStatus } from '../../protocol/ops/backup/record.js';
 import { sanitiseListForDisplay } from '../../protocol/runtime/errors.js';
 import { formatFailingTask } from '../../protocol/runtime/logging/task-monitor.js';
@@ -73,6 +74,7 @@ function statusText(status: CoordinatorStatus): string[] {
     formatCoordinatorStorageUsage(more.repository),
     ...(more.completeness ? [`Missing from the repository: ${describeCompleteness(more.completeness)}`] : []),
     ...(more.rebuild === null ? [] : [formatCoordinatorStorageRebuild(more.rebuild, more.now)]),
+    ...(more.accountRebuilds ? [formatAccountRebuilds(more.accountRebuilds)] : []),
     ...(more.scrub === undefined ? [] : formatCoordinatorStorageDamage(more.scrub)),
     ...formatDeletionStatus(more.deletion),
     ...formatBackupStatus({ lastBackupAt: more.lastBackupAt ?? null, restoredFrom: more.restoredFrom ?? null }),

@@ -118,6 +118,7 @@ export async function createStandbyCoordinatorServices(
       deletion: deletion.status(),
       ...readBackupStatus(folder.path),
       notice: null,
+      accountRebuilds: repository.accountRebuilds(),
       failingTasks: log.tasks?.listFailing() ?? [],
       problems: [],
       standby: standbyStatus(),

@@ -2,6 +2,7 @@
 
 import type { BlobScrubStatus } from '../../protocol/blobs/scrub.js';
 import type { BlobGarbageCollectionStatus } from '../../protocol/deletion/deletion.js';
+import type { AccountRebuildStatus } from '../../protocol/log/rebuild-monitor.js';
 import { type BackupStatus, readBackupStatus } from '../../protocol/ops/backup/record.js';
 import type { FailingTask } from '../../protocol/runtime/logging/task-monitor.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
@@ -45,6 +46,8 @@ export interface CoordinatorStatus extends Partial<BackupStatus> {
   standby?: StandbyStatus | null;
   /** Status of the IP location database. Included only for the operator. */
   geo?: GeoDatabaseStatus;
+  /** The accounts whose records are being rebuilt after a change of version. Included only for the operator. */
+  accountRebuilds?: AccountRebuildStatus | undefined;
   /** This machine's background tasks that keep failing. Included only for the operator. */
   failingTasks?: FailingTask[];
   /** Everything that is wrong, the worst first. Included only for the operator, and not by a standby. */
@@ -85,6 +88,7 @@ export function getCoordinatorStatus(
           completeness: core.gapFiller.status(),
           standby: getStandbyStatusSeenByActive(core),
           geo: core.geoStatus(),
+          accountRebuilds: repository.accountRebuilds(),
           failingTasks: core.log.tasks?.listFailing() ?? [],
           conditions: listNetworkConditions(core, adapters),
         }

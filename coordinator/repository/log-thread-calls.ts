@@ -2,6 +2,7 @@
 import type { AccountLogSegmentKey } from '../../protocol/account/entry.js';
 import type { StampedAccountRecord } from '../../protocol/account/patch.js';
 import type { AccountRecordKind } from '../../protocol/account/records.js';
+import type { AccountRebuildStatus } from '../../protocol/log/rebuild-monitor.js';
 import type { AccountLogSegmentPosition, LogSegmentEntryBatch } from '../../protocol/log/segment.js';
 import type { AccountLogOptions } from '../../protocol/log/store-account-log.js';
 import type { UsageRowsRequest, UsageRowsResponse } from '../../protocol/ops/usage/collector.js';
@@ -20,6 +21,7 @@ export type NodeNames = Map<string, string | undefined>;
 export type LogThreadCalls = {
   receive(account: AccountWithErasure, run: LogSegmentEntryBatch): Promise<AccountLogSegmentPosition>;
   records(account: AccountWithErasure, kinds: readonly AccountRecordKind[]): Promise<StampedAccountRecord[]>;
+  interruptRebuilds(): void;
   unload(account: AccountWithErasure): Promise<void>;
   /** The worker caches node names. It takes `corrections` to the cache, and returns the `names` that it used. */
   readUsageRows(
@@ -31,6 +33,7 @@ export type LogThreadCalls = {
 
 export type LogThreadOwnerCalls = {
   blobsNeeded(blobs: readonly string[]): void;
+  rebuildsChanged(status: AccountRebuildStatus | undefined): void;
   ownerOf(id: string): Promise<string | undefined>;
 };
 

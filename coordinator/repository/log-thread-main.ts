@@ -54,6 +54,9 @@ async function open(
     options,
   );
   accounts.needs.onNeeded((blobs) => owner.notify('blobsNeeded', blobs));
+  // The thread before this one may have ended during a rebuild.
+  owner.notify('rebuildsChanged', undefined);
+  accounts.rebuilds?.onChange((status) => owner.notify('rebuildsChanged', status));
   const usageSource = {
     vector: (account: string) => accounts.vector(account),
     view: (account: string) => accounts.view(account, { inPassing: true }),
@@ -71,6 +74,7 @@ async function open(
       const view = (await accounts.view(noteErasure(account), { inPassing: true })) as MaterialisedAccountView;
       return kinds.flatMap((kind) => [...view.list(kind)].flatMap(({ id }) => view.storedOf(kind, id) ?? []));
     },
+    interruptRebuilds: () => accounts.interrupt?.(),
     unload: async (account) => accounts.unload?.(noteErasure(account)),
     async readUsageRows(account, { uncommitted, ...given }, corrections) {
       for (const [peer, name] of corrections) cachedNames.set(peer, name);

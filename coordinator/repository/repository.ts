@@ -19,6 +19,7 @@ import {
 } from '../../protocol/log/memory-bound.js';
 import { parseSegmentKey } from '../../protocol/log/namespaces.js';
 import { findSelfSignedLeaseProblem } from '../../protocol/log/origin.js';
+import type { AccountRebuildStatus } from '../../protocol/log/rebuild-monitor.js';
 import { createLogSegmentAuthenticator } from '../../protocol/log/segment-trust.js';
 import { type AccountLogOptions, openAccountLog } from '../../protocol/log/store-account-log.js';
 import type { UsageRowsReader } from '../../protocol/ops/usage/collector.js';
@@ -147,6 +148,15 @@ export class CoordinatorDataRepository implements LifecycleService {
       },
     });
     await serveBlobs({ host, fastLane: this.deps.fastLane, blobs, access: this.blobAccess(), clock, log }, named);
+  }
+
+  /** Undefined unless accounts are being rebuilt after a change of version. */
+  accountRebuilds(): AccountRebuildStatus | undefined {
+    return this.opened?.accounts.rebuilds?.status();
+  }
+
+  interrupt(): void {
+    this.opened?.accounts.interrupt?.();
   }
 
   async stop(): Promise<void> {

@@ -57,12 +57,17 @@ export class ThreadedAccountLog extends StoreAccountLog {
     const { store, clock, log, trust } = writable;
     const handlers: LogThreadOwnerCalls = {
       blobsNeeded: (blobs) => this.needs.tell(blobs),
+      rebuildsChanged: (status) => this.rebuilds.mirror(status),
       ownerOf: (id) => this.ownerOf(id),
     };
     this.thread = new StoreThread(
       { store: store as Required<KeyValueStore>, commit: (ops) => this.commitForWorker(ops), handlers, clock, log },
       { entry, settings: { ...options, coordinator: trust.self } satisfies LogThreadSettings },
     );
+  }
+
+  override interrupt(): void {
+    this.thread.notify((worker) => worker.notify('interruptRebuilds'));
   }
 
   override async stop(): Promise<void> {

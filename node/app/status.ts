@@ -32,6 +32,7 @@ export function createStatusReports(
     scrub: domain.scrub,
     ldap: domain.ldap,
     volunteers,
+    rebuilds: core.log.rebuilds,
     tasks: core.runtime.logger.tasks,
     replication: { status: () => replication.shownStatus(), durability: (...item) => replication.durability(...item) },
     secondHolder,

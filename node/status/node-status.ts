@@ -14,6 +14,7 @@ import type { BlobScrubStatus } from '../../protocol/blobs/scrub.js';
 import type { StorageStatus } from '../../protocol/blobs/storage-status.js';
 import type { PeerStatus } from '../../protocol/calls/register.js';
 import type { BlobGarbageCollectionStatus } from '../../protocol/deletion/deletion.js';
+import type { AccountRebuildStatus } from '../../protocol/log/rebuild-monitor.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { FailingTask, TaskMonitor } from '../../protocol/runtime/logging/task-monitor.js';
@@ -51,6 +52,7 @@ export interface NodeStatusReporterDeps {
   volunteers?: VolunteerSource;
   ldap?: { readonly problems: readonly string[] };
   scrub?: { status(): BlobScrubStatus };
+  rebuilds: { status(): AccountRebuildStatus | undefined } | undefined;
   tasks?: Pick<TaskMonitor, 'listFailing'> | undefined;
   replication: {
     status(): ReplicationStatus;
@@ -159,6 +161,8 @@ export interface NodeStatusReport {
   unfetched?: PeerNetworkStatusSnapshot['unfetched'];
   /** What keeps the LDAP directory's rules from applying. Included only for administrators, and only if anything does. */
   ldapProblems?: readonly string[];
+  /** The accounts whose records are being rebuilt after a change of version. Included only for administrators. */
+  accountRebuilds?: AccountRebuildStatus;
   /** The background tasks that keep failing. Included only for administrators. */
   failingTasks?: FailingTask[];
   /** Included only for administrators, and only if a volunteer is enrolled. */
@@ -202,6 +206,7 @@ export class NodeStatusReporter {
     const institutionsNeeded = network?.registered ? countInstitutionsNeeded(peers, identity.name, copies.copies) : 0;
     const storage = admin ? blobs.folders?.statusOfSeveral() : undefined;
     const volunteers = admin ? this.deps.volunteers && sumVolunteers(this.deps.volunteers) : undefined;
+    const accountRebuilds = admin ? this.deps.rebuilds?.status() : undefined;
     return {
       node: {
         name: identity.name,
@@ -257,6 +262,7 @@ export class NodeStatusReporter {
       ...(admin && { failingTasks: this.deps.tasks?.listFailing() ?? [] }),
       ...(admin && this.deps.ldap?.problems.length ? { ldapProblems: this.deps.ldap.problems } : {}),
       ...(volunteers && { volunteers }),
+      ...(accountRebuilds && { accountRebuilds }),
     };
   }
 

@@ -1,6 +1,7 @@
 /** Formats the node's status report as text for `galaxy-node status`. */
 
 import type { BlobScrubStatus } from '../../protocol/blobs/scrub.js';
+import { formatAccountRebuilds } from '../../protocol/log/rebuild-monitor.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
 import { formatFailingTask } from '../../protocol/runtime/logging/task-monitor.js';
@@ -90,6 +91,7 @@ export function formatNodeStatus(
   if (away > 0) lines.push(`Not available with their storage folder: ${pluralise(away, 'file')}`);
   if (report.scrub) lines.push(...scrubText(report.scrub));
   if (report.deletion !== null) lines.push(...formatNodeDeletionStatus(report.deletion));
+  if (report.accountRebuilds) lines.push(formatAccountRebuilds(report.accountRebuilds));
   if (drain !== null) lines.push(...drain.text);
   if (report.ldapProblems) lines.push(`LDAP: ${report.ldapProblems.join(' ')} ${LDAP_PROBLEM_REMEDY}`);
   lines.push(...(report.failingTasks ?? []).map(formatFailingTask));

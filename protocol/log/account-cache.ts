@@ -21,7 +21,9 @@ import {
   type InMemoryAccountLogState,
 } from './account-state.js';
 import { MonotonicUpdateTimeClock } from './change-times.js';
-import { ERASURE_DEFAULTS } from './released-defaults.js';
+import { accountLogErrors } from './errors.js';
+import type { AccountRebuildMonitor } from './rebuild-monitor.js';
+import { ACCOUNT_CACHE_DEFAULTS } from './released-defaults.js';
 import { AccountCacheEvictionPolicy } from './residents.js';
 import type { AccountLogRowParser } from './rows.js';
 import type { AccountSecretSealer } from './secret-sealer.js';
@@ -54,6 +56,7 @@ export interface AccountViewCacheDeps {
   secrets: AccountSecretSealer | undefined;
   findCopyGuard: (() => CopyGuard | undefined) | undefined;
   isErased: (account: string) => boolean;
+  rebuilds: Pick<AccountRebuildMonitor, 'superviseAccount'>;
 }
 
 /** An empty store from which erased accounts are loaded, because their real rows may be partly deleted. */
@@ -64,8 +67,12 @@ const EMPTY_STORE: AccountViewCacheDeps['store'] = {
   commit: async () => {},
 };
 
+/** Ends a rebuild whose result would be discarded. The callers that wait for it load the account again. */
+class OutdatedLoadError extends Error {}
+
 export class AccountViewCache {
   private generation = 0;
+  private isInterrupted = false;
   private readonly residents: AccountCacheEvictionPolicy;
   private readonly loading = new Map<string, Promise<void>>();
   private readonly evicted = new Map<string, WeakRef<MaterialisedAccountView>>();
@@ -89,13 +96,18 @@ export class AccountViewCache {
     deps: AccountViewCacheDeps,
     private readonly options: { viewRecordsMax: number },
   ) {
-    this.deps = withDefaults(deps, ERASURE_DEFAULTS);
+    this.deps = withDefaults(deps, ACCOUNT_CACHE_DEFAULTS);
     this.background = new BackgroundTasks({ log: this.deps.log });
     this.times = new MonotonicUpdateTimeClock(this.deps);
     this.residents = new AccountCacheEvictionPolicy(
       { clock: this.deps.clock, onEvicted: (state) => this.retainWeakly(state) },
       options,
     );
+  }
+
+  /** Ends all rebuilds at their next batch. They continue after a restart. */
+  interrupt(): void {
+    this.isInterrupted = true;
   }
 
   stop(): Promise<void> {
@@ -183,6 +195,11 @@ export class AccountViewCache {
 
   private async load(account: string, purpose: AccountCacheLoadReason): Promise<void> {
     const { generation } = this;
+    // An outdated rebuild must write nothing more, since another may have begun, or the rows are being deleted.
+    const assertWanted = () => {
+      if (this.isInterrupted) throw accountLogErrors('stopped');
+      if (generation !== this.generation || this.deps.isErased(account)) throw new OutdatedLoadError();
+    };
     try {
       const deps = this.deps.isErased(account) ? { ...this.deps, store: EMPTY_STORE } : this.deps;
       const loaded = await loadAccountFromDisk(deps, {
@@ -194,6 +211,7 @@ export class AccountViewCache {
         applied: this.nextApplied(),
         recordsMax: Math.ceil(this.options.viewRecordsMax / 2),
         onRead: () => this.residents.grew(account),
+        supervise: this.deps.rebuilds.superviseAccount(account, assertWanted),
       });
       // Advance the update time clock past the account's stored timestamp even if this load is discarded as stale,
       // because new timestamps must exceed all stored ones.
@@ -233,7 +251,7 @@ export class AccountViewCache {
     } catch (error) {
       // A failure to save rebuilt records invalidates the cache and starts a new generation. Do not throw then: waiting
       // callers load the account again without saving.
-      if (generation === this.generation) throw error;
+      if (generation === this.generation && !(error instanceof OutdatedLoadError)) throw error;
     } finally {
       if (generation === this.generation) this.loading.delete(account);
     }

@@ -2,13 +2,11 @@
  * Loads an account's segments and record index from disk. The records themselves are read on demand.
  * The first load in a process verifies every hash chain, so that a damaged log is not served, merged or replicated.
  * Short logs are verified immediately, and long ones in the background (`verifyAccountLog`). Records written by another
- * reducer version are rebuilt from the entries.
+ * reducer version are rebuilt from the entries (view-rebuild.ts).
  */
 
-import type { AccountLogEntry, HybridTime, JsonValue } from '../account/entry.js';
-import type { StampedAccountRecord } from '../account/patch.js';
+import type { HybridTime } from '../account/entry.js';
 import type { Clock } from '../runtime/clock.js';
-import { sanitiseForDisplay } from '../runtime/errors.js';
 import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
 import {
   type AccountLogSegmentState,
@@ -17,30 +15,21 @@ import {
   restoreAccountLogSegmentState,
 } from './account-state.js';
 import { type AccountTotals, addRecordToTotals, createEmptyAccountTotals } from './account-totals.js';
-import { findBlobsInUnknownFields, rebuildBlobReferenceRows } from './blob-needs.js';
-import { canonicalJson } from './canonical.js';
+import { type EntryWalkOptions, walkEntries } from './entry-walk.js';
 import { HYBRID_TIME_ZERO, HybridClock } from './hybrid-clock.js';
-import {
-  ACCOUNT_LOG_DB_NAMESPACES,
-  getAccountLogEntryDbKey,
-  getAccountRecordDbKey,
-  keyRangeUnder,
-  parseSegmentKey,
-} from './namespaces.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, getAccountRecordDbKey, keyRangeUnder, parseSegmentKey } from './namespaces.js';
 import { AccountRecordIndex } from './record-index.js';
-import { createIndexUpdateOps, createRecordIndexDeletionOps, readRecordIndex } from './record-index-rows.js';
-import { ACCOUNT_LOG_REDUCER_VERSION, applyLogEntryToAccountRecords } from './reduce.js';
+import { readRecordIndex } from './record-index-rows.js';
+import { ACCOUNT_LOG_REDUCER_VERSION } from './reduce.js';
 import {
   type AccountLogRowParser,
   type AccountLogSummaryRow,
   accountLogSegmentEndRowSchema,
   accountLogSegmentRowSchema,
   accountLogSummaryRowSchema,
-  createRecordPutOp,
 } from './rows.js';
-import { decodeAccountLogEntry, extendChainHash, hashSegmentHeader } from './segment.js';
-import { createSharingIndexOps } from './shareable.js';
 import { MaterialisedAccountView, type PersistedAccountViewData } from './view.js';
+import { type RebuildSupervisor, rebuildView, type ViewRebuildRequest } from './view-rebuild.js';
 
 export interface AccountLoaderDeps {
   store: Pick<KeyValueStore, 'get' | 'getSync' | 'iterate' | 'commit'>;
@@ -66,11 +55,13 @@ export interface LoadAccountFromDiskRequest {
   recordsMax?: number;
   /** Called whenever the view reads a record from the disk. */
   onRead?: () => void;
+  /** Runs the rebuild, if one is needed, with a supervisor that shows its progress and may interrupt it. */
+  supervise?: <T>(rebuild: (supervisor: RebuildSupervisor) => Promise<T>) => Promise<T>;
 }
 
 export interface LoadAccountFromDiskResult {
   state: InMemoryAccountLogState;
-  /** The number of rows written by a rebuild for another reducer version. Undefined if there was no rebuild. */
+  /** The number of records that a rebuild changed or removed. Undefined if there was no rebuild. */
   refolded: number | undefined;
   applied: number;
   /** A snapshot of the segments to verify in the background, if the log was too long to verify while loading. */
@@ -83,6 +74,8 @@ export interface LoadAccountFromDiskResult {
 
 /** Maximum number of entries verified during loading, which takes about 0.1 s. */
 const INLINE_VERIFY_ENTRIES_MAX = 10_000;
+
+const UNSUPERVISED: RebuildSupervisor = { assertWanted: () => {}, onProgress: () => {} };
 
 /**
  * Loads an account from the store, rebuilding its records if necessary.
@@ -111,7 +104,7 @@ export async function loadAccountFromDisk(
   let opened: OpenedView;
   if (segments.size === 0) opened = openEmpty(deps, request);
   else if (isFolded && row?.outlines === 1) opened = await openStored(deps, request, row);
-  else opened = await rebuildView(deps, request, { row, segments, isFolded });
+  else opened = await openRebuilt(deps, request, { row, segments });
   const clock = new HybridClock(deps, opened.clockLast ?? row?.clock ?? HYBRID_TIME_ZERO, row?.applied);
   const { view, tally, lastOutlines, refolded, unsavedRow } = opened;
   view.shownTimes.substitute = row?.substitute;
@@ -159,7 +152,7 @@ async function check(
   deps: AccountLoaderDeps,
   account: string,
   segments: ReadonlyMap<string, AccountLogSegmentState>,
-  options?: WalkOptions,
+  options?: EntryWalkOptions,
 ): Promise<void> {
   await walkEntries(deps, account, segments, options);
   for await (const [key, bytes] of deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.record, keyRangeUnder(account)))
@@ -202,52 +195,18 @@ async function openStored(
   };
 }
 
-/**
- * Rebuilds an account's view: from its entries if the reducer version differs, or from its records if only the index is
- * missing.
- */
-async function rebuildView(
+/** Rebuilds an account's records and indexes from its entries, and opens the result like any stored account. */
+async function openRebuilt(
   deps: AccountLoaderDeps,
   request: LoadAccountFromDiskRequest,
-  {
-    row,
-    segments,
-    isFolded,
-  }: { row: AccountLogSummaryRow | undefined; segments: Map<string, AccountLogSegmentState>; isFolded: boolean },
+  stored: Pick<ViewRebuildRequest, 'row' | 'segments'>,
 ): Promise<OpenedView> {
-  const { account } = request;
-  const existing = await loadRecords(deps, account);
-  let records = existing;
-  let clockLast = row?.clock ?? HYBRID_TIME_ZERO;
-  let applied = Math.max(request.applied, (row?.applied ?? 0) + 1);
-  let ops = await createRecordIndexDeletionOps(deps.store, account);
-  let refolded: number | undefined;
-  if (!isFolded) {
-    const rebuilt = new Map<string, StampedAccountRecord>();
-    const unread = new Set<string>();
-    const visit = (entry: AccountLogEntry) => {
-      for (const blob of findBlobsInUnknownFields(entry)) unread.add(blob);
-      if (entry.time > clockLast) clockLast = entry.time;
-      applyLogEntryToAccountRecords(rebuilt, entry);
-    };
-    await walkEntries(deps, account, segments, { visit });
-    for (const record of existing.values()) if (record.applied >= applied) applied = record.applied + 1;
-    const changed = replaceRecords(account, existing, rebuilt, applied);
-    refolded = changed.length;
-    const view = (all: ReadonlyMap<string, StampedAccountRecord>) => new MaterialisedAccountView(account, all.values());
-    ops = ops.concat(changed, rebuildBlobReferenceRows(view(existing), view(rebuilt), unread, applied));
-    records = rebuilt;
-  }
-  const view = new MaterialisedAccountView(account, records.values());
-  const tally = { ...createEmptyAccountTotals(), bytes: view.usedBytes() };
-  for (const record of records.values()) addRecordToTotals(tally, record, 1);
-  const news = createIndexUpdateOps(account, view.takeNews(), 0);
-  if (request.save) {
-    await deps.store.commit([...ops, ...news.ops, buildAccountLogSummaryPutOp(account, clockLast, applied, tally)]);
-  }
-  if (request.save) view.isStored(createRecordReader(deps, request));
-  view.saved();
-  return { view, tally, lastOutlines: news.last, clockLast, applied, refolded };
+  const { account, applied, save, supervise = (rebuild) => rebuild(UNSUPERVISED) } = request;
+  const { row, changes, store } = await supervise((supervisor) =>
+    rebuildView(deps, { ...stored, account, applied, save, supervisor }),
+  );
+  const opened = await openStored({ ...deps, store }, request, row);
+  return { ...opened, clockLast: row.clock, applied: row.applied, refolded: changes };
 }
 
 function createRecordReader(
@@ -288,106 +247,4 @@ async function loadSegments(deps: AccountLoaderDeps, account: string): Promise<M
   }
   for (const text of headers.keys()) throw rows.corrupt(ACCOUNT_LOG_DB_NAMESPACES.position, text, 'it is missing');
   return segments;
-}
-
-async function loadRecords(deps: AccountLoaderDeps, account: string): Promise<Map<string, StampedAccountRecord>> {
-  const records = new Map<string, StampedAccountRecord>();
-  for await (const [key, bytes] of deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.record, keyRangeUnder(account))) {
-    const record = deps.rows.record(key, bytes);
-    records.set(`${record.kind}/${record.id}`, record);
-  }
-  return records;
-}
-
-interface WalkOptions {
-  /** Called with each entry. Entries are decoded only if this is set. */
-  visit?: (entry: AccountLogEntry) => void;
-  signal?: AbortSignal;
-  /** Whether to tolerate entries and segments added since `segments` was read. */
-  mayGrow?: boolean;
-}
-
-/** Visits all entries in key order, and verifies that each segment is complete and ends with its recorded hash. */
-async function walkEntries(
-  deps: AccountLoaderDeps,
-  account: string,
-  segments: ReadonlyMap<string, AccountLogSegmentState>,
-  { visit, signal, mayGrow = false }: WalkOptions = {},
-): Promise<void> {
-  const { rows } = deps;
-  const ns = ACCOUNT_LOG_DB_NAMESPACES.entry;
-  const reached = new Map<string, { seq: number; hash: Uint8Array }>();
-  for (const segment of segments.values()) reached.set(segment.text, { seq: 0, hash: hashSegmentHeader(segment) });
-  for await (const [key, row] of deps.store.iterate(ns, keyRangeUnder(account))) {
-    signal?.throwIfAborted();
-    const text = key.slice(0, key.lastIndexOf('/'));
-    const segment = segments.get(text);
-    const at = reached.get(text);
-    if (segment === undefined || at === undefined) {
-      if (mayGrow) continue;
-      throw rows.corrupt(ACCOUNT_LOG_DB_NAMESPACES.segment, text, 'it is missing');
-    }
-    if (mayGrow && at.seq === segment.chain.seq) continue;
-    const expected = getAccountLogEntryDbKey(text, at.seq + 1);
-    if (key !== expected) throw rows.corrupt(ns, expected, 'it is missing');
-    if (at.seq >= segment.chain.seq) throw rows.corrupt(ns, key, 'it is past the end of its segment');
-    const { hash, bytes } = rows.entry(key, row);
-    if (Buffer.compare(hash, extendChainHash(at.hash, bytes)) !== 0)
-      throw rows.corrupt(ns, key, 'its hash does not match');
-    at.seq++;
-    at.hash = hash;
-    if (visit === undefined) continue;
-    try {
-      visit(decodeAccountLogEntry(segment.key, bytes));
-    } catch (error) {
-      throw rows.corrupt(ns, key, sanitiseForDisplay((error as Error).message), error);
-    }
-  }
-  for (const segment of segments.values()) {
-    const at = reached.get(segment.text) as { seq: number; hash: Uint8Array };
-    if (at.seq < segment.chain.seq)
-      throw rows.corrupt(ns, getAccountLogEntryDbKey(segment.text, at.seq + 1), 'it is missing');
-    if (Buffer.compare(at.hash, segment.chain.hash) !== 0) {
-      throw rows.corrupt(ACCOUNT_LOG_DB_NAMESPACES.position, segment.text, 'its hash does not match the entries');
-    }
-  }
-}
-
-/**
- * Returns the operations that replace the stored records with the rebuilt ones. Updates `applied` only in records that
- * changed.
- */
-function replaceRecords(
-  account: string,
-  existing: ReadonlyMap<string, StampedAccountRecord>,
-  rebuilt: Map<string, StampedAccountRecord>,
-  applied: number,
-): KeyValueWriteOp[] {
-  const ops: KeyValueWriteOp[] = [];
-  for (const [name, record] of rebuilt) {
-    const before = existing.get(name);
-    // Index unchanged records too, because older versions had no sharing indexes.
-    ops.push(...createSharingIndexOps(account, undefined, record));
-    if (before && sameContent(before, record)) rebuilt.set(name, before);
-    else {
-      const changed = { ...record, applied };
-      rebuilt.set(name, changed);
-      ops.push(createRecordPutOp(account, changed));
-    }
-  }
-  for (const [name, record] of existing) {
-    if (rebuilt.has(name)) continue;
-    ops.push({
-      ns: ACCOUNT_LOG_DB_NAMESPACES.record,
-      key: getAccountRecordDbKey(account, record.kind, record.id),
-      delete: true,
-    });
-    ops.push(...createSharingIndexOps(account, record, undefined));
-  }
-  return ops;
-}
-
-function sameContent(a: StampedAccountRecord, b: StampedAccountRecord): boolean {
-  const text = (record: StampedAccountRecord) => canonicalJson({ ...record, applied: 0 } as unknown as JsonValue);
-  return text(a) === text(b);
 }

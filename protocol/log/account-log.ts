@@ -12,11 +12,12 @@ import type {
   DraftLogEntry,
 } from '../account/entry.js';
 import type { AccountRecordKind, AccountView } from '../account/records.js';
-import type { LifecycleService } from '../runtime/lifecycle.js';
+import type { InterruptibleService } from '../runtime/lifecycle.js';
 import type { KeyValueWriteOp } from '../runtime/store/store.js';
 import type { AccountSummaryReader } from './account-summaries.js';
 import type { BlobReferenceIndex } from './blob-needs.js';
 import type { MonotonicUpdateTimeClock } from './change-times.js';
+import type { AccountRebuildMonitor } from './rebuild-monitor.js';
 import type { AccountLogSegmentPosition, LogSegmentEntryBatch, VersionVector } from './segment.js';
 import type { UserSharedItemRef } from './shareable.js';
 
@@ -81,7 +82,7 @@ export interface AccountAppendOptions {
   inPassing?: boolean;
 }
 
-export interface AccountLog extends LifecycleService {
+export interface AccountLog extends InterruptibleService {
   /** Sets the guard of all views, which itself reads this log. Until then, no controlled copy can be read. */
   useCopyGuard?(guard: CopyGuard): void;
   /** Whether `append` removes the peeks from its drafts. Anything else that outlasts a purge must then omit them too. */
@@ -95,6 +96,8 @@ export interface AccountLog extends LifecycleService {
   readonly needs: Pick<BlobReferenceIndex, 'of' | 'all' | 'onNeeded'>;
   /** Totals and names of all locally stored accounts, available without loading them. */
   readonly census: Pick<AccountSummaryReader, 'all' | 'of' | 'where' | 'writtenByOthers' | 'recordOf'>;
+  /** The progress of the rebuilds after a change of version. */
+  readonly rebuilds?: Pick<AccountRebuildMonitor, 'status' | 'onChange'>;
   /**
    * Returns an account's view, loading it if necessary. Request it again after a failed append, since it may show
    * unsaved changes. Scans over many accounts set `inPassing`, so that active accounts are not evicted.

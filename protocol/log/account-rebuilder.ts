@@ -50,18 +50,19 @@ export class OutdatedAccountViewRebuilder {
     if (this.isSaved) return;
     await this.loadOld();
     if (this.isSaved) return;
-    const [account] = await this.old();
+    const [account] = await this.listOutdated();
     if (account !== undefined) throw accountLogErrors('not-folded', { account });
     this.isSaved = true;
   }
 
   private async loadOld(): Promise<void> {
-    const old = await this.old();
+    const old = await this.listOutdated();
     if (old.length === 0) this.noneIsOld();
     for (const account of old) await this.deps.load(account);
   }
 
-  private async old(): Promise<string[]> {
+  /** Lists the accounts that another reducer version has stored. */
+  async listOutdated(): Promise<string[]> {
     const { store, rows } = this.deps;
     const old: string[] = [];
     for await (const [account, bytes] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.account)) {

@@ -70,29 +70,27 @@ export class BlobReferenceDiff {
       }
       for (const blob of before) if (!after.has(blob)) ops.push(row(account, name, blob, at));
     }
-    for (const blob of this.unread) ops.push(unreadRow(account, blob));
+    for (const blob of this.unread) ops.push(createUnreadBlobRow(account, blob));
     return { ops, needed };
   }
 }
 
-/**
- * Returns all blob reference rows of an account whose records were rebuilt from its log. `before` is the view from
- * before the rebuild, produced by a different reducer version.
- */
-export function rebuildBlobReferenceRows(
-  before: MaterialisedAccountView,
-  after: MaterialisedAccountView,
-  unread: Iterable<string>,
+/** The stored records of an account, as one reducer version produced them. */
+export type StoredRecordSource = Pick<MaterialisedAccountView, 'account' | 'storedOf'>;
+
+/** Returns all blob reference rows of a rebuilt record, given as `kind/id`. References that it has lost end at `at`. */
+export function rebuildRecordBlobRows(
+  before: StoredRecordSource,
+  after: StoredRecordSource,
+  name: string,
   at: number,
 ): KeyValueWriteOp[] {
-  const ops: KeyValueWriteOp[] = [];
-  const all = getAllRecordBlobs(after);
-  for (const [name, needs] of getAllRecordBlobs(before)) {
-    for (const blob of needs) if (!all.get(name)?.has(blob)) ops.push(row(after.account, name, blob, at));
-  }
-  for (const [name, needs] of all) for (const blob of needs) ops.push(row(after.account, name, blob, undefined));
-  for (const blob of unread) ops.push(unreadRow(after.account, blob));
-  return ops;
+  const needed = getRecordBlobs(after, name);
+  const ended = [...getRecordBlobs(before, name)].filter((blob) => !needed.has(blob));
+  return [
+    ...ended.map((blob) => row(after.account, name, blob, at)),
+    ...Array.from(needed, (blob) => row(after.account, name, blob, undefined)),
+  ];
 }
 
 /** Queries the index of blob references. */
@@ -189,7 +187,8 @@ function row(account: string, name: string, blob: string, endedAt: number | unde
   return { ns: ACCOUNT_LOG_DB_NAMESPACES.blob, key: `${blob}/${account}/${name}`, value };
 }
 
-function unreadRow(account: string, blob: string): KeyValueWriteOp {
+/** Returns the row that retains a blob which is named in a part of an entry that this version cannot read. */
+export function createUnreadBlobRow(account: string, blob: string): KeyValueWriteOp {
   return row(account, `${UNPARSED_KIND}/${ACCOUNT_LOG_REDUCER_VERSION}`, blob, undefined);
 }
 
@@ -206,7 +205,7 @@ function getAffectedRecords(
   return [`${kind}/${id}`, ...outputs.map((dataset) => `dataset/${dataset}`)];
 }
 
-function getRecordBlobs(view: MaterialisedAccountView, name: string): BlobIdSet {
+function getRecordBlobs(view: StoredRecordSource, name: string): BlobIdSet {
   const [kind, id] = name.split('/') as [string, string];
   const record = view.storedOf(kind, id);
   if (record === undefined) return new Set();
@@ -219,12 +218,4 @@ function getRecordBlobs(view: MaterialisedAccountView, name: string): BlobIdSet 
     ) ?? [];
   // Ignore malformed blob ids, which only a faulty node writes and no blob can have.
   return new Set(needs.map(({ blob }) => blob).filter((blob) => BLOB_ID.test(blob)));
-}
-
-function getAllRecordBlobs(view: MaterialisedAccountView): Map<string, BlobIdSet> {
-  const all = new Map<string, BlobIdSet>();
-  for (const { kind, id } of view.stored()) {
-    if (getAccountRecordKindDefinition(kind)?.needs) all.set(`${kind}/${id}`, getRecordBlobs(view, `${kind}/${id}`));
-  }
-  return all;
 }

@@ -9,7 +9,8 @@ import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../ru
 import { checkLease } from '../trust/lease.js';
 import { loadAccountFromDisk } from './account-loader.js';
 import { ACCOUNT_LOG_DB_NAMESPACES } from './namespaces.js';
-import { ACCOUNT_LOG_REDUCER_VERSION } from './reduce.js';
+import { AccountRebuildMonitor } from './rebuild-monitor.js';
+import { ACCOUNT_LOG_REDUCER_VERSION, REDUCER_NEEDS_REBUILD } from './reduce.js';
 import {
   AccountLogRowParser,
   accountLogSegmentRowSchema,
@@ -18,8 +19,6 @@ import {
 } from './rows.js';
 
 const BATCH_ROWS = 4096;
-/** A reducer version that no release uses, which forces every release to rebuild the account. */
-const NEEDS_REBUILD = 0;
 
 export const buildAccountIndexesStep: MigrationStep = {
   doing: 'indexing the accounts',
@@ -27,6 +26,7 @@ export const buildAccountIndexesStep: MigrationStep = {
     const rows = new AccountLogRowParser({ folder: folder.file(LEVELDB_FOLDER_NAME) });
     let total = 0;
     for await (const _ of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.account)) total += 1;
+    const rebuilds = new AccountRebuildMonitor({ clock, log, listOutdated: async () => [] });
     let done = 0;
     progress(done, total);
     for await (const [account, bytes] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.account)) {
@@ -37,7 +37,8 @@ export const buildAccountIndexesStep: MigrationStep = {
           account,
           bytes,
         );
-        const request = { account, generation: 0, check: false, save: true, applied: clock.now() };
+        const supervise = rebuilds.superviseAccount(account, () => {});
+        const request = { account, generation: 0, check: false, save: true, applied: clock.now(), supervise };
         if (reducer !== ACCOUNT_LOG_REDUCER_VERSION || outlines !== 1)
           await loadAccountFromDisk({ store, clock, rows }, request);
       } catch (error) {
@@ -79,7 +80,11 @@ type Edit = (key: string, value: Uint8Array) => KeyValueWriteOp | undefined;
 
 function markForRebuild(account: string, value: Uint8Array): KeyValueWriteOp {
   const { clock, applied } = accountLogSummaryRowSchema.parse(parseStoredJson(value));
-  return createJsonPutOp(ACCOUNT_LOG_DB_NAMESPACES.account, account, { reducer: NEEDS_REBUILD, clock, applied });
+  return createJsonPutOp(ACCOUNT_LOG_DB_NAMESPACES.account, account, {
+    reducer: REDUCER_NEEDS_REBUILD,
+    clock,
+    applied,
+  });
 }
 
 async function editAll(store: KeyValueStore, ns: string, edit: Edit): Promise<void> {

@@ -12,6 +12,7 @@
  * | log.outline     | account/number               | JSON: recently changed record summaries                   |
  * |                 | account/kind/position        | a page of record summaries; see record-index-rows.ts      |
  * | log.changed     | account/kind/id              | when anything in a history or a collection last changed   |
+ * |                 | account/rebuild/…            | the rows of an unfinished rebuild; see rebuild-rows.ts    |
  * | log.account     | account                      | JSON: reducer version, clock, last apply time, totals     |
  * | log.journal     | writer/position              | JSON: account, epoch, seq                                 |
  * | log.writer      | writer                       | JSON: last position                                       |

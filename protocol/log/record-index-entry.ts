@@ -67,8 +67,7 @@ export function toRecordIndexEntry(
   if (hid) entry.hid = hid;
   const lastProposed = (proposed ?? 0) + Number(last.elementHids?.[1] ?? 0);
   if (hid && lastProposed > hid) entry.hidMax = lastProposed;
-  // Listing a collection's elements anew with each of its parts is quadratic, and of no use before it is created.
-  const from = entry.hidden && kind === 'collection' ? [] : getSources(record);
+  const from = listRecordSources(record);
   if (from.length > 0) entry.from = from;
   if (entry.hidden) return entry;
   if (kind === 'collection') {
@@ -165,7 +164,10 @@ export function isSameRecordIndexEntry(a: AccountRecordIndexEntry, b: AccountRec
 }
 
 /** Returns the `kind/id` of the records from which a dataset's or collection's state derives. */
-function getSources(record: StampedAccountRecord): string[] {
+export function listRecordSources(record: StampedAccountRecord): string[] {
+  if (!isHistoryItemKind(record.kind)) return [];
+  // Listing a collection's elements anew with each of its parts is quadratic, and of no use before it is created.
+  if (record.kind === 'collection' && record.created === undefined) return [];
   const job = getStringField(record, 'job');
   const sources = job === undefined ? [] : [`job/${job}`];
   if (record.kind === 'dataset') return sources;

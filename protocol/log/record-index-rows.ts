@@ -18,7 +18,7 @@ export const RECORD_INDEX_CHANGE_ROWS_MAX = 128;
 export const RECORD_INDEX_CHANGE_ENTRIES_MAX = 2048;
 
 /** Entries per page, in the order in which they were first indexed. A collection's entry lists all its elements. */
-function getPageSize(kind: string): number {
+export function getIndexPageSize(kind: string): number {
   return kind === 'collection' ? 64 : 512;
 }
 
@@ -66,7 +66,7 @@ class ChangeRows {
     let size = 0;
     for (const [kind, entries] of changed) {
       size += entries.length;
-      const pageSize = getPageSize(kind);
+      const pageSize = getIndexPageSize(kind);
       for (const page of new Set(entries.map(({ id }) => Math.floor(this.index.positionOf(kind, id) / pageSize)))) {
         const start = page * pageSize;
         const key = getPageKey(kind, start);
@@ -93,8 +93,8 @@ class ChangeRows {
       ops.push(createJsonPutOp(ns, `${account}/${toSortableKey(number)}`, Object.fromEntries(changed)));
     for (const [key, { kind, start, since }] of this.outdated) {
       if (since > dropped) break;
-      const entries = this.index.entriesOf(kind).slice(start, start + getPageSize(kind));
-      ops.push({ ns, key: `${account}/${key}`, value: packRecordIndexPage(entries) });
+      const entries = this.index.entriesOf(kind).slice(start, start + getIndexPageSize(kind));
+      ops.push(createIndexPagePutOp(account, kind, start, entries));
       this.outdated.delete(key);
     }
     return ops;
@@ -107,6 +107,17 @@ function getChangeRows(index: AccountRecordIndex): ChangeRows {
   const rows = changeRowsByIndex.get(index) ?? new ChangeRows(index);
   changeRowsByIndex.set(index, rows);
   return rows;
+}
+
+/** Returns the operation that stores the page whose first entry has the position `start`. */
+export function createIndexPagePutOp(
+  account: string,
+  kind: string,
+  start: number,
+  entries: readonly AccountRecordIndexEntry[],
+): KeyValueWriteOp {
+  const key = `${account}/${getPageKey(kind, start)}`;
+  return { ns: ACCOUNT_LOG_DB_NAMESPACES.outline, key, value: packRecordIndexPage(entries) };
 }
 
 function getPageKey(kind: string, start: number): string {
@@ -189,16 +200,4 @@ function parseChangeTime(rows: AccountLogRowParser, key: string, bytes: Uint8Arr
   const time = Number(Buffer.from(bytes).toString('latin1'));
   if (!Number.isSafeInteger(time)) throw rows.corrupt(ACCOUNT_LOG_DB_NAMESPACES.changed, key, 'it is not a timestamp');
   return time;
-}
-
-/** Returns the operations that delete an account's record index, before a rebuild. */
-export async function createRecordIndexDeletionOps(
-  store: Pick<KeyValueStore, 'iterate'>,
-  account: string,
-): Promise<KeyValueWriteOp[]> {
-  const ops: KeyValueWriteOp[] = [];
-  for (const ns of [ACCOUNT_LOG_DB_NAMESPACES.outline, ACCOUNT_LOG_DB_NAMESPACES.changed]) {
-    for await (const [key] of store.iterate(ns, keyRangeUnder(account))) ops.push({ ns, key, delete: true });
-  }
-  return ops;
 }

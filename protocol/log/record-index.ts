@@ -338,7 +338,8 @@ function indexSources(
   }
 }
 
-function getCountedFiles(entry: AccountRecordIndexEntry): AccountRecordIndexEntry['files'] {
+/** Returns the files of a dataset that count against its owner's quota. */
+export function getCountedFiles(entry: AccountRecordIndexEntry): AccountRecordIndexEntry['files'] {
   return entry.hidden || entry.quotaSource !== undefined ? undefined : entry.files;
 }
 

@@ -14,6 +14,9 @@ import { mergeAccountRecordPatch } from './merge.js';
  */
 export const ACCOUNT_LOG_REDUCER_VERSION = 20;
 
+/** A reducer version that no release uses, which forces every release to rebuild the account. */
+export const REDUCER_NEEDS_REBUILD = 0;
+
 export type ReducibleAccountLogEntry = Pick<AccountLogEntry, 'time' | 'writer' | 'type' | 'payload'>;
 
 /**

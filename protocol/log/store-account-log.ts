@@ -56,6 +56,7 @@ import { AccountLogReplicationReader } from './log-reader.js';
 import { ACCOUNT_CACHE_BYTES_DEFAULT, bytesToCachedRecordCount } from './memory-bound.js';
 import { ACCOUNT_LOG_DB_NAMESPACE_SET } from './namespaces.js';
 import { CrossAccountWriteOrderJournal } from './own-journal.js';
+import { AccountRebuildMonitor } from './rebuild-monitor.js';
 import { ERASURE_DEFAULTS } from './released-defaults.js';
 import { AccountLogRowParser } from './rows.js';
 import { type AuthenticatedAccountLogBatch, authenticateLogEntryBatch, verifyChainContinuity } from './run-check.js';
@@ -113,6 +114,7 @@ export async function openAccountLog(deps: AccountLogDeps, options: AccountLogOp
 export class StoreAccountLog implements AccountLog {
   readonly needs: BlobReferenceIndex;
   readonly census: AccountSummaryReader;
+  readonly rebuilds: AccountRebuildMonitor;
   readonly omitsPeeks: () => boolean;
   protected readonly rows: AccountLogRowParser;
   private readonly reader: AccountLogReplicationReader;
@@ -149,8 +151,10 @@ export class StoreAccountLog implements AccountLog {
       tail,
       isErased,
     });
+    const rebuilds = new AccountRebuildMonitor({ ...this.deps, listOutdated: () => refolding.listOutdated() });
+    this.rebuilds = rebuilds;
     this.memory = new CachedAccountOperationRunner(
-      { ...this.deps, rows: this.rows, journal: ownJournal, findCopyGuard: () => this.copyGuard },
+      { ...this.deps, rows: this.rows, journal: ownJournal, rebuilds, findCopyGuard: () => this.copyGuard },
       { viewRecordsMax: options.viewRecordsMax ?? bytesToCachedRecordCount(ACCOUNT_CACHE_BYTES_DEFAULT) },
     );
     const { store } = this.deps;
@@ -163,6 +167,10 @@ export class StoreAccountLog implements AccountLog {
 
   get writer(): AccountLogWriterProcessId {
     return this.ownJournal.writer;
+  }
+
+  interrupt(): void {
+    this.memory.interrupt();
   }
 
   stop(): Promise<void> {

@@ -11,7 +11,7 @@ import type { AccountRecordKind, AccountView } from '../account/records.js';
 import type { Clock } from '../runtime/clock.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
-import { type AccountCacheLoadReason, AccountViewCache } from './account-cache.js';
+import { type AccountCacheLoadReason, AccountViewCache, type AccountViewCacheDeps } from './account-cache.js';
 import type { AccountLogSegmentState, InMemoryAccountLogState } from './account-state.js';
 import type { MonotonicUpdateTimeClock } from './change-times.js';
 import { accountLogErrors } from './errors.js';
@@ -36,6 +36,7 @@ export interface CachedAccountOperationRunnerDeps {
   journal: CrossAccountWriteOrderJournal;
   secrets: AccountSecretSealer | undefined;
   isErased: (account: string) => boolean;
+  rebuilds: AccountViewCacheDeps['rebuilds'];
 }
 
 export class CachedAccountOperationRunner {
@@ -67,8 +68,13 @@ export class CachedAccountOperationRunner {
     return this.needsRecovery;
   }
 
+  interrupt(): void {
+    this.cache.interrupt();
+  }
+
   async stop(): Promise<void> {
     this.stopped = true;
+    this.interrupt();
     while (this.running.size > 0) await Promise.allSettled([...this.running]);
     await this.cache.stop();
     this.unsubscribe();

@@ -12,8 +12,13 @@ export interface LifecycleService {
   stop?(): Promise<void>;
 }
 
+export interface InterruptibleService extends LifecycleService {
+  /** Called before any service stops. It ends long work for which the services that stop earlier may be waiting. */
+  interrupt?(): void;
+}
+
 export class ServiceLifecycleManager {
-  private readonly started: { name: string; part: LifecycleService }[] = [];
+  private readonly started: { name: string; part: InterruptibleService }[] = [];
   private services: { name: string; part: LifecycleService }[] = [];
   private starting: Promise<void> = Promise.resolve();
   private stopping: Promise<void> | undefined;
@@ -61,6 +66,7 @@ export class ServiceLifecycleManager {
 
   private async stopAll(): Promise<void> {
     this.services = [];
+    for (const { part } of this.started) part.interrupt?.();
     for (const { name, part } of this.started.splice(0).reverse()) {
       try {
         await part.stop?.();

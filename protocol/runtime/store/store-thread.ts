@@ -119,6 +119,11 @@ export class StoreThread<Remote extends ThreadHandlers> {
     }
   }
 
+  /** Sends a message to the worker, unless none is running. */
+  notify(send: (calls: ThreadCalls<Remote>) => void): void {
+    if (this.running) send(this.running.calls as unknown as ThreadCalls<Remote>);
+  }
+
   private async restart(): Promise<void> {
     // The new worker must read all that its predecessor wrote.
     await Promise.allSettled([this.exited, ...this.commits]);
