@@ -24,7 +24,7 @@ import { omitGuards } from '../../../support/omitted-guards.js';
 async function createFixture() {
   const signer = await NodeKey.generate();
   const deps = {
-    ...omitGuards('isErased', 'secrets', 'findCopyGuard', 'tail'),
+    ...omitGuards('isErased', 'secrets', 'findCopyGuard', 'tail', 'rebuilds'),
     store: new MemoryStore(),
     clock,
     random: systemRandom,
