@@ -1,6 +1,7 @@
 /** The commands for benchmarks of large histories, stores and networks. */
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { AGEING_BENCH_PARTS, type AgeingBenchOptions, benchAgeing } from '../bench-ageing.js';
 import { BACKUP_BENCH_PARTS, type BackupBenchOptions, benchBackup } from '../bench-backup.js';
 import { benchCatalog } from '../bench-catalog.js';
 import { benchCoordinator } from '../bench-coordinator.js';
@@ -70,6 +71,18 @@ export function addGrowthBenchmarks(program: Command): void {
         signal: interrupted.signal,
       });
       printReport({ bench: 'grow', machine, rows, lines: formatGrowTables(rows), notes }, options);
+    });
+
+  addBenchmark(program, 'ageing')
+    .description("Measure what an account's purged past costs: a rebuild after an upgrade, and the storage dashboard.")
+    .addOption(new Option('--only <parts...>', 'run only these parts').choices(AGEING_BENCH_PARTS))
+    .option('--jobs <count>', 'jobs of the rebuilt account; a second case has a tenth', parseCount, 100_000)
+    .option('--purged <count>', 'purged datasets for the dashboard; a second case has a tenth', parseCount, 20_000)
+    .addHelpText('after', '\nExample:\n  npm run bench -- ageing --jobs 10000 --runs 1')
+    .action(async (options: CommonOptions & Omit<AgeingBenchOptions, 'say' | 'signal'>): Promise<void> => {
+      const machine = getBenchMachineInfo();
+      const rows = await benchAgeing({ ...options, say, signal: interrupted.signal });
+      printReport({ bench: 'ageing', machine, rows }, options);
     });
 
   addBenchmark(program, 'import', { runs: 1 })
