@@ -9,7 +9,7 @@
 
 import { z } from 'zod';
 import type { DraftLogEntry } from '../../protocol/account/entry.js';
-import { type AccountView, isAnonymousAccount } from '../../protocol/account/records.js';
+import { type AccountView, isAnonymousAccount, listUnpurged } from '../../protocol/account/records.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../protocol/log/account-log.js';
 import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
@@ -311,14 +311,14 @@ export class AnonymousUsers implements LifecycleService {
         return record === undefined || !isAnonymousAccount(record) ? [] : drafts(now);
       });
     const purges = (now: AccountView, kind: 'dataset' | 'history') =>
-      [...now.list(kind)].filter(({ purged }) => !purged).map(({ id }) => entry(`${kind}.purged`, id));
+      Array.from(listUnpurged(now, kind), ({ id }) => entry(`${kind}.purged`, id));
     const deletion = { type: 'account.updated', payload: { id: account, deleted: true } };
     // Purge in batches, as histories can be large. The first batch invalidates the cookie. The account's row remains,
     // so the purge resumes after a crash.
     let slice: DraftLogEntry[] = [deletion];
     const slices = new EventLoopYielder("purging an anonymous user's data");
-    for (const { id, purged } of (await accountLog.view(account)).list('dataset')) {
-      if (!purged) slice.push(entry('dataset.purged', id));
+    for (const { id } of listUnpurged(await accountLog.view(account), 'dataset')) {
+      slice.push(entry('dataset.purged', id));
       if (!slices.isDue()) continue;
       await write(() => slice);
       slice = [];

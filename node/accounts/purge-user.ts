@@ -1,4 +1,5 @@
 /** Permanently removes a deleted user's keys, identities and histories. Safe to repeat after a crash. */
+import { listUnpurged } from '../../protocol/account/records.js';
 import type { Accounts } from './accounts.js';
 
 export interface PurgeUserDeps {
@@ -12,6 +13,6 @@ export interface PurgeUserDeps {
  */
 export async function purgeUser({ accounts, histories }: PurgeUserDeps, account: string): Promise<void> {
   await accounts.purge(account);
-  const remaining = [...(await accounts.viewOf(account)).list('history')].filter(({ purged }) => !purged);
+  const remaining = [...listUnpurged(await accounts.viewOf(account), 'history')];
   for (const { id } of remaining) await histories.delete(account, id, { purge: true });
 }

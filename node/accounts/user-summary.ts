@@ -1,5 +1,10 @@
 /** Per-user storage summaries for the admin commands and page, covering the institution's users and hosted users. */
-import { type AccountRecord, type AccountView, isAnonymousAccount } from '../../protocol/account/records.js';
+import {
+  type AccountRecord,
+  type AccountView,
+  isAnonymousAccount,
+  listUnpurged,
+} from '../../protocol/account/records.js';
 import type { Accounts } from './accounts.js';
 
 export interface UserStorageSummary {
@@ -26,7 +31,7 @@ export function summarizeUserStorage(accounts: Source, view: AccountView): UserS
   if (record === undefined || isAnonymousAccount(record)) return undefined;
   return summary(accounts, record, {
     bytes: view.usage().bytes,
-    histories: [...view.list('history')].filter((history) => !history.purged).length,
+    histories: [...listUnpurged(view, 'history')].length,
     openJobs: view.openJobs().length,
   });
 }

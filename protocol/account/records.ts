@@ -37,12 +37,19 @@ export type { VisualizationRecord, VisualizationRevisionRecord } from './kinds/v
 export type { WorkflowRecord, WorkflowVersionRecord } from './kinds/workflow.js';
 export type { AccountRecordKind, AccountRecordsByKind } from './kinds.js';
 
+/** The kinds of which an old account has mostly purged records. */
+export type PurgeableRecordKind = 'dataset' | 'history';
+
 /** The in-memory state of one account. Reads are synchronous and reflect every append started on this node. */
 export interface AccountView {
   readonly account: string;
   get<K extends AccountRecordKind>(kind: K, id: string): AccountRecordsByKind[K] | undefined;
   /** Lists the records of a kind in creation order: by id, or by log position for revisions. */
   list<K extends AccountRecordKind>(kind: K): Iterable<AccountRecordsByKind[K]>;
+  /** See the function `listUnpurged`. Not available on temporary views. */
+  listUnpurged?<K extends PurgeableRecordKind>(kind: K): Iterable<AccountRecordsByKind[K]>;
+  /** Returns the sorted ids of all histories and folders that may have an unpurged item. Not on temporary views. */
+  historiesWithUnpurgedItems?(): string[];
   /** Returns the index of a grouping; see `listRecordGroup`. Not available on temporary views. */
   groupsBy?(grouping: RecordGrouping): RecordGroupIndex;
   /** Returns a history's datasets and collections, unordered. Datasets are loaded on first access. */
@@ -94,6 +101,14 @@ export interface AccountView {
   readonly unfiltered?: AccountView;
   /** Whether the reader may know that a record exists. Available with `unfiltered`. */
   isListed?(kind: AccountRecordKind, id: string): boolean;
+}
+
+/** Lists the unpurged records in the order of `view.list`. An account's own view does not load the purged ones. */
+export function* listUnpurged<K extends PurgeableRecordKind>(
+  view: AccountView,
+  kind: K,
+): Iterable<AccountRecordsByKind[K]> {
+  for (const record of view.listUnpurged?.(kind) ?? view.list(kind)) if (!record.purged) yield record;
 }
 
 /**
@@ -155,7 +170,9 @@ export function* listNeededBlobs(view: AccountView): Generator<BlobReferencedByL
   const outcomeOf = (job: string) => view.get('job', job)?.outcome;
   for (const kind of Object.keys(ACCOUNT_RECORD_KIND_DEFINITIONS) as AccountRecordKind[]) {
     const needs = getAccountRecordKindDefinition(kind)?.needs;
-    if (needs) for (const record of view.list(kind)) yield* needs(record, outcomeOf);
+    if (needs === undefined) continue;
+    for (const record of kind === 'dataset' ? listUnpurged(view, kind) : view.list(kind))
+      yield* needs(record, outcomeOf);
   }
 }
 

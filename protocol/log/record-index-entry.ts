@@ -25,6 +25,11 @@ export interface AccountRecordIndexEntry extends Partial<HistoryItemSummary> {
   open?: true;
   /** Set for a job that also has a conflicting result from another run. */
   hasRivals?: true;
+  /**
+   * Set for a purged record. Version 0.5.0 has the same reducer version but omits and drops it, so its absence proves
+   * nothing.
+   */
+  purged?: true;
   /** The owner of the original, for an unpurged controlled copy. */
   controller?: string;
   /** See `getQuotaSource`. */
@@ -35,6 +40,7 @@ export interface AccountRecordIndexEntry extends Partial<HistoryItemSummary> {
 export const RECORD_INDEX_ENTRY_FIELDS = [
   ...['applied', 'open', 'hidden', 'hasRivals', 'history', 'nested', 'hid', 'hidMax', 'from', 'tags'],
   ...['files', 'traits', 'name', 'createdAt', 'size', 'copiedFrom', 'firstOriginal', 'controller', 'quotaSource'],
+  'purged',
 ] as const satisfies (keyof AccountRecordIndexEntry)[];
 
 /** The kinds whose entries can have tags or files. */
@@ -54,6 +60,7 @@ export function toRecordIndexEntry(
   const { kind, id, created, last, best } = record;
   const entry: AccountRecordIndexEntry = { id };
   if (created === undefined) entry.hidden = true;
+  if (record.once.purged) entry.purged = true;
   if (kind === 'job' && best.outcome === undefined) entry.open = true;
   if (best.outcome?.rivals !== undefined) entry.hasRivals = true;
   const tags = TAGGED_RECORD_KINDS.has(kind) ? last.tags?.[1] : undefined;

@@ -157,6 +157,9 @@ class PackedEntry implements Entry, Record<Field, unknown> {
   get quotaSource() {
     return this.read('quotaSource', this.columns.parsed.quotaSource);
   }
+  get purged() {
+    return this.read('purged', this.columns.parsed.purged);
+  }
 
   private read<Name extends ColumnName>(name: Name, column: Column<Name> | undefined): ColumnValues[Name] | undefined {
     const values = column ?? this.columns.parse(name);

@@ -14,6 +14,7 @@ import {
   mayBePlaceholderCopy,
   TAGGED_RECORD_KINDS,
 } from './record-index-entry.js';
+import { UnpurgedIds } from './unpurged-ids.js';
 
 /** Items indexed per batch, which takes a few milliseconds. */
 const INDEX_BATCH_SIZE = 4096;
@@ -51,6 +52,7 @@ interface EntryList {
 export class AccountRecordIndex {
   private readonly kinds = new Map<string, EntryList>();
   private readonly visible = new Map<string, SortedIds>();
+  readonly unpurged = { dataset: this.trackUnpurged('dataset'), history: this.trackUnpurged('history') };
   readonly histories = new HistoryMembers((kind) => this.entriesOf(kind));
   /** Maps each `kind/id` to the records that derive from it. */
   private readonly dependents = new LazyHistoryItemIndex<string | Set<string>>(this.items(), indexSources);
@@ -270,11 +272,15 @@ export class AccountRecordIndex {
     return typeof found === 'string' ? [found] : (found ?? []);
   }
 
-  /** Builds one batch of the dependency index, or then of the blob counts. Returns true while work remains. */
+  /** Builds one batch of the next index that a request would otherwise wait for. Returns true while work remains. */
   indexSome(count = INDEX_BATCH_SIZE): boolean {
-    if (this.dependents.build(count)) return true;
+    if (this.unpurged.dataset.scan(count) || this.dependents.build(count)) return true;
     this.countBlobs(count);
     return this.countedDatasets < this.entriesOf('dataset').length;
+  }
+
+  private trackUnpurged(kind: string): UnpurgedIds {
+    return new UnpurgedIds({ all: () => this.entriesOf(kind), get: (id) => this.get(kind, id) });
   }
 
   private *items(): Iterator<[IndexedHistoryItemKind, AccountRecordIndexEntry]> {

@@ -22,6 +22,7 @@ import type {
   DatasetRecord,
   HistoryRecord,
   JobRecord,
+  PurgeableRecordKind,
 } from '../account/records.js';
 import { canonicalJson, deepFreeze } from './canonical.js';
 import type { MonotonicUpdateTimeClock } from './change-times.js';
@@ -170,6 +171,24 @@ export class MaterialisedAccountView implements AccountView {
     const ids = REVISIONS.has(kind) ? this.inLogOrder(kind) : this.outlines.inOrder(kind);
     const length = ids.length;
     for (let index = 0; index < length; index++) yield this.get(kind, ids[index] as string) as AccountRecordsByKind[K];
+  }
+
+  *listUnpurged<K extends PurgeableRecordKind>(kind: K): Iterable<AccountRecordsByKind[K]> {
+    if (this.successor) return yield* this.successor.listUnpurged(kind);
+    for (const id of this.outlines.unpurged[kind].list()) {
+      const record = this.get(kind, id);
+      // The index of an older version may not show the purge. The corrected entry is saved with the next change.
+      if (record?.purged) this.reindex(this.storedOf(kind, id) as StampedAccountRecord);
+      else if (record !== undefined) yield record;
+    }
+  }
+
+  historiesWithUnpurgedItems(): string[] {
+    if (this.successor) return this.successor.historiesWithUnpurgedItems();
+    const { outlines } = this;
+    const histories = new Set(outlines.entriesOf('collection').map(({ history }) => history));
+    for (const id of outlines.unpurged.dataset.list()) histories.add(outlines.get('dataset', id)?.history);
+    return [...histories].filter((id) => id !== undefined).sort();
   }
 
   /** Bound to this view, so that an object derived from it, which may hide records, never feeds a shared index. */

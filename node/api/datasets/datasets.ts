@@ -9,7 +9,7 @@ import { z } from 'zod';
 import { GALAXY_HASH_ALGORITHM_NAMES } from '../../../protocol/account/entries.js';
 import { computeMetadataAttributeChange, getEditableAttributes } from '../../data/datasets/attributes.js';
 import type { ChecksumAlgorithm } from '../../data/datasets/checksums.js';
-import type { HistoryContentsQuery } from '../../data/datasets/contents.js';
+import { type HistoryContentsQuery, listSearchedHistories } from '../../data/datasets/contents.js';
 import type { DatasetChange } from '../../data/datasets/datasets.js';
 import { findDatasetsInUse } from '../../data/datasets/in-use.js';
 import { type ComputedDatasetState, getShownState } from '../../data/datasets/item-info.js';
@@ -123,7 +123,7 @@ export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' |
       query.history_id === undefined
         ? { view: caller.view, record: undefined }
         : await histories.readableOrNotFound(caller, query.history_id);
-    await histories.catchUp(view, history ? [history] : view.list('history'));
+    await histories.catchUp(view, history ? [history] : listSearchedHistories(view, wanted));
     const found = await datasets.longPage(view, history?.id, wanted);
     reply.header('total_matches', found.total);
     const fields = query.keys ? { view: query.view, keys: ['id', ...query.keys] } : { view: query.view ?? 'summary' };

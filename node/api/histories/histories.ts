@@ -8,7 +8,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
 import type { HistoryChange, HistoryListQuery } from '../../data/histories/histories.js';
-import { isQueryBySize } from '../../data/histories/selection.js';
+import { isQueryBySize, listCandidateHistories } from '../../data/histories/selection.js';
 import type { HistoryWithOwner } from '../../data/sharing/owners.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { createDisconnectSignal } from '../datasets/display.js';
@@ -327,7 +327,7 @@ async function listOwnHistories(
   view: AccountView,
   query: HistoryListQuery,
 ): Promise<{ histories: HistoryWithOwner[]; total: number }> {
-  if (isQueryBySize(query)) await histories.catchUp(view, view.list('history'));
+  if (isQueryBySize(query)) await histories.catchUp(view, listCandidateHistories(view, query));
   const { histories: records, total } = histories.list(view, query);
   return { histories: records.map((record) => ({ account: view.account, view, record })), total };
 }

@@ -2,7 +2,7 @@
 
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { z } from 'zod';
-import { type AccountView, getLastChangeTime } from '../../../protocol/account/records.js';
+import { type AccountView, getLastChangeTime, listUnpurged } from '../../../protocol/account/records.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { requireSignedInUser } from '../http/auth.js';
@@ -99,8 +99,8 @@ async function captureErrorMessage(act: () => Promise<unknown>): Promise<string 
 
 async function discardedDatasets({ datasets }: Pick<ApiDeps, Uses>, view: AccountView): Promise<Item[]> {
   const items: Item[] = [];
-  await new EventLoopYielder(LISTING_TASK).each(view.list('dataset'), (record) => {
-    if (!record.deleted || record.purged) return;
+  await new EventLoopYielder(LISTING_TASK).each(listUnpurged(view, 'dataset'), (record) => {
+    if (!record.deleted) return;
     const { size } = datasets.facts(view, record);
     items.push({
       id: record.id,
@@ -118,7 +118,7 @@ async function storedHistories(
   view: AccountView,
   ...flags: ('deleted' | 'archived')[]
 ): Promise<Item[]> {
-  const records = [...view.list('history')].filter((record) => flags.some((mark) => record[mark]) && !record.purged);
+  const records = [...listUnpurged(view, 'history')].filter((record) => flags.some((mark) => record[mark]));
   await histories.catchUp(view, records);
   return records.map((record) => ({
     id: record.id,

@@ -1,6 +1,12 @@
 /** Filtering and ordering of history contents and of the list of all datasets. */
-import type { AccountView } from '../../../protocol/account/records.js';
-import { applyOffsetAndLimit, compileFilters, compileOrder, type ListFilterAndSortFields } from '../histories/query.js';
+import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
+import {
+  applyOffsetAndLimit,
+  compileFilters,
+  compileOrder,
+  hasFilterAgainstPurged,
+  type ListFilterAndSortFields,
+} from '../histories/query.js';
 import { type ComputedHistoryItemState, DATASET_STATES } from './item-info.js';
 import { type HistoryIndexDatasetRow, type HistoryIndexRow, toHistoryIndexRow } from './item-row.js';
 
@@ -143,6 +149,15 @@ export function compileHistoryContentsQuery(
     offset,
     limit,
   };
+}
+
+/** Lists the histories that a query across the account must search. Most need none whose items are all purged. */
+export function listSearchedHistories(view: AccountView, query: HistoryContentsQuery): HistoryRecord[] {
+  const { q = [], qv = [], deleted } = query;
+  // A purged item can be the one that a `related` filter starts from.
+  const omitsPurged = (deleted === false || hasFilterAgainstPurged(q, qv)) && getRelatedHidFilter(query) === undefined;
+  const ids = omitsPurged ? view.historiesWithUnpurgedItems?.() : undefined;
+  return ids?.flatMap((id) => view.get('history', id) ?? []) ?? [...view.list('history')];
 }
 
 /** Sorts the matching rows and returns the requested page, with totals. */

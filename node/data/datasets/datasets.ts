@@ -28,7 +28,7 @@ import {
   type HistoryItemRef,
 } from './bulk.js';
 import { splitLongFileLists } from './content-files.js';
-import type { HistoryContentsPage, HistoryContentsQuery } from './contents.js';
+import { type HistoryContentsPage, type HistoryContentsQuery, listSearchedHistories } from './contents.js';
 import { buildDatasetCopyDraft } from './copies.js';
 import {
   type DatasetFileToArchive,
@@ -134,13 +134,13 @@ export class Datasets {
     history: string | undefined,
     query: HistoryContentsQuery,
   ): Promise<LazyHistoryContentsPage> {
-    const histories = history === undefined ? Array.from(view.list('history'), ({ id }) => id) : [history];
+    const histories = history === undefined ? listSearchedHistories(view, query).map(({ id }) => id) : [history];
     return listHistoryItemsLazily(view, histories, query, this.deps.activity);
   }
 
   /** Lists the matching datasets and collections across all of the account's histories. */
   listAll(view: AccountView, query: HistoryContentsQuery): HistoryContentsPage {
-    const histories = Array.from(view.list('history'), ({ id }) => id);
+    const histories = listSearchedHistories(view, query).map(({ id }) => id);
     return listHistoryItems(view, histories, query, this.deps.activity);
   }
 

@@ -8,7 +8,7 @@ import type { LiveJobStates } from '../datasets/item-info.js';
 import type { HistoryWithOwner } from '../sharing/owners.js';
 import { refreshHistoryIndexes } from './account-indexes.js';
 import { PageCollector } from './page-collector.js';
-import { compileHistoryQuery, type HistoryListQuery, isQueryBySize } from './selection.js';
+import { compileHistoryQuery, type HistoryListQuery, isQueryBySize, listCandidateHistories } from './selection.js';
 
 export interface AllHistoriesDeps {
   log: Pick<AccountLog, 'census' | 'view'>;
@@ -47,7 +47,7 @@ export async function listAllHistories(
     }
     const view = await log.view(account, isBySize ? WHOLE : EXCERPT);
     if (isAccountPurged(view)) continue;
-    const owned = Array.from(view.list('history'), (record) => ({ account, view, record }));
+    const owned = Array.from(listCandidateHistories(view, query), (record) => ({ account, view, record }));
     if (isBySize) await refreshHistoryIndexes(owned, activity);
     const matching = owned.filter(matches);
     total += matching.length;

@@ -6,7 +6,7 @@
 
 import type { LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
-import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
+import { type AccountView, type HistoryRecord, listUnpurged } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
@@ -30,7 +30,7 @@ import { generateHistoryItemCopySteps } from './item-copies.js';
 import { requireMutable, requireOwnHistory } from './mutable.js';
 import { HistoryPanelPolls } from './panel-polls.js';
 import { generateHistoryDeletion } from './purge.js';
-import { type HistoryListQuery, isQueryBySize, selectHistories } from './selection.js';
+import { type HistoryListQuery, isQueryBySize, listCandidateHistories, selectHistories } from './selection.js';
 import { computeHistoryStats, getHistoryUpdateTime, type HistoryStats } from './stats.js';
 
 export interface IdSource {
@@ -279,8 +279,8 @@ export class Histories {
   mostRecent(view: AccountView): HistoryRecord | undefined {
     let best: HistoryRecord | undefined;
     let bestAt = -1;
-    for (const record of view.list('history')) {
-      if (record.deleted || record.purged) continue;
+    for (const record of listUnpurged(view, 'history')) {
+      if (record.deleted) continue;
       const at = this.changedAt(view, record);
       if (at > bestAt) [best, bestAt] = [record, at];
     }
@@ -344,7 +344,11 @@ export class Histories {
   }
 
   list(view: AccountView, query: HistoryListQuery): { histories: HistoryRecord[]; total: number } {
-    const owned = [...view.list('history')].map((record) => ({ account: view.account, view, record }));
+    const owned = Array.from(listCandidateHistories(view, query), (record) => ({
+      account: view.account,
+      view,
+      record,
+    }));
     const { histories, total } = this.select(owned, query);
     return { histories: histories.map(({ record }) => record), total };
   }
@@ -381,7 +385,7 @@ export class Histories {
           })
         : []),
       ...(show.own && view
-        ? Array.from(view.list('history'), (record) => ({ account: view.account, view, record }))
+        ? Array.from(listCandidateHistories(view, query), (record) => ({ account: view.account, view, record }))
         : []),
     ];
     return this.refreshAndSelect([...new Map(all.map((one) => [one.record.id, one])).values()], query);
@@ -401,7 +405,7 @@ export class Histories {
 
   count(view: AccountView): number {
     let count = 0;
-    for (const record of view.list('history')) if (!record.deleted && !record.purged && !record.archived) count += 1;
+    for (const record of listUnpurged(view, 'history')) if (!record.deleted && !record.archived) count += 1;
     return count;
   }
 

@@ -53,6 +53,13 @@ export function compileFilters<T>(
   return (item) => tests.every((test) => test(item));
 }
 
+/** Whether one of the `q`/`qv` pairs rejects everything that is purged, which also counts as deleted. */
+export function hasFilterAgainstPurged(names: readonly string[], values: readonly string[]): boolean {
+  return names.some(
+    (name, index) => /^(deleted|purged)(-eq)?$/.test(name) && FALSE.has(values[index]?.toLowerCase() ?? ''),
+  );
+}
+
 function compileOne<T>(fields: ListFilterAndSortFields<T>, filter: string, value: string): (item: T) => boolean {
   const badFilter = (reason: string) => historyErrors('bad-filter', { filter, reason });
   const cut = filter.lastIndexOf('-');

@@ -1,7 +1,14 @@
 /** Filters, searches and sorts lists of histories as Galaxy does. No I/O. */
+import { type AccountView, type HistoryRecord, listUnpurged } from '../../../protocol/account/records.js';
 import type { LiveJobStates } from '../datasets/item-info.js';
 import type { HistoryWithOwner } from '../sharing/owners.js';
-import { applyOffsetAndLimit, compileFilters, compileOrder, type ListFilterAndSortFields } from './query.js';
+import {
+  applyOffsetAndLimit,
+  compileFilters,
+  compileOrder,
+  hasFilterAgainstPurged,
+  type ListFilterAndSortFields,
+} from './query.js';
 import { computeHistoryStats, getHistoryUpdateTime } from './stats.js';
 
 export interface HistoryListQuery {
@@ -39,15 +46,13 @@ export function selectHistories(
   return { histories: applyOffsetAndLimit(matching, query.offset, query.limit), total: matching.length };
 }
 
-/** @throws `histories/bad-filter`, `histories/bad-order` */
-export function compileHistoryQuery(query: HistoryListQuery, activity: LiveJobStates): CompiledHistoryQuery {
-  const fields = fieldsWith(activity);
+/** Returns a query's filters as `q`/`qv` pairs, with those of its search and its defaults. */
+function listQueryFilters(query: HistoryListQuery) {
   const { filters, words } = splitSearch(query.search ?? '');
   const names = [...(query.q ?? []), ...filters.map(([name]) => name)];
   const values = [...(query.qv ?? []), ...filters.map(([, value]) => value)];
   const filtersByDeletion = names.some((name) => /^(deleted|purged)(-|$)/.test(name));
   const keepsExported = query.includesExported && query.deleted === undefined && !filtersByDeletion;
-  const isKept = ({ record }: HistoryWithOwner) => (record.purged ? record.archiveExport : !record.deleted);
   if (!keepsExported && (query.deleted !== undefined || !filtersByDeletion)) {
     names.push('deleted');
     values.push(String(query.deleted ?? false));
@@ -56,6 +61,20 @@ export function compileHistoryQuery(query: HistoryListQuery, activity: LiveJobSt
     names.push('archived');
     values.push('false');
   }
+  return { names, values, words, keepsExported };
+}
+
+/** Lists an account's histories for a query, without the purged ones if none of them can match. */
+export function listCandidateHistories(view: AccountView, query: HistoryListQuery): Iterable<HistoryRecord> {
+  const { names, values } = listQueryFilters(query);
+  return hasFilterAgainstPurged(names, values) ? listUnpurged(view, 'history') : view.list('history');
+}
+
+/** @throws `histories/bad-filter`, `histories/bad-order` */
+export function compileHistoryQuery(query: HistoryListQuery, activity: LiveJobStates): CompiledHistoryQuery {
+  const fields = fieldsWith(activity);
+  const { names, values, words, keepsExported } = listQueryFilters(query);
+  const isKept = ({ record }: HistoryWithOwner) => (record.purged ? record.archiveExport : !record.deleted);
   const passesFilters = compileFilters(fields, names, values);
   const { order = DEFAULT_ORDER } = query;
   const hasDefaultFilters = names.join() === 'deleted,archived' && values.join().toLowerCase() === 'false,false';

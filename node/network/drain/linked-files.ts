@@ -1,6 +1,6 @@
 /** Lists the linked files, which a drain cannot hand over. They must not be copied, so they stay on this machine. */
 import { getLinkedFileIndexKey, getPrimaryFile } from '../../../protocol/account/entries.js';
-import { getDatasetContent } from '../../../protocol/account/records.js';
+import { getDatasetContent, listUnpurged } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { formatBytes, pluralise } from '../../../protocol/runtime/text/amounts.js';
 
@@ -34,8 +34,8 @@ export async function summarizeLinkedInPlaceFiles(
     signal?.throwIfAborted();
     const view = await log.view(account, { inPassing: true });
     const files: { name: string; uri: string }[] = [];
-    for (const dataset of view.list('dataset')) {
-      const file = dataset.purged ? undefined : getPrimaryFile(getDatasetContent(view, dataset));
+    for (const dataset of listUnpurged(view, 'dataset')) {
+      const file = getPrimaryFile(getDatasetContent(view, dataset));
       if (file?.linked?.node !== node) continue;
       summary.datasets += 1;
       if (files.length < FILES_MAX) files.push({ name: dataset.name, uri: file.linked.uri });

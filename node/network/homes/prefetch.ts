@@ -3,7 +3,7 @@
  * optimisation: skipped, failed or interrupted files are fetched on demand. The fetch itself applies the placement
  * rules.
  */
-import { type AccountView, getDatasetContent } from '../../../protocol/account/records.js';
+import { type AccountView, getDatasetContent, listUnpurged } from '../../../protocol/account/records.js';
 import type { BlobRef, BlobStore } from '../../../protocol/blobs/blob.js';
 import { fetchBlobsConcurrently } from '../../../protocol/blobs/fetch-many.js';
 import type { AccountTombstoneStore } from '../../../protocol/erasure/tombstones.js';
@@ -131,7 +131,7 @@ export class RecentFilePrefetcher implements HomeNodeChangeListener, LifecycleSe
  */
 async function* recentFiles(view: AccountView, now: number): AsyncGenerator<BlobRef> {
   const current = view.get('account', view.account)?.currentHistory;
-  const histories = [...view.list('history')]
+  const histories = [...listUnpurged(view, 'history')]
     .filter(isInUse)
     .sort((a, b) => Number(b.id === current) - Number(a.id === current) || b.writtenAt - a.writtenAt);
   for (const history of histories.slice(0, HISTORIES_MAX)) {

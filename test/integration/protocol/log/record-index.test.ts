@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
 import type { StampedAccountRecord } from '../../../../protocol/account/patch.js';
-import type { AccountView } from '../../../../protocol/account/records.js';
+import { type AccountView, listUnpurged } from '../../../../protocol/account/records.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, toSortableKey } from '../../../../protocol/log/namespaces.js';
 import { AccountRecordIndex } from '../../../../protocol/log/record-index.js';
 import {
@@ -75,6 +75,8 @@ function queryView(view: AccountView) {
   const jobs = view.openJobs().map((one) => one.id);
   const made = [toHexEntityId(0xe1), toHexEntityId(0xe2)].map((one) => view.madeBy(one).sort());
   const colliding = [...view.historiesWithCollisions()].sort();
+  for (const kind of ['dataset', 'history'] as const)
+    expect([...listUnpurged(view, kind)]).toEqual([...view.list(kind)].filter(({ purged }) => !purged));
   return { items, jobs, made, colliding, usage: view.usage(), records: viewToCanonicalJson(view) };
 }
 
@@ -156,7 +158,20 @@ describe('a view opened from the record index', () => {
     );
   });
 
-  it('rebuilds the index from the records when an earlier version stored none', async () => {
+  it('learns of a purge that an earlier version did not index, and then skips the record', async () => {
+    const first = await openTestLog();
+    await first.log.append(ACCOUNT, () => [historyCreated(), { type: 'history.purged', payload: { id: HISTORY } }]);
+    const value = JSON.stringify({ history: [{ id: HISTORY }] });
+    await first.store.commit([{ ns: ACCOUNT_LOG_DB_NAMESPACES.outline, key: `${ACCOUNT}/${toSortableKey(1)}`, value }]);
+    await first.close();
+    const second = await openTestLog({ folder: first.folder });
+    expect([...listUnpurged(await second.log.view(ACCOUNT), 'history')]).toEqual([]);
+    await second.log.append(ACCOUNT, () => [historyCreated(toHexEntityId(0xb2))]);
+    const { outlines } = await readRecordIndex({ ...second, rows: new AccountLogRowParser(second) }, ACCOUNT);
+    expect(outlines.unpurged.history.list()).toEqual([toHexEntityId(0xb2)]);
+  });
+
+  it('rebuilds the index when an earlier version stored none', async () => {
     const first = await openTestLog();
     await first.log.append(ACCOUNT, () => [
       historyCreated(),
