@@ -67,9 +67,10 @@ async function measureRebuilds(folder: string, results: BenchResults, options: A
   const load = async ({ account }: GeneratedUser, mode: 'open' | 'rebuild', count: number) => {
     const name = `${mode}, ${count} jobs`;
     say(name);
-    const args = [LOAD_PROCESS, join(folder, LEVELDB_FOLDER_NAME), account, mode];
+    const args = ['--expose-gc', LOAD_PROCESS, join(folder, LEVELDB_FOLDER_NAME), account, mode];
     const cost = JSON.parse((await promisify(execFile)(process.execPath, args, { signal })).stdout) as AccountLoadCost;
     results.add({ case: name, metric: 'peak_heap', value: cost.peakHeapMb, unit: 'MB' });
+    results.add({ case: name, metric: 'live_heap', value: cost.liveHeapMb, unit: 'MB' });
     results.add({ case: name, metric: 'block_cpu', value: cost.blockCpuMs, unit: 'ms' });
     results.add({ case: name, metric: 'block', value: cost.blockMs, unit: 'ms' });
     results.add({ case: name, metric: 'cpu', value: cost.cpuSeconds, unit: 's' });
@@ -82,6 +83,7 @@ async function measureRebuilds(folder: string, results: BenchResults, options: A
     const large = await load(aged, 'rebuild', jobs);
     if (large.datasets !== opened.datasets) throw new Error('the rebuilt account has other datasets than before');
     addRatio(results, 'peak heap, rebuild against open', large.peakHeapMb / opened.peakHeapMb);
+    addRatio(results, 'live heap, rebuild against open', large.liveHeapMb / opened.liveHeapMb);
     addRatio(results, 'longest block (CPU), ten times the jobs', large.blockCpuMs / small.blockCpuMs);
     addRatio(results, 'longest block (clock), ten times the jobs', large.blockMs / small.blockMs);
   }

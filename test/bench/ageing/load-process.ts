@@ -1,9 +1,10 @@
 /**
  * Loads one account from a store, in a process that does nothing else, and prints an `AccountLoadCost` as JSON.
- * Arguments: the store's folder, the account, and `open` or `rebuild`.
+ * It needs `--expose-gc`. Arguments: the store's folder, the account, and `open` or `rebuild`.
  */
 import '../../../protocol/runtime/polyfill.js';
 import { GCProfiler } from 'node:v8';
+import { disableV8Pretenuring, setV8HeapGrowth } from '../../../bin/cli/garbage.js';
 import { ACCOUNT_LOG_DB_NAMESPACES } from '../../../protocol/log/namespaces.js';
 import { ACCOUNT_LOG_REDUCER_VERSION } from '../../../protocol/log/reduce.js';
 import { type AccountLogSummaryRow, createJsonPutOp } from '../../../protocol/log/rows.js';
@@ -18,6 +19,8 @@ import { openStore, parseStoredJson } from '../../../protocol/runtime/store/stor
 export interface AccountLoadCost {
   /** The most that the heap held, garbage included. */
   peakHeapMb: number;
+  /** The most that remained after a major collection. One is forced at the end. */
+  liveHeapMb: number;
   /** The longest time between two ticks of a timer: as CPU time of the main thread, and by the clock. */
   blockCpuMs: number;
   blockMs: number;
@@ -27,6 +30,10 @@ export interface AccountLoadCost {
 }
 
 const TICK_MS = 1;
+
+// Collect garbage as the programs do.
+disableV8Pretenuring();
+setV8HeapGrowth();
 
 const [folder = '', account = '', mode] = process.argv.slice(2);
 const store = await openStore(folder, { clock });
@@ -58,18 +65,22 @@ const stopTicks = clock.every(TICK_MS, () => {
 });
 const collections = new GCProfiler();
 collections.start();
-await log.view(account);
+const view = await log.view(account);
 await sleep(clock, 2 * TICK_MS);
 stopTicks();
-const heapBytes = process.memoryUsage().heapUsed;
-const peaks = collections.stop().statistics.map(({ beforeGC }) => beforeGC.heapStatistics.usedHeapSize);
+globalThis.gc?.();
+const { statistics } = collections.stop();
+const majors = statistics.filter(({ gcType }) => gcType === 'MarkSweepCompact');
+const getHighestMb = (heaps: { heapStatistics: { usedHeapSize: number } }[]) =>
+  heaps.reduce((highest, { heapStatistics }) => Math.max(highest, heapStatistics.usedHeapSize), 0) / 1e6;
 const cost: AccountLoadCost = {
-  peakHeapMb: peaks.reduce((peak, bytes) => Math.max(peak, bytes), heapBytes) / 1e6,
+  peakHeapMb: getHighestMb(statistics.map(({ beforeGC }) => beforeGC)),
+  liveHeapMb: getHighestMb(majors.map(({ afterGC }) => afterGC)),
   blockCpuMs: longest.cpuMs,
   blockMs: longest.ms,
   cpuSeconds: (last.cpuMs - start.cpuMs) / 1000,
   seconds: (last.ms - start.ms) / 1000,
-  datasets: (await log.census.of(account)).tally?.datasets,
+  datasets: (await log.census.of(view.account)).tally?.datasets,
 };
 probe.close();
 await log.stop?.();
