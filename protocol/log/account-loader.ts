@@ -15,7 +15,7 @@ import {
   restoreAccountLogSegmentState,
 } from './account-state.js';
 import { type AccountTotals, addRecordToTotals, createEmptyAccountTotals } from './account-totals.js';
-import { type EntryWalkOptions, walkEntries } from './entry-walk.js';
+import { type WalkOptions, walkEntries } from './entry-walk.js';
 import { HYBRID_TIME_ZERO, HybridClock } from './hybrid-clock.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, getAccountRecordDbKey, keyRangeUnder, parseSegmentKey } from './namespaces.js';
 import { AccountRecordIndex } from './record-index.js';
@@ -152,7 +152,7 @@ async function check(
   deps: AccountLoaderDeps,
   account: string,
   segments: ReadonlyMap<string, AccountLogSegmentState>,
-  options?: EntryWalkOptions,
+  options?: WalkOptions,
 ): Promise<void> {
   await walkEntries(deps, account, segments, options);
   for await (const [key, bytes] of deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.record, keyRangeUnder(account)))

@@ -7,7 +7,7 @@ import { ACCOUNT_LOG_DB_NAMESPACES, getAccountLogEntryDbKey, keyRangeUnder } fro
 import type { AccountLogRowParser } from './rows.js';
 import { decodeAccountLogEntry, extendChainHash, hashSegmentHeader } from './segment.js';
 
-export interface EntryWalkOptions {
+export interface WalkOptions {
   /** Called with each verified entry, which it may decode. The walk waits for a returned promise. */
   visit?: (decode: () => AccountLogEntry, size: number) => Promise<void> | undefined;
   signal?: AbortSignal;
@@ -23,7 +23,7 @@ export async function walkEntries(
   deps: { store: Pick<KeyValueStore, 'iterate'>; rows: AccountLogRowParser },
   account: string,
   segments: ReadonlyMap<string, AccountLogSegmentState>,
-  { visit, signal, mayGrow = false }: EntryWalkOptions = {},
+  { visit, signal, mayGrow = false }: WalkOptions = {},
 ): Promise<void> {
   const { rows } = deps;
   const ns = ACCOUNT_LOG_DB_NAMESPACES.entry;

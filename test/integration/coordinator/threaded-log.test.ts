@@ -242,3 +242,26 @@ it('drops the entries of an erased account, also those that arrive during the co
   await log.receive(run);
   await expectSameAsHome();
 });
+
+it('rebuilds an outdated account on the worker, shows the progress, and continues after a crash', async () => {
+  const { log, store, disk, inject, write, expectSameAsHome } = await openRepository();
+  const content = singleFileContent(BLOB);
+  const datasets = Array.from({ length: 1200 }, (_, at) =>
+    datasetCreated(toHexEntityId(0x1000 + at), at + 1, { content }),
+  );
+  await log.receive(await write(historyCreated(), ...datasets));
+  await log.unload(ACCOUNT);
+  const row = { reducer: 0, clock: toHexEntityId(0), applied: 1 };
+  await store.commit([{ ns: 'log.account', key: ACCOUNT, value: JSON.stringify(row) }]);
+  const shown: unknown[] = [];
+  disk.write.mockImplementationOnce(async (save) => {
+    shown.push(log.rebuilds.status());
+    await inject('crash');
+    await save();
+  });
+  await expect(log.needs.of(BLOB)).rejects.toMatchObject({ code: 'thread/failed' });
+  expect(shown).toEqual([{ accountsLeft: 1, running: [{ account: ACCOUNT, percent: expect.any(Number) }] }]);
+  expect((await log.needs.of(BLOB)).neededBy).toEqual(new Set([ACCOUNT]));
+  expect(log.rebuilds.status()).toBeUndefined();
+  await expectSameAsHome();
+});
