@@ -1,6 +1,5 @@
 /** Selects the entries that a listing shows. No I/O. */
 import { posix } from 'node:path';
-import { systemClock } from '../../../protocol/runtime/clock.js';
 import { isArrivingFile, isArrivingName } from './arriving-files.js';
 import type { FileSourceEntry, FileSourceListing, FileSourceListOptions } from './file-sources.js';
 import { isPartialName } from './source-paths.js';
@@ -19,7 +18,7 @@ export function isListedName(
 export function selectListingPage(
   entries: readonly FileSourceEntry[],
   options: FileSourceListOptions,
-  now = systemClock.now(),
+  now: number,
 ): FileSourceListing {
   const { offset, limit } = options;
   const fitting = entries

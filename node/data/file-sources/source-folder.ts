@@ -5,7 +5,7 @@
 import { constants, type Dirent, type Stats } from 'node:fs';
 import { type FileHandle, lstat, open, opendir, realpath, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { type Clock, systemClock } from '../../../protocol/runtime/clock.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isInside } from '../../../protocol/runtime/paths.js';
 import { downloadTooLargeError, type UrlDownloadOptions } from '../../remote/download.js';
 import { fileSourceErrors } from '../../remote/errors.js';
@@ -28,14 +28,14 @@ const STATS_AT_ONCE = 32;
 const CHUNK_BYTES = 256 * 1024;
 
 /**
- * Lists one page of the entries in a folder of a file source.
+ * Lists one page of the entries in a folder of a file source. Without `now`, no file counts as old.
  * @throws `file-sources/not-there`, `file-sources/unreadable`, `file-sources/too-many`
  */
 export async function listFolder(
   location: FileSourceLocation<FolderFileSource>,
   options: FileSourceListOptions,
   scannedMax = SCANNED_MAX,
-  now = systemClock.now(),
+  now = 0,
 ) {
   const uri = formatFileSourceUri(location.source, location.path);
   const { root, real } = await resolveInside(location, 'folder');
