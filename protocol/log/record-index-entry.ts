@@ -149,10 +149,10 @@ function isAppliedBySlowClock(applied: number, writtenAt: number): boolean {
   return writtenAt > applied + WRONG_CLOCK_SKEW_THRESHOLD_MS;
 }
 
-/** Whether a dataset's entry fits `isPlaceholderCopy`. It uses only fields that 0.5.0 stored too. */
+/** Whether a dataset's entry fits `isPlaceholderCopy`. It needs only fields that 0.5.0 stored too. */
 export function mayBePlaceholderCopy(entry: AccountRecordIndexEntry, isOpenJob: (id: string) => boolean): boolean {
-  const { hidden, files, from = [], controller, traits, copiedFrom } = entry;
-  if (hidden || files || controller) return false;
+  const { hidden, purged, files, from = [], controller, traits, copiedFrom } = entry;
+  if (hidden || purged || files || controller) return false;
   // The entry of an unfinished job's output changes again when that job ends.
   if (traits === undefined) return !from.some((source) => isOpenJob(source.slice('job/'.length)));
   return (
