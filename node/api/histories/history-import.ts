@@ -6,6 +6,7 @@ import { randomHex } from '../../../protocol/runtime/random.js';
 import { isFileSourceUri, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
 import { qualifyUri } from '../../data/file-sources/institution-uris.js';
 import { getFileSourceDeps, readFromFileSource } from '../../data/file-sources/sources.js';
+import { historyErrors } from '../../data/histories/errors.js';
 import { addMissingBamIndexes } from '../../data/model-store/indexes.js';
 import {
   type ParsedModelStore,
@@ -109,7 +110,7 @@ export async function importHistoryArchive(
 
 /**
  * Reads the model store in a request and saves its files as blobs, checking the user's quota.
- * @throws quota errors and the errors of `readModelStoreArchive`
+ * @throws quota errors, `histories/import-file-gone` and the errors of `readModelStoreArchive`
  */
 export async function loadModelStoreFromForm(
   deps: Pick<ApiDeps, HistoryImportDepKeys>,
@@ -134,6 +135,9 @@ export async function loadModelStoreFromForm(
     await deps.accounts.usage.requireRoom(account, sizeOf(store));
     const indexed = await addMissingBamIndexes(store, deps.blobs, signal, options.share);
     await deps.accounts.usage.requireRoom(account, sizeOf(indexed));
+    // Reading can take hours, in which a dataset with the same content may be purged and its file reclaimed.
+    const stored = [...new Set(Array.from(indexed.files.values(), ({ blob }) => blob))];
+    if ((await deps.blobs.keep(stored)).size < stored.length) throw historyErrors('import-file-gone');
     return qualifyForeignSources(indexed, institution);
   } finally {
     await releaseUploadedFiles(files.values());

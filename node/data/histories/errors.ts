@@ -83,5 +83,10 @@ export const historyErrors = defineErrors('histories', {
     say: 'The file cannot be read as a history archive: {reason}.',
     mend: 'Use a complete archive created with "Export History" on a Galaxy server.',
   },
+  'import-file-gone': {
+    kind: 'conflict',
+    say: 'The archive was not imported, because one of its files was deleted from the server during the import.',
+    mend: 'Import the archive again.',
+  },
   'bad-order': { kind: 'bad-request', say: 'The list cannot be sorted by {order}.', mend: 'Sort by one of: {known}.' },
 });

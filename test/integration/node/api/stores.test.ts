@@ -44,6 +44,29 @@ it.each(['tgz', 'tar', 'rocrate.zip'])('imports a dataset from %s into a non-emp
   expect((await ana.post(into, { store_content_uri: uri })).status).toBe(403);
 });
 
+it.each([
+  ['fails if one of its files was deleted meanwhile', true],
+  ['confirms its files again at the end, so that an earlier purge of their content cannot free them', false],
+])('an import %s', async (_what, isDeleted) => {
+  const { core, ana, history, newHistory, paste, exported } = await setUp();
+  const { uri } = await exported(`/api/histories/${history}/contents/datasets/${await paste('one\n')}`);
+  const target = await newHistory(ana);
+  const put = core.blobs.put.bind(core.blobs);
+  let stored = '';
+  vi.spyOn(core.blobs, 'put').mockImplementationOnce(async (...source) => {
+    const file = await put(...source);
+    stored = file.blob;
+    await ana.delete(`/api/histories/${history}?purge=true`);
+    if (isDeleted) await core.blobs.earlyRemover?.remove(file.blob, async () => true);
+    return file;
+  });
+  const keep = vi.spyOn(core.blobs, 'keep');
+  const { status } = await ana.post(`/api/histories/${target}/contents_from_store`, { store_content_uri: uri });
+  expect(status).toBe(isDeleted ? 409 : 200);
+  expect(keep).toHaveBeenLastCalledWith([stored]);
+  expect((await ana.get(`/api/histories/${target}/contents`)).body).toHaveLength(isDeleted ? 0 : 1);
+});
+
 it('imports a collection with its datasets', async () => {
   const { ana, history, newHistory, paste, exported } = await setUp();
   const element = { name: 'first', src: 'hda', id: await paste('one\n') };
