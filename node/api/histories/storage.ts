@@ -49,12 +49,12 @@ export const storageDashboardRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     [
       '/api/storage/datasets',
       (view) => discardedDatasets(deps, view),
-      (account, id) => deps.datasets.delete(account, id, { purge: true }),
+      async (account, ids) => (await deps.datasets.deleteAll(account, ids, { purge: true })).errors,
     ],
     [
       '/api/storage/histories',
       (view) => storedHistories(deps, view, 'deleted', 'archived'),
-      (account, id) => deps.histories.delete(account, id, { purge: true }),
+      (account, ids) => deps.histories.deleteAll(account, ids, { purge: true }).then(() => []),
     ],
   ];
   for (const [path, items, purge] of cleanups) {
@@ -68,10 +68,12 @@ export const storageDashboardRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
         total_free_bytes: 0,
         errors: [] as CleanupError[],
       };
+      const purgeable = [...wanted].filter((id) => known.has(id));
+      const failures = await purgeTogether(purge, account, purgeable);
       for (const id of wanted) {
         const item = known.get(id);
         const failure = item
-          ? await captureErrorMessage(() => purge(account, id))
+          ? failures.get(id)
           : 'This item cannot be purged: it has not been deleted or archived, or does not belong to you.';
         if (failure !== undefined) result.errors.push({ item_id: id, error: failure });
         else {
@@ -84,16 +86,16 @@ export const storageDashboardRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   }
 };
 
-type Purge = (account: string, id: string) => Promise<unknown>;
+type Purge = (account: string, ids: readonly string[]) => Promise<{ item: { id: string }; message: string }[]>;
 type CleanupError = components['schemas']['StorageItemCleanupError'];
 
-async function captureErrorMessage(act: () => Promise<unknown>): Promise<string | undefined> {
+/** Returns why items failed, by id. It makes one change, because each one searches the account for conversions. */
+async function purgeTogether(purge: Purge, account: string, ids: readonly string[]): Promise<Map<string, string>> {
   try {
-    await act();
-    return undefined;
+    return new Map((await purge(account, ids)).map(({ item, message }) => [item.id, message]));
   } catch (error) {
     if (!isDomainError(error)) throw error;
-    return describeError(error);
+    return new Map(ids.map((id) => [id, describeError(error)]));
   }
 }
 

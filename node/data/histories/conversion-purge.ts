@@ -3,14 +3,18 @@
  * that their caller can pause. See docs/design/decisions/143-what-cleanup-keeps.md.
  */
 import { getPrimaryFile } from '../../../protocol/account/entries.js';
-import { type AccountView, type DatasetRecord, getDatasetContent } from '../../../protocol/account/records.js';
+import {
+  type AccountView,
+  type DatasetRecord,
+  getDatasetContent,
+  listUnpurged,
+} from '../../../protocol/account/records.js';
 import type { AccountLogBulkChangePlan } from '../bulk/plan.js';
-import { findContentSources } from '../sharing/content-sources.js';
 import { findPossibleIds, iterateReferrers } from './referrers.js';
 
 interface Conversion {
   record: DatasetRecord;
-  sources: DatasetRecord[];
+  source: DatasetRecord;
 }
 
 /** The conversions among a history's items with numbers below `nextHid`. */
@@ -70,12 +74,12 @@ function* findOrphans(
   const orphans = new Map<Conversion, string>();
   let goingByContent: Map<string | undefined, string> | undefined;
   for (const conversion of conversions) {
-    const { record, sources } = conversion;
-    if (going.has(record.id) || !sources.every(({ id, purged }) => purged || going.has(id))) continue;
-    let cause = sources.find(({ id }) => going.has(id))?.id;
+    const { record, source } = conversion;
+    let cause = going.has(source.id) ? source.id : undefined;
+    if (going.has(record.id) || (cause === undefined && !source.purged)) continue;
     if (cause === undefined) {
       goingByContent ??= yield* indexByContent(view, going);
-      cause = goingByContent.get(getContentKey(view, sources[0]));
+      cause = goingByContent.get(getContentKey(view, source));
     }
     if (cause !== undefined) orphans.set(conversion, cause);
     yield;
@@ -110,11 +114,9 @@ function* findUsedConversions(
     yield;
   }
   const hidden = new Set(conversions.map(({ record }) => record.id));
-  const sizes = new Set(
-    orphans.map(({ sources }) => getPrimaryFile(sources[0] && getDatasetContent(view, sources[0]))?.size),
-  );
+  const sizes = new Set(orphans.map(({ source }) => getPrimaryFile(getDatasetContent(view, source))?.size));
   const remaining = new Set<string | undefined>();
-  for (const history of [...view.list('history')].filter(({ purged }) => !purged)) {
+  for (const history of [...listUnpurged(view, 'history')]) {
     for (const id of view.itemIds(history.id, 'dataset')) {
       yield;
       if (going.has(id) || hidden.has(id)) continue;
@@ -126,7 +128,7 @@ function* findUsedConversions(
     }
   }
   remaining.delete(undefined);
-  for (const { record, sources } of orphans) if (remaining.has(getContentKey(view, sources[0]))) used.add(record.id);
+  for (const { record, source } of orphans) if (remaining.has(getContentKey(view, source))) used.add(record.id);
   return used;
 }
 
@@ -141,7 +143,7 @@ function* listConversions(view: AccountView): Generator<undefined, Conversion[]>
   const histories = scans.get(view) ?? new Map<string, ScannedHistory>();
   scans.set(view, histories);
   const conversions: Conversion[] = [];
-  for (const { id: history } of [...view.list('history')].filter(({ purged, archived }) => !purged && !archived)) {
+  for (const { id: history } of [...listUnpurged(view, 'history')].filter(({ archived }) => !archived)) {
     const scan = yield* scanHistory(view, history, histories.get(history));
     histories.set(history, scan);
     for (const id of scan.conversions) {
@@ -176,6 +178,7 @@ function readConversion(view: AccountView, id: string): Conversion | undefined {
   if (record?.visible !== false || record.purged) return undefined;
   // A result that the user has hidden, or has shown and hidden again, is the user's own.
   if (view.stampOf?.('dataset', id, 'visible') !== view.stampOf?.('dataset', id)) return undefined;
-  const sources = findContentSources(view, record).flatMap((source) => view.get('dataset', source) ?? []);
-  return sources.length === 0 ? undefined : { record, sources };
+  // Only the stored link is proof. A converter's hidden result can also come from a workflow's step or an archive.
+  const source = view.get('dataset', record.derivedFrom ?? '');
+  return source && { record, source };
 }

@@ -183,7 +183,7 @@ it('converts a dataset to another datatype once, and again after an edit', async
 describe("a hidden conversion at its source's purge", () => {
   async function convert() {
     writeFileSync(join(folder, 'csv_to_tabular.xml'), CONVERTER);
-    const { user, jobs } = await openToolApi(folder);
+    const { core, user, jobs } = await openToolApi(folder);
     const ana = await user('ana');
     const [history, other] = [
       (await ana.post('/api/histories', {})).body.id,
@@ -207,7 +207,7 @@ describe("a hidden conversion at its source's purge", () => {
       return (await ana.post('/api/dataset_collections', list)).body.id;
     };
     const isPurged = async () => ((await ana.get(`/api/datasets/${conversion}`)).body as { purged?: boolean }).purged;
-    return { ana, other, contents, id, conversion, collect, isPurged };
+    return { ana, core, jobs, history, other, contents, id, conversion, collect, isPurged };
   }
   type Converted = Awaited<ReturnType<typeof convert>>;
 
@@ -253,6 +253,30 @@ describe("a hidden conversion at its source's purge", () => {
       purged: true,
     });
     expect(await converted.isPurged()).toBe(false);
+  });
+
+  it("is not the converter's result that a workflow step hides", async () => {
+    const { ana, jobs, history, contents, id, isPurged } = await convert();
+    const step = {
+      ...{ tool: 'csv_to_tabular', toolVersion: '1', history, state: { input1: { src: 'hda', id } } },
+      inputs: { input1: [{ kind: 'dataset' as const, id }] },
+      outputs: [{ name: 'output1', label: 'table', extension: 'tabular', hidden: true }],
+    };
+    await jobs.finish(ana.account, (await jobs.submit(ana.account, [step]))[0]?.job ?? '', { output1: 'a\tb\n' });
+    await ana.delete(`${contents}/${id}?purge=true`);
+    expect(await isPurged()).toBe(true);
+    expect((await ana.get(`${contents}?v=dev&q=purged&qv=false`)).body).toMatchObject([{ name: 'table' }]);
+  });
+
+  it('is looked for once when the storage dashboard purges many datasets', async () => {
+    const { ana, core, history, id, isPurged } = await convert();
+    const item_ids = [id];
+    for (const text of ['d\n', 'e\n']) item_ids.push((await ana.paste(history, text)).body.outputs[0].id);
+    for (const one of item_ids) await ana.delete(`/api/datasets/${one}`);
+    const append = vi.spyOn(core.log, 'append');
+    expect((await ana.delete('/api/storage/datasets', { item_ids })).body).toMatchObject({ success_item_count: 3 });
+    expect(append).toHaveBeenCalledOnce();
+    expect(await isPurged()).toBe(true);
   });
 
   it('stays for a copy of the source, and goes with the last one', async () => {

@@ -26,10 +26,10 @@ beforeAll(async () => {
 afterAll(closeTestApis);
 
 /** Returns a response, and the names of the purged records that were read from the disk for it. */
-async function getWithPurgedReads(path: string) {
+async function getWithPurgedReads(path: string, method: 'get' | 'delete' = 'get') {
   ((await api.core.log.view(user.account)) as MaterialisedAccountView).forgetSaved();
   const spy = vi.spyOn(api.core.store, 'getSync');
-  const { body } = await user.get(path);
+  const { body } = await user[method](path);
   const keys = spy.mock.calls.flatMap(([ns, key]) => (ns === ACCOUNT_LOG_DB_NAMESPACES.record ? key : []));
   spy.mockRestore();
   const reads = (['purged', 'annotated', 'gone'] as const).filter((name) =>
@@ -64,4 +64,10 @@ it.each([
   const { body, reads } = await getWithPurgedReads(path);
   expect(namesOf(body).sort()).toEqual(names);
   expect(reads).not.toEqual([]);
+});
+
+it('purges a dataset without reading a purged history', async () => {
+  const { body, reads } = await getWithPurgedReads(`/api/datasets/${ids.deleted}?purge=true`, 'delete');
+  expect(body).toMatchObject({ purged: true });
+  expect(reads).toEqual([]);
 });
