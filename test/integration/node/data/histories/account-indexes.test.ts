@@ -436,11 +436,12 @@ it('indexes built in batches include changes made between batches', () => {
       moved.push(toHexEntityId(number));
     }
   }
-  // Two pauses are in the dependency index, and two in the blob counts.
-  expect(moved).toHaveLength(12);
+  // The unpurged datasets, the dependency index and the blob counts have two pauses each.
+  expect(moved).toHaveLength(18);
+  expect(outlines.unpurged.dataset.list()).toHaveLength(5006);
   expect(outlines.itemsOf(other)?.datasets).toEqual(new Set(moved));
   expect(new Set(outlines.derivedFrom(`job/${other}`))).toEqual(new Set(moved.map((id) => `dataset/${id}`)));
-  expect([outlines.itemsOf(one)?.datasets.size, [...outlines.derivedFrom(`job/${one}`)].length]).toEqual([4992, 4992]);
+  expect([outlines.itemsOf(one)?.datasets.size, [...outlines.derivedFrom(`job/${one}`)].length]).toEqual([4988, 4988]);
 });
 
 it('a backlog runs one batch per tick for all waiters, and resolves even while it keeps growing', async () => {
