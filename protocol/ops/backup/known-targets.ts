@@ -78,12 +78,12 @@ export function updateKnownTargets(
 
 /**
  * Returns the path of the last backup, and those that take turns with it. A path that it has replaced is left out. A
- * single backup to a path replaces none, and counts only while it is the last.
+ * single backup to a path replaces none, and counts only while it is the last. A path that has rested for longer than it
+ * was in use has been given up.
  */
 export function listPathsInUse(known: readonly KnownTarget[]): string[] {
   const since = known.findLast(({ turns: [first, last] }) => first < last)?.turns[0] ?? 0;
-  const inUse = known.filter(({ turns: [first, last] }) =>
-    first < last ? last >= since : last === known.at(-1)?.turns[1],
-  );
+  const now = known.at(-1)?.turns[1] ?? 0;
+  const inUse = known.filter(({ turns: [first, last] }) => last >= since && now - last <= last - first);
   return [...new Set(inUse.map(({ path }) => path))];
 }

@@ -50,6 +50,8 @@ it.each([
   ['aaba', 'a'],
   ['aabba', 'ba'],
   ['abab', 'ab'],
+  ['aabbaa', 'a'],
+  ['abaabaaa', 'ba'],
 ])('after backups to the paths %s, those in use are %s', (used, inUse) => {
   const record = (all: typeof known, name: string) =>
     updateKnownTargets(all, { ...MOUNTED, path: name, realPath: name }, { series: name, lastId: 1 });
