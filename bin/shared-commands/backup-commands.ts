@@ -149,7 +149,7 @@ export function addBackupCommands<T>(
         const keys = await loadIdentityFile(flags.identity, deps.signal);
         const verified = await withLockedBackupTarget(deps, { path, kind, use: 'read' }, async (target) => {
           const id = await target.choose(flags.snapshot);
-          return verifyBackups(deps, target, flags.snapshot === undefined ? await target.ids() : [id], keys);
+          return verifyBackups(deps, target, flags.snapshot === undefined ? undefined : [id], keys);
         });
         print(verified, () => formatBackupVerification(verified));
         return verified.damaged.length === 0 ? 0 : 1;

@@ -39,7 +39,7 @@ import { recordAncestry, recordBackupTarget, recordKnownTargets, recordRestore }
 import { chownAndSyncTree, RestoreDestination } from './restore-destination.js';
 import { createRestoreChooser, prepareRestoredFolders } from './restored-folders.js';
 import { fromChangeRow, getEncodedBackupRowSize } from './rows.js';
-import { formatSnapshotIds } from './series.js';
+import { formatSnapshotIds, listMissingSnapshots, readTargetContents } from './series.js';
 import { type BackupFileEntry, type BackupSnapshot, getSnapshotRestoreBytes } from './snapshot.js';
 import {
   BACKUP_TABLE_LABELS,
@@ -167,7 +167,7 @@ class Restore {
     await this.writeStore();
     const links = await this.writeFiles();
     this.writeIdentity();
-    const divergence = await this.recordOrigin();
+    const skipped = [...(await this.recordOrigin()), ...(await this.noteMissingSnapshots())];
     const owned: AddedFolderRecord[] = [];
     for (const { record, isNew } of prepared) if (await this.claim(getStorageRoot(record), isNew)) owned.push(record);
     const share = sharedFolder && (await this.prepareShare(sharedFolder));
@@ -176,7 +176,7 @@ class Restore {
     if (added.length > 0) updateBlobLocations(folder.staging, { added });
     await this.writeLinks(links);
     await folder.finish();
-    return { folder: folder.path, snapshot, leftOut: this.leftOut, notes: [...divergence, ...(await this.notes())] };
+    return { folder: folder.path, snapshot, leftOut: this.leftOut, notes: [...skipped, ...(await this.notes())] };
   }
 
   /** Claims a folder that the administrator named, unless the original still exists or runs. Returns whether it did. */
@@ -352,6 +352,15 @@ class Restore {
     if (this.options.snapshot !== undefined || others.length === 0) return [];
     return [
       `Another copy of the data folder wrote ${formatSnapshotIds(others)}, and those changes were not restored. If snapshot ${snapshot.id} is from a trial, restore again with --snapshot ${others.at(-1)}.`,
+    ];
+  }
+
+  private async noteMissingSnapshots(): Promise<string[]> {
+    const { target, snapshot } = this;
+    const later = listMissingSnapshots(await readTargetContents(target.path)).filter((id) => id > snapshot.id);
+    if (this.options.snapshot !== undefined || later.length === 0) return [];
+    return [
+      `${target.path} lacks ${formatSnapshotIds(later)}, so this is not the newest backup. If the folder is a copy, finish copying it and restore again.`,
     ];
   }
 

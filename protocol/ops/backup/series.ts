@@ -45,12 +45,16 @@ export async function readTargetContents(path: string): Promise<TargetContents> 
   return { names, series, ids, newest: typeof found === 'string' ? undefined : found };
 }
 
+/** Leaves out the oldest snapshots, which an earlier release may have pruned. */
+export function listMissingSnapshots({ series, ids }: Pick<TargetContents, 'series' | 'ids'>): number[] {
+  const present = new Set(ids);
+  return series?.snapshots.filter((id) => id > (ids[0] ?? 0) && !present.has(id)) ?? [];
+}
+
 /** Says what a target lacks by its own account, or returns undefined. */
 export function findTargetGap({ names, series, ids, newest }: TargetContents): string | undefined {
   if (series === undefined && newest?.origin !== undefined) return `${BACKUP_SERIES_FILE} is missing or damaged`;
-  const present = new Set(ids);
-  // The oldest snapshots may have been pruned by an earlier release.
-  const missing = series?.snapshots.filter((id) => id > (ids[0] ?? 0) && !present.has(id)) ?? [];
+  const missing = listMissingSnapshots({ series, ids });
   if (missing.length > 0) return `the folder lacks ${formatSnapshotIds(missing)}`;
   if (newest === undefined) return undefined;
   const needed = { pieces: true, lists: newest.encryption, blobs: newest.blobs.files > newest.tables.lacking.rows };

@@ -15,6 +15,7 @@ import { hasDamageMark, setDamageMark } from './damage-marks.js';
 import { EncryptedObjects } from './objects.js';
 import { withTaskPool } from './pool.js';
 import { type SnapshotReferencedBackupFile, SnapshotReferencedBackupFiles } from './referenced-files.js';
+import { listMissingSnapshots, readTargetContents } from './series.js';
 import { type BackupSnapshot, type FileCountAndSize, isSameEncryption } from './snapshot.js';
 import type { BackupTarget } from './target.js';
 
@@ -56,15 +57,22 @@ export async function listDatedSnapshots(target: BackupTarget): Promise<DatedSna
 
 /**
  * Verifies snapshots, reading each shared file only once. Damaged files are renamed so that the next backup rewrites
- * them. With `keys`, an encrypted target's files are also decrypted.
+ * them. With `keys`, an encrypted target's files are also decrypted. Without `only`, the snapshots that the target
+ * should have and lacks count as damaged too.
  */
 export async function verifyBackups(
   deps: BackupDeps,
   target: BackupTarget,
-  ids: readonly number[],
+  only: readonly number[] | undefined,
   keys?: readonly AgeKeyPair[],
 ): Promise<BackupVerifyResult> {
-  const damage: BackupVerifyResult['damage'] = [];
+  const ids = only ?? (await target.ids());
+  const missing = only ? [] : listMissingSnapshots(await readTargetContents(target.path));
+  const damage: BackupVerifyResult['damage'] = missing.map((id) => ({
+    what: `snapshot ${id}`,
+    reason: 'it is missing, as in an unfinished copy of the folder',
+    file: target.snapshotFile(id),
+  }));
   const snapshots: BackupSnapshot[] = [];
   const referenced = new SnapshotReferencedBackupFiles(target, deps.signal);
   const unlisted = new Map<number, string>();
@@ -115,7 +123,7 @@ export async function verifyBackups(
   // Some damage shows only with the private key, so a verification without it removes no mark.
   for (const id of target.isReadable ? ids : damaged) await setDamageMark(target, id, damaged.includes(id));
   damage.sort((a, b) => (a.file < b.file ? -1 : 1));
-  return { whole, damaged, damage, checked };
+  return { whole, damaged: [...damaged, ...missing].sort((a, b) => a - b), damage, checked };
 }
 
 async function needsOneOf(

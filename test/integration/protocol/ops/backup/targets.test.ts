@@ -115,6 +115,16 @@ it.each(['snapshots/3.json', 'snapshots/2.json', 'series.json'])('a target witho
   await expectRefusal(site, 'incomplete');
 });
 
+it('a copy that lacks its newest snapshot fails verification, and a restore names that snapshot', async () => {
+  const { site } = await createSeries(3);
+  const [file, away] = [join(site.target, 'snapshots/3.json'), join(site.root, 'away')];
+  renameSync(file, away);
+  expect(await site.verify()).toMatchObject({ whole: [1, 2], damaged: [3], damage: [{ file }] });
+  expect((await site.restore()).notes).toEqual([expect.stringContaining('lacks snapshot 3')]);
+  renameSync(away, file);
+  expect((await site.prune(1)).kept).toEqual([3]);
+});
+
 it('an older copy of a target is incomplete at the same path, and a target of its own at another', async () => {
   const { site, backUp } = await createSeries(1);
   const [first, second] = [join(site.root, 'first'), join(site.root, 'second')];
