@@ -11,6 +11,7 @@ import { sanitizePathSegment } from '../../data/datasets/archive-paths.js';
 import { ArchiveOmissions, requireUnpurged } from '../../data/exports/omissions.js';
 import { historyErrors } from '../../data/histories/errors.js';
 import { planArchiveMembers } from '../../data/model-store/export.js';
+import { isRequested } from '../../data/model-store/export-selection.js';
 import { type ArchiveExportRequest, decodeExportId, encodeExportId } from '../../data/model-store/exports.js';
 import type { PreparedContents } from '../../data/model-store/prepared-contents.js';
 import { getSharingLinkKey, type UserRequestingDataAccess } from '../../data/sharing/access.js';
@@ -321,7 +322,8 @@ export async function planHistoryArchive(
     wanted.omissions?.addRemark(`Items that were added after the download was prepared: ${all.length - items.length}`);
   const members = await planArchiveMembers(datasets.peeks, view, history, items, (id) => datasets.get(view, id), {
     ...wanted,
-    ...(prepared && { isWanted: ({ id }: { id: string }) => prepared.items.has(id) }),
+    // An item that is closed to the reader was never prepared, but the note must still account for it.
+    isWanted: (item) => prepared?.items.has(item.id) || isRequested(item, wanted),
     places: deps.fileSourceCatalog?.places,
   });
   const { name, annotation } = history;

@@ -38,7 +38,7 @@ export function* listRequestedItems(
   return [...[...listed.values()].filter(({ id }) => wanted.has(id)), ...collections];
 }
 
-function isRequested(
+export function isRequested(
   item: ComputedHistoryItemState,
   { isWanted, includeDeleted, includeHidden }: ItemSelection,
 ): boolean {

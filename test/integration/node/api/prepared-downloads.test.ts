@@ -142,6 +142,16 @@ it("rejects a reader's download that has lost a dataset, and gives a reader the 
   }
 });
 
+it('counts a dataset that was closed to its reader before the download was prepared', async () => {
+  const { url, second } = await setUp();
+  await ana.put(`${url}/publish`);
+  await ana.put(`/api/datasets/${second}/permissions`, { action: 'make_private' });
+  expect(await readZip(await prepare(`${url}/prepare_store_download`, bob), bob)).toEqual({
+    data: ['first'],
+    note: expect.stringContaining('may not read: 1'),
+  });
+});
+
 it("shows the error in the history's export records, and as a sentence in a browser", async () => {
   const { url, second, paste, purge } = await setUp();
   const link = await prepare(`${url}/prepare_store_download`);
