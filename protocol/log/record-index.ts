@@ -212,8 +212,7 @@ export class AccountRecordIndex {
   }
 
   private indexPlaceholder(entry: AccountRecordIndexEntry): void {
-    if (this.placeholders && mayBePlaceholderCopy(entry, (job) => this.get('job', job)?.open === true))
-      this.placeholders.add(entry.id);
+    if (this.placeholders && mayBePlaceholderCopy(entry)) this.placeholders.add(entry.id);
   }
 
   private indexController(before: AccountRecordIndexEntry | undefined, { id, controller }: AccountRecordIndexEntry) {
