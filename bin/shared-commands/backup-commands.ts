@@ -175,6 +175,7 @@ export function addBackupCommands<T>(
           pruneBackups(deps, target, flags.keep, {
             alsoRemove: flags.alsoRemove ?? [],
             acceptsTarget: flags.acceptTarget ?? false,
+            followsBackup: false,
           }),
         );
         print(pruned, () => [formatPruneResult(pruned), ...formatDivergedSnapshots(pruned)]);

@@ -137,10 +137,15 @@ export const backupErrors = defineErrors('backup', {
     say: 'Nothing was removed from {target}, because every snapshot that would remain has failed a verification.',
     mend: 'Create a new backup first, or keep more snapshots.',
   },
+  'lacks-files': {
+    kind: 'corrupt',
+    say: 'Nothing was removed from {target}, because files of {snapshots}, which would remain, are missing or cut short.',
+    mend: 'If the folder is a copy, finish copying it. Otherwise `backup verify {target}` lists the files. To prune all the same, which may remove the last snapshot that can be restored, run the command once with --accept-target.',
+  },
   'not-pruned': {
     kind: 'corrupt',
     say: 'Nothing was removed from {target}, because snapshot {id} cannot be read: {reason}.',
-    mend: 'Check {file} with `backup verify`. To give that snapshot up, prune with --also-remove {id}.',
+    mend: 'If the folder is a copy, finish copying it. Otherwise check {file} with `backup verify`. To give that snapshot up, prune with --also-remove {id}.',
   },
   occupied: {
     kind: 'conflict',

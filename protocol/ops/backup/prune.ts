@@ -5,16 +5,17 @@
 import { lstat, rm } from 'node:fs/promises';
 import { isBlobId } from '../../blobs/manifest.js';
 import { fsyncPath } from '../../runtime/folders.js';
+import { findAbsentFiles } from './absent-files.js';
 import { type DatedSnapshot, listDivergedSnapshots, toDatedSnapshot } from './ancestry.js';
 import { type BackupDeps, createProgressCounter, isCausedByFullDisk } from './copying.js';
 import { hasDamageMark, setDamageMark } from './damage-marks.js';
 import { backupErrors } from './errors.js';
 import { withTaskPool } from './pool.js';
 import { SnapshotReferencedBackupFiles } from './referenced-files.js';
-import { continueSeries, findTargetGap, readTargetContents, writeBackupSeries } from './series.js';
+import { continueSeries, findTargetGap, formatSnapshotIds, readTargetContents, writeBackupSeries } from './series.js';
 import { type FileCountAndSize, selectBackupsToPrune } from './snapshot.js';
 import { BACKUP_CONTENT_FOLDERS, type BackupTarget, readdirOrEmpty } from './target.js';
-import { extractBackupDamage } from './verify.js';
+import { extractBackupDamage, needsOneOf } from './verify.js';
 
 export interface BackupPruneResult {
   removed: number[];
@@ -35,6 +36,8 @@ export interface BackupPruneOptions {
   alsoRemove: readonly number[];
   /** Go on although the target is incomplete. */
   acceptsTarget: boolean;
+  /** A backup has just compared its share of the files' lengths, so their names are enough. */
+  followsBackup: boolean;
 }
 
 /** @throws `backup/no-snapshot` */
@@ -47,13 +50,18 @@ export async function assertSnapshotsExist(target: BackupTarget, ids: readonly n
 /**
  * Keeps the newest `keep` snapshots of the data folder that wrote last, and those of other copies of that folder.
  * Deletes all other data. `target` must be locked for writing.
- * @throws `backup/nothing-to-keep`, `backup/incomplete`, `backup/not-pruned`, `backup/keeps-only-damage`
+ * @throws `backup/nothing-to-keep`, `backup/incomplete`, `backup/not-pruned`, `backup/lacks-files`,
+ * `backup/keeps-only-damage`
  */
 export async function pruneBackups(
   deps: BackupDeps,
   target: BackupTarget,
   keep: number,
-  { alsoRemove, acceptsTarget }: BackupPruneOptions = { alsoRemove: [], acceptsTarget: false },
+  { alsoRemove, acceptsTarget, followsBackup }: BackupPruneOptions = {
+    alsoRemove: [],
+    acceptsTarget: false,
+    followsBackup: false,
+  },
 ): Promise<BackupPruneResult> {
   await assertSnapshotsExist(target, alsoRemove);
   const contents = await readTargetContents(target.path);
@@ -80,10 +88,26 @@ export async function pruneBackups(
     if (reason !== undefined) throw unreadable(id, reason);
   }
   const isMarked = (id: number) => hasDamageMark(target, id);
-  if (own.slice(outdated.length).every(isMarked) && !outdated.every(isMarked))
+  const { absent, unexplained } = await findAbsentFiles(deps, target, referenced.all, {
+    comparesLengths: !followsBackup,
+  });
+  // Damage that `verify` has reported must not stop every later pruning.
+  const broken: number[] = [];
+  const unfinished: number[] = [];
+  for (const id of absent.size === 0 ? [] : kept.filter((one) => !isMarked(one))) {
+    const snapshot = await read(id);
+    if (await needsOneOf(deps, target, snapshot, unexplained)) unfinished.push(id);
+    else if (await needsOneOf(deps, target, snapshot, absent)) broken.push(id);
+  }
+  if (unfinished.length > 0 && !acceptsTarget)
+    throw backupErrors('lacks-files', { target: target.path, snapshots: formatSnapshotIds(unfinished) });
+  const isDamaged = (id: number) => isMarked(id) || broken.includes(id);
+  if (own.slice(outdated.length).every(isDamaged) && !outdated.every(isMarked))
     throw backupErrors('keeps-only-damage', { target: target.path });
 
   await target.assertHeld();
+  // With these marks, the flag is needed only once.
+  for (const id of unfinished) await setDamageMark(target, id, true);
   const remaining = continueSeries(deps.random, series, { ids, kept });
   // A full disk may have space for the list only afterwards.
   const isListed = await writeBackupSeries(target, remaining).then(

@@ -40,7 +40,10 @@ export async function takeBackup(deps: BackupDeps, options: BackupOptions): Prom
     // Do not prune after finding new damage: older snapshots may hold the last good copy.
     return keep === undefined || !result.isGood
       ? result
-      : { ...result, pruned: await pruneBackups(deps, target, keep, { alsoRemove, acceptsTarget }) };
+      : {
+          ...result,
+          pruned: await pruneBackups(deps, target, keep, { alsoRemove, acceptsTarget, followsBackup: true }),
+        };
   } catch (error) {
     if (!(error instanceof BackupSourceFileReadError)) throw toBackupTargetError(options.target, error);
     throw backupErrors('unreadable', { file: error.file, reason: error.message }, { cause: error });

@@ -126,7 +126,7 @@ export async function verifyBackups(
   return { whole, damaged: [...damaged, ...missing].sort((a, b) => a - b), damage, checked };
 }
 
-async function needsOneOf(
+export async function needsOneOf(
   deps: BackupDeps,
   target: BackupTarget,
   snapshot: BackupSnapshot,

@@ -1,5 +1,5 @@
 /** Tests that a backup recognises its target, and that pruning tells the copies of a data folder apart. */
-import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { checkBackupTargets } from '../../../../../bin/doctor/backup.js';
@@ -123,6 +123,51 @@ it('a copy that lacks its newest snapshot fails verification, and a restore name
   expect((await site.restore()).notes).toEqual([expect.stringContaining('lacks snapshot 3')]);
   renameSync(away, file);
   expect((await site.prune(1)).kept).toEqual([3]);
+});
+
+describe.each([false, true])('pruning a target that lacks files (encrypted: %s)', (isEncrypted) => {
+  /** Returns the files in `area` that only the second of two snapshots needs. */
+  async function createSite(area: string) {
+    const { site, backUp } = await createSeries(1, { isEncrypted });
+    const older = site.listObjects(area);
+    const server = await site.start();
+    const blob = await server.put('newer', 200_000);
+    await server.stop();
+    site.write('tools/newer.xml', 'newer');
+    await site.backup();
+    return { site, backUp, blob, newer: site.listObjects(area).filter((file) => !older.includes(file)) };
+  }
+
+  it.each<[string, (file: string) => void]>([
+    ['blobs', rmSync],
+    ['blobs', (file) => truncateSync(file, 500)],
+    ['pieces', rmSync],
+    [isEncrypted ? 'lists' : 'pieces', (file) => truncateSync(file)],
+  ])('removes nothing, whichever of the newer %s is affected (%#)', async (area, spoil) => {
+    const { site, newer } = await createSite(area);
+    expect(newer).not.toEqual([]);
+    for (const file of newer) {
+      const content = readFileSync(file);
+      spoil(file);
+      await expect(site.prune(1)).rejects.toMatchObject({ mend: expect.stringContaining('finish copying') });
+      writeFileSync(file, content);
+    }
+    expect(await site.verify()).toMatchObject({ whole: [1, 2], damage: [] });
+  });
+
+  it.each(['accepted', 'verified', 'moved aside'])('goes on every night once the loss is %s', async (how) => {
+    const { site, backUp, blob, newer } = await createSite('blobs');
+    const [file = ''] = newer;
+    remove(site.data, 'blobs', blob.slice(-2), blob);
+    renameSync(file, how === 'moved aside' ? `${file}.damaged` : join(site.root, 'away'));
+    const code = how === 'moved aside' ? 'backup/keeps-only-damage' : 'backup/lacks-files';
+    await expect(site.prune(1)).rejects.toMatchObject({ code });
+    if (how === 'accepted') await site.prune(1, { acceptsTarget: true });
+    if (how === 'verified') await site.verify();
+    // The first backup without a file prunes nothing.
+    expect(await backUp(site.data)).toBeUndefined();
+    expect(await backUp(site.data, { keep: 3 })).toEqual([2, 3, 4]);
+  });
 });
 
 it('an older copy of a target is incomplete at the same path, and a target of its own at another', async () => {
