@@ -4,7 +4,7 @@ import { isNewestSnapshotMarked } from '../../protocol/ops/backup/damage-marks.j
 import { BackupEncryption } from '../../protocol/ops/backup/encryption.js';
 import { listPathsInUse } from '../../protocol/ops/backup/known-targets.js';
 import { readBackupStatus, readBackupTargetPaths, readRecordedTargets } from '../../protocol/ops/backup/record.js';
-import { inspectTarget } from '../../protocol/ops/backup/target-check.js';
+import { hasOwnSnapshot, inspectTarget } from '../../protocol/ops/backup/target-check.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
@@ -28,9 +28,9 @@ export async function checkBackupDamage(folder: string): Promise<DoctorCheckResu
   );
 }
 
-/** Reports the targets that the next backup would refuse. */
-export async function checkBackupTargets(folder: string): Promise<DoctorCheckResult | undefined> {
-  const { known, paths, hasBackup } = readRecordedTargets(folder);
+/** Reports the targets that the next backup would refuse, and those without a backup of this folder. */
+export async function checkBackupTargets(folder: DataFolder): Promise<DoctorCheckResult | undefined> {
+  const { known, paths, hasBackup } = readRecordedTargets(folder.path);
   const inUse = listPathsInUse(known);
   // An earlier release lists its targets among its exports, and does not say which it still uses.
   const examined = inUse.length > 0 || !hasBackup ? inUse : paths;
@@ -46,22 +46,27 @@ export async function checkBackupTargets(folder: string): Promise<DoctorCheckRes
       'Mount the disk, or finish copying the folder. To go on with it as it is, back up once with --accept-target.',
     );
   }
+  const unprotected = mayBeRetired ? [] : [...listStates('blank'), ...listStates('foreign')];
+  if (unprotected.length > 0) return createDoctorWarning(unprotected.join(' '), 'Back up there now.');
   return present.length === 0 ? undefined : createDoctorOkResult(present.join(' '));
 }
 
 interface TargetState {
-  is: 'present' | 'vanished' | 'incomplete' | 'blank' | 'unknown';
+  is: 'present' | 'vanished' | 'incomplete' | 'blank' | 'foreign' | 'unknown';
   text: string;
 }
 
-async function readTargetState(folder: string, path: string): Promise<TargetState> {
+async function readTargetState(folder: DataFolder, path: string): Promise<TargetState> {
   let state: TargetState = { is: 'unknown', text: '' };
   const inspect = async () => {
-    const { hasVanished, gap, isBlank, place } = await inspectTarget(folder, path);
+    const { hasVanished, gap, isBlank, place, contents } = await inspectTarget(folder.path, path);
     const where = place.isOnOwnDisk ? ', on the disk of the data folder or the system' : '';
     if (hasVanished) state = { is: 'vanished', text: `The backups that were written to ${path} are not there.` };
     else if (gap !== undefined) state = { is: 'incomplete', text: `The backups in ${path} are incomplete: ${gap}.` };
-    else state = { is: isBlank ? 'blank' : 'present', text: `The backups are in ${path}${where}.` };
+    else if (isBlank) state = { is: 'blank', text: `The disk at ${path} has no backup yet.` };
+    else if (!(await hasOwnSnapshot(folder, path, contents.ids)))
+      state = { is: 'foreign', text: `${path} has no snapshot of this data folder.` };
+    else state = { is: 'present', text: `The backups are in ${path}${where}.` };
   };
   // Ignore errors: the service's user cannot read a target that belongs to root.
   await waitAtMost(

@@ -73,7 +73,7 @@ export async function createCoordinatorDoctorChecks(
     backup: () => assessOwnConditions('no-backup'),
     'background tasks': () => assessOwnConditions('task-failing'),
     'backup encryption': () => checkBackupEncryption(folder),
-    'backup target': () => checkBackupTargets(folder.path),
+    'backup target': () => checkBackupTargets(folder),
     'backup damage': () => checkBackupDamage(folder.path),
     repository: () => status && (problem ? createDoctorFailure(problem, remedy) : assessCompleteness(status)),
     nodes: () =>

@@ -57,7 +57,7 @@ import { checkStorageFolders } from './storage.js';
 import { checkConda, checkProgramVersions } from './tool-programs.js';
 
 const FREE_SPACE_HINT =
-  'Delete purged files now with `galaxy-node storage reclaim`, free other space, or add a disk with `galaxy-node storage add`.';
+  'Delete purged files now with `galaxy-node storage reclaim`, free other space, or add a disk with `galaxy-node storage add`. As a stopgap, lower storage.minFreeBytes.';
 
 export async function createNodeDoctorChecks(options: NodeOptions, folder: DataFolder): Promise<DoctorChecks> {
   const probe = new DoctorServerProbe(folder.path);
@@ -109,7 +109,7 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
     certificate: () => report && checkCertificate(report.node.url),
     key: () => checkIdentityKey(folder),
     'backup encryption': () => checkBackupEncryption(folder),
-    'backup target': () => checkBackupTargets(folder.path),
+    'backup target': () => checkBackupTargets(folder),
     'backup damage': () => checkBackupDamage(folder.path),
     credential: () => diagnosis && assessCredentialExpiry(diagnosis.credential, systemClock.now()),
     LDAP: () => report?.ldapProblems && createDoctorWarning(report.ldapProblems.join(' '), LDAP_PROBLEM_REMEDY),

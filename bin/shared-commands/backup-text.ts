@@ -1,6 +1,6 @@
 /** Formats the results of the backup commands as text and JSON. */
 import type { DamagedBackupItem } from '../../protocol/ops/backup/copying.js';
-import type { BackupPruneResult } from '../../protocol/ops/backup/prune.js';
+import type { BackupPruneResult, SnapshotSource } from '../../protocol/ops/backup/prune.js';
 import type { BackupRestoreResult } from '../../protocol/ops/backup/restore.js';
 import type { BackupSnapshot } from '../../protocol/ops/backup/snapshot.js';
 import type { BackupResult } from '../../protocol/ops/backup/take.js';
@@ -102,7 +102,14 @@ export function formatSnapshotList(listed: readonly BackupSnapshotListItem[]): s
         .join(', '),
     ];
   });
-  return formatColumns([['SNAPSHOT', 'TAKEN', 'SIZE', 'FILES', 'NEW', 'VERSION', ''], ...rows]);
+  const readable = listed.flatMap((one) => (one.damage === undefined ? [one] : []));
+  return [
+    ...formatColumns([['SNAPSHOT', 'TAKEN', 'SIZE', 'FILES', 'NEW', 'VERSION', ''], ...rows]),
+    ...formatSnapshotSources(
+      readable.map(({ snapshot }) => snapshot),
+      readable.filter(({ isDiverged }) => isDiverged).map(({ id }) => id),
+    ),
+  ];
 }
 
 export function formatBackupVerification({ whole, damaged, damage, checked }: BackupVerifyResult): string[] {
@@ -121,10 +128,27 @@ export function formatPruneResult({ removed, kept, freed }: BackupPruneResult): 
   return `Removed ${pluralise(removed.length, 'snapshot')} and freed ${formatBytes(freed.bytes)}; ${kept.length} left.`;
 }
 
-export function formatDivergedSnapshots({ diverged }: BackupPruneResult): string[] {
+export function formatDivergedSnapshots({ diverged, sources }: BackupPruneResult): string[] {
   if (diverged.length === 0) return [];
   return [
-    `Kept ${pluralise(diverged.length, 'snapshot')} that another copy of the data folder wrote, such as a trial restore or the original of one. If that copy's changes are not needed, prune once with --also-remove ${diverged.join(',')}`,
+    `Kept ${pluralise(diverged.length, 'snapshot')} that another copy of the data folder wrote.`,
+    ...formatSnapshotSources(sources, diverged),
+    `Only if that copy's changes are not needed, prune once with --also-remove ${diverged.join(',')}`,
+  ];
+}
+
+/** Tells the copies of a data folder apart. A target does not show which of them is the live one. */
+function formatSnapshotSources(all: readonly SnapshotSource[], diverged: readonly number[]): string[] {
+  if (diverged.length === 0) return [];
+  const lines = all
+    .filter(({ id }) => diverged.includes(id) || id === all.at(-1)?.id)
+    .map(({ id, takenAt, path }) => {
+      const from = path === '' ? '' : ` from ${sanitiseForDisplay(path)}`;
+      return `  Snapshot ${id} (${diverged.includes(id) ? 'another copy' : 'the newest'}): ${formatUtcDateTime(takenAt)}${from}`;
+    });
+  return [
+    ...lines,
+    "The other copy's snapshots may be the live server's, if a trial restore wrote the newest. Compare their times with the last backup that `status` shows on the live server.",
   ];
 }
 

@@ -21,7 +21,8 @@ insert() { mount --bind "$1" "the disk"; }
 mkdir a b "the disk"; mount -t tmpfs a a; mount -t tmpfs b b
 insert a; back_up first; umount "the disk"
 back_up unmounted; ls "the disk"
-insert b; back_up blank; umount "the disk"
+insert b; "$NODE" "$PROGRAM" doctor --data data | grep -oE 'warning +backup target.*no backup yet' | cut -c1-7
+back_up blank; umount "the disk"
 back_up accepted --accept-target
 insert a; back_up returned; umount "the disk"
 back_up covered
@@ -40,6 +41,7 @@ it.skipIf(!canMount).each([
   expect(output.trim().split('\n')).toEqual([
     'first: snapshot 1',
     'unmounted: --accept-target',
+    'warning',
     'blank: snapshot 1',
     'accepted: snapshot 1',
     'returned: snapshot 2',

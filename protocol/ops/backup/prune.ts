@@ -13,15 +13,19 @@ import { backupErrors } from './errors.js';
 import { withTaskPool } from './pool.js';
 import { SnapshotReferencedBackupFiles } from './referenced-files.js';
 import { continueSeries, findTargetGap, formatSnapshotIds, readTargetContents, writeBackupSeries } from './series.js';
-import { type FileCountAndSize, selectBackupsToPrune } from './snapshot.js';
+import { type BackupSnapshot, type FileCountAndSize, selectBackupsToPrune } from './snapshot.js';
 import { BACKUP_CONTENT_FOLDERS, type BackupTarget, readdirOrEmpty } from './target.js';
 import { extractBackupDamage, needsOneOf } from './verify.js';
+
+export type SnapshotSource = Pick<BackupSnapshot, 'id' | 'takenAt' | 'path'>;
 
 export interface BackupPruneResult {
   removed: number[];
   kept: number[];
   /** Those of `kept` that another copy of the data folder wrote. They do not count towards the number to keep. */
   diverged: number[];
+  /** The time and the data folder of each of `kept`. An encrypted target does not show the path, which is then empty. */
+  sources: SnapshotSource[];
   freed: FileCountAndSize;
 }
 
@@ -83,8 +87,11 @@ export async function pruneBackups(
   const kept = candidates.filter((id) => !outdated.includes(id));
   const removed = ids.filter((id) => !kept.includes(id));
   const referenced = new SnapshotReferencedBackupFiles(target, deps.signal);
+  const sources: SnapshotSource[] = [];
   for (const id of kept) {
-    const reason = await referenced.add(await read(id));
+    const snapshot = await read(id);
+    sources.push({ id, takenAt: snapshot.takenAt, path: snapshot.path });
+    const reason = await referenced.add(snapshot);
     if (reason !== undefined) throw unreadable(id, reason);
   }
   const isMarked = (id: number) => hasDamageMark(target, id);
@@ -121,7 +128,7 @@ export async function pruneBackups(
   if (removed.length > 0) await fsyncPath(target.file('snapshots'));
   const freed = await removeUnreferenced(deps, target, referenced);
   if (!isListed && findTargetGap({ ...contents, ids: kept }) !== undefined) await writeBackupSeries(target, remaining);
-  return { removed, kept, diverged, freed };
+  return { removed, kept, diverged, sources, freed };
 }
 
 async function removeUnreferenced(

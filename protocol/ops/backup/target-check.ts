@@ -1,7 +1,8 @@
 /** Examines a target's path before a backup writes there, and for `doctor`. */
-import { mkdir } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { mkdir, readFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { type DataFolder, writeDurably } from '../../runtime/data-folder.js';
+import { type DatedSnapshot, getFolderAncestry, isAncestor, toDatedSnapshot } from './ancestry.js';
 import type { BackupKey } from './encryption.js';
 import { backupErrors } from './errors.js';
 import {
@@ -14,8 +15,9 @@ import {
   updateKnownTargets,
 } from './known-targets.js';
 import { BACKUP_OWNER_FILE, describeNewTarget, reconstructOwnerFile } from './owner-file.js';
-import { readRecordedTargets } from './record.js';
+import { readFolderHistory, readRecordedTargets } from './record.js';
 import { BACKUP_SERIES_FILE, findTargetGap, getLastSnapshotId, readTargetContents } from './series.js';
+import { fromSnapshotFile } from './snapshot-file.js';
 import { BACKUP_CONTENT_FOLDERS } from './target.js';
 import { readTargetPlace } from './target-disk.js';
 
@@ -44,6 +46,21 @@ export async function inspectTarget(dataFolder: string, path: string) {
     findOutdatedTarget(facts) ??
     (lacksSnapshots ? 'the folder has no snapshot' : undefined);
   return { ...facts, contents, isKnown, lacksOwnerFile, hasVanished: hasTargetVanished(facts), gap };
+}
+
+/** Whether the data folder descends from one of a target's snapshots `ids`. */
+export async function hasOwnSnapshot(folder: DataFolder, path: string, ids: readonly number[]): Promise<boolean> {
+  const history = readFolderHistory(folder);
+  const all: DatedSnapshot[] = [];
+  for (const id of ids.toReversed()) {
+    const found = fromSnapshotFile(await readFile(join(path, 'snapshots', `${id}.json`)));
+    if (typeof found === 'string') continue;
+    // Usually the newest settles it, so that a slow disk is not read further.
+    if (isAncestor(found, history.ancestry ?? [])) return true;
+    all.unshift(toDatedSnapshot({ ...found, id }));
+  }
+  const ancestry = getFolderAncestry(history, all);
+  return all.some((one) => isAncestor(one, ancestry));
 }
 
 /**

@@ -3,7 +3,7 @@ import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, trunca
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { checkBackupTargets } from '../../../../../bin/doctor/backup.js';
-import { formatSnapshotList } from '../../../../../bin/shared-commands/backup-text.js';
+import { formatDivergedSnapshots, formatSnapshotList } from '../../../../../bin/shared-commands/backup-text.js';
 import { fromSnapshotFile, toSnapshotFile } from '../../../../../protocol/ops/backup/snapshot-file.js';
 import type { BackupOptions } from '../../../../../protocol/ops/backup/take.js';
 import { listSnapshots } from '../../../../../protocol/ops/backup/verify.js';
@@ -13,6 +13,7 @@ import { BackupFixture, flipByte } from '../../../../fixtures/protocol/ops/backu
 import { hashFilesInFolder } from '../../../../support/folder-hash.js';
 
 const remove = (...parts: string[]) => rmSync(join(...parts), { recursive: true });
+const examine = ({ data }: BackupFixture) => checkBackupTargets(DataFolder.open(data, 'node'));
 const copy = (from: string, to: string) => cpSync(from, to, { recursive: true });
 
 /** Takes snapshots of a stopped folder, each with one more user's file. */
@@ -58,14 +59,14 @@ async function expectRefusal(site: BackupFixture, code: string): Promise<void> {
     message: expect.stringContaining(site.target),
   });
   expect(hashFilesInFolder(site.root)).toEqual(before);
-  expect(await checkBackupTargets(site.data)).toMatchObject({
+  expect(await examine(site)).toMatchObject({
     level: 'warning',
     mend: expect.stringContaining('--accept-target'),
   });
   await site.backup({ keep: 1, acceptsTarget: true });
   await site.backup({ keep: 1 });
   expect(await site.verify()).toMatchObject({ whole: [expect.any(Number)], damage: [] });
-  expect(await checkBackupTargets(site.data)).toMatchObject({ level: 'ok' });
+  expect(await examine(site)).toMatchObject({ level: 'ok' });
 }
 
 describe.each([{ isOld: false }, { isOld: true }])('a known target with %o', ({ isOld }) => {
@@ -94,7 +95,7 @@ describe.each([{ isOld: false }, { isOld: true }])('a known target with %o', ({ 
     }
     for (const id of [1, 2]) expect(await backUp(site.data, { target: join(site.root, 'new') })).toEqual([id]);
     remove(site.target);
-    expect(await checkBackupTargets(site.data)).toMatchObject({ level: 'ok' });
+    expect(await examine(site)).toMatchObject({ level: 'ok' });
   });
 
   it('is not pruned without its snapshots, whatever the flags', async () => {
@@ -217,7 +218,11 @@ describe.each([
     expect(site.listObjects('blobs')).toHaveLength(2);
     expect(await site.prune(1)).toMatchObject({ removed: [], diverged: [2] });
     const listed = await site.with('read', (target) => listSnapshots(target, [2, 3]));
-    expect(formatSnapshotList(listed).map((line) => line.includes('of another copy'))).toEqual([false, true, false]);
+    expect(
+      formatSnapshotList(listed)
+        .slice(0, 3)
+        .map((line) => line.includes('of another copy')),
+    ).toEqual([false, true, false]);
     expect((await site.restore({ folder: join(site.root, 'third') })).notes.join()).toContain('--snapshot 2');
     expect(await backUp(site.data)).toEqual([3, 4]);
     expect(await backUp(trial)).toEqual([4, 5]);
@@ -225,6 +230,25 @@ describe.each([
     expect(await backUp(trial)).toEqual([4, 6]);
     expect(await backUp(site.data, { alsoRemove: [6] })).toEqual([7]);
     expect(await site.verify()).toMatchObject({ whole: [7], damage: [] });
+  });
+
+  it("warns before the original's snapshots are given up, and `doctor` does afterwards", async () => {
+    const { site, backUp } = await createSite();
+    const { folder: trial } = await site.restore({ snapshot: 1 });
+    await backUp(trial);
+    expect(await examine(site)).toMatchObject({ level: 'ok' });
+    const listed = await site.with('read', (target) => listSnapshots(target, [2, 3]));
+    for (const text of [formatDivergedSnapshots(await site.prune(1)), formatSnapshotList(listed)].map(String)) {
+      expect(text).toContain("may be the live server's");
+      expect([text.includes(site.data), text.includes(trial)]).toEqual([!isEncrypted, !isEncrypted]);
+    }
+    await site.prune(1, { alsoRemove: [2] });
+    expect(await examine(site)).toMatchObject({
+      level: 'warning',
+      found: expect.stringContaining('no snapshot of this'),
+    });
+    await site.backup();
+    expect(await examine(site)).toMatchObject({ level: 'ok' });
   });
 
   it('continues after a real restore, also after a second one', async () => {
