@@ -309,7 +309,9 @@ it.each(['stopped', 'running'])('exports and marks its own unconfirmed users on 
   }
   const folder = join(scratch.path, 'all');
   const confirmed = listFiles(folder).filter((file) => /\/(?!unconfirmed_)[^/]+gz$/.test(file));
-  expect((await runProgram('all', '--include-unconfirmed')).code).toBe(1);
+  const { code, stdout } = await runProgram('all', '--include-unconfirmed');
+  expect([code, stdout]).toEqual([1, expect.stringContaining('If the network is gone')]);
+  expect(stdout).not.toContain('Run the command again');
   const { users, content, of } = readExport(folder);
   expect([users, of('folder').length]).toEqual([['bea', 'lia'], 1]);
   expect(content).not.toMatch(/of ada|of gus|of hal|gus@|hal@/);

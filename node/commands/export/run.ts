@@ -66,6 +66,7 @@ export async function runUserExport(
   };
   const printed: string[] = [];
   let localOnly = 0;
+  let isCutOff = problems.length > 0;
 
   async function* generateLines(): AsyncIterable<ManifestLine> {
     yield {
@@ -78,8 +79,10 @@ export async function runUserExport(
     };
     if (named.length === 0) yield* problems;
     await deps.accounts.refreshRights(undefined);
-    if (deps.areRolesUnconfirmed())
+    if (deps.areRolesUnconfirmed()) {
+      isCutOff = true;
       yield { type: 'problem', kind: 'role', reason: "This node's copy of the roles and groups may be outdated." };
+    }
     yield* context.names.listRights();
     const people = [...users.keys()].filter((id) => users.get(id)?.email !== getLibraryAccountNames(id).email);
     yield* exportOwners(context, named.length > 0 ? named : people, onProgress);
@@ -120,9 +123,18 @@ export async function runUserExport(
     text.push(
       `The export is incomplete, with ${pluralise(counts.problems, 'problem')}:`,
       ...printed,
-      'Run the command again to add what is missing.',
+      isCutOff || counts.unconfirmed > 0
+        ? adviseWithoutNetwork(includeUnconfirmed)
+        : 'Run the command again to add what is missing.',
     );
   return { manifest, isComplete: counts.problems === 0, counts, reused: folder.reused, text };
+}
+
+function adviseWithoutNetwork(includeUnconfirmed: boolean): string {
+  const otherwise = includeUnconfirmed
+    ? 'this is all that the node has, and your other nodes or their backups may have more'
+    : 'add --include-unconfirmed';
+  return `What needs the network is added only by a run that reaches it. If the network is gone, or this is a restored backup, ${otherwise}.`;
 }
 
 /** Neither serving an account nor holding its log makes it the institution's own. */
