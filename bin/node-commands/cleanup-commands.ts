@@ -93,7 +93,14 @@ function formatStatus({ rules, warnings }: CleanupStatus): string[] {
   return [...formatColumns([['rule', 'for', 'period', 'notice', 'since'], ...rows]), ...notes];
 }
 
-function formatDryRun({ totals, items, itemCount, exempt, hiddenElements, isComplete }: CleanupDryRun): string[] {
+export function formatDryRun({
+  totals,
+  items,
+  itemCount,
+  exempt,
+  hiddenElements,
+  isComplete,
+}: CleanupDryRun): string[] {
   const rows = items.map((item) => [
     item.rule,
     item.kind,
@@ -118,6 +125,9 @@ function formatDryRun({ totals, items, itemCount, exempt, hiddenElements, isComp
       ? ['The rules would remove nothing.']
       : formatColumns([['rule', 'kind', 'id', 'user', 'size', 'last use', 'due in', 'name'], ...rows])),
     ...(itemCount > items.length ? [`These are the largest ${items.length} of ${itemCount} items. See --limit.`] : []),
+    ...(items.some(({ rule }) => rule !== 'purge-deleted')
+      ? ['These times are the earliest. An unused history waits until its owner has been told, by e-mail or in Galaxy.']
+      : []),
     ...sums,
     ...(exemptions.length > 0 ? [`Exempt items: ${exemptions.join(', ')}.`] : []),
     ...(hiddenElements.datasets > 0
