@@ -183,7 +183,10 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
       const swept = status.report({ admin: true });
       const report = { ...swept, deletion: swept.deletion && addWaitingCount(swept.deletion, count, clock.now()) };
       const backups = readBackupStatus(folder.path);
-      const text = [...formatNodeStatus(report, toolbox.problems()), ...formatBackupStatus(backups)];
+      const text = [
+        ...formatNodeStatus(report, toolbox.problems(), core.options['storage.minFreeBytes']),
+        ...formatBackupStatus(backups),
+      ];
       const { isolationProblem = null } = jobs;
       if (isolationProblem) text.push(formatIsolationWarning(isolationProblem));
       const states = await listImportStates(store);

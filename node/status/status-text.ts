@@ -22,6 +22,7 @@ const NAMED_MAX = 5;
 export function formatNodeStatus(
   report: NodeStatusReport,
   problems: readonly { file: string; message: string }[],
+  minFreeBytes = 0,
 ): string[] {
   const { node, network, peers, jobs, copies, drain } = report;
   const doing = node.state === 'away' ? 'stopping temporarily' : node.state;
@@ -83,8 +84,9 @@ export function formatNodeStatus(
       : [`Job resource limits: ${jobs.bounds === 'none' ? 'walltime only' : jobs.bounds}`]),
   );
   if (report.volunteers) lines.push(`Volunteers: ${formatVolunteerTotals(report.volunteers)}`);
+  const keptFree = minFreeBytes > 0 ? ` beyond the ${formatBytes(minFreeBytes)} of storage.minFreeBytes` : '';
   lines.push(
-    `Disk: ${pluralise(report.disk.objects, 'file')}, ${formatBytes(report.disk.bytes)}; ${formatBytes(report.disk.freeBytes)} free`,
+    `Disk: ${pluralise(report.disk.objects, 'file')}, ${formatBytes(report.disk.bytes)}; ${formatBytes(report.disk.freeBytes)} free${keptFree}`,
   );
   lines.push(...(report.storage?.folders ?? []).map(formatStorageFolder));
   const { files: away = 0 } = report.storage?.unavailable ?? {};

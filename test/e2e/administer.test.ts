@@ -180,7 +180,7 @@ describe('doctor', () => {
       'storage.minFreeBytes=1000000000000000',
     );
     expect(code).toBe(1);
-    expect(stdout).toMatch(/FAILED +disk/);
+    expect(stdout).toMatch(/FAILED +disk.*\n.*lower storage\.minFreeBytes/);
     expect(stdout).toMatch(/FAILED +ports +\S+ is used by another program\.\n +→ Stop that program/);
     expect((await json('user', 'list')).users).toMatchObject([{ username: 'al' }]);
     expect((await json('user', 'disable', 'al')).error.code).toBe('command/needs-running');

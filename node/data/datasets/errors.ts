@@ -174,7 +174,7 @@ export const uploadErrors = defineErrors('uploads', {
   },
   'no-space': {
     kind: 'no-space',
-    say: 'This node does not have enough disk space for the upload ({free} bytes free).',
+    say: 'This node does not have enough disk space for the upload ({free} bytes free). It keeps {minFree} bytes free (option storage.minFreeBytes).',
     mend: 'Nothing was stored. Purge data that you no longer need, and ask the administrator to free its space with `galaxy-node storage reclaim`. Then try again, or use another node.',
   },
   'space-taken': {

@@ -36,7 +36,7 @@ export class UploadAdmission {
    */
   admitBytes(size: number, free: number): void {
     const left = free - size - this.options.minFreeBytes;
-    if (left < 0) throw uploadErrors('no-space', { free });
+    if (left < 0) throw this.noSpace(free);
     const bytesToCome = this.reservations.bytesToCome();
     if (left < bytesToCome) throw uploadErrors('space-taken', { free, toCome: bytesToCome });
   }
@@ -51,7 +51,7 @@ export class UploadAdmission {
     const more = this.reservations.moreSpaceFor(id, size);
     // An upload that still has its reservation continues regardless of other reservations.
     if (more > 0) this.admitBytes(more, free);
-    else if (free < this.options.minFreeBytes) throw uploadErrors('no-space', { free });
+    else if (free < this.options.minFreeBytes) throw this.noSpace(free);
     this.reservations.goesOn(id, size);
   }
 
@@ -66,7 +66,7 @@ export class UploadAdmission {
     }
     if ('status_code' in error && error.status_code < 500) return undefined;
     const free = await this.freeBytes().catch(() => Number.POSITIVE_INFINITY);
-    if (free < Math.max(this.options.minFreeBytes, 1)) return this.explain(uploadErrors('no-space', { free }));
+    if (free < Math.max(this.options.minFreeBytes, 1)) return this.explain(this.noSpace(free));
     const cause = 'body' in error ? error.body : error.message;
     this.deps.log.error({ cause }, 'an upload failed');
     return undefined;
@@ -76,11 +76,15 @@ export class UploadAdmission {
     if (isDomainError(cause)) return cause;
     const code = (cause as NodeJS.ErrnoException).code;
     if (code === 'ENOSPC' || code === 'EDQUOT') {
-      return uploadErrors('no-space', { free: await this.freeBytes().catch(() => 0) }, { cause });
+      return this.noSpace(await this.freeBytes().catch(() => 0), { cause });
     }
     if (code === 'ERR_STREAM_PREMATURE_CLOSE' || code === 'ECONNRESET')
       return uploadErrors('interrupted', {}, { cause });
     return cause;
+  }
+
+  private noSpace(free: number, options?: { cause: unknown }) {
+    return uploadErrors('no-space', { free, minFree: this.options.minFreeBytes }, options);
   }
 }
 

@@ -186,7 +186,9 @@ it('rejects uploads while the disk is full, retains partial uploads and resumes 
   expect(rejected.status).toBe(507);
   expect(rejected.headers.get('content-type')).toMatch(/^application\/json/);
   expect(await rejected.json()).toEqual({
-    err_msg: expect.stringContaining('not have enough disk space for the upload (100 bytes free)'),
+    err_msg: expect.stringContaining(
+      'not have enough disk space for the upload (100 bytes free). It keeps 1000000 bytes free',
+    ),
     err_code: 507001,
   });
   expect((await patch(ana, location, 5, Buffer.from('56789'))).status).toBe(507);
