@@ -150,11 +150,11 @@ function isAppliedBySlowClock(applied: number, writtenAt: number): boolean {
 }
 
 /** Whether a dataset's entry fits `isPlaceholderCopy`. It needs only fields that 0.5.0 stored too. */
-export function mayBePlaceholderCopy(entry: AccountRecordIndexEntry): boolean {
-  const { hidden, purged, files, from, controller, traits, copiedFrom } = entry;
-  // A copy with content of its own derives from no job.
-  if (hidden || purged || files || from || controller) return false;
-  if (traits === undefined) return true;
+export function mayBePlaceholderCopy(entry: AccountRecordIndexEntry, isOpenJob: (id: string) => boolean): boolean {
+  const { hidden, purged, files, from = [], controller, traits, copiedFrom } = entry;
+  if (hidden || purged || files || controller) return false;
+  // The entry of an unfinished job's output changes again when that job ends.
+  if (traits === undefined) return !from.some((source) => isOpenJob(source.slice('job/'.length)));
   return (
     copiedFrom !== undefined &&
     !traits.purged &&

@@ -212,7 +212,9 @@ export class AccountRecordIndex {
   }
 
   private indexPlaceholder(entry: AccountRecordIndexEntry): void {
-    if (this.placeholders && mayBePlaceholderCopy(entry)) this.placeholders.add(entry.id);
+    if (!this.placeholders) return;
+    if (mayBePlaceholderCopy(entry, (job) => this.get('job', job)?.open === true)) this.placeholders.add(entry.id);
+    else this.placeholders.delete(entry.id);
   }
 
   private indexController(before: AccountRecordIndexEntry | undefined, { id, controller }: AccountRecordIndexEntry) {
