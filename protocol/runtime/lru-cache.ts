@@ -1,4 +1,4 @@
-/** A least-recently-used cache with a maximum number of entries. */
+/** A least-recently-used cache with a maximum number of entries, or a maximum sum of their weights. */
 export class LruCache<K, V> {
   private readonly entries = new Map<K, V>();
   /**
@@ -7,7 +7,12 @@ export class LruCache<K, V> {
    */
   private oldestKeys: Iterator<K> | undefined;
 
-  constructor(private readonly max: number) {}
+  private weight = 0;
+
+  constructor(
+    private readonly max: number,
+    private readonly weigh: (value: V) => number = () => 1,
+  ) {}
 
   get size(): number {
     return this.entries.size;
@@ -22,13 +27,17 @@ export class LruCache<K, V> {
   set(key: K, value: V): void {
     this.delete(key);
     this.entries.set(key, value);
-    if (this.entries.size <= this.max) return;
-    this.oldestKeys ??= this.entries.keys();
-    this.entries.delete(this.oldestKeys.next().value);
+    this.weight += this.weigh(value);
+    while (this.weight > this.max) {
+      this.oldestKeys ??= this.entries.keys();
+      this.remove(this.oldestKeys.next().value);
+    }
   }
 
   delete(key: K): void {
-    if (this.entries.delete(key)) this.oldestKeys = undefined;
+    if (!this.entries.has(key)) return;
+    this.remove(key);
+    this.oldestKeys = undefined;
   }
 
   /** Returns the cached value, or creates and caches it. Nothing is cached if the factory throws. */
@@ -36,5 +45,10 @@ export class LruCache<K, V> {
     const value = this.entries.get(key) ?? create();
     this.set(key, value);
     return value;
+  }
+
+  private remove(key: K): void {
+    this.weight -= this.weigh(this.entries.get(key) as V);
+    this.entries.delete(key);
   }
 }

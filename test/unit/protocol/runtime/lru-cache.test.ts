@@ -24,3 +24,17 @@ it.each([0, 1, 20])('keeps the %i most recently used keys through any mix of cha
     expect(cache.size).toBe(newestFirst.length);
   }
 });
+
+it('evicts by weight, also when an entry is replaced or is too heavy itself', () => {
+  const cache = new LruCache<string, number>(10, (weight) => weight);
+  for (const [key, weight] of [
+    ['a', 4],
+    ['b', 4],
+    ['a', 2],
+    ['c', 5],
+  ] as const)
+    cache.set(key, weight);
+  expect(['a', 'b', 'c'].map((key) => cache.get(key))).toEqual([2, undefined, 5]);
+  cache.set('d', 11);
+  expect(cache.size).toBe(0);
+});
