@@ -13,6 +13,7 @@ import {
 } from '../../protocol/log/imported-servers.js';
 import type { UsageReportRunner } from '../../protocol/ops/usage/report.js';
 import { AccountProxyNodePolicy } from '../../protocol/placement/proxies.js';
+import { CHANGE_WAITS_PER_NODE_MAX } from '../../protocol/runtime/http/change-waits.js';
 import { enforceProxySecret } from '../../protocol/runtime/http/proxy-secret.js';
 import type { LifecycleService, ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { stripPeerIdsFromAddresses } from '../../protocol/trust/coordinator-list.js';
@@ -78,7 +79,7 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
   const fastTunnels = createFastTunnels({ host, clock, random, log });
   const agent = new TunnelAgent(
     { host, clock, fastTunnels },
-    { streamsPerPeerMax: options['gateway.streamsPerNodeMax'] },
+    { streamsPerPeerMax: options['gateway.streamsPerNodeMax'] + CHANGE_WAITS_PER_NODE_MAX },
   );
   const requestSlots = new KeyedSemaphore({
     placesMax: options['gateway.streamsPerNodeMax'],

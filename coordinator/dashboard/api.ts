@@ -5,6 +5,7 @@ import { z } from 'zod';
 import { injectedFaultSchema } from '../../protocol/calls/fault.js';
 import { POOLING_REPORT_NAME, type UsageReportRunner } from '../../protocol/ops/usage/report.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
+import { UNCOMPRESSED } from '../../protocol/runtime/http/response-compression.js';
 import { assertJsonTextWithinBudget } from '../../protocol/runtime/input/json.js';
 import { UntrustedInputLimitTracker } from '../../protocol/runtime/input/limits.js';
 import type { NodeInvitationService } from '../directory/invitations.js';
@@ -91,13 +92,17 @@ export function addDashboardApi(app: FastifyInstance, deps: DashboardApiDeps): v
   });
   app.addHook('onRequest', async (request) => assertRequestFromDashboard(request));
 
-  app.post('/session', { bodyLimit: 1024 }, async (request, reply): Promise<OperatorSignInResponse> => {
-    const { secret } = parseDashboardInput(z.object({ secret: line(200) }), request.body);
-    const { cookie, key } = await sessions.signIn(secret, getOperatorCookies(request));
-    recordEvent('An operator signed in');
-    reply.header('set-cookie', formatOperatorCookie(cookie, OPERATOR_SESSION_LIFETIME_MS / 1000, deps.isSecure()));
-    return { key, isOwnOrigin: deps.isOwnOrigin };
-  });
+  app.post(
+    '/session',
+    { bodyLimit: 1024, ...UNCOMPRESSED },
+    async (request, reply): Promise<OperatorSignInResponse> => {
+      const { secret } = parseDashboardInput(z.object({ secret: line(200) }), request.body);
+      const { cookie, key } = await sessions.signIn(secret, getOperatorCookies(request));
+      recordEvent('An operator signed in');
+      reply.header('set-cookie', formatOperatorCookie(cookie, OPERATOR_SESSION_LIFETIME_MS / 1000, deps.isSecure()));
+      return { key, isOwnOrigin: deps.isOwnOrigin };
+    },
+  );
 
   app.register(async (signedIn) => {
     signedIn.addHook('onRequest', async (request) => void requireOperatorSession(request, sessions));
@@ -148,7 +153,7 @@ function addMonitoringRoutes(app: FastifyInstance, deps: DashboardApiDeps): void
 function addMembership(app: FastifyInstance, deps: DashboardApiDeps): void {
   const { invitations, registry, receipts } = deps;
   app.get('/invitations', (): Promise<DashboardNodeInvitation[]> => invitations.list());
-  app.post('/invitations', async (request) => deps.invite(parseDashboardInput(invitation, request.body)));
+  app.post('/invitations', UNCOMPRESSED, async (request) => deps.invite(parseDashboardInput(invitation, request.body)));
   app.delete('/invitations/:id', async (request) =>
     invitations.withdraw(parseDashboardInput(idParams, request.params).id),
   );

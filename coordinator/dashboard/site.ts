@@ -3,12 +3,15 @@
  * This file serves everything under `/operator` (the built app and its API), at the network's address or on a separate
  * listener.
  */
+
 import { readFile } from 'node:fs/promises';
 import { extname, join } from 'node:path';
+import fastifyCompress from '@fastify/compress';
 import fastify, { type FastifyInstance, type FastifyReply } from 'fastify';
 import { type DomainError, describeError } from '../../protocol/runtime/errors.js';
 import { addDefaultCspHeader } from '../../protocol/runtime/http/content-policy.js';
 import { rejectMalformedRequest } from '../../protocol/runtime/http/early-replies.js';
+import { applyResponsePolicy, COMPRESSION_OPTIONS } from '../../protocol/runtime/http/response-compression.js';
 import { enforceConnectionLimits } from '../../protocol/runtime/http/web-connections.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
@@ -86,7 +89,10 @@ export class DashboardServer implements LifecycleService {
     enforceConnectionLimits(this.app.server, { clock, isProxy: () => false }, CONNECTION_LIMITS);
     this.app.addHook('onSend', addDefaultCspHeader);
     this.app.get('/', (_request, reply) => reply.redirect(`${DASHBOARD_PATH}/`));
-    addDashboardRoutes(this.app, deps);
+    this.app.register(async (site) => {
+      await site.addHook('onSend', applyResponsePolicy).register(fastifyCompress, COMPRESSION_OPTIONS);
+      addDashboardRoutes(site, deps);
+    });
   }
 
   /**

@@ -2,7 +2,9 @@
  * Limits concurrent gateway requests per client address. Excess requests are queued, because a class behind one address
  * can send hundreds in a second. `KeyedSemaphore` is not used because its limit cannot change at runtime.
  */
+
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
+import { getChangeWaitLimit } from '../../protocol/runtime/http/change-waits.js';
 import {
   getSubmissionSlots,
   SUBMISSION_SLOT_WAIT_MS,
@@ -16,6 +18,8 @@ export const GATEWAY_REQUEST_QUEUE_TIMEOUT_MS = 30_000;
 const SUBMISSION_PACE = { groupMs: 8, idleShare: 0.3, pauseMsMax: 30 };
 /** Number of queued and running submissions from which the nodes are asked to pace them. */
 const BURST_SUBMISSIONS_MIN = 64;
+/** A whole campus may share one address. */
+const WAITS_PER_CLIENT_MAX = 1024;
 
 interface Client {
   underWay: number;
@@ -28,6 +32,9 @@ export class PerClientConcurrencyLimiter {
   private readonly clients = new Map<string, Client>();
   private readonly submissions: SubmissionQueue;
   private openSubmissions = 0;
+  /** The number of pages that wait for a change, by client address. */
+  private readonly waits = new Map<string, number>();
+  private waitsLeft = getChangeWaitLimit();
 
   constructor(
     private readonly deps: { clock: Clock },
@@ -69,6 +76,20 @@ export class PerClientConcurrencyLimiter {
       release();
       throw error;
     }
+  }
+
+  /** Takes a place for a page's wait for a change, apart from the slots. Returns undefined if none is free. */
+  takeForWait(address: string): (() => void) | undefined {
+    if (this.waitsLeft === 0 || (this.waits.get(address) ?? 0) >= WAITS_PER_CLIENT_MAX) return undefined;
+    this.countWait(address, 1);
+    return () => this.countWait(address, -1);
+  }
+
+  private countWait(address: string, change: 1 | -1): void {
+    this.waitsLeft -= change;
+    const count = (this.waits.get(address) ?? 0) + change;
+    if (count === 0) this.waits.delete(address);
+    else this.waits.set(address, count);
   }
 
   private takeSlot(address: string, signal?: AbortSignal): Promise<() => void> {

@@ -19,6 +19,7 @@ import {
 import { ReplayableRequestBody, RequestReplayMemoryBudget } from '../../protocol/wire/replayable-body.js';
 import { gatewayErrors } from '../errors.js';
 import type { CoordinatorPeerView } from '../members/peer.js';
+import { GatewayFileCache } from './file-cache.js';
 
 /** How long the gateway holds a request while its account's home node is being chosen or is offline. */
 export const GATEWAY_WAIT_FOR_HOME_NODE_MS = 10_000;
@@ -46,6 +47,7 @@ export interface RequestForwardingOptions {
 
 export class GatewayRequestForwarder {
   private readonly share = new RequestReplayMemoryBudget();
+  private readonly files = new GatewayFileCache();
 
   constructor(private readonly deps: HttpProxyDeps & { clock: Clock; log: Logger }) {}
 
@@ -81,7 +83,9 @@ export class GatewayRequestForwarder {
       const { peerId, name } = node.record;
       const holdMoved = homeAnew !== undefined && !(takesWord && isLate());
       const options = { extra: plan.headersFrom(node), holdMoved, body };
-      const outcome = await proxyRequestToNode(this.deps, request, response, { peerId, name }, forwarded, options);
+      const outcome = await this.files.serve(request, response, node.record, () =>
+        proxyRequestToNode(this.deps, request, response, { peerId, name }, forwarded, options),
+      );
       if (outcome.kind === 'answered') return node;
       signal.throwIfAborted();
       // A submission may have been queued for a long time. That must not use up its wait for the new home.

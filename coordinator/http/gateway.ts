@@ -10,6 +10,7 @@ import type { AccountProxyNodePolicy } from '../../protocol/placement/proxies.js
 import { type Cidr, resolveClientAddress } from '../../protocol/runtime/addresses.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
+import { isChangeWait } from '../../protocol/runtime/http/change-waits.js';
 import { isJobSubmission } from '../../protocol/runtime/http/submission-queue.js';
 import {
   type BrowserToNodeLatencies,
@@ -105,6 +106,8 @@ interface RequestContext extends GatewayCallerIdentity {
    * a node, so it proxies page loads instead of redirecting.
    */
   hasOnlySession?: boolean;
+  /** Whether the request is a page's wait for a change, and has a place for that. */
+  mayWait?: boolean;
   timings: BrowserToNodeLatencies;
   /** Aborts when the client disconnects. */
   signal: AbortSignal;
@@ -144,7 +147,11 @@ export class CoordinatorHttpGateway {
     let release: (() => void) | undefined;
     const gone = getClientDisconnectSignal(request.raw.socket);
     try {
-      release = await (isJobSubmission(request.raw)
+      // A wait that a node has relayed would hold one of that node's ordinary slots.
+      if (isChangeWait(facts) && getTunnelPeer(request.raw) === undefined)
+        release = this.clientLimiter.takeForWait(client);
+      const mayWait = release !== undefined;
+      release ??= await (isJobSubmission(request.raw)
         ? this.clientLimiter.takeForSubmission(client, gone)
         : this.clientLimiter.take(client, gone));
       if (isPage && isLinkWithoutServer(facts.url)) await this.keepImportedHost(request, facts);
@@ -155,6 +162,7 @@ export class CoordinatorHttpGateway {
         timings: timingsOf(request),
         ...(await identifyGatewayCaller(this.deps, facts, request.cookies[NETWORK_SESSION_COOKIE])),
         signal: gone,
+        mayWait,
       };
       const isEntering =
         getUrlPath(facts.url) === NODE_SIGN_IN_PATH || getUrlPath(facts.url) === SIGN_IN_RETURN_TO_NODE_PATH;
@@ -404,7 +412,7 @@ export class CoordinatorHttpGateway {
     nodes: readonly CoordinatorPeerView[],
     sticky: boolean,
   ): Promise<void> {
-    const { account, client, facts, signal } = visit;
+    const { account, client, facts, signal, mayWait = false } = visit;
     enforceEntranceRestrictions(this.deps, request.raw, account);
     const near = sticky ? this.visitors.findAffinity(request)?.record.peerId : undefined;
     reply.hijack();
@@ -412,7 +420,7 @@ export class CoordinatorHttpGateway {
       nodes,
       ...(account === undefined ? {} : { homeAnew: () => this.resolveHomeAgain(visit, account) }),
       takesWord: extractApiKey(facts) === undefined,
-      forwarded: this.forwarded(request, client),
+      forwarded: { ...this.forwarded(request, client), mayWait },
       headersFrom: ({ record: { peerId } }): Record<string, string> =>
         sticky && near !== peerId
           ? { 'set-cookie': formatGatewayCookie(GATEWAY_NODE_AFFINITY_COOKIE, peerId, this.isSecure()) }

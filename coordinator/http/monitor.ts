@@ -1,7 +1,9 @@
 /** Serves /healthz, /readyz and /metrics at the network's address, and records metrics for all other requests. */
+
 import type { FastifyInstance } from 'fastify';
 import { createEventLoopMonitorHttpHooks } from '../../protocol/ops/monitor/loop-hooks.js';
 import { type HealthAndMetricsHttpHooks, MONITOR_PATHS } from '../../protocol/ops/monitor/monitor.js';
+import { isChangeWait } from '../../protocol/runtime/http/change-waits.js';
 
 /**
  * Adds the monitoring routes and hooks. Call it before adding other hooks, or the requests that they reject are not
@@ -27,7 +29,9 @@ export function addHealthAndMetricsRoutes(app: FastifyInstance, monitor: HealthA
   app.addHook('onRequest', (request, reply, done) => {
     const route = request.routeOptions.url ?? 'unrouted';
     // Skip the monitoring routes, so that a health probe's 503 does not count as a failed request.
-    if (!own.has(route)) countRequest(route === '/*' ? 'gateway' : route, request.method, reply.raw);
+    // A page's wait would count as a slow one.
+    if (!own.has(route) && !isChangeWait(request))
+      countRequest(route === '/*' ? 'gateway' : route, request.method, reply.raw);
     done();
   });
 }

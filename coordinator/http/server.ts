@@ -5,6 +5,7 @@
 
 import { createHash } from 'node:crypto';
 import type { Server } from 'node:http';
+import fastifyCompress from '@fastify/compress';
 import cookiePlugin from '@fastify/cookie';
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -17,6 +18,7 @@ import { addDefaultCspHeader } from '../../protocol/runtime/http/content-policy.
 import { rejectMalformedRequest } from '../../protocol/runtime/http/early-replies.js';
 import { createLoadSheddingHooks } from '../../protocol/runtime/http/load-shedding.js';
 import { ensureRequestId, REQUEST_ID_HEADER } from '../../protocol/runtime/http/request-id.js';
+import { applyResponsePolicy, COMPRESSION_OPTIONS } from '../../protocol/runtime/http/response-compression.js';
 import { discardBodyAfterResponse } from '../../protocol/runtime/http/rest-of-body.js';
 import { TCP_LISTEN_BACKLOG } from '../../protocol/runtime/http/web-connections.js';
 import { addWebSocketRoute, getUpgradeClientAddress } from '../../protocol/runtime/http/web-sockets.js';
@@ -194,7 +196,11 @@ export function buildCoordinatorHttpApp(
     allowNodes(request, reply, deps.registry);
     return deps.status();
   });
-  deps.pages(app);
+  // Proxied responses are not included: their nodes have compressed them.
+  app.register(async (own) => {
+    await own.addHook('onSend', applyResponsePolicy).register(fastifyCompress, COMPRESSION_OPTIONS);
+    deps.pages(own);
+  });
 
   app.setErrorHandler((error, request, reply) => {
     const asPage = !isApiPath(request.url) && (request.headers.accept ?? '').includes('text/html');

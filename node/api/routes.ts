@@ -17,6 +17,7 @@ import { reportFileRoutes } from './datasets/report-files.js';
 import { asyncTaskStatusRoutes } from './datasets/tasks.js';
 import { toolReportRoutes } from './datasets/tool-report.js';
 import { zipDownloadRoutes } from './histories/archives.js';
+import { changeWaitRoute } from './histories/change-wait.js';
 import { historyItemImportExportRoutes } from './histories/content-stores.js';
 import { historyContentsRoutes } from './histories/contents.js';
 import { copyDatasetsRoutes } from './histories/copy-datasets.js';
@@ -128,6 +129,7 @@ export const API_ROUTE_MODULES: readonly ApiRouteModuleInstaller[] = [
   historyJobSummaryAndCitationRoutes,
   historyGraphRoutes,
   historyLegacyRoutes,
+  changeWaitRoute,
   sharingRoutes,
   sharedLinkRoutes,
   historyContentsRoutes,

@@ -6,6 +6,7 @@
  */
 
 import type { Server } from 'node:http';
+import fastifyCompress from '@fastify/compress';
 import cookie from '@fastify/cookie';
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from 'fastify';
 import { isAddressInRanges, parseCidr, resolveClientAddress } from '../../protocol/runtime/addresses.js';
@@ -16,6 +17,7 @@ import { rejectMalformedRequest } from '../../protocol/runtime/http/early-replie
 import { createLoadSheddingHooks } from '../../protocol/runtime/http/load-shedding.js';
 import { enforceProxySecret } from '../../protocol/runtime/http/proxy-secret.js';
 import { ensureRequestId } from '../../protocol/runtime/http/request-id.js';
+import { applyResponsePolicy, COMPRESSION_OPTIONS } from '../../protocol/runtime/http/response-compression.js';
 import { discardBodyAfterResponse } from '../../protocol/runtime/http/rest-of-body.js';
 import {
   isJobSubmission,
@@ -126,6 +128,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   app.addHook('onSend', addDefaultCspHeader);
   if (options.monitor) installHealthAndMetricsRoutes(app, options.monitor);
   await app.register(cookie);
+  await app.addHook('onSend', applyResponsePolicy).register(fastifyCompress, COMPRESSION_OPTIONS);
   await installBodyParsers(app, deps.options['uploads.sizeMaxBytes']);
 
   const node = headerText(`${deps.identity.name} (${deps.identity.peerId})`);
@@ -198,8 +201,9 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     // The DRS specification has its own names for the fields of an error.
     if (request.url.startsWith('/ga4gh/drs/'))
       Object.assign(response.body, { status_code: response.status, msg: response.body.err_msg });
-    // Reset the content type and length, which a handler may have set before failing.
-    return reply.code(response.status).removeHeader('content-length').type('application/json').send(response.body);
+    // Reset what a handler, or the compression of its answer, may have set before failing.
+    reply.removeHeader('content-length').removeHeader('content-encoding');
+    return reply.code(response.status).type('application/json').send(response.body);
   };
   app.setErrorHandler((error, request, reply) => {
     const isRepeatable =

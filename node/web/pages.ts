@@ -7,6 +7,7 @@ import { escapeHtml } from '../../protocol/runtime/text/text.js';
 import { SUSPECT_TAG } from '../data/provenance/suspect-tag.js';
 import { WEB_CLIENT_PACKAGE } from '../remote/assets/client-asset.js';
 import { type HomeSectionFacts, renderHomeSection } from './home-section.js';
+import type { ScriptBundle } from './script-bundle.js';
 
 export interface WebClientPageOptions {
   /** The page title, shown until the client sets its own. */
@@ -15,6 +16,8 @@ export interface WebClientPageOptions {
   options: object;
   /** Paths of further scripts, loaded before Galaxy's. */
   scripts?: readonly string[];
+  /** The file that has all of `PAGE_SCRIPT_PATHS`. Without it, the page loads them one by one. */
+  bundle?: Omit<ScriptBundle, 'text'>;
   hasInteractiveTools?: boolean | undefined;
   /** Whether the page is for a visitor without an account, who may only read. */
   isReadOnly?: boolean | undefined;
@@ -40,6 +43,34 @@ export const SIGN_IN_SITES_SCRIPT_PATH = '/static/galaxy-node/sign-in-sites.js';
 export const INSTITUTIONS_SCRIPT_PATH = '/static/galaxy-node/institutions.js';
 export const ABSENT_PAGES_SCRIPT_PATH = '/static/galaxy-node/absent-pages.js';
 export const TOOL_LANDING_SCRIPT_PATH = '/static/galaxy-node/landing.js';
+export const CHANGES_SCRIPT_PATH = '/static/galaxy-node/changes.js';
+
+/** The node's scripts of the client's page, in the order in which they run. */
+export const PAGE_SCRIPT_PATHS = [
+  CLIENT_HOOK_SCRIPT_PATH,
+  CHANGES_SCRIPT_PATH,
+  BANNER_SCRIPT_PATH,
+  HOME_NODE_REDIRECT_SCRIPT_PATH,
+  SANITIZE_SCRIPT_PATH,
+  HTML_PAGES_SCRIPT_PATH,
+  PICK_VALUE_SCRIPT_PATH,
+  VISITOR_SCRIPT_PATH,
+  CHARTS_SCRIPT_PATH,
+  UPLOAD_ERRORS_SCRIPT_PATH,
+  SIGN_IN_RELOAD_SCRIPT_PATH,
+  TOOL_LANDING_SCRIPT_PATH,
+  API_KEYS_SCRIPT_PATH,
+  LIST_ROWS_SCRIPT_PATH,
+  SHARED_RUNS_SCRIPT_PATH,
+  ABSENT_PAGES_SCRIPT_PATH,
+  SIGN_IN_SITES_SCRIPT_PATH,
+  INSTITUTIONS_SCRIPT_PATH,
+  EXPIRY_SCRIPT_PATH,
+];
+
+/** Galaxy's client must not run without sanitize.js. A node of another version lacks the bundle that the page names. */
+const BUNDLE_GUARD =
+  "if(!window.galaxyClientRoot){document.body.textContent='A part of this page did not load. Please reload it.';stop()}";
 
 /**
  * Admin pages for features that the node lacks. They are hidden with CSS, because the client has no option for that.
@@ -77,39 +108,35 @@ const hidden = [
   .join('');
 
 /** Returns the client page's inline scripts, which its Content Security Policy allows by hash. */
-export function buildInlineScripts({ options, network }: WebClientPageOptions): { config: string; network?: string } {
+export function buildInlineScripts({ options, network }: WebClientPageOptions) {
   const config = `config.set(${serializeJsonForScriptTag({ options, bootstrapped: {}, form_input_auto_focus: false })});`;
-  return network === undefined
-    ? { config }
-    : { config, network: `window.galaxyNetwork=${serializeJsonForScriptTag(network)};` };
+  const settings = network && { network: `window.galaxyNetwork=${serializeJsonForScriptTag(network)};` };
+  return { config, guard: BUNDLE_GUARD, ...settings };
+}
+
+function renderOwnScripts({ scripts = [], bundle, network, isReadOnly }: WebClientPageOptions): string {
+  const conditions: Record<string, unknown> = {
+    [BANNER_SCRIPT_PATH]: network,
+    [HOME_NODE_REDIRECT_SCRIPT_PATH]: network,
+    [VISITOR_SCRIPT_PATH]: isReadOnly,
+    [SIGN_IN_SITES_SCRIPT_PATH]: network?.signInSites,
+    [INSTITUTIONS_SCRIPT_PATH]: network?.institution,
+    [EXPIRY_SCRIPT_PATH]: scripts.includes(EXPIRY_SCRIPT_PATH),
+  };
+  const own = PAGE_SCRIPT_PATHS.filter((path) => !(path in conditions) || conditions[path]);
+  const render = (path: string) => `<script src="${escapeHtml(path)}"></script>`;
+  const further = scripts.filter((path) => !own.includes(path)).map(render);
+  if (bundle === undefined) return [...own.map(render), ...further].join('');
+  return `<script src="${bundle.path}" integrity="${bundle.integrity}" data-parts="${own.join(' ')}"></script>${further.join('')}`;
 }
 
 /** Renders the single page that serves every client route. The client reads its root URL from the `index` link. */
 export function renderClientPage(page: WebClientPageOptions): string {
-  const { title, scripts = [], hasInteractiveTools, isReadOnly } = page;
-  const { config, network } = buildInlineScripts(page);
+  const { title, hasInteractiveTools, isReadOnly } = page;
+  const { config, guard, network } = buildInlineScripts(page);
   const asset = (name: string) => `/static/dist/${name}?v=${WEB_CLIENT_PACKAGE.version}`;
   const started = network === undefined ? '' : `<script>${network}</script>`;
-  const own = [
-    SANITIZE_SCRIPT_PATH,
-    CLIENT_HOOK_SCRIPT_PATH,
-    HTML_PAGES_SCRIPT_PATH,
-    PICK_VALUE_SCRIPT_PATH,
-    ...(isReadOnly ? [VISITOR_SCRIPT_PATH] : []),
-    CHARTS_SCRIPT_PATH,
-    UPLOAD_ERRORS_SCRIPT_PATH,
-    SIGN_IN_RELOAD_SCRIPT_PATH,
-    TOOL_LANDING_SCRIPT_PATH,
-    API_KEYS_SCRIPT_PATH,
-    LIST_ROWS_SCRIPT_PATH,
-    SHARED_RUNS_SCRIPT_PATH,
-    ABSENT_PAGES_SCRIPT_PATH,
-    ...(page.network?.signInSites ? [SIGN_IN_SITES_SCRIPT_PATH] : []),
-    ...(page.network?.institution ? [INSTITUTIONS_SCRIPT_PATH] : []),
-  ];
-  const following = network === undefined ? [] : [BANNER_SCRIPT_PATH, HOME_NODE_REDIRECT_SCRIPT_PATH];
-  const paths = [...following, ...own, ...scripts];
-  const extra = started + paths.map((path) => `<script src="${escapeHtml(path)}"></script>`).join('');
+  const extra = `${started}${renderOwnScripts(page)}<script>${guard}</script>`;
   return `<!DOCTYPE html>
 <html lang="en">
 <head>

@@ -3,9 +3,9 @@
  * static files. A caller who needs an account for a page is redirected to the client's sign-in page.
  */
 
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import fastifyStatic from '@fastify/static';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -17,6 +17,7 @@ import { formatBytes } from '../../protocol/runtime/text/amounts.js';
 import { isUseTracked } from '../accounts/cleanup/history-use.js';
 import { SITE_WELCOME } from '../data/site-welcome.js';
 import type { NodeOptions } from '../options.js';
+import { WEB_CLIENT_PACKAGE } from '../remote/assets/client-asset.js';
 import {
   getWebClientFolders,
   WebClientInstaller,
@@ -29,6 +30,7 @@ import {
   API_KEYS_SCRIPT_PATH,
   BANNER_SCRIPT_PATH,
   buildInlineScripts,
+  CHANGES_SCRIPT_PATH,
   CHARTS_SCRIPT_PATH,
   CLIENT_HOOK_SCRIPT_PATH,
   EXPIRY_SCRIPT_PATH,
@@ -36,6 +38,7 @@ import {
   HTML_PAGES_SCRIPT_PATH,
   INSTITUTIONS_SCRIPT_PATH,
   LIST_ROWS_SCRIPT_PATH,
+  PAGE_SCRIPT_PATHS,
   PICK_VALUE_SCRIPT_PATH,
   renderClientInstallPage,
   renderClientPage,
@@ -51,6 +54,7 @@ import {
   type WebClientInstallNotice,
 } from './pages.js';
 import { buildChartFrameCsp, buildNodeStatusPageCsp, buildSiteWelcomeCsp, buildWebClientCsp } from './policies.js';
+import { buildScriptBundle, type ScriptBundle } from './script-bundle.js';
 
 export interface WebFrontendDeps {
   clock: Clock;
@@ -95,6 +99,7 @@ export interface WebFrontend extends LifecycleService {
 const OPEN_PAGES = new Set(['/login/start', '/register/start', '/login', '/register']);
 const REFRESH_SECONDS = 5;
 const YEAR_MS = 365 * 24 * 3_600_000;
+const IMMUTABLE = `public, max-age=${YEAR_MS / 1000}, immutable`;
 const DAY_MS = 24 * 3_600_000;
 /** File names of the node's own scripts and styles, by URL path. */
 const VERSIONED = {
@@ -103,6 +108,7 @@ const VERSIONED = {
   [HTML_PAGES_SCRIPT_PATH]: 'html-pages.js',
   [PICK_VALUE_SCRIPT_PATH]: 'pick-value.js',
   [VISITOR_SCRIPT_PATH]: 'visitor.js',
+  [CHANGES_SCRIPT_PATH]: 'changes.js',
   [CHARTS_SCRIPT_PATH]: 'charts.js',
   [BANNER_SCRIPT_PATH]: 'banner.js',
   [HOME_NODE_REDIRECT_SCRIPT_PATH]: 'follow.js',
@@ -138,6 +144,9 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
     },
   );
 
+  const own = join(packageRoot(), 'node', 'web', 'static');
+  const bundle = readScriptBundle(own);
+
   const sendClient = (request: FastifyRequest, reply: FastifyReply, boot: ClientBootConfigProvider): void => {
     restrictFraming(reply);
     const { state } = installer;
@@ -156,7 +165,7 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
     const title = `Galaxy | ${deps.options.brand || deps.identity.name}`;
     const hasInteractiveTools = deps.options['interactive.enabled'];
     const scripts = [...(isUseTracked(request.caller?.view) ? [EXPIRY_SCRIPT_PATH] : []), ...(options.scripts ?? [])];
-    const page = { title, options: started, scripts, network, hasInteractiveTools, isReadOnly };
+    const page = { title, options: started, scripts, bundle, network, hasInteractiveTools, isReadOnly };
     reply.header(CSP_HEADER, buildWebClientCsp(Object.values(buildInlineScripts(page))));
     html(reply, renderClientPage(page));
   };
@@ -196,7 +205,9 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
           .header('vary', 'accept-encoding')
           .sendFile(file, files);
       });
-      const own = join(packageRoot(), 'node', 'web', 'static');
+      app.get(bundle.path, asFile, (_request, reply) =>
+        reply.header('cache-control', IMMUTABLE).type('text/javascript; charset=utf-8').send(bundle.text),
+      );
       const files = {
         '/static/favicon.svg': 'favicon.svg',
         '/static/favicon.ico': 'favicon.svg',
@@ -259,6 +270,11 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
   };
 }
 
+function readScriptBundle(folder: string): ScriptBundle {
+  const read = (path: string) => readFileSync(join(folder, basename(path)), 'utf8');
+  return buildScriptBundle(new Map(PAGE_SCRIPT_PATHS.map((path) => [path, read(path)])));
+}
+
 function html(reply: FastifyReply, body: string): FastifyReply {
   return reply.header('cache-control', 'no-store').type('text/html; charset=utf-8').send(body);
 }
@@ -272,8 +288,8 @@ function restrictFraming(reply: FastifyReply): void {
  * named only by number, so they are revalidated to avoid mixing versions.
  */
 function getCacheControl(name: string, request: FastifyRequest): string {
-  const versioned = (request.query as { v?: unknown }).v !== undefined;
-  if (versioned || NAMED_BY_CONTENT.test(name)) return `public, max-age=${YEAR_MS / 1000}, immutable`;
+  const versioned = (request.query as { v?: unknown }).v === WEB_CLIENT_PACKAGE.version;
+  if (versioned || NAMED_BY_CONTENT.test(name)) return IMMUTABLE;
   return 'public, no-cache';
 }
 

@@ -11,6 +11,7 @@ import http, { type IncomingMessage, type ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
 import type { Clock } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
+import { MAY_WAIT_HEADER } from '../runtime/http/change-waits.js';
 import { CSP_HEADER, getProxiedResponseCsp } from '../runtime/http/content-policy.js';
 import { REQUEST_ID_HEADER } from '../runtime/http/request-id.js';
 import { isJobSubmission, SUBMISSION_BURST_HEADER, SUBMISSION_SLOT_WAIT_MS } from '../runtime/http/submission-queue.js';
@@ -45,6 +46,8 @@ export interface ForwardedRequestOrigin {
   entrance?: string | undefined;
   /** Whether a burst of submissions competes with other requests at the gateway. */
   isInBurst?: boolean;
+  /** Whether the request is a page's wait for a change, for which the gateway has reserved a place of its own. */
+  mayWait?: boolean;
 }
 
 export interface HttpProxyRequestOptions {
@@ -82,6 +85,7 @@ export const UNPARSED_BODY_BYTES_MIN = 16 * 2 ** 20;
 const ENTRANCE_HEADER = 'x-galaxy-entrance';
 const PROXY_HEADERS = new Set([
   ENTRANCE_HEADER,
+  MAY_WAIT_HEADER,
   SUBMISSION_BURST_HEADER,
   TUNNEL_ID_HEADER,
   'forwarded',
@@ -104,6 +108,7 @@ export function proxyRequestToNode(
   options: HttpProxyRequestOptions = {},
 ): Promise<HttpProxyOutcome> {
   const { clock, places } = deps;
+  if (forwarded.mayWait) return send(deps, request, response, target, forwarded, options);
   const isSubmission = isJobSubmission(request);
   const waitMs = isSubmission ? SUBMISSION_SLOT_WAIT_MS : LIBP2P_PROTOCOL_LIMITS.http.deadlineMs / 2;
   // Deadlines are costly, so create one only if the request may have to wait for a slot.
@@ -147,7 +152,7 @@ function send(
       path: request.url,
       headers,
       setHost: false,
-      // This is an idle timeout for both directions. Long jobs are polled, so they never hold a silent connection.
+      // This is an idle timeout for both directions. A page's wait for a change is shorter.
       timeout: LIBP2P_PROTOCOL_LIMITS.http.deadlineMs * 2,
     });
     const abandon = () => response.writableFinished || upstream.destroy(new Error('the client disconnected'));
@@ -277,6 +282,7 @@ function headersForNode(
   headers['x-forwarded-proto'] = forwarded.proto;
   headers['x-forwarded-host'] = forwarded.host;
   if (forwarded.isInBurst) headers[SUBMISSION_BURST_HEADER] = '1';
+  if (forwarded.mayWait) headers[MAY_WAIT_HEADER] = '1';
   if (forwarded.entrance !== undefined) headers[ENTRANCE_HEADER] = forwarded.entrance;
   return headers;
 }

@@ -96,8 +96,9 @@ export const LIBP2P_PROTOCOL_LIMITS: Record<ProtocolName, Libp2pProtocolLimits> 
   },
   http: {
     messageBytesMax: 64 * KiB,
-    inboundStreamsMax: 512,
-    outboundStreamsMax: 512,
+    // Room for 512 requests and 2,048 waiting pages.
+    inboundStreamsMax: 2560,
+    outboundStreamsMax: 2560,
     deadlineMs: 60_000,
     callsPerMinuteMax: 600_000,
   },

@@ -67,7 +67,15 @@ async function openWith(...layers: ('policy' | 'sanitizer' | 'escaping')[]) {
   const ran = new Set<string>();
   await context.exposeFunction('ran', (field: string) => void ran.add(field));
   if (!layers.includes('sanitizer')) {
-    await context.route('**/sanitize.js', (route) => route.fulfill({ contentType: 'text/javascript', body: '' }));
+    // The bundle runs only the parts that it finds in this attribute.
+    await context.addInitScript(`{
+      const { get } = Object.getOwnPropertyDescriptor(Document.prototype, 'currentScript');
+      Object.defineProperty(document, 'currentScript', { get() {
+        const script = get.call(this);
+        if (script?.dataset.parts) script.dataset.parts = script.dataset.parts.replace('/sanitize.js', '');
+        return script;
+      } });
+    }`);
   }
   if (!layers.includes('escaping')) {
     await context.route(

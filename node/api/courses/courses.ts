@@ -1,28 +1,29 @@
 /** This folder serves courses, which Galaxy's API does not have. This file has the JSON routes: /api/courses. */
+import { UNCOMPRESSED } from '../../../protocol/runtime/http/response-compression.js';
 import { courseChangeSchema, newCourseSchema } from '../../accounts/courses/rules.js';
 import { requireAdmin, requireAuthenticated } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { entityIdParam, parseRequestInput } from '../http/validation.js';
 
 export const courseRoutes: ApiRouteRegistrar<'courses' | 'courseReports'> = (app, { courses, courseReports }) => {
-  app.get('/api/courses', async (request) => {
+  app.get('/api/courses', UNCOMPRESSED, async (request) => {
     const { admin, view } = requireAuthenticated(request);
     if (admin || view === undefined) return courses.describeAll(await courses.list());
     const own = await courses.listFor(view);
     return courses.describeAll(own.filter(({ course }) => course.trainers.includes(view.account)));
   });
 
-  app.post('/api/courses', async (request) => {
+  app.post('/api/courses', UNCOMPRESSED, async (request) => {
     requireAdmin(request);
     return courses.describe(await courses.create(parseRequestInput(newCourseSchema, request.body)));
   });
 
-  app.get('/api/courses/:id', async (request) => {
+  app.get('/api/courses/:id', UNCOMPRESSED, async (request) => {
     const caller = requireAuthenticated(request);
     return courses.describe(await courses.getSupervised(entityIdParam(request.params), caller));
   });
 
-  app.put('/api/courses/:id', async (request) => {
+  app.put('/api/courses/:id', UNCOMPRESSED, async (request) => {
     requireAdmin(request);
     const id = entityIdParam(request.params);
     return courses.describe(await courses.change(id, parseRequestInput(courseChangeSchema, request.body)));

@@ -1,8 +1,10 @@
 /** Routes of the pages on which users join and leave courses, and trainers follow them. */
+
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { buildContentSecurityPolicy, CSP_HEADER } from '../../../protocol/runtime/http/content-policy.js';
+import { keepUncompressed } from '../../../protocol/runtime/http/response-compression.js';
 import { COURSE_JOIN_PATH, type FoundCourse } from '../../accounts/courses/courses.js';
 import { hasJoined } from '../../accounts/courses/enrolments.js';
 import { courseErrors } from '../../accounts/courses/errors.js';
@@ -175,6 +177,8 @@ function withErrorPage(handler: PageHandler): PageHandler {
 }
 
 function sendCoursePage(reply: FastifyReply, page: string): FastifyReply {
+  // The page or its address has the secret with which anybody can join.
+  keepUncompressed(reply.request);
   const own = { 'style-src': "'self'", 'img-src': "'self'", 'connect-src': "'self'" };
   return reply
     .header(CSP_HEADER, buildContentSecurityPolicy({ 'default-src': "'none'", ...own }))

@@ -2,11 +2,13 @@
  * Routes that send a dataset to an external genome browser. A viewer has no session, so it gets a link that opens the
  * one dataset and its index for a limited time. The user's own access is checked again on every read.
  */
+
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import { UNCOMPRESSED } from '../../../protocol/runtime/http/response-compression.js';
 import { formatViewerLinkPath, VIEWER_LINK_ROUTE } from '../../../protocol/wire/viewer-links.js';
 import type { ViewerGrant } from '../../accounts/auth/viewer-links.js';
 import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
@@ -65,12 +67,21 @@ export const displayApplicationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => 
     };
   });
 
-  app.post('/api/display_applications/create_link', async (request): Promise<Schemas['CreateLinkFeedback']> => {
-    const resource = (await createLink(deps, request, request.body)) ?? null;
-    return { resource, refresh: !resource, messages: resource ? null : [[PREPARING, 'info']], preparable_steps: null };
-  });
+  app.post(
+    '/api/display_applications/create_link',
+    UNCOMPRESSED,
+    async (request): Promise<Schemas['CreateLinkFeedback']> => {
+      const resource = (await createLink(deps, request, request.body)) ?? null;
+      return {
+        resource,
+        refresh: !resource,
+        messages: resource ? null : [[PREPARING, 'info']],
+        preparable_steps: null,
+      };
+    },
+  );
 
-  app.get('/display_application/:dataset_id/:app_name/:link_name', async (request, reply) => {
+  app.get('/display_application/:dataset_id/:app_name/:link_name', UNCOMPRESSED, async (request, reply) => {
     reply.header('cache-control', 'no-store');
     const link = { url: toSafeRedirectPath(request.url), text: 'Open the viewer' };
     const show = (page: InterstitialPage) =>

@@ -3,6 +3,7 @@
  * and any other is framed, with a notice if something in it is blocked. A dataset with extra files is framed at a
  * secret address, where it can load them. See docs/design/decisions/107-html-reports.md.
  */
+
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -10,6 +11,7 @@ import { buffer } from 'node:stream/consumers';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { buildContentSecurityPolicy, CSP_HEADER } from '../../../protocol/runtime/http/content-policy.js';
+import { keepUncompressed } from '../../../protocol/runtime/http/response-compression.js';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import type { OpenedDatasetContent } from '../../data/datasets/dataset-reader.js';
@@ -77,6 +79,7 @@ export async function sendHtmlPage(
   // `frame-src` also applies when the frame navigates itself, so a report cannot take its address elsewhere.
   const policy = buildContentSecurityPolicy({ 'script-src': "'none'", 'frame-src': address?.sources });
   reply.type(HTML).header('cache-control', 'no-store').header(CSP_HEADER, policy);
+  if (address !== undefined) keepUncompressed(request);
   return reply.send(renderFramingPage(open, notice, frame));
 }
 

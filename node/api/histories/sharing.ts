@@ -7,6 +7,7 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { listImportedServers } from '../../../protocol/account/read-only.js';
 import type { AccountView, ShareableItemKind } from '../../../protocol/account/records.js';
+import { UNCOMPRESSED } from '../../../protocol/runtime/http/response-compression.js';
 import type { ItemSharingService, ShareRecipient, SharingSettingsChange } from '../../data/sharing/shareables.js';
 import type { DatasetPermissions, HistoryShareResult, SharedDatasetAccessOption } from '../../data/sharing/sharing.js';
 import { requireAuthenticated, requireSignedInUser } from '../http/auth.js';
@@ -103,20 +104,20 @@ export const sharingRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       return { ...caller, id };
     };
 
-    app.get(`${path}/:id/sharing`, async (request) => {
+    app.get(`${path}/:id/sharing`, UNCOMPRESSED, async (request) => {
       const { view, id } = await owned(request);
       return withAddresses(accounts, serializeSharingStatus(view, kind, id));
     });
 
     for (const [action, change] of Object.entries(LINK_ACCESS)) {
-      app.put(`${path}/:id/${action}`, async (request) => {
+      app.put(`${path}/:id/${action}`, UNCOMPRESSED, async (request) => {
         const { account, view, id } = await owned(request);
         await show(account, id, change);
         return withAddresses(accounts, serializeSharingStatus(view, kind, id));
       });
     }
 
-    app.put(`${path}/:id/share_with_users`, async (request) => {
+    app.put(`${path}/:id/share_with_users`, UNCOMPRESSED, async (request) => {
       const { account, view, id } = await owned(request);
       const { user_ids, share_option } = parseRequestInput(shareBody, request.body);
       const { people, problems } = await findPeople(accounts, account, user_ids);
@@ -127,7 +128,7 @@ export const sharingRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       return { ...status, ...outcome(report, problems) };
     });
 
-    app.put(`${path}/:id/slug`, async (request, reply) => {
+    app.put(`${path}/:id/slug`, UNCOMPRESSED, async (request, reply) => {
       const { account, id } = await owned(request);
       const { new_slug: slug } = parseRequestInput(z.object({ new_slug: z.string().max(200) }), request.body);
       await show(account, id, { slug });

@@ -1,4 +1,5 @@
 /** Reports when requests start and finish, so that the node does not move an account while its user is active. */
+import { isChangeWait } from '../../../protocol/runtime/http/change-waits.js';
 import type { ApiRouteModuleInstaller } from './route-file.js';
 import { addCallerHook } from './run-as.js';
 
@@ -15,11 +16,14 @@ export type RequestStartListener = (info: ActiveRequestInfo) => () => void;
 
 export function trackActiveRequests(onRequest: RequestStartListener): ApiRouteModuleInstaller {
   return (app) => {
-    addCallerHook(app, ({ caller, method }, { raw }, done) => {
+    addCallerHook(app, ({ caller, method, url }, { raw }, done) => {
       // If the client disconnected during authentication, no `close` event will follow.
       if (caller === undefined || raw.destroyed) return done();
       const isPage = caller.via === 'session';
-      raw.once('close', onRequest({ account: caller.account, isPage, isWork: !isPage || method !== 'GET' }));
+      const end = onRequest({ account: caller.account, isPage, isWork: !isPage || method !== 'GET' });
+      // A waiting page must not keep its account from moving.
+      if (isChangeWait({ method, url })) end();
+      else raw.once('close', end);
       done();
     });
   };

@@ -1,6 +1,8 @@
 /** /api/entry_points: the web servers of a user's own interactive tools. */
+
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import { UNCOMPRESSED } from '../../../protocol/runtime/http/response-compression.js';
 import { interactiveToolErrors } from '../../jobs/interactive/errors.js';
 import type { InteractiveEntryPoint, InteractiveTools } from '../../jobs/interactive/interactive-tools.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
@@ -20,7 +22,7 @@ export const interactiveEntryPointRoutes: ApiRouteRegistrar<'interactive'> = (ap
     return { account, entry, tools: interactive };
   };
 
-  app.get('/api/entry_points', async (request) => {
+  app.get('/api/entry_points', UNCOMPRESSED, async (request) => {
     const { view } = request.caller;
     // The client requests this list on every page, even when the user is not signed in.
     if (interactive === undefined || view === undefined) return [];
@@ -37,7 +39,7 @@ export const interactiveEntryPointRoutes: ApiRouteRegistrar<'interactive'> = (ap
     return Promise.all(entries.map((entry) => serializeEntryPoint(interactive, entry)));
   });
 
-  app.get('/api/entry_points/:id/access', async (request) => {
+  app.get('/api/entry_points/:id/access', UNCOMPRESSED, async (request) => {
     const { entry, tools } = requireEntryPoint(request);
     return { target: await tools.target(entry) };
   });

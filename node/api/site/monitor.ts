@@ -1,7 +1,9 @@
 /** Serves /healthz, /readyz and /metrics on the node's main port, and collects metrics for all other requests. */
+
 import type { FastifyInstance } from 'fastify';
 import { createEventLoopMonitorHttpHooks } from '../../../protocol/ops/monitor/loop-hooks.js';
 import { type HealthAndMetricsHttpHooks, MONITOR_PATHS } from '../../../protocol/ops/monitor/monitor.js';
+import { isChangeWait } from '../../../protocol/runtime/http/change-waits.js';
 
 /** Installs the monitoring routes and hooks. Call before adding other hooks, so that rejected requests are counted. */
 export function installHealthAndMetricsRoutes(app: FastifyInstance, monitor: HealthAndMetricsHttpHooks): void {
@@ -20,8 +22,8 @@ export function installHealthAndMetricsRoutes(app: FastifyInstance, monitor: Hea
     const route = request.routeOptions.url ?? 'unrouted';
     // A streamed file is already at the threshold of Node's listener warning, and counting adds a listener.
     reply.raw.setMaxListeners(reply.raw.getMaxListeners() + 1);
-    // Do not count probes, whose 503 responses are not failed requests.
-    if (!MONITOR_PATHS.includes(route)) countRequest(route, request.method, reply.raw);
+    // Do not count probes, whose 503 responses are not failed requests, or pages' waits, which are not slow ones.
+    if (!MONITOR_PATHS.includes(route) && !isChangeWait(request)) countRequest(route, request.method, reply.raw);
     done();
   });
 }

@@ -1,6 +1,7 @@
 /** Forms on the client's admin pages for users, roles, groups and quotas. GET describes a form and PUT saves it. */
 
 import { z } from 'zod';
+import { keepUncompressed } from '../../../protocol/runtime/http/response-compression.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { resetUserPassword, runAdminActionOnUser } from '../../accounts/administration/user-actions.js';
 import type { Role, UserGroup } from '../../accounts/roles.js';
@@ -54,7 +55,10 @@ export const adminFormRoutes: ApiRouteRegistrar<'accounts' | 'passwords' | 'log'
     const idOf = (query: unknown) => (isNew ? '' : parseRequestInput(named, query).id);
     app.get(path, async (request) => {
       requireAdmin(request);
-      if (hasSecret) requireAllowedProxy(request, idOf(request.query));
+      if (hasSecret) {
+        requireAllowedProxy(request, idOf(request.query));
+        keepUncompressed(request);
+      }
       return show(idOf(request.query), () => request.caller.markIncomplete?.('unconfirmed'));
     });
     app.put(path, async (request) => {

@@ -2,6 +2,7 @@
 
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
+import { UNCOMPRESSED } from '../../../protocol/runtime/http/response-compression.js';
 import { runAdminActionOnUser, sendAdminActionToHome } from '../../accounts/administration/user-actions.js';
 import { hashApiKey } from '../../accounts/auth/api-keys.js';
 import { accountErrors } from '../../accounts/errors.js';
@@ -46,21 +47,25 @@ export function userApiKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'acco
     return accounts.keys.newest(account);
   };
 
-  app.get('/api/users/:id/api_key', async (request, reply) => {
+  app.get('/api/users/:id/api_key', UNCOMPRESSED, async (request, reply) => {
     await getAdministeredUserView(accounts, requireSelfOrAdmin(request));
     return sendTextAsQuotedJson(reply, (await newestKey(request))?.key ?? (await create(request, isStrict())));
   });
-  app.get('/api/users/:id/api_key/detailed', async (request, reply) => {
+  app.get('/api/users/:id/api_key/detailed', UNCOMPRESSED, async (request, reply) => {
     const key = await newestKey(request);
     if (!key) return reply.code(204).send();
     return { key: key.key, create_time: formatGalaxyTime(key.createdAt) } satisfies Key;
   });
-  app.get('/api/users/:id/api_key/inputs', async (request) =>
+  app.get('/api/users/:id/api_key/inputs', UNCOMPRESSED, async (request) =>
     inputs((await newestKey(request))?.key, 'The API key is unchanged.'),
   );
-  app.post('/api/users/:id/api_key', async (request, reply) => sendTextAsQuotedJson(reply, await create(request)));
-  app.put('/api/users/:id/api_key', async (request, reply) => sendTextAsQuotedJson(reply, await create(request)));
-  app.put('/api/users/:id/api_key/inputs', async (request) =>
+  app.post('/api/users/:id/api_key', UNCOMPRESSED, async (request, reply) =>
+    sendTextAsQuotedJson(reply, await create(request)),
+  );
+  app.put('/api/users/:id/api_key', UNCOMPRESSED, async (request, reply) =>
+    sendTextAsQuotedJson(reply, await create(request)),
+  );
+  app.put('/api/users/:id/api_key/inputs', UNCOMPRESSED, async (request) =>
     inputs(await create(request), 'Generated a new web API key.'),
   );
   app.delete('/api/users/:id/api_key', async (request, reply) => {
@@ -68,7 +73,7 @@ export function userApiKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'acco
     return reply.code(204).send();
   });
 
-  app.get('/api/users/:id/api_keys', async (request) => {
+  app.get('/api/users/:id/api_keys', UNCOMPRESSED, async (request) => {
     const account = requireAllowedProxy(request, await requireSelfOrInstitutionAdmin(request, accounts));
     await getAdministeredUserView(accounts, account);
     if (await accounts.remote.has(account)) await accounts.remote.view(account);
@@ -86,7 +91,7 @@ export function userApiKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'acco
     return reply.code(204).send();
   });
 
-  app.get('/api/authenticate/baseauth', async (request) => {
+  app.get('/api/authenticate/baseauth', UNCOMPRESSED, async (request) => {
     const { login, password } = parseBasicAuth(request);
     const isRelayed = isRelayedRequest(request);
     const { account, here } = await accounts.signIn({ login, password, from: request.clientAddress, isRelayed });

@@ -88,6 +88,8 @@ const YAMUX = {
   // A quick peer opens many streams before a busy one has finished its side of the handshake.
   maxEarlyStreams: 100,
 };
+/** Each waiting page has a stream from the coordinator to its node. Hosts that admit strangers keep yamux's limits. */
+const MEMBER_YAMUX = { ...YAMUX, maxInboundStreams: 4096, maxOutboundStreams: 4096 };
 export const GOSSIP_BYTES_MAX = 16 * KiB;
 /**
  * Size limit for a gossipsub batch and the outbound buffer. A batch may include all recent messages that a peer missed,
@@ -157,7 +159,7 @@ export function createLibp2pNode(
     addresses: { listen: [...options.listen], announce: [...options.announce] },
     transports: [withConnectLimit(sort === undefined ? tcp() : sharedTcp(sort))],
     connectionEncrypters: [noiseWithJoinedWrites],
-    streamMuxers: [yamux(YAMUX)],
+    streamMuxers: [yamux(options.gossip ? MEMBER_YAMUX : YAMUX)],
     connectionGater: {
       denyDialPeer: denied,
       denyDialMultiaddr: () => false,

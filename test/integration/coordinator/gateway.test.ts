@@ -618,6 +618,51 @@ describe("the gateway at the network's address", () => {
     near.onRequest = undefined;
   });
 
+  it("caches the client's files, but never gives one node's to the users of another", async () => {
+    const path = '/static/dist/libs.bundled.js?v=1';
+    for (const node of [near, far]) {
+      node.onRequest = ({ url }, response) => {
+        const cache = url?.includes('private') ? 'no-store' : 'public, max-age=60';
+        response.writeHead(200, { 'cache-control': cache, etag: '"1"', 'set-cookie': 'a=1' }).end(node.name);
+        return true;
+      };
+      onTestFinished(() => void delete node.onRequest);
+    }
+    const get = (address: string, url = path, headers = {}) =>
+      sendRequest(base + url, { headers: { ...from(address), ...headers } });
+    const countAsked = (url: string) => [near, far].map(({ seen }) => seen.filter((one) => one.url === url).length);
+    const answers = [];
+    for (const address of ['192.0.2.1', '198.51.100.1', '192.0.2.2', '198.51.100.2']) answers.push(await get(address));
+    expect(answers.map(({ body }) => String(body))).toEqual(['Uppsala', 'Melbourne', 'Uppsala', 'Melbourne']);
+    expect(answers[2]?.headers['set-cookie']).toBeUndefined();
+    expect((await get('192.0.2.1', path, { 'if-none-match': '"1"' })).status).toBe(304);
+    expect(countAsked(path)).toEqual([1, 1]);
+    await get('192.0.2.1', path, { 'accept-encoding': 'gzip' });
+    await get('192.0.2.1', path, { range: 'bytes=0-1' });
+    expect(countAsked(path)).toEqual([3, 1]);
+    for (const url of ['/static/dist/private.js', '/static/welcome/index.html']) {
+      await get('192.0.2.1', url);
+      await get('192.0.2.1', url);
+      expect(countAsked(url)).toEqual([2, 0]);
+    }
+  });
+
+  it("gives waiting pages none of a client's or a node's slots", async () => {
+    const held: http.ServerResponse[] = [];
+    near.onRequest = ({ headers }, response) => 'x-galaxy-may-wait' in headers && held.push(response) > 0;
+    onTestFinished(() => void delete near.onRequest);
+    const headers = from('192.0.2.77');
+    const waits = Array.from({ length: 600 }, () =>
+      sendRequest(`${base}/history/wait_for_change?since=1`, { headers }),
+    );
+    await eventually(() => held.length === waits.length);
+    // Only the gateway can set the mark.
+    const other = await sendRequest(`${base}/api/version`, { headers: { ...headers, 'x-galaxy-may-wait': '1' } });
+    expect(json(other).node).toBe('Uppsala');
+    for (const response of held) response.end();
+    expect(new Set((await Promise.all(waits)).map(({ status }) => status))).toEqual(new Set([200]));
+  });
+
   it('serves the peer list and the network status', async () => {
     const page = await sendRequest(`${base}/peers`, { headers: PAGE });
     expect(page.headers['content-security-policy']).toContain("default-src 'none'");

@@ -105,6 +105,7 @@ export const NETWORK_E2E_FILES = [
   'namespaces',
   'nearest',
   'newcomers',
+  'open-pages',
   'node-page',
   'own-sources-moves',
   'passwordless-sign-in',

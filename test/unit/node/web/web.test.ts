@@ -1,6 +1,8 @@
+import { hash } from 'node:crypto';
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { renderClientPage, serializeJsonForScriptTag } from '../../../../node/web/pages.js';
 import { type AuthFixture, openAuthFixture } from '../../../fixtures/node/api/auth/auth-fixture.js';
@@ -46,9 +48,30 @@ describe('the client’s page', () => {
       expect(response.body).toContain('"username":"ada"');
       expect(response.headers['cache-control']).toBe('no-store');
       expect(response.headers['content-security-policy']).toContain("frame-ancestors 'self'");
-      expect(response.headers['content-security-policy']).toMatch(/script-src 'self' 'unsafe-eval' 'sha256-[^']+';/);
+      expect(response.headers['content-security-policy']).toMatch(
+        /script-src 'self' 'unsafe-eval'( 'sha256-[^']+'){2};/,
+      );
       expect(response.headers['x-content-type-options']).toBe('nosniff');
     }
+  });
+
+  it('loads the node’s scripts as one immutable file, which it pins by its hash', async () => {
+    const { body } = await page('/login/start');
+    const tags = [...body.matchAll(/<script src="(\/static\/galaxy-node\/[^"]+)" integrity="sha256-([^"]+)"/g)];
+    expect([tags.length, body.match(/src="\/static\/galaxy-node\//g)?.length]).toEqual([1, 1]);
+    const [, path = '', digest] = tags[0] ?? [];
+    const script = await page(path, { 'accept-encoding': 'gzip' });
+    expect(script.headers['cache-control']).toContain('immutable');
+    expect(hash('sha256', gunzipSync(script.rawPayload), 'base64')).toBe(digest);
+    expect((await page(path.replace(/\w{4}\.js$/, '0000.js'))).statusCode).toBe(404);
+  });
+
+  it('is not compressed, because of its token, although JSON is', async () => {
+    const asked = { 'accept-encoding': 'gzip, br' };
+    expect((await page('/login/start', asked)).headers['content-encoding']).toBeUndefined();
+    const [plain, packed] = [await page('/api/configuration'), await page('/api/configuration', asked)];
+    expect(packed.headers).toMatchObject({ 'content-encoding': 'gzip', vary: 'accept-encoding' });
+    expect(String(gunzipSync(packed.rawPayload))).toBe(plain.body);
   });
 
   it('is not served for a JSON request to an unknown path', async () => {
@@ -107,6 +130,7 @@ describe('the client’s files', () => {
     const picture = await page('/static/dist/00950d3d0eabc9b79c13.png');
     expect(picture.headers['cache-control']).toBe('public, max-age=31536000, immutable');
     expect((await page('/static/dist/base.css?v=25.1.2')).headers['cache-control']).toMatch(/immutable/);
+    expect((await page('/static/dist/base.css?v=99')).headers['cache-control']).toBe('public, no-cache');
     const chunk = await page('/static/dist/1079.bundled.js');
     expect(chunk.headers['cache-control']).toBe('public, no-cache');
     expect(chunk.headers['content-type']).toMatch(/javascript/);

@@ -1,0 +1,49 @@
+/** The route with which node/web/static/changes.js waits for a change, in place of the client's polls. */
+import { z } from 'zod';
+import {
+  CHANGE_WAIT_PATH,
+  CHANGE_WAITS_PER_NODE_MAX,
+  getChangeWaitLimit,
+  MAY_WAIT_HEADER,
+} from '../../../protocol/runtime/http/change-waits.js';
+import { getTunnelPeer } from '../../../protocol/wire/http-proxy.js';
+import { type ChangeWaitOutcome, HistoryChangeWaits } from '../../data/histories/change-waits.js';
+import { parseTimestampToMs } from '../../data/histories/query.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
+import { parseRequestInput } from '../http/validation.js';
+
+/** Below the minute after which common reverse proxies give up. */
+const WAIT_SECONDS_MAX = 50;
+
+const waitQuery = z.object({
+  since: z.string().max(100),
+  seconds: z.coerce.number().min(0).max(WAIT_SECONDS_MAX),
+});
+
+export const changeWaitRoute: ApiRouteRegistrar<'histories' | 'accounts' | 'clock'> = (app, deps) => {
+  const { histories, accounts, clock } = deps;
+  const waits = new HistoryChangeWaits(
+    { clock, histories, view: (account) => accounts.viewOf(account), isHome: (account) => accounts.isHome(account) },
+    Math.min(CHANGE_WAITS_PER_NODE_MAX, getChangeWaitLimit()),
+  );
+  app.addHook('preClose', async () => waits.stop());
+
+  // The answer carries no data, because the caller's rights may have ended during the wait.
+  app.get(CHANGE_WAIT_PATH, async (request, reply): Promise<{ outcome: ChangeWaitOutcome }> => {
+    const query = parseRequestInput(waitQuery, request.query);
+    const since = parseTimestampToMs(query.since);
+    const { caller, session } = request;
+    reply.header('cache-control', 'no-store');
+    const hasRoom = getTunnelPeer(request.raw) === undefined || MAY_WAIT_HEADER in request.headers;
+    if (!hasRoom || caller.account === undefined || session === undefined) return { outcome: 'declined' };
+    if (since === undefined || histories.isFutureTime(since)) return { outcome: 'declined' };
+    const outcome = await waits.wait({
+      account: caller.account,
+      session: session.csrf,
+      since,
+      waitMs: query.seconds * 1000,
+      isAbandoned: () => request.raw.socket.destroyed,
+    });
+    return { outcome };
+  });
+};
