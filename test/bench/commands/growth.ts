@@ -17,6 +17,7 @@ import {
 import { benchImport, type ImportBenchOptions } from '../bench-import.js';
 import { benchLedger } from '../bench-ledger.js';
 import { benchMembers } from '../bench-members.js';
+import { benchPages, PAGES_BENCH_PARTS, type PagesBenchOptions } from '../bench-pages.js';
 import { benchUsage } from '../bench-usage.js';
 import { getBenchMachineInfo } from '../machine.js';
 import {
@@ -157,6 +158,17 @@ export function addGrowthBenchmarks(program: Command): void {
       const machine = getBenchMachineInfo();
       const rows = await benchCoordinator({ ...options, say, signal: interrupted.signal });
       printReport({ bench: 'coordinator', machine, rows }, options);
+    });
+
+  addBenchmark(program, 'pages')
+    .description("Compare a second visit, a job's display and many open pages at the network's address with 0.5.0.")
+    .addOption(new Option('--only <parts...>', 'run only these parts').choices(PAGES_BENCH_PARTS))
+    .option('--pages <count>', 'open pages in the crowd', parseCountUpTo(2000), 1000)
+    .addHelpText('after', '\nExample:\n  npm run bench -- pages --only crowd --pages 200')
+    .action(async (options: CommonOptions & Pick<PagesBenchOptions, 'only' | 'pages'>) => {
+      const machine = getBenchMachineInfo();
+      const rows = await benchPages({ ...options, say, signal: interrupted.signal });
+      printReport({ bench: 'pages', machine, rows }, options);
     });
 
   addBenchmark(program, 'members')
