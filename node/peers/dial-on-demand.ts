@@ -22,6 +22,7 @@ export function dialOnDemand(
     connectedPeers: () => host.connectedPeers(),
     isConnected: (peer) => host.isConnected(peer),
     remoteAddress: (peer) => host.remoteAddress(peer),
+    roundTripMs: (peer) => host.roundTripMs?.(peer),
     openStream: async (peer, protocol, signal) => {
       await contacts().reach(peer, signal);
       const stream = await host.openStream(peer, protocol, signal);

@@ -183,6 +183,8 @@ export interface P2pHost {
   isConnected(peer: string): boolean;
   /** The remote's address on the best open connection, as a multiaddr. */
   remoteAddress(peer: string): string | undefined;
+  /** The round-trip time of the best open connection, once it has carried a stream. */
+  roundTripMs?(peer: string): number | undefined;
   /**
    * Opens a stream to a connected peer. The signal cancels only the opening.
    * @throws `host/not-connected`, `host/not-supported`, `host/stream-failed`

@@ -97,6 +97,8 @@ class Libp2pHost implements P2pHost {
   readonly clock: Clock;
   private readonly open = new Set<MuxedStream>();
   private readonly wrappedConnections = new WeakMap<Connection, P2pConnection>();
+  /** Reads the time of a connection's ping, which is known even if this host has opened no stream. Negative until then. */
+  private readonly pingTimes = new WeakMap<Connection, () => number>();
   private readonly handling = new Set<Promise<void>>();
   private readonly dials = new SharedDials((peer, addresses) =>
     runWithTimeout(this.clock, DIAL_MS, undefined, (limit) => this.dial(peer, addresses, limit)),
@@ -248,6 +250,12 @@ class Libp2pHost implements P2pHost {
 
   remoteAddress(peer: string): string | undefined {
     return this.connections.best(peer)?.remoteAddr.toString();
+  }
+
+  roundTripMs(peer: string): number | undefined {
+    const connection = this.connections.best(peer);
+    const ms = connection && (this.roundTrips.get(connection) ?? this.pingTimes.get(connection)?.());
+    return ms !== undefined && ms >= 0 ? ms : undefined;
   }
 
   async openStream(peer: string, protocol: string, signal: AbortSignal): Promise<P2pByteStream> {
@@ -402,6 +410,7 @@ class Libp2pHost implements P2pHost {
 
   private wrap(stream: Stream, connection: Connection, onClosed?: () => void): MuxedStream {
     const yamux = stream as unknown as YamuxStream;
+    this.pingTimes.set(connection, yamux.getRTT);
     const release = this.windows.manage(yamux, () => this.roundTrips.get(connection) ?? yamux.getRTT());
     // By default yamux pauses all streams when one fills the connection, and resumes the oldest first. Pause only the
     // sender instead.

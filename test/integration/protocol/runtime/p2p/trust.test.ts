@@ -107,6 +107,22 @@ describe.each(HOST_IMPLEMENTATIONS)('connection gating with %s', (_name, createH
   });
 });
 
+it('both sides know the round-trip time, also the one that opens no stream', async () => {
+  const [a, b] = await hosts.members(2);
+  if (a === undefined || b === undefined) throw new Error('two hosts');
+  expect(a.roundTripMs?.(b.peerId)).toBeUndefined();
+  await b.handle('/test/1', { inboundStreamsMax: 8, outboundStreamsMax: 8 }, async () => {});
+  await connect(a, b);
+  // The first stream may end before the answer to the first ping has arrived.
+  for (let count = 0; count < 2; count++) {
+    const stream = await a.openStream(b.peerId, '/test/1', hangTimeoutSignal());
+    await stream.closeWrite();
+    for await (const _ of stream.source());
+  }
+  expect(a.roundTripMs?.(b.peerId)).toBeGreaterThanOrEqual(0);
+  expect(b.roundTripMs?.(a.peerId)).toBeGreaterThanOrEqual(0);
+});
+
 describe('listen errors', () => {
   it('name a port that is already in use', async () => {
     const first = await hosts.start();
