@@ -47,7 +47,7 @@ export interface CoordinatorDataRepositoryDeps {
   random: Random;
   log: Logger;
   signer: Signer;
-  host: Pick<P2pHost, 'handle'>;
+  host: Pick<P2pHost, 'handle' | 'roundTripMs'>;
   fastLane?: Pick<FastTransferChannel, 'serve'>;
   openBlobs: typeof openBlobStore;
   /** The S3 bucket for files. If undefined, they are stored in the local folder. */

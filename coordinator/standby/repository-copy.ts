@@ -3,6 +3,7 @@
  * the only copy of some. Only files referenced by a local log are fetched, so they follow the same placement rules.
  */
 import { hash } from 'node:crypto';
+import { ChunkPacker } from '../../protocol/blobs/chunk-packer.js';
 import type { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
 import type { BlobPushOutcome } from '../../protocol/blobs/push.js';
 import { pushBlobs } from '../../protocol/blobs/push.js';
@@ -30,7 +31,7 @@ export async function computeAccountLogDigest(log: Pick<AccountLog, 'vector'>, a
 }
 
 export interface StandbyAccountLogAndBlobSyncDeps {
-  host: Pick<P2pHost, 'openStream'>;
+  host: Pick<P2pHost, 'openStream' | 'roundTripMs'>;
   fastLane: Pick<FastTransferChannel, 'open'>;
   key: Pick<Signer, 'peerId'>;
   repository: Pick<CoordinatorDataRepository, 'accounts' | 'blobs'>;
@@ -142,7 +143,8 @@ export class StandbyAccountLogAndBlobSync {
     const onOutcome = (outcome: BlobPushOutcome) => {
       if (!outcome.held) rejection ??= new Error(`the repository rejected a file: ${outcome.reason}`);
     };
-    await pushBlobs({ ...this.deps, blobs: repository.blobs }, { peer: key.peerId, ids: onlyHere, onOutcome }, signal);
+    const request = { peer: key.peerId, ids: onlyHere, packer: new ChunkPacker(this.deps), onOutcome };
+    await pushBlobs({ ...this.deps, blobs: repository.blobs }, request, signal);
     if (rejection !== undefined) throw rejection;
   }
 

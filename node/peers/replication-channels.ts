@@ -1,5 +1,6 @@
 /** The transfer channels of replication: log entries over `/galaxy/log/1`, and blobs over `/galaxy/blob/1`. */
 import type { BlobRef, BlobStore, InFlightBlobReaderCallback } from '../../protocol/blobs/blob.js';
+import { ChunkPacker } from '../../protocol/blobs/chunk-packer.js';
 import type { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
 import { BlobFetcher, type BlobSourcePeer } from '../../protocol/blobs/fetch.js';
 import { canBatchBlobFetch } from '../../protocol/blobs/fetch-many.js';
@@ -30,7 +31,7 @@ import type {
   TransferRateLimiter,
 } from '../network/replication/holders.js';
 
-type LanesHost = Pick<P2pHost, 'openStream' | 'connect' | 'isConnected' | 'findProviders'>;
+type LanesHost = Pick<P2pHost, 'openStream' | 'connect' | 'isConnected' | 'findProviders' | 'roundTripMs'>;
 
 /** Returns the peers that probably have a blob, most likely first, without querying the DHT. */
 export type LikelyHolderLookup = (blob: string) => BlobSourcePeer[];
@@ -79,6 +80,7 @@ export class ReplicationTransport
   readonly fetched: BlobFetchCountsByLookupMethod = { asked: 0, dht: 0 };
   /** The speed of the link to each peer, as measured by pushes and fetches. */
   readonly speeds: LinkSpeeds;
+  private readonly packer: ChunkPacker;
   private readonly counted = new WeakSet<BlobRef>();
   private readonly exchange: AccountLogExchangeClient;
   private readonly fetcher: BlobFetcher;
@@ -113,6 +115,7 @@ export class ReplicationTransport
   ) {
     this.exchange = new AccountLogExchangeClient({ host: deps.host, log: deps.accountLog, mayStore: deps.mayStore });
     this.idleStreams = new IdlePushStreams(deps.clock);
+    this.packer = new ChunkPacker(deps);
     this.speeds = new LinkSpeeds(deps.clock);
     this.fetcher = new BlobFetcher({
       speeds: this.speeds,
@@ -344,6 +347,7 @@ export class ReplicationTransport
         ids,
         isRefill,
         idleStreams: this.idleStreams,
+        packer: this.packer,
         onOutcome: (outcome) => {
           if (outcome.held) {
             result.storeId = outcome.storeId;

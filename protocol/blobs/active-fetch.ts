@@ -31,6 +31,7 @@ import type {
   InFlightBlobReaderCallback,
   PartialBlob,
 } from './blob.js';
+import { getWireLength, readPlainChunk } from './chunk-codec.js';
 import { blobErrors } from './errors.js';
 import { type FastTransferChannel, isTransferConnectionError } from './fast-channel.js';
 import { type BlobChunkRange, ChunkFetchScheduler } from './fetch-plan.js';
@@ -302,7 +303,7 @@ export class ActiveBlobFetch implements InFlightBlobReader {
   /** Requests the manifest and first chunks together, so that a small blob needs one round trip. */
   private async begin({ peer, stream, reader }: BlobSourceConnection): Promise<void> {
     const count = this.isResumed ? 0 : FIRST_CHUNKS;
-    await writeFrame(stream, encodeBlobRequest({ kind: 'get', id: this.id, manifest: true, start: 0, count }));
+    await writeFrame(stream, this.encodeGet({ start: 0, count }, true));
     const reply = await this.reply(reader, count);
     const given = Math.min(count, chunkCount(reply.size));
     if (reply.count !== given) throw createBlobProtocolError('received fewer chunks than requested');
@@ -362,7 +363,7 @@ export class ActiveBlobFetch implements InFlightBlobReader {
       while (requested.length < depth && lane?.stream === undefined) {
         const run = this.plan?.take(peer, lane?.isAwaited ? 1 : this.runLength());
         if (run === undefined) break;
-        await writeFrame(stream, encodeBlobRequest({ kind: 'get', id: this.id, manifest: false, ...run }));
+        await writeFrame(stream, this.encodeGet(run, false));
         requested.push(run);
       }
       const run = requested.shift();
@@ -378,6 +379,10 @@ export class ActiveBlobFetch implements InFlightBlobReader {
       if (reply.count !== run.count) throw createBlobProtocolError('received fewer chunks than requested');
       await this.receive(peer, reader, run);
     }
+  }
+
+  private encodeGet(run: BlobChunkRange, manifest: boolean): Uint8Array {
+    return encodeBlobRequest({ kind: 'get', id: this.id, manifest, ...run, acceptsBrotli: true });
   }
 
   /** Returns the number of chunks per request. It shrinks towards the end, so that all sources finish together. */
@@ -404,10 +409,11 @@ export class ActiveBlobFetch implements InFlightBlobReader {
       const piece = await readChunkHeader(reader);
       if (piece.givenUp !== undefined) throw blobErrors('refused', { ...piece.givenUp });
       if (piece.chunk !== chunk) throw createBlobProtocolError('received a chunk that was not requested');
-      const parts = await reader.readParts(chunkLength(this.size, chunk));
+      const length = chunkLength(this.size, chunk);
+      const parts = await readPlainChunk(reader, piece, length);
       const received = this.received.get(peer);
       if (received) {
-        received.bytes += chunkLength(this.size, chunk);
+        received.bytes += getWireLength(piece, length);
         received.ms = this.deps.clock.monotonic() - received.fromMs;
       }
       await this.storeChunk(peer, chunk, parts);

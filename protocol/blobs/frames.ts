@@ -29,7 +29,7 @@ const STORE_ID_LENGTH_MAX = 64;
 
 export type BlobProtocolRequest =
   | { kind: 'offer'; items: OfferedBlob[]; isRefill?: boolean | undefined }
-  | { kind: 'get'; id: BlobId; manifest: boolean; start: number; count: number }
+  | { kind: 'get'; id: BlobId; manifest: boolean; start: number; count: number; acceptsBrotli?: boolean | undefined }
   | { kind: 'have'; ids: BlobId[] };
 
 export interface OfferedBlob {
@@ -58,8 +58,8 @@ export function encodeBlobRequest(request: BlobProtocolRequest): Uint8Array {
     return BlobRequest.encode({ offer: request.isRefill ? { items, isRefill: true } : { items } });
   }
   if (request.kind === 'have') return BlobRequest.encode({ have: { ids: request.ids } });
-  const { id, manifest, start, count } = request;
-  return BlobRequest.encode({ get: { id, manifest, start, count } });
+  const { id, manifest, start, count, acceptsBrotli } = request;
+  return BlobRequest.encode({ get: { id, manifest, start, count, ...(acceptsBrotli && { acceptsBrotli }) } });
 }
 
 /**
@@ -82,13 +82,18 @@ export async function readBlobRequest(reader: FrameReader): Promise<BlobProtocol
   if (have !== undefined) return { kind: 'have', ids: have.ids.map(validateBlobId) };
   if (get === undefined) throw createBlobProtocolError('a request must contain exactly one operation');
   if (get.count > BLOB_GET_CHUNKS_MAX) throw createBlobProtocolError(`too many chunks in one request (${get.count})`);
-  const { manifest, start, count } = get;
-  return { kind: 'get', id: validateBlobId(get.id), manifest, start, count };
+  const { manifest, start, count, acceptsBrotli } = get;
+  return { kind: 'get', id: validateBlobId(get.id), manifest, start, count, ...(acceptsBrotli && { acceptsBrotli }) };
 }
 
-export function encodeOfferReply(storeId: string, verdicts: readonly BlobOfferDecision[]): Uint8Array {
+export function encodeOfferReply(
+  storeId: string,
+  verdicts: readonly BlobOfferDecision[],
+  acceptsBrotli = false,
+): Uint8Array {
   return BlobOfferReply.encode({
     storeId,
+    ...(acceptsBrotli && { acceptsBrotli }),
     verdicts: verdicts.map((verdict) => {
       if (verdict.kind === 'refused') return { refusal: verdict.refusal };
       return verdict.kind === 'missing' ? { missing: asUnshared(verdict.missing.bytes) } : {};
@@ -103,7 +108,7 @@ export function encodeOfferReply(storeId: string, verdicts: readonly BlobOfferDe
 export async function readOfferReply(
   reader: FrameReader,
   sizes: readonly number[],
-): Promise<{ storeId: string; verdicts: BlobOfferDecision[] }> {
+): Promise<{ storeId: string; verdicts: BlobOfferDecision[]; acceptsBrotli?: boolean }> {
   const reply = await readMessage(reader, BlobOfferReply, { verdicts: BLOB_OFFER_ITEMS_MAX });
   if (reply.verdicts.length !== sizes.length)
     throw createBlobProtocolError('the reply must contain one decision per offered blob');
@@ -114,7 +119,7 @@ export async function readOfferReply(
     if (bitmap === undefined) throw createBlobProtocolError('the chunk bitmap has the wrong length');
     return { kind: 'missing', missing: bitmap };
   });
-  return { storeId: validateStoreId(reply.storeId), verdicts };
+  return { storeId: validateStoreId(reply.storeId), verdicts, ...(reply.acceptsBrotli && { acceptsBrotli: true }) };
 }
 
 export interface BlobChunkMessage {
@@ -122,10 +127,13 @@ export interface BlobChunkMessage {
   chunk: number;
   /** The chunk's data, or the reason why the sender aborted this blob. */
   content: Uint8Array | BlobRefusal;
+  /** The compressed data, which is sent instead of `content`. */
+  packed?: Uint8Array | undefined;
 }
 
 /** Encodes the header frame that precedes a chunk's data. */
-export function encodeChunkHeader({ item, chunk, content }: BlobChunkMessage): Uint8Array {
+export function encodeChunkHeader({ item, chunk, content, packed }: BlobChunkMessage): Uint8Array {
+  if (packed !== undefined) return encodeFrame(BlobPiece.encode({ item, chunk, brotliBytes: packed.length }));
   return encodeFrame(
     BlobPiece.encode(content instanceof Uint8Array ? { item, chunk } : { item, chunk, givenUp: content }),
   );
@@ -166,7 +174,7 @@ export async function* batchIntoPackets(
   let parts: Uint8Array[] = [];
   let length = 0;
   for await (const piece of pieces) {
-    const { content } = piece;
+    const content = piece.packed ?? piece.content;
     const isChunk = content instanceof Uint8Array;
     const header = encodeChunkHeader(piece);
     parts.push(header);

@@ -19,6 +19,7 @@ import {
 import type { BlobAccessDecision, CorruptBlobFromPeerReport, PeerBlobTransferPolicy } from './access.js';
 import { BlobChunkBitmap } from './bitmap.js';
 import type { BlobStore, PartialBlob } from './blob.js';
+import { getWireLength, readPlainChunk } from './chunk-codec.js';
 import { blobErrors } from './errors.js';
 import {
   type BlobOfferDecision,
@@ -87,7 +88,7 @@ export class BlobPushReceiver {
         decisions.push(await this.decide(index, item, permissions[index] as Permission, isRefill));
         if (slices.isDue()) await slices.pause();
       }
-      await writeFrame(this.wire.stream, encodeOfferReply(this.options.storeId, decisions));
+      await writeFrame(this.wire.stream, encodeOfferReply(this.options.storeId, decisions, true));
       for (const coming of this.incoming.values()) if (coming.unsent === 0) await this.startFinishing(coming);
       await this.receive();
       await this.drained();
@@ -173,10 +174,10 @@ export class BlobPushReceiver {
       if (coming.unsent === 0) open -= 1;
       const length = chunkLength(coming.partial.manifest.size, piece.chunk);
       if (coming.failed) {
-        await this.skip(length);
+        await this.skip(getWireLength(piece, length));
         continue;
       }
-      const parts = await reader.readParts(length);
+      const parts = await readPlainChunk(reader, piece, length);
       await this.writing.add(length, () => this.write(coming, piece.chunk, parts));
     }
   }

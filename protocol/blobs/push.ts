@@ -23,6 +23,7 @@ import {
 import type { BlobChunkBitmap } from './bitmap.js';
 import type { BlobId, BlobManifest, BlobRef, BlobStore } from './blob.js';
 import { SMALL_BLOB_BYTES_MAX } from './blob-index.js';
+import type { ChunkPacker, TransferPacker } from './chunk-packer.js';
 import { VerifyingBlobChunkReader } from './chunk-reader.js';
 import { blobErrors } from './errors.js';
 import type { FastTransferChannel } from './fast-channel.js';
@@ -68,6 +69,8 @@ export interface PushBlobsArguments {
   isRefill?: boolean | undefined;
   /** Lets a series of small pushes share a stream. */
   idleStreams?: IdlePushStreams | undefined;
+  /** Compresses chunks, if the holder can unpack them. It remembers the links' rates, so pushes should share one. */
+  packer?: ChunkPacker | undefined;
   /** Called once per blob, as soon as its outcome is known. */
   onOutcome: (outcome: BlobPushOutcome) => void;
 }
@@ -180,7 +183,7 @@ class Push {
 
   async offer(batch: readonly BlobRef[]): Promise<void> {
     const offered = await this.sendOffer(batch);
-    const { storeId, verdicts } = await readOfferReply(
+    const { storeId, verdicts, acceptsBrotli } = await readOfferReply(
       this.reader,
       offered.map(({ size }) => size),
     );
@@ -192,9 +195,10 @@ class Push {
       else this.request.onOutcome({ id, held: false, ...verdict.refusal });
     }
     const failed = new Set<number>();
+    const pack = acceptsBrotli ? this.request.packer?.begin(this.request.peer) : undefined;
     const transfer = new PacedTransfer(this.deps, this.signal);
     const sending = pipe(
-      this.packets(offered, unsent, failed),
+      this.packets(offered, unsent, failed, pack),
       (packets) => transfer.send(packets),
       toStreamSink(this.stream, { end: false }),
     );
@@ -212,6 +216,7 @@ class Push {
     offered: readonly OfferedItem[],
     unsent: Map<number, BlobChunkBitmap>,
     failed: ReadonlySet<number>,
+    pack: TransferPacker | undefined,
   ): AsyncGenerator<Uint8Array, void, undefined> {
     const small = [...unsent.keys()].filter(
       (item) => unsent.get(item)?.has(0) && (offered[item] as OfferedItem).size <= SMALL_BLOB_BYTES_MAX,
@@ -221,19 +226,25 @@ class Push {
       const read = await Promise.all(
         items.map((item) => this.deps.blobs.readSmall?.((offered[item] as OfferedItem).id)),
       );
-      const parts: Uint8Array[] = [];
+      const pieces: { item: number; content: Uint8Array }[] = [];
       for (const [index, item] of items.entries()) {
         const { manifest } = offered[item] as OfferedItem;
         const content = read[index];
         // Leave an unreadable blob to the regular pipeline, which reports the error.
         if (manifest === undefined || content === undefined || !isValidChunk(manifest, 0, content)) continue;
         unsent.delete(item);
-        parts.push(encodeChunkHeader({ item, chunk: 0, content }), content);
+        pieces.push({ item, content });
       }
-      yield Buffer.concat(parts);
+      const packedChunks = pack && (await Promise.all(pieces.map(({ content }) => pack(content))));
+      yield Buffer.concat(
+        pieces.flatMap(({ item, content }, index) => {
+          const packed = packedChunks?.[index];
+          return [encodeChunkHeader({ item, chunk: 0, content, packed }), packed ?? content];
+        }),
+      );
     }
     yield* pipe(
-      this.missing(offered, unsent, failed),
+      this.missing(offered, unsent, failed, pack),
       readAhead<BlobChunkMessage>({ bytesMax: BLOB_READ_AHEAD_BYTES_MAX, worksMax: BLOB_READ_AHEAD_CHUNKS_MAX }),
       skipAbortedBlobs,
       this.chunks.reusing(this.stream),
@@ -281,6 +292,7 @@ class Push {
     offered: readonly OfferedItem[],
     unsent: ReadonlyMap<number, BlobChunkBitmap>,
     failed: ReadonlySet<number>,
+    pack: TransferPacker | undefined,
   ): Generator<ReadAheadTask<BlobChunkMessage>, void, undefined> {
     for (const [item, chunks] of unsent) {
       const { id, size, manifest: known } = offered[item] as OfferedItem;
@@ -296,7 +308,8 @@ class Push {
         const run = async (): Promise<BlobChunkMessage> => {
           try {
             manifest ??= this.deps.blobs.manifest(id);
-            return { item, chunk, content: await this.chunks.read(id, await manifest, chunk) };
+            const content = await this.chunks.read(id, await manifest, chunk);
+            return { item, chunk, content, packed: await pack?.(content) };
           } catch (error) {
             hasFailed = true;
             return { item, chunk, content: this.toRefusal(id, error) };

@@ -19,6 +19,7 @@ import { PeerRateLimiter } from '../wire/quota.js';
 import type { CorruptBlobFromPeerReport, PeerBlobTransferPolicy } from './access.js';
 import { BlobChunkBitmap } from './bitmap.js';
 import type { BlobId, BlobManifest, BlobStore } from './blob.js';
+import { ChunkPacker, type TransferPacker } from './chunk-packer.js';
 import { VerifyingBlobChunkReader } from './chunk-reader.js';
 import { blobErrors } from './errors.js';
 import type { FastTransferChannel } from './fast-channel.js';
@@ -46,7 +47,7 @@ import { type ReadAheadTask, readAhead } from './read-ahead.js';
 export type ServableExternalBlobs = Pick<BlobStore, 'has' | 'path' | 'manifest' | 'quarantine'>;
 
 export interface BlobServerDeps {
-  host: Pick<P2pHost, 'handle'>;
+  host: Pick<P2pHost, 'handle' | 'roundTripMs'>;
   fastLane?: Pick<FastTransferChannel, 'serve'> | undefined;
   blobs: Pick<BlobStore, 'has' | 'keep' | 'path' | 'manifest' | 'quarantine' | 'partial' | 'checkFiles'>;
   published?:
@@ -80,9 +81,10 @@ export async function serveBlobs(
   paceTo: PeerThrottleLookup = () => undefined,
 ): Promise<void> {
   const quota = new PeerRateLimiter({ perMinute: LIBP2P_PROTOCOL_LIMITS.blob.callsPerMinuteMax });
+  const packer = new ChunkPacker(deps);
   const handleStream = async (inner: P2pByteStream) => {
     const stream = new IdleTimeoutStream(inner, deps.clock, LIBP2P_PROTOCOL_LIMITS.blob.deadlineMs);
-    const session = new BlobSession(deps, options, stream, paceTo(stream.remotePeer));
+    const session = new BlobSession(deps, options, stream, paceTo(stream.remotePeer), packer.begin(stream.remotePeer));
     await session.run(() => quota.take(stream.remotePeer, deps.clock.monotonic()));
   };
   await deps.host.handle(LIBP2P_PROTOCOLS.blob, LIBP2P_PROTOCOL_LIMITS.blob, handleStream);
@@ -102,6 +104,7 @@ class BlobSession {
     private readonly options: BlobServerOptions,
     private readonly stream: P2pByteStream,
     private readonly pace: BandwidthThrottle | undefined,
+    private readonly pack: TransferPacker,
   ) {
     this.reader = new FrameReader(stream);
     this.chunks = new VerifyingBlobChunkReader(deps.blobs);
@@ -145,7 +148,7 @@ class BlobSession {
     return this.deps.blobs.has(id) && (await this.deps.access.mayServe(this.stream.remotePeer, id)).allowed;
   }
 
-  private async handleGet({ id, manifest: isManifestWanted, start, count }: GetRequest): Promise<void> {
+  private async handleGet({ id, manifest: isManifestWanted, start, count, acceptsBrotli }: GetRequest): Promise<void> {
     const { published } = this.deps;
     const files =
       published?.blobs.has(id) && published.mayServe(this.stream.remotePeer, id) ? published.blobs : undefined;
@@ -165,7 +168,7 @@ class BlobSession {
     await writeFrame(this.stream, encodeBlobGetReply({ size: manifest.size, count: given }));
     if (isManifestWanted) await this.stream.write(manifestToBytes(manifest));
     await pipe(
-      this.reads(chunks, id, manifest, { start, count: given }),
+      this.reads(chunks, id, manifest, { start, count: given }, acceptsBrotli ? this.pack : undefined),
       readAhead<BlobChunkMessage>({ bytesMax: BLOB_READ_AHEAD_BYTES_MAX, worksMax: BLOB_READ_AHEAD_CHUNKS_MAX }),
       skipAbortedBlobs,
       chunks.reusing(this.stream),
@@ -191,13 +194,15 @@ class BlobSession {
     id: BlobId,
     manifest: BlobManifest,
     { start, count }: BlobChunkRange,
+    pack: TransferPacker | undefined,
   ): Generator<ReadAheadTask<BlobChunkMessage>, void, undefined> {
     for (let chunk = start; chunk < start + count; chunk++) {
       yield {
         bytes: chunkLength(manifest.size, chunk),
         run: async () => {
           try {
-            return { item: 0, chunk, content: await chunks.read(id, manifest, chunk) };
+            const content = await chunks.read(id, manifest, chunk);
+            return { item: 0, chunk, content, packed: await pack?.(content) };
           } catch (error) {
             return { item: 0, chunk, content: this.toRefusal(id, error) };
           }

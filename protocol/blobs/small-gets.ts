@@ -17,6 +17,7 @@ import {
 import type { BlobRefusal } from '../wire/messages/blob.pb.js';
 import { PeerRateLimiter } from '../wire/quota.js';
 import type { BlobId } from './blob.js';
+import { getWireLength, readPlainChunk } from './chunk-codec.js';
 import { blobErrors } from './errors.js';
 import { createBlobProtocolError, encodeBlobRequest, readBlobGetReply, readChunkHeader } from './frames.js';
 import { chunkCount, chunkLength, getBlobManifestByteLength } from './manifest.js';
@@ -130,7 +131,9 @@ class Pipeline {
     if (this.length >= SMALL_BLOB_FETCH_CONCURRENCY) throw blobErrors('too-many');
     return new Promise((resolve, reject) => {
       this.requests.push({ resolve, reject, onProgress, sizeMax });
-      this.unsent.push(encodeFrame(encodeBlobRequest({ kind: 'get', id, manifest: true, start: 0, count: 1 })));
+      this.unsent.push(
+        encodeFrame(encodeBlobRequest({ kind: 'get', id, manifest: true, start: 0, count: 1, acceptsBrotli: true })),
+      );
       queueMicrotask(() => this.flush());
       this.wakeups.tell();
     });
@@ -178,6 +181,8 @@ async function readResponse(reader: FrameReader, sizeMax: number): Promise<Small
   const piece = await readChunkHeader(reader);
   if (piece.givenUp !== undefined) return { is: 'refused', refusal: piece.givenUp };
   if (piece.chunk !== 0) throw createBlobProtocolError('received a chunk that was not requested');
-  const bytes = await read(chunkLength(size, 0));
-  return isLarge ? { is: 'large' } : { is: 'given', manifest, bytes };
+  const length = chunkLength(size, 0);
+  if (!isLarge) return { is: 'given', manifest, bytes: Buffer.concat(await readPlainChunk(reader, piece, length)) };
+  await read(getWireLength(piece, length));
+  return { is: 'large' };
 }

@@ -1,6 +1,7 @@
 /**
  * Distributing tools and reference data between real node processes as bundles. Each test builds on the previous ones.
  */
+import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -192,7 +193,8 @@ it("respects the sender's bandwidth cap, and speeds up when it is lifted", async
   const setCap = (value: number | null) =>
     sendControlCommand(at('uppsala'), 'option', { name: 'replication.maxBytesPerSecond', value });
   const name = 'data:all_fasta/capped';
-  await addGenome('uppsala', 'capped', Buffer.alloc(16 * MiB, 'CAT'));
+  // The cap counts compressed bytes, so this genome must not compress well.
+  await addGenome('uppsala', 'capped', Buffer.from(randomBytes(12 * MiB).toString('base64')));
   await addGenome('freiburg', 'free', Buffer.alloc(48 * MiB, 'TAG'));
   await Promise.all([publish('uppsala', name), publish('freiburg', 'data:all_fasta/free')]);
   await setCap(100_000);

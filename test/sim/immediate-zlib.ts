@@ -6,11 +6,16 @@ import { syncBuiltinESMExports } from 'node:module';
 import zlib, { type CompressCallback, type InputType, type ZlibOptions } from 'node:zlib';
 
 export function installSynchronousZlib(): () => void {
-  const { gzip, gunzip } = zlib;
-  Object.assign(zlib, { gzip: withCallback(zlib.gzipSync), gunzip: withCallback(zlib.gunzipSync) });
+  const { gzip, gunzip, brotliCompress, brotliDecompress } = zlib;
+  Object.assign(zlib, {
+    gzip: withCallback(zlib.gzipSync),
+    gunzip: withCallback(zlib.gunzipSync),
+    brotliCompress: withCallback(zlib.brotliCompressSync),
+    brotliDecompress: withCallback(zlib.brotliDecompressSync),
+  });
   syncBuiltinESMExports();
   return () => {
-    Object.assign(zlib, { gzip, gunzip });
+    Object.assign(zlib, { gzip, gunzip, brotliCompress, brotliDecompress });
     syncBuiltinESMExports();
   };
 }
