@@ -1,7 +1,8 @@
 /**
- * Measures the transfer of one 1 GiB file and 5000 files of 2 KiB between two processes over loopback, including
- * encryption (where the program has it), verification and fsync. Our implementation and the others run interleaved, so
- * that background load affects all equally. Received files are compared with the originals after the timing.
+ * Measures the transfer of 1 GiB of random bytes, as much FASTQ, and 5000 files of 2 KiB between two processes over
+ * loopback, including encryption (where the program has it), verification and fsync. Our implementation and the others
+ * run interleaved, so that background load affects all equally. Received files are compared with the originals after
+ * the timing.
  * The case `holders`, a fetch from several nodes, exists only for our implementation.
  */
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
@@ -12,6 +13,7 @@ import type { TransferProgram } from './transfer/contender.js';
 import {
   createLargeFileSet,
   createSmallFileSet,
+  createTextFileSet,
   hashFolderContents,
   type TransferFileSet,
 } from './transfer/file-sets.js';
@@ -24,6 +26,8 @@ export interface TransferBenchOptions {
   runs: number;
   /** Cases to run. Defaults to all. */
   only?: readonly string[];
+  /** The package folder of a release that runs as the case `earlier`. */
+  against?: string | undefined;
   largeMib: number;
   smallFiles: number;
   /** Parent of the scratch folder, which selects the disk. Defaults to the system's temporary folder. */
@@ -32,10 +36,12 @@ export interface TransferBenchOptions {
   signal: AbortSignal;
 }
 
+const EARLIER = 'earlier';
+
 export async function benchTransfer(
   options: TransferBenchOptions,
 ): Promise<{ rows: BenchResultRow[]; notes: string[] }> {
-  const { runs, only, largeMib, smallFiles, say, signal } = options;
+  const { runs, only, against, largeMib, smallFiles, say, signal } = options;
   const notes: string[] = [];
   const scratch = await mkdtemp(join(options.folder ?? tmpdir(), 'galaxy-bench-transfer-'));
   try {
@@ -44,8 +50,10 @@ export async function benchTransfer(
       only,
       notes,
     );
+    if (against !== undefined) contenders.unshift(new GalaxyBlobTransfer(EARLIER, against));
     const materials = [
       await createLargeFileSet(join(scratch, 'large'), largeMib),
+      await createTextFileSet(join(scratch, 'text'), largeMib, 'fastq'),
       await createSmallFileSet(join(scratch, 'small'), smallFiles),
     ];
     for (const contender of contenders) {
@@ -61,11 +69,14 @@ export async function benchTransfer(
       : undefined;
     const figures = new BenchResults();
     for (let round = 1; round <= runs; round++) {
+      let earlier: BenchResultRow[] = [];
       for (const contender of contenders.filter(({ name }) => !notes.some((note) => note.startsWith(`${name}:`)))) {
         signal.throwIfAborted();
         try {
           const rows = await runOnce(contender, materials, join(scratch, `run-${round}-${contender.name}`));
           for (const row of rows) figures.add(row);
+          if (contender.name === EARLIER) earlier = rows;
+          if (contender.name === 'ours') for (const row of divideRows(rows, earlier)) figures.add(row);
           say(`run ${round} of ${runs}, ${contender.name}: ${rows.map(formatRow).join(', ')}`);
         } catch (error) {
           signal.throwIfAborted();
@@ -124,8 +135,8 @@ async function runOnce(
       const seconds = measured.ms / 1000;
       peakBytes = Math.max(peakBytes, measured.peakBytes);
       rows.push(
-        material.name === 'large'
-          ? { case: contender.name, metric: 'large', value: material.bytes / 1e6 / seconds, unit: 'MB/s' }
+        material.name !== 'small'
+          ? { case: contender.name, metric: material.name, value: material.bytes / 1e6 / seconds, unit: 'MB/s' }
           : { case: contender.name, metric: 'small', value: material.files / seconds, unit: 'files/s' },
       );
       if (material.name === 'large') {
@@ -134,10 +145,18 @@ async function runOnce(
       }
     } finally {
       // Thousands of small files removed now would slow down the next run: ext4 searches past what was just deleted.
-      if (material.name === 'large') await rm(received, { recursive: true, force: true });
+      if (material.name !== 'small') await rm(received, { recursive: true, force: true });
     }
   }
   return [...rows, { case: contender.name, metric: 'rss', value: peakBytes / 1e6, unit: 'MB' }];
+}
+
+function divideRows(ours: readonly BenchResultRow[], earlier: readonly BenchResultRow[]): BenchResultRow[] {
+  return earlier.map((row, index) => ({
+    ...row,
+    case: `ours / ${EARLIER}`,
+    value: (ours[index]?.value ?? 0) / row.value,
+  }));
 }
 
 function formatRow({ metric, value, unit }: BenchResultRow): string {

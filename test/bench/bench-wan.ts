@@ -14,14 +14,13 @@ import { packageRoot } from '../../protocol/runtime/package.js';
 import { type BenchResultRow, BenchResults, percentile } from './rows.js';
 import { BENCH_STEP_TIMEOUT_MS, MiB } from './small-network.js';
 import { pollUntilTrue } from './transfer/programs.js';
-import { WanTestbed, type WanTestbedOptions } from './wan/sites.js';
+import { type RsyncSender, WanTestbed } from './wan/sites.js';
+import { benchTextReplication, type TextBenchOptions } from './wan/text.js';
 
-export const WAN_BENCH_PARTS = ['line', 'archive', 'job', 'tunnel', 'replication'] as const;
+export const WAN_BENCH_PARTS = ['line', 'archive', 'job', 'tunnel', 'replication', 'text'] as const;
 
-export interface WanBenchOptions extends WanTestbedOptions {
-  runs: number;
+export interface WanBenchOptions extends TextBenchOptions {
   files: number;
-  largeMib: number;
   only?: (typeof WAN_BENCH_PARTS)[number][];
 }
 
@@ -31,12 +30,16 @@ const PREFETCH_BYTES = 128 * MiB;
 
 export async function benchWan(options: WanBenchOptions): Promise<BenchResultRow[]> {
   const figures = new BenchResults();
-  await WanTestbed.run(options, async (sites) => {
-    const bench = new WanBench(sites, figures, options);
-    await bench.startReferences();
-    for (const part of options.only ?? WAN_BENCH_PARTS)
-      for (let run = 0; run < options.runs; run++) await bench[part]();
-  });
+  const chosen = options.only ?? [...WAN_BENCH_PARTS];
+  const parts = chosen.filter((part) => part !== 'text');
+  if (parts.length > 0) {
+    await WanTestbed.run(options, async (sites) => {
+      const bench = new WanBench(sites, await sites.startRsync(), figures, options);
+      await bench.startPlainServer();
+      for (const part of parts) for (let run = 0; run < options.runs; run++) await bench[part]();
+    });
+  }
+  if (chosen.includes('text')) await benchTextReplication(options, figures);
   return figures.medians();
 }
 
@@ -45,19 +48,15 @@ class WanBench {
 
   constructor(
     private readonly sites: WanTestbed,
+    private readonly rsync: RsyncSender,
     private readonly figures: BenchResults,
     private readonly options: WanBenchOptions,
   ) {
     this.sent = join(sites.folder, 'sent');
   }
 
-  async startReferences(): Promise<void> {
+  async startPlainServer(): Promise<void> {
     const { sites } = this;
-    const [received, config] = [join(sites.folder, 'received'), join(sites.folder, 'rsyncd.conf')];
-    await mkdir(received);
-    const settings = ['use chroot = no', 'reverse lookup = no', 'uid = 0', 'gid = 0', 'read only = no'];
-    await writeFile(config, [...settings, '[received]', `path = ${received}`, ''].join('\n'));
-    sites.launch('near', 'rsync', '--daemon', '--no-detach', `--config=${config}`, `--address=${sites.addresses.near}`);
     const server = join(packageRoot(), 'dist/test/bench/wan/plain-server.js');
     sites.launch('far', process.execPath, server, sites.addresses.far, String(PLAIN_PORT));
     const answers = () =>
@@ -162,9 +161,7 @@ class WanBench {
 
   async replication(): Promise<void> {
     const { sites, sent } = this;
-    const target = `rsync://${sites.addresses.near}/received/`;
-    const flags = ['--recursive', '--whole-file', '--ignore-times', '--fsync'];
-    const rsync = () => sites.launch('far', 'rsync', ...flags, `${sent}/`, target).done();
+    const rsync = () => this.rsync(sent);
     const replicate = async () => {
       await sites.setAtFar('replication.paused', false);
       await sites.untilSafe('far');

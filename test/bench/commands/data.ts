@@ -1,6 +1,8 @@
 /** The commands for benchmarks of moving and storing data. */
 
+import { resolve } from 'node:path';
 import { type Command, Option } from 'commander';
+import { type EarlierReleaseVersion, RELEASE_COMMITS } from '../../support/upgrade/built-release.js';
 import { benchSecondHolderWait } from '../bench-confirm.js';
 import { benchDownload } from '../bench-download.js';
 import { benchExport } from '../bench-export.js';
@@ -9,6 +11,7 @@ import { benchReplicationInterference } from '../bench-interfere.js';
 import { benchSmallFiles } from '../bench-small-files.js';
 import { benchTransfer } from '../bench-transfer.js';
 import { benchWan, WAN_BENCH_PARTS, type WanBenchOptions } from '../bench-wan.js';
+import { ensureReleaseBundled } from '../bundled-release.js';
 import { INGEST_FILE_KINDS } from '../ingest/files.js';
 import { INGEST_TRANSPORTS } from '../ingest/send.js';
 import { getBenchMachineInfo } from '../machine.js';
@@ -22,6 +25,11 @@ import {
   printReport,
   say,
 } from './common.js';
+
+/** Returns the package folder for a release's version, or for a path. */
+function findRelease(release: string): string {
+  return release in RELEASE_COMMITS ? ensureReleaseBundled(release as EarlierReleaseVersion) : resolve(release);
+}
 
 export function addDataBenchmarks(program: Command): void {
   addBenchmark(program, 'ingest')
@@ -48,23 +56,39 @@ export function addDataBenchmarks(program: Command): void {
     });
 
   addBenchmark(program, 'transfer')
-    .description('Transfer one large file and many small ones between two processes; compare with rsync and Syncthing.')
+    .description('Transfer large files and many small ones between two processes; compare with rsync and Syncthing.')
     .option('--only <cases...>', 'ours, rsync, syncthing, holders')
-    .option('--large-mib <size>', 'size of the large file', parseCount, 1024)
+    .option('--against <release>', 'also run an earlier release: its version or built folder', findRelease)
+    .option('--large-mib <size>', 'size of each large file', parseCount, 1024)
     .option('--small-files <count>', 'number of small files, 2 KiB each', parseCount, 5000)
     .option('--folder <path>', 'folder for the files; its disk affects the results')
     .addHelpText('after', '\nExample:\n  npm run bench -- transfer --only ours --runs 1')
     .action(
       async (
-        options: CommonOptions & { only?: string[]; largeMib: number; smallFiles: number; folder?: string },
+        options: CommonOptions & {
+          only?: string[];
+          against?: string;
+          largeMib: number;
+          smallFiles: number;
+          folder?: string;
+        },
       ): Promise<void> => {
         const machine = getBenchMachineInfo();
-        const { runs, only, largeMib, smallFiles, folder } = options;
+        const { runs, only, against, largeMib, smallFiles, folder } = options;
         printReport(
           {
             bench: 'transfer',
             machine,
-            ...(await benchTransfer({ runs, only, largeMib, smallFiles, folder, say, signal: interrupted.signal })),
+            ...(await benchTransfer({
+              runs,
+              only,
+              against,
+              largeMib,
+              smallFiles,
+              folder,
+              say,
+              signal: interrupted.signal,
+            })),
           },
           options,
         );
@@ -132,6 +156,12 @@ export function addDataBenchmarks(program: Command): void {
     .option('--round-trip-ms <time>', 'round-trip time of the link', parseCount, 150)
     .option('--files <count>', 'tiny files in the archive', parseCountUpTo(5000), 200)
     .option('--large-mib <size>', 'size of the large file', parseCountUpTo(2000), 256)
+    .option('--text-megabits <rate>', "the link's rate in the part text", parseCount, 100)
+    .option(
+      '--against <release>',
+      'also run the part text on an earlier release: its version or built folder',
+      findRelease,
+    )
     .option('--near-package <folder>', 'run the coordinator and the former home from another release')
     .addOption(new Option('--only <parts...>', 'run only these parts').choices(WAN_BENCH_PARTS))
     .addHelpText('after', '\nExample:\n  npm run bench -- wan --runs 1 --only archive')

@@ -24,6 +24,7 @@ const RECORDS = 10_000;
 const READ_BASES = 150;
 /** The four quality levels of current Illumina machines, in typical shares. */
 const QUALITIES = [...'FFFFFFFFFFFF::,#'];
+const VCF_HEADER = '##fileformat=VCFv4.2\n#CHROM\tPOS\tID\tREF\tALT\tQUAL\tFILTER\tINFO\tFORMAT\tS1\tS2\tS3\n';
 const BASES = [...'ACGT'];
 
 export async function writeIngestFile(kind: IngestFileKind, path: string, sizeMin: number): Promise<IngestFile> {
@@ -67,12 +68,16 @@ function* fastq(random: BenchRandom, size: number): Content {
 }
 
 function* vcf(random: BenchRandom, size: number): Content {
-  yield Buffer.from('##fileformat=VCFv4.2\n#CHROM\tPOS\tID\tREF\tALT\tQUAL\tFILTER\tINFO\tFORMAT\tS1\tS2\tS3\n');
+  yield Buffer.from(VCF_HEADER);
+  return { extension: 'vcf', metadata_data_lines: RECORDS * (yield* repeat(createVariants(random, 0), size)) };
+}
+
+function createVariants(random: BenchRandom, block: number): Buffer {
   const number = () => random.between(1, 99);
   const lines = listOf(RECORDS, (index) => {
     const site = [
       'chr1',
-      1_000_000 + 100 * index + number(),
+      1_000_000 + 100 * (block * RECORDS + index) + number(),
       '.',
       ...random.shuffled(BASES).slice(2),
       number(),
@@ -81,7 +86,18 @@ function* vcf(random: BenchRandom, size: number): Content {
     const calls = listOf(3, () => `${random.pick(['0/0', '0/1', '1/1'])}:${number()}:${number()}`);
     return `${[...site, `DP=${number()};AF=0.${number()};MQ=60`, 'GT:DP:GQ', ...calls].join('\t')}\n`;
   });
-  return { extension: 'vcf', metadata_data_lines: RECORDS * (yield* repeat(Buffer.from(lines.join('')), size)) };
+  return Buffer.from(lines.join(''));
+}
+
+/** Yields at least `sizeMin` bytes of records that never repeat, because a compressor with a long window would find repeats. */
+export function* generateUniqueText(kind: 'fastq' | 'vcf', sizeMin: number): Generator<Buffer> {
+  const random = new BenchRandom(1);
+  if (kind === 'vcf') yield Buffer.from(VCF_HEADER);
+  for (let block = 0, size = 0; size < sizeMin; block++) {
+    const bytes = kind === 'vcf' ? createVariants(random, block) : createReads(random);
+    size += bytes.length;
+    yield bytes;
+  }
 }
 
 /** One gzip member at the default level, as `gzip` writes it. */

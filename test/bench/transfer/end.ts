@@ -10,6 +10,7 @@ import { disableV8Pretenuring, setV8HeapGrowth } from '../../../bin/cli/garbage.
 import { BLOB_BYTES_PER_PUSH, BLOBS_PER_PUSH } from '../../../node/network/replication/pushes.js';
 import type { BlobReadHandle, BlobRef, BlobStore } from '../../../protocol/blobs/blob.js';
 import { openBlobStore } from '../../../protocol/blobs/blob-store.js';
+import { ChunkPacker } from '../../../protocol/blobs/chunk-packer.js';
 import { FastTransferChannel } from '../../../protocol/blobs/fast-channel.js';
 import { BlobFetcher, type BlobSourcePeer } from '../../../protocol/blobs/fetch.js';
 import { pushBlobs } from '../../../protocol/blobs/push.js';
@@ -101,6 +102,7 @@ class TransferEndpoint implements TransferEndpointApi {
     const refs: BlobRef[] = [];
     for await (const ref of blobs.list()) refs.push(ref);
     const startedAt = clock.monotonic();
+    const packer = new ChunkPacker({ host, clock });
     let held = 0;
     for (const ids of splitIntoBatches(refs)) {
       await pushBlobs(
@@ -108,6 +110,7 @@ class TransferEndpoint implements TransferEndpointApi {
         {
           peer,
           ids,
+          packer,
           onOutcome: (outcome) => {
             if (!outcome.held) throw new Error(`${outcome.id} was rejected: ${outcome.reason}`);
             held += 1;

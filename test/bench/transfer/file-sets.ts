@@ -1,12 +1,13 @@
 /** Creates the files to transfer, and the digests that verify their arrival. */
 import { createHash, randomFillSync } from 'node:crypto';
 import { createReadStream } from 'node:fs';
-import { mkdir, open, readdir, writeFile } from 'node:fs/promises';
+import { mkdir, open, readdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { generateUniqueText } from '../ingest/files.js';
 
 export interface TransferFileSet {
-  name: 'large' | 'small';
+  name: 'large' | 'text' | 'small';
   folder: string;
   files: number;
   bytes: number;
@@ -30,6 +31,14 @@ export async function createLargeFileSet(folder: string, mib: number): Promise<T
     await file.close();
   }
   return { name: 'large', folder, files: 1, bytes: mib * MiB, digest: await hashFolderContents(folder) };
+}
+
+/** Creates one large file of plain text. */
+export async function createTextFileSet(folder: string, mib: number, kind: 'fastq' | 'vcf'): Promise<TransferFileSet> {
+  await mkdir(folder, { recursive: true });
+  const path = join(folder, kind);
+  await writeFile(path, generateUniqueText(kind, mib * MiB), { flush: true });
+  return { name: 'text', folder, files: 1, bytes: (await stat(path)).size, digest: await hashFolderContents(folder) };
 }
 
 export async function createSmallFileSet(folder: string, count: number): Promise<TransferFileSet> {

@@ -11,23 +11,31 @@ const END_MS = 5000;
 const SCRIPT = fileURLToPath(new URL('./end.js', import.meta.url));
 
 export class GalaxyBlobTransfer implements TransferProgram {
-  readonly name = 'ours';
   private readonly stores = new Map<string, string>();
+  private readonly script: string;
+
+  /** With `packageFolder`, both processes run from another release. */
+  constructor(
+    readonly name = 'ours',
+    packageFolder?: string,
+  ) {
+    this.script = packageFolder === undefined ? SCRIPT : join(packageFolder, 'dist/test/bench/transfer/end.js');
+  }
 
   async unavailable(): Promise<undefined> {
     return undefined;
   }
 
   async prepare(material: TransferFileSet, folder: string): Promise<void> {
-    await using end = new TransferEndpointProcess('the sender');
+    await using end = new TransferEndpointProcess('the sender', this.script);
     await end.call('open', folder);
     await end.call('take', material.folder);
     this.stores.set(material.name, folder);
   }
 
   async run(material: TransferFileSet, folder: string): Promise<TransferMeasurement> {
-    await using sender = new TransferEndpointProcess('the sender');
-    await using receiver = new TransferEndpointProcess('the receiver');
+    await using sender = new TransferEndpointProcess('the sender', this.script);
+    await using receiver = new TransferEndpointProcess('the receiver', this.script);
     const { peer, addresses } = await receiver.call('open', folder);
     await sender.call('open', this.stores.get(material.name) as string);
     await sender.call('connect', peer, addresses);
@@ -43,8 +51,8 @@ export class GalaxyBlobTransfer implements TransferProgram {
 export class TransferEndpointProcess implements AsyncDisposable {
   private readonly running: BenchProcess;
 
-  constructor(name: string) {
-    const child = fork(SCRIPT, { stdio: ['ignore', 'ignore', 'pipe', 'ipc'], execArgv: execArgvOf(name) });
+  constructor(name: string, script = SCRIPT) {
+    const child = fork(script, { stdio: ['ignore', 'ignore', 'pipe', 'ipc'], execArgv: execArgvOf(name) });
     this.running = new BenchProcess(name, child);
   }
 

@@ -3,7 +3,7 @@
  * and another node is at the far site. The link delays packets, because a TCP relay would hide the effect of TCP's
  * windows.
  */
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import type { Agent } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -17,10 +17,16 @@ import { type BenchProcess, findExecutableInPath, pollUntilTrue, spawnBenchProce
 
 export type WanSite = 'near' | 'far';
 
+export type RsyncSender = (folder: string, ...flags: string[]) => Promise<unknown>;
+
 export interface WanTestbedOptions {
   roundTripMs: number;
   /** The folder of another release, from which the coordinator and the near node run. */
   nearPackage?: string;
+  /** The same for the far node. */
+  farPackage?: string;
+  /** The link's rate in each direction. By default it has no limit. */
+  megabits?: number;
   signal: AbortSignal;
 }
 
@@ -43,7 +49,7 @@ export class WanTestbed {
     private readonly machines: NamespaceNetwork,
     readonly addresses: Record<WanSite, string>,
     readonly agent: Agent,
-    nearPackage: string | undefined,
+    { nearPackage, farPackage }: WanTestbedOptions,
   ) {
     this.proxied = new SimulatedUser('', { agent, timeoutMs: BENCH_STEP_TIMEOUT_MS });
     this.direct = new SimulatedUser('', { agent, timeoutMs: BENCH_STEP_TIMEOUT_MS });
@@ -54,15 +60,13 @@ export class WanTestbed {
       publicUrls: false,
       nodeArguments: NODE_OPTIONS.flatMap((option) => ['--set', option]),
       machines: { address: addresses.near, launcher: (id) => machines.launcher(id === 'far' ? 'far' : 'near') },
-      packageOf: (id) => (id === 'far' ? undefined : nearPackage),
+      packageOf: (id) => (id === 'far' ? farPackage : nearPackage),
     });
   }
 
   /** Sets up both sites, runs `work`, and removes all processes, namespaces and files. */
-  static async run(
-    { roundTripMs, nearPackage, signal }: WanTestbedOptions,
-    work: (sites: WanTestbed) => Promise<void>,
-  ) {
+  static async run(options: WanTestbedOptions, work: (sites: WanTestbed) => Promise<void>) {
+    const { roundTripMs, megabits, signal } = options;
     const missing = ['python3', 'rsync'].find((name) => findExecutableInPath(name) === undefined);
     const obstacle = missing === undefined ? NamespaceNetwork.whyNot() : `needs ${missing}`;
     if (obstacle !== undefined)
@@ -75,13 +79,8 @@ export class WanTestbed {
     try {
       const addresses = { near: machines.add('near'), far: machines.add('far') };
       await machines.delay('far', roundTripMs);
-      sites = new WanTestbed(
-        folder,
-        machines,
-        addresses,
-        await machines.agent('near', { keepAlive: true }),
-        nearPackage,
-      );
+      if (megabits !== undefined) machines.limitRate('far', megabits, roundTripMs);
+      sites = new WanTestbed(folder, machines, addresses, await machines.agent('near', { keepAlive: true }), options);
       await sites.start();
       await work(sites);
     } catch (error) {
@@ -100,6 +99,22 @@ export class WanTestbed {
     const program = spawnBenchProcess(launcher, args);
     this.programs.push(program);
     return program;
+  }
+
+  /** Starts an rsync daemon at the near site, and returns a function that sends it a folder from the far site. */
+  async startRsync(): Promise<RsyncSender> {
+    const [received, config] = [join(this.folder, 'received'), join(this.folder, 'rsyncd.conf')];
+    await mkdir(received);
+    const settings = ['use chroot = no', 'reverse lookup = no', 'uid = 0', 'gid = 0', 'read only = no'];
+    await writeFile(config, [...settings, '[received]', `path = ${received}`, ''].join('\n'));
+    this.launch('near', 'rsync', '--daemon', '--no-detach', `--config=${config}`, `--address=${this.addresses.near}`);
+    const client = ['rsync', '--recursive', '--whole-file', '--ignore-times', '--fsync'];
+    const target = `rsync://${this.addresses.near}/received/`;
+    return (folder, ...flags) => this.launch('far', ...client, ...flags, `${folder}/`, target).done();
+  }
+
+  sentByFar(): number {
+    return this.machines.countSentBytes('far');
   }
 
   async moveUser(to: WanSite): Promise<void> {

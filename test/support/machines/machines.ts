@@ -138,6 +138,19 @@ export class NamespaceNetwork {
     );
   }
 
+  /** Limits each direction of a delayed machine's link, whose queue then holds `queueMs` of traffic. Needs tc. */
+  limitRate(name: string, megabits: number, queueMs: number): void {
+    const bucket = `root tbf rate ${megabits}mbit burst 128k latency ${queueMs}ms`.split(' ');
+    for (const device of [`in-${name}`, `out-${name}`])
+      this.within('switch', 'tc', 'qdisc', 'add', 'dev', device, ...bucket);
+  }
+
+  /** Returns how many bytes a delayed machine has sent over its link, with all headers. */
+  countSentBytes(name: string): number {
+    const args = ['-n', this.namespace('switch'), '-json', '-stats', 'link', 'show', `out-${name}`];
+    return JSON.parse(execFileSync('ip', args, { encoding: 'utf8', timeout: HANG_MS }))[0].stats64.rx.bytes;
+  }
+
   /** Returns an HTTP agent whose connections originate on the named machine. */
   async agent(name: string, { keepAlive = false } = {}): Promise<Agent> {
     const socket = join(this.folder, `${name}.sock`);
