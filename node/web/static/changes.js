@@ -29,6 +29,8 @@
   let busyUntil = 0;
   /** A page without an account has no history that could change. */
   let emptyUntil = 0;
+  /** Resolves when the request for changed items, which follows a poll, has ended. */
+  let itemsLoaded;
 
   function stopWaiting() {
     waiting?.controller.abort();
@@ -68,7 +70,10 @@
     waiting = undefined;
     isWoken = outcome === 'changed';
     if (!isWoken) resumeAt = performance.now() + RETRY_MS;
-    if (outcome !== 'declined') store.startWatchingHistory();
+    if (outcome === 'declined') return;
+    // The client keeps whichever answer arrives last, so a slow one would overwrite the newer states for good.
+    await itemsLoaded;
+    store.startWatchingHistory();
   }
 
   function onPolled(since, { status, responseText }) {
@@ -88,6 +93,8 @@
   const { open } = XMLHttpRequest.prototype;
   XMLHttpRequest.prototype.open = function (method, address, ...rest) {
     const url = new URL(String(address), location.href);
+    if (url.searchParams.get('q') === 'update_time-ge')
+      itemsLoaded = new Promise((resolve) => this.addEventListener('loadend', resolve));
     if (url.origin !== location.origin || url.pathname !== POLL_PATH) return open.call(this, method, address, ...rest);
     const since = url.searchParams.get('since');
     const isKnown = !isForced && (since === null ? performance.now() < emptyUntil : since === waiting?.since);
