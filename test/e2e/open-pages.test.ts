@@ -66,13 +66,41 @@ it('an idle page sends no polls, unless its user asks, and shows a change', asyn
   expect(browser.unexpected()).toEqual([]);
 });
 
+it('an idle page does not poll for notifications, and shows a new one', async () => {
+  const { page } = browser;
+  const store = "galaxyClientRoot.then((root) => root.$pinia._s.get('notificationsStore'))";
+  let asked = 0;
+  page.on('request', (request) => {
+    if (pathOf(request) === '/api/notifications/status') asked += 1;
+  });
+  const isAnsweredByPage = async () => {
+    const before = asked;
+    await page.evaluate(`${store}.then((store) => store.startWatchingNotifications())`);
+    // Any request that the poll sends precedes this one.
+    await page.evaluate("fetch('/api/version').then(() => {})");
+    return asked === before;
+  };
+  await eventually('the page has asked the node', async () => !(await isAnsweredByPage()) || asked > 0);
+  await eventually('the page answers the poll', isAnsweredByPage);
+  await network.node('uppsala').command('user', 'create', '--admin', '--email', 'ada@example.org');
+  const content = { category: 'message', subject: 'Maintenance', message: 'Tonight' };
+  const notification = { source: 'admin', category: 'message', variant: 'info', content };
+  await ada.visitor.api('/api/notifications', {
+    method: 'POST',
+    json: { recipients: { user_ids: [(await ada.visitor.whoAmI()).id] }, notification },
+  });
+  const counts = `${store}.then((store) => [store.totalUnreadCount, store.notifications.length].join())`;
+  await eventually('the page has the notification', async () => (await page.evaluate(counts)) === '1,1');
+});
+
 it('a waiting page neither delays a move of its account nor misses it', async () => {
   await untilWaiting();
   const to = DEMO_INSTITUTIONS.freiburg.name;
   await runJsonCommand('galaxy-coordinator', ['rehome', 'ada', '--to', to, '--data', network.folderOf('coordinator')]);
-  await eventually('the account has moved', async () =>
-    (await network.peers()).some(({ name, accounts }) => name === to && accounts > 0),
-  );
+  await eventually('the account has moved', async () => {
+    const { headers } = await ada.visitor.fetch('/api/users/current');
+    return String(headers['x-galaxy-node']).startsWith(to);
+  });
   await expectShown('after the move');
 });
 

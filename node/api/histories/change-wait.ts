@@ -1,5 +1,7 @@
 /** The route with which node/web/static/changes.js waits for a change, in place of the client's polls. */
+import { hash } from 'node:crypto';
 import { z } from 'zod';
+import type { AccountView } from '../../../protocol/account/records.js';
 import {
   CHANGE_WAIT_PATH,
   CHANGE_WAITS_PER_NODE_MAX,
@@ -18,18 +20,27 @@ const WAIT_SECONDS_MAX = 50;
 const waitQuery = z.object({
   since: z.string().max(100),
   seconds: z.coerce.number().min(0).max(WAIT_SECONDS_MAX),
+  /** The digest of the notifications and broadcasts that the page has. Another one ends the wait. */
+  notices: z.string().max(100).optional(),
 });
 
-export const changeWaitRoute: ApiRouteRegistrar<'histories' | 'accounts' | 'clock'> = (app, deps) => {
-  const { histories, accounts, clock } = deps;
+type Uses = 'histories' | 'accounts' | 'notifications' | 'broadcasts' | 'clock';
+
+export const changeWaitRoute: ApiRouteRegistrar<Uses> = (app, deps) => {
+  const { histories, accounts, notifications, broadcasts, clock } = deps;
   const waits = new HistoryChangeWaits(
     { clock, histories, view: (account) => accounts.viewOf(account), isHome: (account) => accounts.isHome(account) },
     Math.min(CHANGE_WAITS_PER_NODE_MAX, getChangeWaitLimit()),
   );
   app.addHook('preClose', async () => waits.stop());
+  const digestNotices = (view: AccountView) => {
+    const own = notifications.shown(view).map(({ id, applied }) => `${id} ${applied}`);
+    const common = broadcasts.list({ waiting: false }).map(({ id, updatedAt }) => `${id} ${updatedAt}`);
+    return hash('sha256', [...own, ...common].join()).slice(0, 16);
+  };
 
   // The answer carries no data, because the caller's rights may have ended during the wait.
-  app.get(CHANGE_WAIT_PATH, async (request, reply): Promise<{ outcome: ChangeWaitOutcome }> => {
+  app.get(CHANGE_WAIT_PATH, async (request, reply): Promise<{ outcome: ChangeWaitOutcome; notices?: string }> => {
     const query = parseRequestInput(waitQuery, request.query);
     const since = parseTimestampToMs(query.since);
     const { caller, session } = request;
@@ -37,13 +48,18 @@ export const changeWaitRoute: ApiRouteRegistrar<'histories' | 'accounts' | 'cloc
     const hasRoom = getTunnelPeer(request.raw) === undefined || MAY_WAIT_HEADER in request.headers;
     if (!hasRoom || caller.account === undefined || session === undefined) return { outcome: 'declined' };
     if (since === undefined || histories.isFutureTime(since)) return { outcome: 'declined' };
+    let { notices } = query;
     const outcome = await waits.wait({
       account: caller.account,
       session: session.csrf,
       since,
       waitMs: query.seconds * 1000,
       isAbandoned: () => request.raw.socket.destroyed,
+      hasOtherNews: (view) => {
+        notices = digestNotices(view);
+        return query.notices !== undefined && notices !== query.notices;
+      },
     });
-    return { outcome };
+    return notices === undefined ? { outcome } : { outcome, notices };
   });
 };

@@ -22,6 +22,8 @@ export interface ChangeWaitRequest {
   since: number;
   waitMs: number;
   isAbandoned: () => boolean;
+  /** Whether the page has other news to fetch. It is asked every few seconds, and ends the wait as `unchanged`. */
+  hasOtherNews: (view: AccountView) => boolean;
 }
 
 export interface HistoryChangeWaitsDeps {
@@ -61,7 +63,8 @@ export class HistoryChangeWaits {
     this.isStopping = true;
   }
 
-  private async watch({ account, since, waitMs, isAbandoned }: ChangeWaitRequest): Promise<ChangeWaitOutcome> {
+  private async watch(request: ChangeWaitRequest): Promise<ChangeWaitOutcome> {
+    const { account, since, waitMs, isAbandoned, hasOtherNews } = request;
     const { clock, histories } = this.deps;
     const until = clock.monotonic() + waitMs;
     let current = { id: '', at: Number.NEGATIVE_INFINITY };
@@ -76,7 +79,7 @@ export class HistoryChangeWaits {
       if (isDue) current = { id: record.id, at: now };
       // A page that deletes its history chooses the next one itself. An immediate poll could create another.
       if (!record.deleted && histories.changedAt(view, record) > since) return 'changed';
-      if (now >= until) return 'unchanged';
+      if (now >= until || (isDue && hasOtherNews(view))) return 'unchanged';
       await this.untilNextCheck();
     }
     return 'declined';

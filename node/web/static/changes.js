@@ -1,10 +1,12 @@
 /*
  * Galaxy's client polls its history every three seconds. With this script, one request waits at the node instead. The
- * client's polls get "nothing new" from the page itself meanwhile, and a change makes it poll at once. Whenever no
- * request is waiting, the polls go to the node. See docs/design/decisions/147-pages-wait.md.
+ * client's polls get "nothing new" from the page itself meanwhile, and a change makes it poll at once. So do its
+ * polls for notifications. Whenever no request is waiting, the polls go to the node.
+ * See docs/design/decisions/147-pages-wait.md.
  */
 (() => {
   const POLL_PATH = '/history/current_history_json';
+  const STATUS_PATH = '/api/notifications/status';
   const NOTHING_NEW = 'data:application/json,null';
   const POLL_MS = 3000;
   /** Number of changes in a row that are shown at once. A page that keeps changing is polled no more than before. */
@@ -20,6 +22,7 @@
   const rawFetch = window.fetch.bind(window);
 
   let seconds = isAtMember ? SHORT_SECONDS : 45;
+  let stores;
   let store;
   /** The open wait: the update time that the client has, and the request's controller. */
   let waiting;
@@ -31,6 +34,11 @@
   let emptyUntil = 0;
   /** Resolves when the request for changed items, which follows a poll, has ended. */
   let itemsLoaded;
+  /** The node's latest digest of the notifications, and the answer to their polls while it holds. */
+  let notices = '';
+  let quietStatus;
+  /** The time since which the node has not been asked for notifications. */
+  let skippedSince;
 
   function stopWaiting() {
     waiting?.controller.abort();
@@ -41,19 +49,42 @@
     const timer = setTimeout(() => controller.abort(), seconds * 1000 + LATE_MS);
     try {
       const send = isAtMember ? window.fetch : rawFetch;
-      const response = await send(`/history/wait_for_change?${new URLSearchParams({ since, seconds })}`, {
+      const response = await send(`/history/wait_for_change?${new URLSearchParams({ since, seconds, notices })}`, {
         headers: { accept: 'application/json' },
         cache: 'no-store',
         signal: controller.signal,
       });
       // A proxy has less patience.
       if (response.status === 504) seconds = Math.max(SHORT_SECONDS, Math.floor(seconds / 2));
-      return (await response.json()).outcome;
+      const answer = await response.json();
+      if (answer.notices !== undefined) noteNotices(answer.notices);
+      return answer.outcome;
     } catch {
       return undefined;
     } finally {
       clearTimeout(timer);
     }
+  }
+
+  function noteNotices(digest) {
+    if (digest === notices) return;
+    const wasQuiet = quietStatus !== undefined;
+    [notices, quietStatus] = [digest, undefined];
+    if (wasQuiet) stores.get('notificationsStore')?.startWatchingNotifications?.();
+  }
+
+  async function pollNotifications(request) {
+    const url = new URL(request.url);
+    skippedSince ??= url.searchParams.get('since');
+    if (waiting && quietStatus) return Response.json(quietStatus);
+    url.searchParams.set('since', skippedSince);
+    const digest = notices;
+    const response = await rawFetch(new Request(url, request));
+    if (!response.ok) return response;
+    skippedSince = undefined;
+    const status = await response.clone().json();
+    if (digest !== '' && digest === notices) quietStatus = { ...status, notifications: [], broadcasts: [] };
+    return response;
   }
 
   async function waitForChange(since) {
@@ -90,6 +121,11 @@
     void waitForChange(history?.update_time > since ? history.update_time : since);
   }
 
+  window.fetch = (input, init) => {
+    const isStatus = input instanceof Request && input.url.startsWith(`${location.origin}${STATUS_PATH}?since=`);
+    return isStatus ? pollNotifications(input) : rawFetch(input, init);
+  };
+
   const { open } = XMLHttpRequest.prototype;
   XMLHttpRequest.prototype.open = function (method, address, ...rest) {
     const url = new URL(String(address), location.href);
@@ -105,7 +141,8 @@
 
   window.galaxyClientRoot.then((root) => {
     // Another client version is left to poll.
-    store = root.$pinia?._s?.get('historyStore');
+    stores = root.$pinia?._s;
+    store = stores?.get('historyStore');
     if (!store?.startWatchingHistory) store = undefined;
     // The client calls this after a user's action, and for the Refresh button.
     store?.$onAction(({ name }) => {

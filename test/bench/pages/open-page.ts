@@ -12,6 +12,7 @@ export class OpenPage {
   requests = 0;
   history = '';
   private since = '';
+  private notices = '';
 
   constructor(
     readonly user: SimulatedUser,
@@ -22,7 +23,7 @@ export class OpenPage {
   /** Runs until the signal aborts. `phase`, from 0 to 1, spreads the pages' requests over time. */
   async run(phase: number, signal: AbortSignal): Promise<void> {
     try {
-      await Promise.all([this.watchHistory(phase, signal), this.watchNotifications(phase, signal)]);
+      await Promise.all([this.watchHistory(phase, signal), this.waits || this.watchNotifications(phase, signal)]);
     } catch (error) {
       if (!signal.aborted) throw error;
     }
@@ -39,9 +40,10 @@ export class OpenPage {
   }
 
   private async waitForChange(): Promise<void> {
-    const path = `/history/wait_for_change?since=${this.since}&seconds=${WAIT_SECONDS}`;
     for (;;) {
-      const { outcome } = await this.get<{ outcome: string }>(path);
+      const path = `/history/wait_for_change?since=${this.since}&seconds=${WAIT_SECONDS}&notices=${this.notices}`;
+      const { outcome, notices } = await this.get<{ outcome: string; notices: string }>(path);
+      this.notices = notices;
       if (outcome === 'changed') return;
       if (outcome !== 'unchanged') throw new Error(`a page's wait was ${outcome}`);
     }
@@ -54,7 +56,8 @@ export class OpenPage {
     const changed = `v=dev&limit=1000&q=update_time-ge&qv=${this.since || history.update_time}`;
     [this.history, this.since] = [history.id, history.update_time];
     await this.get(`/api/histories/${history.id}/contents?${changed}`);
-    await this.get('/api/users/current');
+    const newest = 'v=dev&order=hid&offset=0&limit=100&q=deleted&qv=false&q=visible&qv=true';
+    await Promise.all([this.get(`/api/histories/${history.id}/contents?${newest}`), this.get('/api/users/current')]);
     this.changes += 1;
   }
 

@@ -24,7 +24,15 @@ function createScene(waitsMax = 10) {
   const begin = (request: Partial<ChangeWaitRequest> = {}) => {
     const wait: { outcome?: string } = {};
     void waits
-      .wait({ account: 'a', session: 's', since: 100, waitMs: 45_000, isAbandoned: () => false, ...request })
+      .wait({
+        account: 'a',
+        session: 's',
+        since: 100,
+        waitMs: 45_000,
+        isAbandoned: () => false,
+        hasOtherNews: () => false,
+        ...request,
+      })
       .then((outcome) => Object.assign(wait, { outcome }));
     return wait;
   };
