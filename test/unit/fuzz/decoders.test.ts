@@ -94,15 +94,14 @@ describe('any message is accepted, or rejected with a typed error,', () => {
     'by %s',
     async (name, decoder) => {
       const outcomes = { taken: 0, refused: 0 };
+      const decode = (message: Uint8Array) =>
+        decodeWithinLimits(message.length, () => decoder.decode(message), undefined, decoder.usesThreads);
       await runFuzzRounds(name, 1, async (rng, round) => {
         const valid = decoder.valid(rng);
-        expect(
-          await decodeWithinLimits(valid.length, () => decoder.decode(valid)),
-          `valid: ${previewMessageBytes(valid)}`,
-        ).toBe('taken');
+        expect(await decode(valid), `valid: ${previewMessageBytes(valid)}`).toBe('taken');
         const isBlind = decoder.changed === undefined || round % 3 === 0;
         const message = isBlind ? mutateBytes(valid, rng) : (decoder.changed?.(rng) ?? valid);
-        outcomes[await decodeWithinLimits(message.length, () => decoder.decode(message))] += 1;
+        outcomes[await decode(message)] += 1;
         return message;
       });
       // If nothing is rejected, the mutations do not exercise the decoder's checks.
