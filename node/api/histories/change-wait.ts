@@ -29,7 +29,7 @@ type Uses = 'histories' | 'accounts' | 'notifications' | 'broadcasts' | 'clock';
 export const changeWaitRoute: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { histories, accounts, notifications, broadcasts, clock } = deps;
   const waits = new HistoryChangeWaits(
-    { clock, histories, view: (account) => accounts.viewOf(account), isHome: (account) => accounts.isHome(account) },
+    { clock, histories, view: (account) => histories.viewOf(account), isHome: (account) => accounts.isHome(account) },
     Math.min(CHANGE_WAITS_PER_NODE_MAX, getChangeWaitLimit()),
   );
   app.addHook('preClose', async () => waits.stop());

@@ -258,6 +258,11 @@ export class Histories {
     return this.pickCurrent(view) ?? requireOwnHistory(view, id);
   }
 
+  /** Returns the present view of a caller's account, for a request that outlasts the one that it was given. */
+  viewOf(account: string): Promise<AccountView> {
+    return this.deps.log.view(account);
+  }
+
   /** Returns the account's current history, falling back to the most recently changed one. */
   pickCurrent(view: AccountView): HistoryRecord | undefined {
     const id = view.get('account', view.account)?.currentHistory;

@@ -50,6 +50,16 @@ describe('an anonymous user', () => {
     expect((await api.anonymous.get('/api/users', { 'x-api-key': MASTER_KEY })).body).toEqual([]);
   });
 
+  it('can wait for a change of the history, which a caller without a session cannot', async () => {
+    const { api, visitor, history } = await withAnonymousUser();
+    const path = `/history/wait_for_change?since=${history.update_time}&seconds=`;
+    expect((await visitor.get(`${path}0`)).body).toMatchObject({ outcome: 'unchanged' });
+    const waiting = visitor.get(`${path}50`);
+    await visitor.paste(history.id, 'mine\n');
+    expect((await waiting).body).toMatchObject({ outcome: 'changed' });
+    expect((await api.anonymous.get(`${path}50`)).body).toEqual({ outcome: 'declined' });
+  });
+
   it('gets a tool form when the first page requests it before the history exists', async () => {
     const visitor = browser(await openTestApi());
     await visitor.get('/?tool_id=cat1');
