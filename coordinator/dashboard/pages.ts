@@ -53,7 +53,7 @@ export function createPublicPageRoutes(deps: {
   more?: (app: FastifyInstance) => void;
 }): (app: FastifyInstance) => void {
   const folder = join(packageRoot(), 'coordinator', 'dashboard', 'static');
-  return (app) => {
+  const addRoutes = async (app: FastifyInstance) => {
     for (const [path, { file, type }] of Object.entries(FILES)) {
       const bytes = readFileSync(join(folder, file));
       app.get(path, async (_request, reply) => {
@@ -65,6 +65,10 @@ export function createPublicPageRoutes(deps: {
       reply.header('cache-control', 'no-store');
       return deps.listing();
     });
+  };
+  return (app) => {
+    // As a plugin, so that they are compressed.
+    app.register(addRoutes);
     deps.more?.(app);
   };
 }

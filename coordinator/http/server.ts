@@ -196,11 +196,9 @@ export function buildCoordinatorHttpApp(
     allowNodes(request, reply, deps.registry);
     return deps.status();
   });
-  // Proxied responses are not included: their nodes have compressed them.
-  app.register(async (own) => {
-    await own.addHook('onSend', applyResponsePolicy).register(fastifyCompress, COMPRESSION_OPTIONS);
-    deps.pages(own);
-  });
+  // This applies to the routes of later plugins. Proxied responses have been compressed by their nodes.
+  app.addHook('onSend', applyResponsePolicy).register(fastifyCompress, COMPRESSION_OPTIONS);
+  deps.pages(app);
 
   app.setErrorHandler((error, request, reply) => {
     const asPage = !isApiPath(request.url) && (request.headers.accept ?? '').includes('text/html');

@@ -663,6 +663,11 @@ describe("the gateway at the network's address", () => {
     expect(new Set((await Promise.all(waits)).map(({ status }) => status))).toEqual(new Set([200]));
   });
 
+  it("compresses the coordinator's own pages", async () => {
+    const { headers } = await sendRequest(`${base}/network/peers.js`, { headers: { 'accept-encoding': 'gzip' } });
+    expect(headers['content-encoding']).toBe('gzip');
+  });
+
   it('serves the peer list and the network status', async () => {
     const page = await sendRequest(`${base}/peers`, { headers: PAGE });
     expect(page.headers['content-security-policy']).toContain("default-src 'none'");
