@@ -2,7 +2,9 @@
  * This folder tests Galaxy's web client by what it shows. This file opens a page and waits for its expected content;
  * the other files hold the tables of expectations, and create the items that the pages show.
  */
+
 import type { Frame, Page, Request } from 'playwright-core';
+import { CHANGE_WAIT_PATH } from '../../../protocol/runtime/http/change-waits.js';
 import { type ExpectedPageProblem, PAGE_WAIT_MS, TestBrowser } from '../chromium.js';
 import { HANG_MS } from '../deadlines.js';
 import { eventually, getTestPassword } from '../stand-alone.js';
@@ -92,6 +94,8 @@ export class ClientWalker {
     page.setDefaultTimeout(CONTENT_WAIT_MS);
     page.setDefaultNavigationTimeout(PAGE_WAIT_MS);
     page.on('request', (request) => {
+      // An idle page always waits for a change.
+      if (new URL(request.url()).pathname === CHANGE_WAIT_PATH) return;
       // The end of a worker's script is not always reported.
       if (['fetch', 'xhr'].includes(request.resourceType())) this.pendingRequests.add(request);
     });

@@ -11,7 +11,7 @@ const UNRELATED_ROUTES: Record<string, RegExp> = {
   'they create an item from the caller’s own input':
     /^(POST \/api\/((tool|data|file)_landings|file_source_instances(\/test)?|upload\/resumable_upload|workflows\/upload|histories\/from_store(_async)?)|PUT \/workflow\/create)$/,
   'they act on the caller’s own account':
-    / \/(api\/(node\/preferred|notifications\/preferences|users\/(current\/)?recalculate_disk_usage)|history\/resume_paused_jobs)$/,
+    / \/(api\/(node\/preferred|notifications\/preferences|users\/(current\/)?recalculate_disk_usage)|history\/(resume_paused_jobs|wait_for_change))$/,
   'they serve files of the product': / \/static\//,
   'they report the node’s totals': / \/(healthz|readyz|metrics|api\/node\/status)$/,
   'they convert any id': / \/api\/configuration\/(en|de)code\//,
