@@ -51,13 +51,6 @@ export function checkInputReadiness(
   job: JobRecord,
   context: JobInputReadinessContext,
 ): JobInputReadiness {
-  const readiness = checkInputs(view, job, context);
-  if (readiness.is !== 'paused') return readiness;
-  // Restoring an input can resume a paused job, and purging any of them ends it.
-  return { ...readiness, missingInputs: listJobInputDatasets(view, job).map(({ id }) => id) };
-}
-
-function checkInputs(view: AccountView, job: JobRecord, context: JobInputReadinessContext): JobInputReadiness {
   const waiting: DatasetRecord[] = [];
   const paused: DatasetRecord[] = [];
   const failed: DatasetRecord[] = [];
@@ -84,6 +77,7 @@ function checkInputs(view: AccountView, job: JobRecord, context: JobInputReadine
       is: 'paused',
       reason: `${subject} was deleted before the job started; undelete ${pronoun} to resume the job`,
       jobs: jobsOf(deleted),
+      missingInputs: deleted.map(({ id }) => id),
     };
   }
   if (unfilled) return unfilled;

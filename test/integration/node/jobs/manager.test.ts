@@ -429,16 +429,6 @@ describe('waiting for inputs', () => {
     await fixture.until(() => fixture.jobs.local(job)?.reason === 'waiting for dataset 2' || undefined);
   });
 
-  it('fails a paused job when its failed input is purged', async () => {
-    const { job: first, output } = await fixture.submit('false');
-    const { job: second } = await fixture.submit('cat $in', { input: output });
-    await fixture.fake.until(1);
-    fixture.fake.finish(first, { state: 'error', exitCode: 2, message: 'Exit code 2', outputs: [errorOutput()] });
-    await fixture.untilState(second, 'paused');
-    await fixture.log.append(ANNA_ACCOUNT_ID, () => [{ type: 'dataset.purged', payload: { id: output } }]);
-    expect(await fixture.ended(second)).toMatchObject({ state: 'error' });
-  });
-
   it('fails a paused job when its deleted input is purged', async () => {
     const { second, output } = await pausedByDeletion();
     await fixture.log.append(ANNA_ACCOUNT_ID, () => [{ type: 'dataset.purged', payload: { id: output } }]);

@@ -128,6 +128,5 @@ it('a job whose input collection could not be created is paused with the reason'
     is: 'paused',
     reason: 'collection 4 could not be created: no space left',
     jobs: [PRODUCER],
-    missingInputs: [],
   });
 });
