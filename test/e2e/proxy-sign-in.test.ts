@@ -60,7 +60,7 @@ function startNginx(): void {
   const site = read('nginx/node.conf')
     .replace('    location / {', () => `${added}\n    location / {`)
     .replace('127.0.0.1:8080', nodeHost)
-    .replace('listen 443 ssl', `listen ${frontHost}`)
+    .replace('listen 443 ssl http2', `listen ${frontHost}`)
     .replaceAll(/^ *ssl_.*$/gm, '')
     .replaceAll('/etc/nginx/', `${scratch.path}/`);
   const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((name) => `${name}_temp_path ${name};`);
