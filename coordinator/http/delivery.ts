@@ -88,8 +88,8 @@ export class GatewayRequestForwarder {
       );
       if (outcome.kind === 'answered') return node;
       signal.throwIfAborted();
-      // A submission may have been queued for a long time. That must not use up its wait for the new home.
-      if (attempts === 1 && outcome.kind === 'moved')
+      // A submission may have been queued for long, and a page may have waited. That must not use up the time for a new home.
+      if (attempts === 1 && (outcome.kind === 'moved' || forwarded.mayWait))
         until = this.deps.clock.monotonic() + GATEWAY_WAIT_FOR_HOME_NODE_MS;
       if (outcome.kind !== 'moved') {
         const data = {
