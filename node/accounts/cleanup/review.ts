@@ -236,7 +236,7 @@ function* planRemovals(
   }
   const purged = drafts.filter(({ type }) => type === 'dataset.purged').map(({ payload }) => String(payload.id));
   const conversions = yield* findUnusedConversions(view, new Set(purged));
-  // Conversions come first, because a removal that is interrupted after their source would leave them for good.
+  // Purge implicit conversions before their sources. After a crash in between, no later purge would find them.
   return [...Array.from(conversions.keys(), (id) => createDraftEntry('dataset.purged', { id })), ...drafts];
 }
 
