@@ -264,7 +264,7 @@ export class ActiveBlobFetch implements InFlightBlobReader {
     });
     if (response.is === 'large') return this.fetchFromSource(source);
     if (response.is === 'refused') throw blobErrors('refused', { ...response.refusal });
-    this.checkSize(response.bytes.length);
+    this.checkSize(response.size);
     await this.acceptManifest(source.peer, response.manifest);
     if (this.size > 0) await this.storeChunk(source.peer, 0, response.bytes);
   }

@@ -186,7 +186,8 @@ export async function* batchIntoPackets(
       length = 0;
     } else if (isChunk) {
       parts.push(content);
-      length += content.length;
+      // Count the plain bytes. Gigabytes can pack into one packet, and the peer would take the silence for a stall.
+      length += piece.content instanceof Uint8Array ? piece.content.length : 0;
     }
     if (length >= PACKET_BYTES) {
       yield Buffer.concat(parts);

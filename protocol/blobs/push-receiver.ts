@@ -68,6 +68,7 @@ export class BlobPushReceiver {
   });
   private unconfirmed: BlobPushConfirmation[] = [];
   private confirming: Promise<void> = Promise.resolve();
+  private unreportedBytes = 0;
 
   constructor(
     private readonly deps: BlobPushReceiverDeps,
@@ -177,6 +178,7 @@ export class BlobPushReceiver {
         await this.skip(getWireLength(piece, length));
         continue;
       }
+      if (piece.brotliBytes !== undefined) this.reportProgress(length);
       const parts = await readPlainChunk(reader, piece, length);
       await this.writing.add(length, () => this.write(coming, piece.chunk, parts));
     }
@@ -229,11 +231,24 @@ export class BlobPushReceiver {
   /** Queues a confirmation. Confirmations that accumulate during a write are sent in one frame. */
   private confirm(confirmation: BlobPushConfirmation): void {
     this.unconfirmed.push(confirmation);
-    if (this.unconfirmed.length > 1) return;
-    this.confirming = this.confirming.then(async () => {
-      const items = this.unconfirmed.splice(0, BLOB_OFFER_ITEMS_MAX);
-      await writeFrame(this.wire.stream, encodeBlobPushConfirmations(items));
-    });
+    if (this.unconfirmed.length === 1) this.queueFrame(() => this.unconfirmed.splice(0, BLOB_OFFER_ITEMS_MAX));
+  }
+
+  /**
+   * Sends an empty confirmation now and then. The link's buffers can hold gigabytes in packed form, and the sender would
+   * take the time to write them for a stall. Call it only for an unconfirmed blob, or the frame could outlast the offer.
+   */
+  private reportProgress(plainBytes: number): void {
+    this.unreportedBytes += plainBytes;
+    if (this.unreportedBytes < BLOB_RECEIVE_BUFFER_BYTES_MAX || this.unconfirmed.length > 0) return;
+    this.unreportedBytes = 0;
+    this.queueFrame(() => []);
+  }
+
+  private queueFrame(takeItems: () => BlobPushConfirmation[]): void {
+    this.confirming = this.confirming.then(() =>
+      writeFrame(this.wire.stream, encodeBlobPushConfirmations(takeItems())),
+    );
     // The error is thrown when `run` awaits this promise. Reading from the broken stream fails too.
     this.confirming.catch(() => {});
   }

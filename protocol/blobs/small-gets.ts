@@ -31,7 +31,7 @@ import {
 
 /** The response to a small blob request. The manifest and content have not been verified yet. */
 export type SmallBlobResponse =
-  | { is: 'given'; manifest: Uint8Array; bytes: Uint8Array }
+  | { is: 'given'; size: number; manifest: Uint8Array; bytes: Uint8Array }
   | { is: 'refused'; refusal: BlobRefusal }
   | { is: 'large' };
 
@@ -177,12 +177,13 @@ async function readResponse(reader: FrameReader, sizeMax: number): Promise<Small
     return new Uint8Array();
   };
   const manifest = await read(getBlobManifestByteLength(size));
-  if (count === 0) return { is: 'given', manifest, bytes: new Uint8Array() };
+  if (count === 0) return { is: 'given', size, manifest, bytes: new Uint8Array() };
   const piece = await readChunkHeader(reader);
   if (piece.givenUp !== undefined) return { is: 'refused', refusal: piece.givenUp };
   if (piece.chunk !== 0) throw createBlobProtocolError('received a chunk that was not requested');
   const length = chunkLength(size, 0);
-  if (!isLarge) return { is: 'given', manifest, bytes: Buffer.concat(await readPlainChunk(reader, piece, length)) };
+  if (!isLarge)
+    return { is: 'given', size, manifest, bytes: Buffer.concat(await readPlainChunk(reader, piece, length)) };
   await read(getWireLength(piece, length));
   return { is: 'large' };
 }

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { brotliCompressSync, constants } from 'node:zlib';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { readPlainChunk } from '../../../../protocol/blobs/chunk-codec.js';
 import { ChunkPacker } from '../../../../protocol/blobs/chunk-packer.js';
 import {
@@ -14,11 +14,13 @@ import {
   readOfferReply,
 } from '../../../../protocol/blobs/frames.js';
 import { manifestToBytes } from '../../../../protocol/blobs/manifest.js';
+import { createDeferred } from '../../../../protocol/runtime/waiting/deferred.js';
 import { FrameReader, writeFrame } from '../../../../protocol/wire/bulk.js';
 import { LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS } from '../../../../protocol/wire/limits.js';
 import { BlobOfferReply } from '../../../../protocol/wire/messages/blob.pb.js';
 import { MiB, putTestBlob, readStreamToBuffer } from '../../../fixtures/protocol/blobs/fixture.js';
 import { TransferFixture, type TransferNode } from '../../../fixtures/protocol/blobs/transfer-fixture.js';
+import { ManualClock } from '../../../support/manual-clock.js';
 import { createMemoryStreamPair } from '../../../support/memory-streams.js';
 
 let net: TransferFixture;
@@ -142,6 +144,57 @@ it('skips a packed chunk of a file that is larger than its hint, and fetches the
   const id = await store(bytes);
   await holder.fetcher.fetch({ id, sizeHint: 10, sources: [{ peer: 'home' }] });
   expect(await holds(id, bytes)).toBe(true);
+});
+
+it('reports corrupt packed bytes in a small file whose size is known', async () => {
+  const id = await store(createText(20_000));
+  watchWire((bytes) => (bytes.length < 5000 ? bytes : Uint8Array.from(bytes).fill(0xff, 20, 2000)));
+  const fetching = holder.fetcher.fetch({ id, size: 20_000, sources: [{ peer: 'home' }] });
+  await expect(fetching).rejects.toThrow('does not match its hash');
+  expect(holder.wrong).toMatchObject([{ peer: 'home', id }]);
+});
+
+describe('a push of a file that packs to almost nothing', () => {
+  it('sends each chunk at once, instead of staying silent until a packet is full', async () => {
+    let writes = 0;
+    watchWire((bytes) => {
+      writes += 1;
+      return bytes;
+    });
+    await push(await store(Buffer.alloc(8 * MiB)));
+    expect(wireBytes).toBeLessThan(2000);
+    expect(writes).toBeGreaterThan(8);
+  });
+
+  it('does not count as stalled while a slow holder writes what has long arrived', async () => {
+    const chunkCount = 48;
+    const clock = new ManualClock();
+    await net.remove();
+    net = new TransferFixture(clock);
+    home = await net.node('home');
+    holder = await net.node('holder');
+    home.roundTripMs = 150;
+    const arrival = createDeferred();
+    let writes = 0;
+    watchWire((bytes) => {
+      if (++writes > chunkCount) arrival.end();
+      return bytes;
+    });
+    const openPartial = holder.blobs.partial.bind(holder.blobs);
+    vi.spyOn(holder.blobs, 'partial').mockImplementation(async (...request) => {
+      const partial = await openPartial(...request);
+      const write = partial.write.bind(partial);
+      partial.write = async (chunk, bytes) => {
+        await arrival.ended;
+        await write(chunk, bytes);
+        clock.advance((2 * LIBP2P_PROTOCOL_LIMITS.blob.deadlineMs) / chunkCount);
+      };
+      return partial;
+    });
+    const id = await store(Buffer.alloc(chunkCount * MiB));
+    await push(id);
+    expect(holder.blobs.has(id)).toBe(true);
+  });
 });
 
 describe('a peer that does not say that it can unpack', () => {
