@@ -3,7 +3,7 @@ import type { Clock } from '../runtime/clock.js';
 import { LruCache } from '../runtime/lru-cache.js';
 import type { P2pHost } from '../runtime/p2p/host.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
-import { BLOB_READ_AHEAD_BYTES_MAX, TRACKED_PEERS_MAX } from '../wire/limits.js';
+import { BLOB_READ_AHEAD_BYTES_MAX, PIPELINE_ELIGIBLE_BLOB_BYTES_MAX, TRACKED_PEERS_MAX } from '../wire/limits.js';
 import { packChunk } from './chunk-codec.js';
 import {
   addSendingPeriod,
@@ -14,8 +14,11 @@ import {
   shouldPack,
 } from './packing-decision.js';
 
-/** Half of the thread pool, which files and the store need too. */
-const PACKING_THREADS_MAX = 2;
+/**
+ * All packers of a process share these, because files and the store need its four pool threads too. Small blobs are
+ * served one after another, so each would otherwise wait behind the queue of large chunks.
+ */
+const THREADS = { large: new Semaphore(2), small: new Semaphore(1) };
 /** A period ends after this time and `bytesMin`, or after `bytesMax`. Shorter ones would measure socket buffers. */
 const PERIOD = { ms: 1000, bytesMin: 2 ** 20, bytesMax: 32 * 2 ** 20 };
 
@@ -24,7 +27,6 @@ export type TransferPacker = (chunk: Uint8Array) => Promise<Uint8Array | undefin
 
 export class ChunkPacker {
   private readonly rates = new LruCache<string, SendingRates>(TRACKED_PEERS_MAX);
-  private readonly threads = new Semaphore(PACKING_THREADS_MAX);
 
   constructor(private readonly deps: { host: Pick<P2pHost, 'roundTripMs'>; clock: Pick<Clock, 'monotonic'> }) {}
 
@@ -42,8 +44,9 @@ export class ChunkPacker {
   }
 
   private async pack(chunk: Uint8Array): Promise<Uint8Array | undefined> {
+    const threads = chunk.length <= PIPELINE_ELIGIBLE_BLOB_BYTES_MAX ? THREADS.small : THREADS.large;
     // Whatever fails here, such as an allocation, the plain chunk can still be sent.
-    const packed = await this.threads.run(() => packChunk(chunk)).catch(() => undefined);
+    const packed = await threads.run(() => packChunk(chunk)).catch(() => undefined);
     return packed !== undefined && isWorthUnpacking(packed.length, chunk.length) ? packed : undefined;
   }
 }
