@@ -6,7 +6,7 @@
  */
 (() => {
   const POLL_PATH = '/history/current_history_json';
-  const STATUS_PATH = '/api/notifications/status';
+  const NOTIFICATIONS_URL = `${location.origin}/api/notifications`;
   const NOTHING_NEW = 'data:application/json,null';
   const POLL_MS = 3000;
   /** Number of changes in a row that are shown at once. A page that keeps changing is polled no more than before. */
@@ -122,7 +122,10 @@
   }
 
   window.fetch = (input, init) => {
-    const isStatus = input instanceof Request && input.url.startsWith(`${location.origin}${STATUS_PATH}?since=`);
+    if (!(input instanceof Request && input.url.startsWith(NOTIFICATIONS_URL))) return rawFetch(input, init);
+    // After the user has read or deleted a notification, the client polls at once for the new count.
+    if (input.method !== 'GET') quietStatus = undefined;
+    const isStatus = input.url.startsWith(`${NOTIFICATIONS_URL}/status?since=`);
     return isStatus ? pollNotifications(input) : rawFetch(input, init);
   };
 
