@@ -1,5 +1,5 @@
 /**
- * The migrations of a coordinator's data folder, oldest first. What each format holds is in docs/operate/upgrading.md.
+ * The migrations of a coordinator's data folder, oldest first. docs/upgrade/downgrading.md lists the formats.
  */
 
 import { smallBlobsToFilesDowngradeStep } from '../../protocol/blobs/format-2.js';

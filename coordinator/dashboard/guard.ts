@@ -1,6 +1,6 @@
 /**
  * Protects the operator dashboard from unauthorised access, including by pages of the same origin
- * (docs/design/trust.md).
+ * (docs/reference/security.md).
  */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { z } from 'zod';

@@ -1,4 +1,4 @@
-/** The migrations of a node's data folder, oldest first. What each format holds is in docs/operate/upgrading.md. */
+/** The migrations of a node's data folder, oldest first. docs/upgrade/downgrading.md lists the formats. */
 
 import { REPLANNED_INVOCATIONS_INDEX_KEY } from '../../protocol/account/kinds/invocation.js';
 import type { StampedAccountRecord } from '../../protocol/account/patch.js';

@@ -6,13 +6,15 @@ import { ROOT, readProjectFile } from '../../fixtures/docs/markdown.js';
 const NAMED = /\[([\w-]+)\]\(\.\.\/\.\.\/([^)\s]+)(?: "([^"]+)")?\)/g;
 
 it('each guarantee refers to existing tests by their file names and titles', () => {
-  const rows = readProjectFile('docs/design/guarantees.md')
+  const sections = readProjectFile('docs/design/guarantees.md').split(/^### /m).slice(1);
+  expect(sections).toHaveLength(10);
+  const rows = readProjectFile('docs/reference/guarantees.md')
     .split('\n')
-    .filter((line) => /^\| (?!promise)/.test(line));
+    .filter((line) => /^\| (?!Guarantee \|)/.test(line));
   expect(rows.length).toBeGreaterThan(15);
-  for (const row of rows) {
-    const named = [...row.matchAll(NAMED)];
-    expect(named.length > 0 || row.includes('`npm run bench'), row).toBe(true);
+  for (const guarantee of [...sections, ...rows]) {
+    const named = [...guarantee.matchAll(NAMED)];
+    expect(named.length > 0 || guarantee.includes('`npm run bench'), guarantee).toBe(true);
     for (const [, label, file = '', title] of named) {
       expect(existsSync(join(ROOT, file)), file).toBe(true);
       expect(label, file).toBe(basename(file).replace(/(\.test)?\.ts$/, ''));

@@ -82,7 +82,7 @@ describe('references in the documentation', () => {
     const sources = ['bin', 'coordinator', 'node', 'protocol'].flatMap((folder) => listProjectFiles(folder, '.ts'));
     const broken = [...sources, ...listProjectFiles('docs', '.yml'), ...listProjectFiles('docs', '.conf')].flatMap(
       (file) =>
-        [...readProjectFile(file).matchAll(/\b(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g)]
+        [...readProjectFile(file).matchAll(/\b(docs\/[\w./-]+\.md)(?:#([\w-]+))?/g)]
           .filter(([, page = '', anchor]) => !documents.includes(page) || (anchor && !anchors(page).has(anchor)))
           .map(([target]) => `${file} → ${target}`),
     );
@@ -171,18 +171,23 @@ describe('forbidden content in the documentation', () => {
     expect(wrong).toEqual([]);
   });
 
-  it('the guides leave caveats about earlier releases to the upgrade page', () => {
+  it('the guides leave caveats about earlier releases to the upgrade notes', () => {
     // The changelog's first section is the current version.
     const [, ...earlier] = [...readProjectFile('CHANGELOG.md').matchAll(/^## (\d+\.\d+\.\d+)/gm)].map(
       (match) => match[1],
     );
     expect(earlier).toContain('0.1.0');
     // The table of integrations names the release with which each was checked.
-    const exempt = ['docs/operate/upgrading.md', 'docs/operate/integrations.md'];
+    const exempt = ['docs/operate/integrations.md'];
     const wrong = documents
       .filter((file) => /^docs\/(start|users|operate|tools)\//.test(file) && !exempt.includes(file))
       .flatMap((file) =>
-        [...prose(file).matchAll(/\d+(?:\.\d+)+/g)]
+        // The pages of upgrade notes are named after their releases.
+        [
+          ...prose(file)
+            .replace(/\]\([./]+upgrade\/[\d.]+md/g, '')
+            .matchAll(/\d+(?:\.\d+)+/g),
+        ]
           .filter(([version]) => earlier.includes(version))
           .map(([version]) => `${file}: ${version}`),
       );
