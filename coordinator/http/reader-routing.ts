@@ -8,13 +8,18 @@ const FIRST_VERSION_WITH_READER_PAGES = '0.5.0';
 const READER_PAGE =
   /^\/(?:(?:u|published|libraries|histories\/view|\w+\/list_published)\b|(?:datasets|workflows\/invocations)\/[0-9a-f]{16})/;
 const ITEM_ROUTE =
-  /^\/(?:api\/(?:histories|datasets|dataset_collections|pages|visualizations|workflows|libraries|folders)|datasets\/\w+\/display)\b/;
+  /^\/(?:api\/(?:histories|datasets|dataset_collection(?:s|_element)|pages|visualizations|workflows|libraries|folders)|datasets\/\w+\/display)\b/;
+
+/** Whether a URL reads an item that visitors may see. A test compares the pattern with the node's routes. */
+export function isItemRoute(url: string): boolean {
+  return ITEM_ROUTE.test(url);
+}
 
 /** For a request that reads an item, puts the nodes first that would show it without an account. */
 export function rankNodesForReader(request: GatewayRequestInfo, nodes: CoordinatorPeerView[]): CoordinatorPeerView[] {
   // The history of an anonymous session exists only at the node that the client already uses.
   const hasCredentials = request.headers.cookie?.includes('galaxysession=') || extractApiKey(request) !== undefined;
-  const isRoute = ITEM_ROUTE.test(request.url);
+  const isRoute = isItemRoute(request.url);
   if (hasCredentials || !['GET', 'HEAD'].includes(request.method) || !(isRoute || READER_PAGE.test(request.url)))
     return nodes;
   const isOpen = (node: CoordinatorPeerView) => (isRoute ? node.load?.refusesReaders !== 'all' : hasReaderPages(node));

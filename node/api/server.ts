@@ -21,6 +21,7 @@ import { applyResponsePolicy, COMPRESSION_OPTIONS } from '../../protocol/runtime
 import { discardBodyAfterResponse } from '../../protocol/runtime/http/rest-of-body.js';
 import {
   isJobSubmission,
+  isMultipartRequest,
   SUBMISSION_BURST_HEADER,
   SubmissionQueue,
 } from '../../protocol/runtime/http/submission-queue.js';
@@ -63,12 +64,14 @@ import {
   installImportedPrefixes,
 } from './imported/old-ids.js';
 import { API_ROUTE_MODULES } from './routes.js';
+import { installRouteRuleCheck } from './rule-check.js';
 import { type ClientBootstrapProvider, createClientBootstrap } from './site/boot.js';
 import { forwardAfterAccountMove, installHomeNodeProxying } from './site/failover.js';
 import { installHealthAndMetricsRoutes } from './site/monitor.js';
 import { getApiResourceName, isUnimplementedGalaxyApiPath } from './site/unimplemented.js';
 import { withVisitorPages } from './site/visitor-pages.js';
 import { installEmailAndTermsCheck } from './users/admission.js';
+import { installUserProxyGuard } from './users/proxy-guard.js';
 import { installProxyLapseCheck, installProxySignIn } from './users/proxy-sign-in.js';
 
 /** Serves the web client. Injected by the composition root, because adapters do not import each other. */
@@ -123,6 +126,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   });
   app.server.headersTimeout = HEADERS_TIMEOUT_MS;
 
+  const ruleCheck = installRouteRuleCheck(app);
   installImportedPrefixes(app, deps, options.opening);
   installJobRequestCheck(app, deps);
   app.addHook('onSend', addDefaultCspHeader);
@@ -149,7 +153,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     // Hold requests until startup completes, or a member would respond as a standalone node. Public routes are exempt,
     // because the coordinator probes this node's URL during startup.
     if (!request.routeOptions.config?.public) await options.opening;
-    if (!isJobSubmission(request.raw)) return submissions.noteOtherRequest();
+    if (!isSubmission(request)) return submissions.noteOtherRequest();
     const isInBurst = getTunnelPeer(request.raw) !== undefined && SUBMISSION_BURST_HEADER in request.headers;
     const isBackedUp = await submissions.turn(isInBurst);
     // Only accepted submissions count, so that a caller who may not run jobs cannot slow them down.
@@ -246,8 +250,17 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   if (deps.historyUse) installHistoryUseTracking(app, deps.historyUse);
   installFairScheduling(app, clock);
   installImportedIdTranslation(app, deps);
+  installUserProxyGuard(app);
+  ruleCheck.isOn = options.requiresRouteRules;
   await deps.web?.register(app, boot);
-  for (const register of [...API_ROUTE_MODULES, ...(options.routes ?? [])]) register(app, context);
+  ruleCheck.isOn = true;
+  for (const register of API_ROUTE_MODULES) register(app, context);
+  // Modules may add routes in plugins, which Fastify loads later.
+  await app.after();
+  ruleCheck.isOn = options.requiresRouteRules;
+  for (const register of options.routes ?? []) register(app, context);
+  await app.after();
+  ruleCheck.isOn = false;
   const servePage = withVisitorPages(deps, async (...args) => (await deps.web?.page(...args)) ?? false);
   app.setNotFoundHandler(async (request, reply) => {
     const path = request.url.split('?')[0] ?? '/';
@@ -293,6 +306,11 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
       cancel();
     },
   };
+}
+
+function isSubmission({ raw, routeOptions }: FastifyRequest): boolean {
+  const rules = routeOptions.config?.checkedRules;
+  return rules === undefined ? isJobSubmission(raw) : rules.submitsJobs === true && !isMultipartRequest(raw);
 }
 
 /** Replaces characters that are not allowed in an HTTP header value with `?`. */

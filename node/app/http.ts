@@ -127,6 +127,7 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
         await homes.whenHere(account);
         core.accounts.requireCurrent(account);
       },
+      requiresRouteRules: true,
       routes: [
         ticketSignInRoutes({ tickets, homes }),
         networkVisitRoutes,

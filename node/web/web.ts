@@ -247,8 +247,9 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
         reply.header(CSP_HEADER, buildSiteWelcomeCsp()).header('cache-control', 'public, no-cache');
         return reply.sendFile(name, welcomeFolder);
       });
+      const asPage = { config: { changesState: false } };
       for (const path of ['/welcome', '/static/welcome.html']) {
-        app.get(path, async (request, reply) => {
+        app.get(path, asPage, async (request, reply) => {
           restrictFraming(reply);
           const { path: base, page } = SITE_WELCOME;
           const sitePage = existsSync(join(welcomeFolder, page)) ? base + page : undefined;
@@ -256,7 +257,7 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
           return html(reply, renderWelcomePage(deps.identity, paragraphs, sitePage, home));
         });
       }
-      app.get('/', async (request, reply) => {
+      app.get('/', asPage, async (request, reply) => {
         sendClient(request, reply, boot);
         return reply;
       });

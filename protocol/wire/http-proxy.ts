@@ -323,8 +323,8 @@ export function isSafeToRetryRequest({
   return (method === 'GET' || method === 'HEAD') && headers['x-http-method-override'] === undefined;
 }
 
-/** Galaxy's GET routes that create a history or an upload each time. */
-const CREATING_GETS = /^\/(history\/create_new_current|tool_runner)\/?(\?|$)/;
+/** For the gateway, which has no route table. A test compares it with the node's routes that state `createsItem`. */
+const CREATING_GETS = /^\/(history\/create_new_current|tool_runner|workflow\/imp)\/?(\?|$)/;
 
 /** Whether a request can be sent again although the node may already have handled it. */
 export function mayResendRequest(request: Pick<IncomingMessage, 'method' | 'url' | 'headers'>): boolean {

@@ -3,10 +3,12 @@ import { UNCOMPRESSED } from '../../../protocol/runtime/http/response-compressio
 import { courseChangeSchema, newCourseSchema } from '../../accounts/courses/rules.js';
 import { requireAdmin, requireAuthenticated } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { entityIdParam, parseRequestInput } from '../http/validation.js';
 
-export const courseRoutes: ApiRouteRegistrar<'courses' | 'courseReports'> = (app, { courses, courseReports }) => {
-  app.get('/api/courses', UNCOMPRESSED, async (request) => {
+export const courseRoutes: ApiRouteRegistrar<'courses' | 'courseReports'> = (parent, { courses, courseReports }) => {
+  const app = withRules(parent, { administration: true, ids: { id: null } });
+  app.get('/api/courses', reads(UNCOMPRESSED), async (request) => {
     const { admin, view } = requireAuthenticated(request);
     if (admin || view === undefined) return courses.describeAll(await courses.list());
     const own = await courses.listFor(view);
@@ -18,7 +20,7 @@ export const courseRoutes: ApiRouteRegistrar<'courses' | 'courseReports'> = (app
     return courses.describe(await courses.create(parseRequestInput(newCourseSchema, request.body)));
   });
 
-  app.get('/api/courses/:id', UNCOMPRESSED, async (request) => {
+  app.get('/api/courses/:id', reads(UNCOMPRESSED), async (request) => {
     const caller = requireAuthenticated(request);
     return courses.describe(await courses.getSupervised(entityIdParam(request.params), caller));
   });
@@ -34,7 +36,7 @@ export const courseRoutes: ApiRouteRegistrar<'courses' | 'courseReports'> = (app
     return courses.describe(await courses.end(entityIdParam(request.params)));
   });
 
-  app.get('/api/courses/:id/jobs', async (request, reply) => {
+  app.get('/api/courses/:id/jobs', reads(), async (request, reply) => {
     const caller = requireAuthenticated(request);
     const { course } = await courses.getSupervised(entityIdParam(request.params), caller);
     request.usesAdminRights = !course.trainers.includes(caller.account ?? '');

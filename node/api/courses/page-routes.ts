@@ -20,6 +20,7 @@ import type { ApiDeps } from '../http/context.js';
 import { apiErrors, toGalaxyErrorResponse } from '../http/errors.js';
 import { isPageLoad } from '../http/moved.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { entityIdParam, parseRequestInput } from '../http/validation.js';
 import { renderCourseList, renderCourseMessage, renderJoinPage, renderTrainerPage } from './pages.js';
 
@@ -54,7 +55,8 @@ export function installCourseReturn(app: FastifyInstance, deps: Pick<ApiDeps, 'a
   });
 }
 
-export const coursePageRoutes: ApiRouteModuleInstaller = (app, context) => {
+export const coursePageRoutes: ApiRouteModuleInstaller = (parent, context) => {
+  const app = withRules(parent, { ids: { id: null, token: null } });
   const { courses, enrolments, options, clock, server, publishedResults } = context;
 
   const signIn = (request: FastifyRequest, reply: FastifyReply) => {
@@ -90,6 +92,7 @@ export const coursePageRoutes: ApiRouteModuleInstaller = (app, context) => {
 
   app.get(
     `${COURSE_JOIN_PATH}/:token`,
+    reads(),
     withErrorPage(async (request, reply) => {
       const isAnonymous = isAnonymousCaller(request.caller);
       const found = await enrolments.open(tokenOf(request), request.caller.account);
@@ -127,7 +130,7 @@ export const coursePageRoutes: ApiRouteModuleInstaller = (app, context) => {
     }),
   );
 
-  app.get('/courses', async (request, reply) => {
+  app.get('/courses', reads(), async (request, reply) => {
     if (isAnonymousCaller(request.caller)) return signIn(request, reply);
     const { account, view } = requireSignedInUser(request);
     const open = (await courses.listFor(view)).filter(({ course }) => getCourseState(course, clock.now()) !== 'ended');
@@ -141,6 +144,7 @@ export const coursePageRoutes: ApiRouteModuleInstaller = (app, context) => {
 
   app.get(
     '/courses/:id',
+    reads(),
     withErrorPage(async (request, reply) => {
       if (isAnonymousCaller(request.caller)) return signIn(request, reply);
       const found = await courses.getSupervised(entityIdParam(request.params), request.caller);

@@ -24,6 +24,7 @@ import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { pagingQuerySchemas } from '../http/queries.js';
+import { reads } from '../http/route-rules.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
@@ -101,7 +102,7 @@ export const collectionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return createLibraryCollection(deps, caller, place, body);
   });
 
-  app.get('/api/dataset_collections/:id', async (request) => {
+  app.get('/api/dataset_collections/:id', reads(), async (request) => {
     const wanted = parseRequestInput(showQuery, request.query);
     const { view, facts } = await readable(request);
     return serializeItemForCaller(deps, request.caller, view, facts, wanted);
@@ -112,18 +113,22 @@ export const collectionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   );
 
   // `:parent` is the id of a nested collection, or of the collection itself.
-  app.get('/api/dataset_collections/:id/contents/:parent', async (request) => {
-    const { limit, offset = 0 } = parseRequestInput(contentsQuery, request.query);
-    const { view, facts: whole } = await readable(request);
-    const outer = whole.id;
-    const parent = entityIdParam(request.params, 'parent');
-    const facts = parent === outer ? whole : collections.within(view, outer, parent);
-    // Omit the elements of nested collections; the client requests them when the user opens one.
-    const elements = collections.eachElement(view, facts, offset, limit === undefined ? undefined : offset + limit);
-    return new LazyJsonList(elements, (one) => serializeCollectionElement(one, outer, facts.record.sheet));
-  });
+  app.get(
+    '/api/dataset_collections/:id/contents/:parent',
+    reads({ ids: { parent: 'dataset_collection' } }),
+    async (request) => {
+      const { limit, offset = 0 } = parseRequestInput(contentsQuery, request.query);
+      const { view, facts: whole } = await readable(request);
+      const outer = whole.id;
+      const parent = entityIdParam(request.params, 'parent');
+      const facts = parent === outer ? whole : collections.within(view, outer, parent);
+      // Omit the elements of nested collections; the client requests them when the user opens one.
+      const elements = collections.eachElement(view, facts, offset, limit === undefined ? undefined : offset + limit);
+      return new LazyJsonList(elements, (one) => serializeCollectionElement(one, outer, facts.record.sheet));
+    },
+  );
 
-  app.get('/api/dataset_collections/:id/attributes', async (request) => {
+  app.get('/api/dataset_collections/:id/attributes', reads(), async (request) => {
     const { id, extensions, tags, genomeBuilds } = (await readable(request)).facts;
     return {
       dbkey: genomeBuilds[0] ?? '?',
@@ -137,7 +142,7 @@ export const collectionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   });
 
   // Lists the converters that apply to every element of the collection.
-  app.get('/api/dataset_collections/:id/suitable_converters', async (request) => {
+  app.get('/api/dataset_collections/:id/suitable_converters', reads(), async (request) => {
     const { extensions } = await collections.read(
       requireUserOrAnonymousAccount(request).view,
       entityIdParam(request.params),
@@ -155,7 +160,7 @@ export const collectionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       }));
   });
 
-  app.get('/api/dataset_collection_element/:id', async (request) => {
+  app.get('/api/dataset_collection_element/:id', reads(), async (request) => {
     const { view } = requireUserOrAnonymousAccount(request);
     const found = collections.element(view, entityIdParam(request.params));
     return serializeCollectionElement(found.element, found.outer);

@@ -21,6 +21,7 @@ import type { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { fieldSelectionParams } from '../http/queries.js';
+import { reads } from '../http/route-rules.js';
 import { entityIdParam, parseRequestInput } from '../http/validation.js';
 import { serializeDatasetDetails } from '../serializers/dataset.js';
 import { selectHistoryItemFields } from '../serializers/item-keys.js';
@@ -36,7 +37,7 @@ export const datasetConversionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return { view, facts: datasets.get(view, id) };
   };
 
-  app.get('/api/datasets/:id/converted', async (request) => {
+  app.get('/api/datasets/:id/converted', reads(), async (request) => {
     const { view, facts } = await source(request);
     const readable = (await listConversions(deps, view, facts)).filter(({ record }) =>
       histories.items.mayRead(request.caller, view, record),
@@ -44,7 +45,7 @@ export const datasetConversionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return Object.fromEntries(readable.map(({ extension, id }) => [extension, id]));
   });
 
-  app.get('/api/datasets/:id/converted/:ext', async (request) => {
+  app.get('/api/datasets/:id/converted/:ext', reads({ ids: { ext: null } }), async (request) => {
     const { view, facts } = await source(request);
     const wanted = parseRequestInput(z.object(fieldSelectionParams), request.query);
     const { ext } = request.params as { ext: string };

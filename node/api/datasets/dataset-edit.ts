@@ -12,6 +12,7 @@ import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
 import { isAnonymousCaller, requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads } from '../http/route-rules.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import { buildDatasetEditForms } from '../serializers/dataset-edit.js';
@@ -55,7 +56,7 @@ const JOB_REJECTIONS: readonly ErrorKind[] = [
 export const datasetEditRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { datasets, datatypes } = deps;
 
-  app.get('/dataset/get_edit', async (request) => {
+  app.get('/dataset/get_edit', reads(), async (request) => {
     const { view } = requireUserOrAnonymousAccount(request);
     const facts = requireEditable(datasets.get(view, parseRequestInput(editQuery, request.query).dataset_id));
     const current = deps.histories.sharing.permissions(request.caller, view, facts.record);

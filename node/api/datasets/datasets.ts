@@ -24,6 +24,7 @@ import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { fieldSelectionParams, listFilterQuerySchemas, pagingQuerySchemas } from '../http/queries.js';
 import { getCallerFairShare } from '../http/request-share.js';
+import { reads } from '../http/route-rules.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { sendTextAsQuotedJson } from '../http/text.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
@@ -109,7 +110,7 @@ export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' |
     return { view, facts: datasets.get(view, id) };
   };
 
-  app.get('/api/datasets', async (request, reply) => {
+  app.get('/api/datasets', reads(), async (request, reply) => {
     const caller = requireUserOrAnonymousAccount(request);
     const query = parseRequestInput(listQuery, request.query);
     const wanted: HistoryContentsQuery = {
@@ -153,7 +154,7 @@ export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' |
     };
   });
 
-  app.get('/api/datasets/:id', async (request, reply) => {
+  app.get('/api/datasets/:id', reads(), async (request, reply) => {
     const query = parseRequestInput(showQuery, request.query);
     if (query.hda_ldda === 'ldda') {
       const place = await libraries.dataset(request.caller, entityIdParam(request.params));
@@ -192,7 +193,7 @@ export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' |
     return reply.code(200).send(serializeDatasetDetails(removed, datatypes, account));
   });
 
-  app.get('/api/datasets/:id/storage', async (request) => {
+  app.get('/api/datasets/:id/storage', reads(), async (request) => {
     const { view, facts: dataset } = await facts(request);
     // Report whether the reader has a quota, because the client's storage panel shows the reader's own.
     const hasQuota =
@@ -200,12 +201,12 @@ export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' |
     return serializeDatasetStorageDetails(dataset, await deps.userCopies?.storage(view, dataset.record), hasQuota);
   });
 
-  app.get('/api/datasets/:id/metrics', async (request) => {
+  app.get('/api/datasets/:id/metrics', reads(), async (request) => {
     const { job } = (await facts(request)).facts;
     return job === undefined ? [] : serializeJobMetrics(job, { distinct: isWebClient(request) });
   });
 
-  app.get('/api/datasets/:id/parameters_display', async (request) => {
+  app.get('/api/datasets/:id/parameters_display', reads(), async (request) => {
     const { view, facts: found } = await facts(request);
     const visible = histories.items.visibleTo(request.caller, view);
     const job = found.job && visible.get('job', found.job.id);
@@ -216,12 +217,12 @@ export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' |
     );
   });
 
-  app.get('/api/datasets/:id/inheritance_chain', async (request) => {
+  app.get('/api/datasets/:id/inheritance_chain', reads(), async (request) => {
     const { view, facts: found } = await facts(request);
     return getDatasetCopyChain(histories.items.visibleTo(request.caller, view), found, request.caller.markIncomplete);
   });
 
-  app.get('/api/datasets/:id/get_content_as_text', async (request) => {
+  app.get('/api/datasets/:id/get_content_as_text', reads(), async (request) => {
     const { view, facts: found } = await facts(request);
     const url = `/datasets/${found.id}/display`;
     // Pages and reports embed this text.
@@ -234,11 +235,11 @@ export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' |
     return { item_data: text, truncated, item_url: url };
   });
 
-  app.get('/api/datasets/:id/extra_files', async (request) =>
+  app.get('/api/datasets/:id/extra_files', reads(), async (request) =>
     listDatasetExtraFiles((await facts(request)).facts, deps.options['api.strictGalaxy']),
   );
 
-  app.get('/api/datasets/:id/hash', async (request) => {
+  app.get('/api/datasets/:id/hash', reads(), async (request) => {
     const { facts: found } = await facts(request);
     const files = found.content?.files ?? [];
     return [
@@ -257,7 +258,7 @@ export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' |
   });
 
   // Lists the collections that contain the dataset. Galaxy's client uses this to navigate from an element.
-  app.get('/api/datasets/:id/collections', async (request) => {
+  app.get('/api/datasets/:id/collections', reads(), async (request) => {
     const { view, facts: found } = await facts(request);
     const holding = await collections.holding(view, found.id);
     // Access to one dataset does not grant access to the other elements of its collections.

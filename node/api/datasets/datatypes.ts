@@ -11,6 +11,7 @@ import { getPreviewKind } from '../../formats/datatypes/preview-kind.js';
 import { listSniffedExtensions } from '../../formats/datatypes/sniffing/sniff-sample.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';
 
 type Schemas = components['schemas'];
@@ -23,20 +24,21 @@ const IMAGE_CLASS = 'galaxy.datatypes.images.Image';
 const listQuery = z.object({ extension_only: booleanParam.default(true), upload_only: booleanParam.default(true) });
 
 export function datatypeRoutes(
-  app: FastifyInstance,
+  parent: FastifyInstance,
   deps: Pick<ApiDeps, 'datatypes' | 'toolbox'> & Partial<Pick<ApiDeps, 'options'>>,
 ): void {
+  const app = withRules(parent, { administration: true, ids: { datatype: null } });
   const { datatypes, toolbox } = deps;
 
-  app.get('/api/datatypes', async (request): Promise<string[] | Details[]> => {
+  app.get('/api/datatypes', reads(), async (request): Promise<string[] | Details[]> => {
     const query = parseRequestInput(listQuery, request.query);
     const shown = listDatatypes(datatypes, query.upload_only);
     return query.extension_only
       ? shown.map((datatype) => datatype.extension)
       : shown.map((one) => details(datatypes, one));
   });
-  app.get('/api/datatypes/mapping', async () => mapping(datatypes));
-  app.get('/api/datatypes/types_and_mapping', async (request): Promise<Schemas['DatatypesCombinedMap']> => {
+  app.get('/api/datatypes/mapping', reads(), async () => mapping(datatypes));
+  app.get('/api/datatypes/types_and_mapping', reads(), async (request): Promise<Schemas['DatatypesCombinedMap']> => {
     const query = parseRequestInput(listQuery, request.query);
     return {
       datatypes: listDatatypes(datatypes, query.upload_only).map((datatype) => datatype.extension),
@@ -45,12 +47,12 @@ export function datatypeRoutes(
   });
   // Galaxy names a sniffer as `module:Class`, and version 0.2.0 as `module.Class`.
   const separator = deps.options?.['api.strictGalaxy'] ? ':' : '.';
-  app.get('/api/datatypes/sniffers', async () =>
+  app.get('/api/datatypes/sniffers', reads(), async () =>
     unique(
       listSniffedExtensions().flatMap((one) => datatypes.get(one)?.className.replace(/\.(?=\w+$)/, separator) ?? []),
     ),
   );
-  app.get('/api/datatypes/converters', async (): Promise<Schemas['DatatypeConverter'][]> => {
+  app.get('/api/datatypes/converters', reads(), async (): Promise<Schemas['DatatypeConverter'][]> => {
     const from = (source: string) =>
       (toolbox.convertersOf?.(source) ?? []).map(({ to, tool }) => ({ source, target: to, tool_id: tool }));
     return datatypes.all().flatMap(({ extension }) => from(extension));
@@ -61,11 +63,12 @@ export function datatypeRoutes(
     ['edam_data', 'edamData'],
   ] as const) {
     const named = () => datatypes.all().filter((datatype) => datatype[field] !== undefined);
-    app.get(`/api/datatypes/${path}`, async () =>
+    app.get(`/api/datatypes/${path}`, reads(), async () =>
       Object.fromEntries(named().map((datatype) => [datatype.extension, datatype[field]])),
     );
     app.get(
       `/api/datatypes/${path}/detailed`,
+      reads(),
       async (): Promise<Schemas['DatatypesEDAMDetailsDict']> =>
         Object.fromEntries(
           named().map((datatype) => [
@@ -80,10 +83,10 @@ export function datatypeRoutes(
     );
   }
 
-  app.get('/api/datatypes/:datatype', async (request) =>
+  app.get('/api/datatypes/:datatype', reads(), async (request) =>
     details(datatypes, requireDatatype(datatypes, request.params)),
   );
-  app.get('/api/datatypes/:datatype/visualizations', async (request) => {
+  app.get('/api/datatypes/:datatype/visualizations', reads(), async (request) => {
     requireDatatype(datatypes, request.params);
     return [];
   });

@@ -25,6 +25,7 @@ import { type InterstitialPage, renderInterstitialPage } from '../http/entry-pag
 import { apiErrors, toGalaxyErrorResponse } from '../http/errors.js';
 import { isPageLoad, toSafeRedirectPath } from '../http/moved.js';
 import { getRequestBaseUrl } from '../http/request-address.js';
+import { reads } from '../http/route-rules.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
 import { findOrStartConversion } from './converted.js';
 import { createDisconnectSignal, sendFileOrRange } from './display.js';
@@ -45,6 +46,7 @@ export const displayApplicationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => 
 
   app.get(
     '/api/display_applications',
+    reads(),
     async (): Promise<Schemas['DisplayApplication'][]> =>
       DISPLAY_APPLICATIONS.map(({ id, viewer }) => ({
         id,
@@ -81,38 +83,46 @@ export const displayApplicationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => 
     },
   );
 
-  app.get('/display_application/:dataset_id/:app_name/:link_name', UNCOMPRESSED, async (request, reply) => {
-    reply.header('cache-control', 'no-store');
-    const link = { url: toSafeRedirectPath(request.url), text: 'Open the viewer' };
-    const show = (page: InterstitialPage) =>
-      reply.type('text/html; charset=utf-8').header('x-frame-options', 'SAMEORIGIN').send(renderInterstitialPage(page));
-    // Another website must not be able to send the user's data to a viewer by linking to this page.
-    if (['cross-site', 'same-site'].includes(String(request.headers['sec-fetch-site']))) {
-      return show({
-        title: 'Send a dataset to a viewer?',
-        text: ['Another website has asked to open one of your datasets in an external viewer.'],
-        link,
-      });
-    }
-    try {
-      const url = await createLink(deps, request, request.params);
-      return url
-        ? reply.redirect(url)
-        : show({ title: 'Preparing the dataset', text: [PREPARING], link, retrySeconds: POLL_SECONDS });
-    } catch (error) {
-      if (!isPageLoad(request) || !isDomainError(error) || error.kind === 'moved') throw error;
-      reply.code(toGalaxyErrorResponse(error).status);
-      return show({
-        title: 'The viewer cannot be opened',
-        text: [describeError(error)],
-        link: { url: '/', text: 'Back to Galaxy' },
-      });
-    }
-  });
+  app.get(
+    '/display_application/:dataset_id/:app_name/:link_name',
+    reads({ ...UNCOMPRESSED, ids: { app_name: null, link_name: null } }),
+    async (request, reply) => {
+      reply.header('cache-control', 'no-store');
+      const link = { url: toSafeRedirectPath(request.url), text: 'Open the viewer' };
+      const show = (page: InterstitialPage) =>
+        reply
+          .type('text/html; charset=utf-8')
+          .header('x-frame-options', 'SAMEORIGIN')
+          .send(renderInterstitialPage(page));
+      // Another website must not be able to send the user's data to a viewer by linking to this page.
+      if (['cross-site', 'same-site'].includes(String(request.headers['sec-fetch-site']))) {
+        return show({
+          title: 'Send a dataset to a viewer?',
+          text: ['Another website has asked to open one of your datasets in an external viewer.'],
+          link,
+        });
+      }
+      try {
+        const url = await createLink(deps, request, request.params);
+        return url
+          ? reply.redirect(url)
+          : show({ title: 'Preparing the dataset', text: [PREPARING], link, retrySeconds: POLL_SECONDS });
+      } catch (error) {
+        if (!isPageLoad(request) || !isDomainError(error) || error.kind === 'moved') throw error;
+        reply.code(toGalaxyErrorResponse(error).status);
+        return show({
+          title: 'The viewer cannot be opened',
+          text: [describeError(error)],
+          link: { url: '/', text: 'Back to Galaxy' },
+        });
+      }
+    },
+  );
 
   app.route({
     method: ['GET', 'HEAD', 'OPTIONS'],
     url: VIEWER_LINK_ROUTE,
+    ...reads({ ids: { account: null, token: null, file: null } }),
     handler: async (request, reply) => {
       // Viewers that run in a web page need CORS. This route ignores cookies, so every origin may read it.
       reply.headers({

@@ -23,6 +23,7 @@ import { isCompressedFile, PREVIEW_BYTES_MAX } from '../../formats/datatypes/tex
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors, toGalaxyErrorBody, toGalaxyErrorResponse } from '../http/errors.js';
 import { type HttpByteRange, matchesIfNoneMatch, matchesIfRange, parseRange } from '../http/ranges.js';
+import { reads } from '../http/route-rules.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { isBrowserNavigation, isWebClient } from '../http/web-client.js';
 import { listExtraZipEntries } from './extra-files.js';
@@ -78,6 +79,7 @@ export const datasetDisplayRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     app.route({
       method: ['GET', 'HEAD'],
       url,
+      ...reads(),
       handler: (request, reply) => sendDatasetContent(deps, request, reply, entityIdParam(request.params)),
     });
   }
@@ -86,6 +88,7 @@ export const datasetDisplayRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     app.route({
       method: ['GET', 'HEAD'],
       url,
+      ...reads({ ids: { '*': null } }),
       handler: (request, reply) => {
         const { '*': file } = request.params as { '*': string };
         return sendDatasetContent(deps, request, reply, entityIdParam(request.params), file);
@@ -94,10 +97,10 @@ export const datasetDisplayRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   }
   // Serves a dataset's index file. The client's download menu uses one path, and `meta_files` the other.
   for (const path of ['/api/datasets/:id', '/api/histories/:history/contents/:id']) {
-    app.get(`${path}/metadata_file`, (request, reply) => metadataFile(deps, request, reply));
+    app.get(`${path}/metadata_file`, reads(), (request, reply) => metadataFile(deps, request, reply));
   }
   // Legacy route that the client uses to display images and to page through tables.
-  app.get('/dataset/display', (request, reply) => {
+  app.get('/dataset/display', reads(), (request, reply) => {
     const { dataset_id: id } = parseRequestInput(z.object({ dataset_id: entityId }), request.query);
     return sendDatasetContent(deps, request, reply, id);
   });

@@ -16,6 +16,7 @@ import { GALAXY_VERSION } from '../../version.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { getRequestBaseUrl } from '../http/request-address.js';
+import { reads } from '../http/route-rules.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
 import { sendDatasetContent } from './display.js';
 
@@ -31,7 +32,7 @@ const RETRY_LATER_CODE = 202_001;
 export const drsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { options } = deps;
 
-  app.get('/ga4gh/drs/v1/service-info', async (request) => {
+  app.get('/ga4gh/drs/v1/service-info', reads(), async (request) => {
     const url = getRequestBaseUrl(request, options.publicUrl);
     const { hostname } = new URL(url);
     // Use reverse domain name notation, unless the host is an IP address.
@@ -48,10 +49,16 @@ export const drsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 
   // The DRS specification also defines POST, for sending a passport. Both methods use Galaxy's own authentication.
   const method = ['GET', 'POST'];
-  app.route({ method, url: '/ga4gh/drs/v1/objects/:id', handler: (request, reply) => show(deps, request, reply) });
+  app.route({
+    method,
+    url: '/ga4gh/drs/v1/objects/:id',
+    ...reads(),
+    handler: (request, reply) => show(deps, request, reply),
+  });
   app.route({
     method,
     url: '/ga4gh/drs/v1/objects/:id/access/:access',
+    ...reads({ ids: { access: null } }),
     handler: async (request) => {
       const { access } = request.params as { access: string };
       // There are no access ids, because every DRS object includes its download URL.
@@ -62,6 +69,7 @@ export const drsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   app.route({
     method: ['GET', 'HEAD'],
     url: '/api/drs_download/:id',
+    ...reads(),
     handler: async (request, reply) =>
       sendDatasetContent(deps, request, reply, (await resolveObject(deps, request)).facts.id),
   });

@@ -18,6 +18,7 @@ import type { ToolParameterDataLookup } from '../../toolbox/tool.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { integerParam, parseRequestInput } from '../http/validation.js';
 import { createDisconnectSignal } from './display.js';
 
@@ -48,7 +49,8 @@ const sequenceQuery = z.object({
   high: position.optional(),
 });
 
-export const genomeRoutes: ApiRouteRegistrar<'genomeBuilds' | 'tables'> = (app, { genomeBuilds: own, tables }) => {
+export const genomeRoutes: ApiRouteRegistrar<'genomeBuilds' | 'tables'> = (parent, { genomeBuilds: own, tables }) => {
+  const app = withRules(parent, { readsTables: true, ids: { id: null } });
   const installed = (request: FastifyRequest) => {
     requireSignedInUser(request);
     const { id } = request.params as { id: string };
@@ -61,13 +63,13 @@ export const genomeRoutes: ApiRouteRegistrar<'genomeBuilds' | 'tables'> = (app, 
     throw apiErrors('no-such', { what: 'sequence file for the genome', id }, { cause });
   };
 
-  app.get('/api/genomes/:id/indexes', async (request, reply) => {
+  app.get('/api/genomes/:id/indexes', reads(), async (request, reply) => {
     const { id, fasta } = installed(request);
     parseRequestInput(indexQuery, request.query);
     return reply.type(PLAIN).send(await readFastaIndex(fasta).catch(missing(id)));
   });
 
-  app.get('/api/genomes/:id/sequences', async (request, reply) => {
+  app.get('/api/genomes/:id/sequences', reads(), async (request, reply) => {
     const { id, fasta } = installed(request);
     const { chrom, low, high = low + GENOME_REGION_BASES_MAX } = parseRequestInput(sequenceQuery, request.query);
     if (high < low || high - low > GENOME_REGION_BASES_MAX) {
@@ -81,10 +83,10 @@ export const genomeRoutes: ApiRouteRegistrar<'genomeBuilds' | 'tables'> = (app, 
     return reply.type(PLAIN).send(sequence);
   });
 
-  app.get('/api/genomes', async ({ caller }) => listGenomeBuildOptions(caller.view, tables));
+  app.get('/api/genomes', reads(), async ({ caller }) => listGenomeBuildOptions(caller.view, tables));
 
   // Returns a page of chromosomes for a genome browser: `num` entries starting at `chrom`.
-  app.get('/api/genomes/:id', async ({ caller: { view }, params, query }, reply) => {
+  app.get('/api/genomes/:id', reads(), async ({ caller: { view }, params, query }, reply) => {
     const { id } = params as { id: string };
     const build = view && listCustomBuilds(view).find(({ key }) => key === id);
     if (view === undefined || build === undefined)

@@ -4,9 +4,10 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads, rules } from '../http/route-rules.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
 import { listSelectableRoles } from '../users/roles.js';
-import { requireAllowedProxy, requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from '../users/users.js';
+import { requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from '../users/users.js';
 
 const one = <S extends z.ZodType>(schema: S) => z.union([z.array(schema).max(100), schema.transform((id) => [id])]);
 const permissionsForm = z.object({
@@ -16,7 +17,7 @@ const permissionsForm = z.object({
 const named = z.object({ id: entityId });
 
 export const permissionFormRoutes: ApiRouteRegistrar<'histories' | 'accounts'> = (app, { histories, accounts }) => {
-  app.get('/history/permissions', async (request) => {
+  app.get('/history/permissions', reads({ ids: { id: 'history' } }), async (request) => {
     const caller = requireSignedInUser(request);
     const record = await histories.changeable(caller, parseRequestInput(named, request.query).id);
     return {
@@ -25,7 +26,7 @@ export const permissionFormRoutes: ApiRouteRegistrar<'histories' | 'accounts'> =
       inputs: buildPermissionInputs(accounts, caller.view, { access: record.newAccess }),
     };
   });
-  app.put('/history/permissions', async (request) => {
+  app.put('/history/permissions', rules({ ids: { id: 'history' } }), async (request) => {
     const caller = requireSignedInUser(request);
     const { id, name } = await histories.changeable(caller, parseRequestInput(named, request.query).id);
     await histories.update(caller.account, id, {
@@ -34,11 +35,11 @@ export const permissionFormRoutes: ApiRouteRegistrar<'histories' | 'accounts'> =
     return { message: `Default history '${name}' dataset permissions have been changed.` };
   });
 
-  app.get('/api/users/:id/permissions/inputs', async (request) => {
-    const view = await accounts.servedViewOf(requireAllowedProxy(request, requireSelfOrAdmin(request)));
+  app.get('/api/users/:id/permissions/inputs', reads({ administration: true, revealsUser: true }), async (request) => {
+    const view = await accounts.servedViewOf(requireSelfOrAdmin(request));
     return { inputs: buildPermissionInputs(accounts, view, { access: view.get('account', view.account)?.newAccess }) };
   });
-  app.put('/api/users/:id/permissions/inputs', async (request) => {
+  app.put('/api/users/:id/permissions/inputs', rules({ administration: true, revealsUser: false }), async (request) => {
     const view = await accounts.servedViewOf(await requireSelfOrInstitutionAdmin(request, accounts));
     await accounts.setNewAccess(view.account, parseSelectedRoles(accounts, view, request.body).access);
     return { message: 'Permissions have been saved.' };

@@ -8,6 +8,7 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { formatReportFolder, REPORT_LINK_ROUTE } from '../../../protocol/wire/viewer-links.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { toGalaxyErrorResponse } from '../http/errors.js';
+import { reads } from '../http/route-rules.js';
 import { isBrowserNavigation } from '../http/web-client.js';
 import { createDisconnectSignal, sendFileOrRange } from './display.js';
 import { mayDatasetRunScripts, sendScriptedPage } from './html-pages.js';
@@ -56,6 +57,7 @@ export const reportFileRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   app.route({
     method: ['GET', 'HEAD', 'OPTIONS'],
     url: REPORT_LINK_ROUTE,
+    ...reads({ ids: { reader: null, dataset: null, token: null, '*': null } }),
     // A hook also covers rejections, whose status a report's script must be able to read.
     onSend: (_request, reply, _payload, done) => {
       reply.headers(HEADERS);

@@ -5,6 +5,7 @@ import { getJobOutcomeMessage } from '../../data/datasets/item-info.js';
 import { describeExportTask } from '../exports/export-records.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { sendTextAsQuotedJson } from '../http/text.js';
 import { entityIdParam } from '../http/validation.js';
 
@@ -14,7 +15,11 @@ interface Task {
   result: string;
 }
 
-export const asyncTaskStatusRoutes: ApiRouteRegistrar<'histories' | 'checksums' | 'archiveExports'> = (app, deps) => {
+export const asyncTaskStatusRoutes: ApiRouteRegistrar<'histories' | 'checksums' | 'archiveExports'> = (
+  parent,
+  deps,
+) => {
+  const app = withRules(parent, { ids: { id: null } });
   const { histories, checksums } = deps;
   /** Looks up the task in the request path. As in Galaxy, an unknown id is reported as pending. */
   const taskOf = async (request: FastifyRequest): Promise<Task> => {
@@ -32,9 +37,11 @@ export const asyncTaskStatusRoutes: ApiRouteRegistrar<'histories' | 'checksums' 
     return { state: job.outcome.state === 'ok' ? 'SUCCESS' : 'FAILURE', result: getJobOutcomeMessage(job) };
   };
 
-  app.get('/api/tasks/:id/state', async (request, reply) => sendTextAsQuotedJson(reply, (await taskOf(request)).state));
+  app.get('/api/tasks/:id/state', reads(), async (request, reply) =>
+    sendTextAsQuotedJson(reply, (await taskOf(request)).state),
+  );
 
-  app.get('/api/tasks/:id/result', async (request) => {
+  app.get('/api/tasks/:id/result', reads(), async (request) => {
     const { state, result } = await taskOf(request);
     return { state, result };
   });

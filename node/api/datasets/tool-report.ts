@@ -10,6 +10,7 @@ import { PREVIEW_BYTES_MAX } from '../../formats/datatypes/text-preview.js';
 import { GALAXY_VERSION } from '../../version.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { toGalaxyErrorResponse } from '../http/errors.js';
+import { reads } from '../http/route-rules.js';
 import { entityIdParam } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import { formatGalaxyTime } from '../serializers/time.js';
@@ -20,7 +21,7 @@ type ToolReport = components['schemas']['ToolReportForDataset'];
 const CUT_NOTICE = '**This report is large, so only its start is shown. Download it to see everything.**\n\n';
 
 export const toolReportRoutes: ApiRouteRegistrar<'histories' | 'datasets'> = (app, { histories, datasets }) => {
-  app.get('/api/datasets/:id/report', async (request, reply): Promise<ToolReport> => {
+  app.get('/api/datasets/:id/report', reads(), async (request, reply): Promise<ToolReport> => {
     const id = entityIdParam(request.params);
     const view = datasets.held(await histories.holderOf(request.caller, id), id);
     const { record } = datasets.get(view, id);

@@ -25,6 +25,7 @@ import { listExtraZipEntries, listIndexZipEntries } from '../datasets/extra-file
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { listFilterQuerySchemas, pagingQuerySchemas } from '../http/queries.js';
+import { reads } from '../http/route-rules.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { buildZipNote, countWithheld, listIncomplete, type OmittedZipFile } from './zip-note.js';
 
@@ -46,9 +47,9 @@ export const zipDownloadRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return loadAndSendCollectionZip(deps, request, reply, view, facts.id);
   };
 
-  app.get('/api/dataset_collections/:id/download', download);
+  app.get('/api/dataset_collections/:id/download', reads(), download);
   for (const path of ['dataset_collections', 'contents/dataset_collections']) {
-    app.get(`/api/histories/:history/${path}/:id/download`, async (request, reply) => {
+    app.get(`/api/histories/:history/${path}/:id/download`, reads(), async (request, reply) => {
       // As in Galaxy, the collection may be in another history.
       await histories.readable(request.caller, entityIdParam(request.params, 'history'));
       return download(request, reply);
@@ -56,39 +57,43 @@ export const zipDownloadRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   }
 
   for (const path of ['', '/:filename.:format']) {
-    app.get(`/api/histories/:history/contents/archive${path}`, async (request, reply) => {
-      const { view, record } = await histories.readable(request.caller, entityIdParam(request.params, 'history'));
-      const query = parseRequestInput(archiveQuery, { ...(request.query as object), ...namesIn(request) });
-      if (query.format === 'tgz') throw apiErrors('bad-parameter', { parameter: 'format', reason: 'must be zip' });
-      await histories.catchUp(view, [record]);
-      const yielder = new EventLoopYielder('listing an archive');
-      const items: ComputedHistoryItemState[] = [];
-      const page = await datasets.longPage(view, record.id, toContentsQuery(query));
-      await yielder.each(page.items, (item) => void items.push(item));
-      const name = query.filename || record.name;
-      const files: DatasetWithArchivePath[] = [];
-      const isDryRun = query.dry_run ?? true;
-      const isListed = isDryRun ? hasReadableContent : () => true;
-      const paths = iterateHistoryArchivePaths(view, items, (id) => datasets.get(view, id), name, isListed);
-      let listed = 0;
-      await yielder.each(paths, (some) => {
-        listed += some.length;
-        for (const file of filterReadable(deps, request, view, some)) files.push(file);
-      });
-      if (isDryRun) return files.map(({ path: at }) => at);
-      requireUnpurged(view, record.id);
-      const remarks = [...listIncomplete(items), ...countWithheld(listed - files.length)];
-      // A caller who filters has chosen the items. Any other expects the whole history.
-      if (!query.q?.length && query.limit === undefined && query.offset === undefined) {
-        const named = new Set([...items, ...files].map(({ id }) => id));
-        const mayRead = histories.items.readableBy(request.caller, view);
-        await yielder.each(await datasets.allItems(view, record.id), (item) => {
-          if (!named.has(item.id) && (item.deleted || !item.visible) && mayRead(item.kind, item.id))
-            remarks.push(`${labelHistoryItem(item)}: ${explainUnrequested(item)}`);
+    app.get(
+      `/api/histories/:history/contents/archive${path}`,
+      reads({ ids: { filename: null } }),
+      async (request, reply) => {
+        const { view, record } = await histories.readable(request.caller, entityIdParam(request.params, 'history'));
+        const query = parseRequestInput(archiveQuery, { ...(request.query as object), ...namesIn(request) });
+        if (query.format === 'tgz') throw apiErrors('bad-parameter', { parameter: 'format', reason: 'must be zip' });
+        await histories.catchUp(view, [record]);
+        const yielder = new EventLoopYielder('listing an archive');
+        const items: ComputedHistoryItemState[] = [];
+        const page = await datasets.longPage(view, record.id, toContentsQuery(query));
+        await yielder.each(page.items, (item) => void items.push(item));
+        const name = query.filename || record.name;
+        const files: DatasetWithArchivePath[] = [];
+        const isDryRun = query.dry_run ?? true;
+        const isListed = isDryRun ? hasReadableContent : () => true;
+        const paths = iterateHistoryArchivePaths(view, items, (id) => datasets.get(view, id), name, isListed);
+        let listed = 0;
+        await yielder.each(paths, (some) => {
+          listed += some.length;
+          for (const file of filterReadable(deps, request, view, some)) files.push(file);
         });
-      }
-      return sendZip(deps, reply, view, files, name, remarks);
-    });
+        if (isDryRun) return files.map(({ path: at }) => at);
+        requireUnpurged(view, record.id);
+        const remarks = [...listIncomplete(items), ...countWithheld(listed - files.length)];
+        // A caller who filters has chosen the items. Any other expects the whole history.
+        if (!query.q?.length && query.limit === undefined && query.offset === undefined) {
+          const named = new Set([...items, ...files].map(({ id }) => id));
+          const mayRead = histories.items.readableBy(request.caller, view);
+          await yielder.each(await datasets.allItems(view, record.id), (item) => {
+            if (!named.has(item.id) && (item.deleted || !item.visible) && mayRead(item.kind, item.id))
+              remarks.push(`${labelHistoryItem(item)}: ${explainUnrequested(item)}`);
+          });
+        }
+        return sendZip(deps, reply, view, files, name, remarks);
+      },
+    );
   }
 };
 

@@ -12,6 +12,7 @@ import { getTunnelPeer } from '../../../protocol/wire/http-proxy.js';
 import { type ChangeWaitOutcome, HistoryChangeWaits } from '../../data/histories/change-waits.js';
 import { parseTimestampToMs } from '../../data/histories/query.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
+import { reads } from '../http/route-rules.js';
 import { parseRequestInput } from '../http/validation.js';
 
 /** Below the minute after which common reverse proxies give up. */
@@ -40,26 +41,30 @@ export const changeWaitRoute: ApiRouteRegistrar<Uses> = (app, deps) => {
   };
 
   // The answer carries no data, because the caller's rights may have ended during the wait.
-  app.get(CHANGE_WAIT_PATH, async (request, reply): Promise<{ outcome: ChangeWaitOutcome; notices?: string }> => {
-    const query = parseRequestInput(waitQuery, request.query);
-    const since = parseTimestampToMs(query.since);
-    const { caller, session } = request;
-    reply.header('cache-control', 'no-store');
-    const hasRoom = getTunnelPeer(request.raw) === undefined || MAY_WAIT_HEADER in request.headers;
-    if (!hasRoom || caller.account === undefined || session === undefined) return { outcome: 'declined' };
-    if (since === undefined || histories.isFutureTime(since)) return { outcome: 'declined' };
-    let { notices } = query;
-    const outcome = await waits.wait({
-      account: caller.account,
-      session: session.csrf,
-      since,
-      waitMs: query.seconds * 1000,
-      isAbandoned: () => request.raw.socket.destroyed,
-      hasOtherNews: (view) => {
-        notices = digestNotices(view);
-        return query.notices !== undefined && notices !== query.notices;
-      },
-    });
-    return notices === undefined ? { outcome } : { outcome, notices };
-  });
+  app.get(
+    CHANGE_WAIT_PATH,
+    reads(),
+    async (request, reply): Promise<{ outcome: ChangeWaitOutcome; notices?: string }> => {
+      const query = parseRequestInput(waitQuery, request.query);
+      const since = parseTimestampToMs(query.since);
+      const { caller, session } = request;
+      reply.header('cache-control', 'no-store');
+      const hasRoom = getTunnelPeer(request.raw) === undefined || MAY_WAIT_HEADER in request.headers;
+      if (!hasRoom || caller.account === undefined || session === undefined) return { outcome: 'declined' };
+      if (since === undefined || histories.isFutureTime(since)) return { outcome: 'declined' };
+      let { notices } = query;
+      const outcome = await waits.wait({
+        account: caller.account,
+        session: session.csrf,
+        since,
+        waitMs: query.seconds * 1000,
+        isAbandoned: () => request.raw.socket.destroyed,
+        hasOtherNews: (view) => {
+          notices = digestNotices(view);
+          return query.notices !== undefined && notices !== query.notices;
+        },
+      });
+      return notices === undefined ? { outcome } : { outcome, notices };
+    },
+  );
 };

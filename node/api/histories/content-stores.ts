@@ -13,6 +13,7 @@ import { requireSignedInUser, requireUserOrAnonymousAccount } from '../http/auth
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { fieldSelectionParams } from '../http/queries.js';
 import { getCallerFairShare } from '../http/request-share.js';
+import { reads } from '../http/route-rules.js';
 import { entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
 import { serializeHistoryItem } from './contents.js';
 import { type HistoryImportDepKeys, loadModelStoreFromBody, modelStoreImportRequestSchema } from './history-import.js';
@@ -67,7 +68,7 @@ export const historyItemImportExportRoutes: ApiRouteRegistrar<Uses> = (app, deps
     return items.map((item) => serializeHistoryItem(deps, caller.view, item, wanted, true));
   });
 
-  app.get('/api/exports', async (request) => {
+  app.get('/api/exports', reads(), async (request) => {
     const { view } = requireSignedInUser(request);
     const { limit, days } = parseRequestInput(exportsQuery, request.query);
     const since = deps.clock.now() - (days ?? RECENT_DAYS) * DAY_MS;

@@ -16,6 +16,7 @@ import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { commaListSchema, fieldSelectionParams, listFilterQuerySchemas, pagingQuerySchemas } from '../http/queries.js';
+import { reads } from '../http/route-rules.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import {
   booleanParam,
@@ -172,7 +173,7 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     ['/datasets', 'dataset'],
     ['/dataset_collections', 'dataset_collection'],
   ] as const) {
-    app.get(`/api/histories/:history/contents${path}`, async (request, reply) => {
+    app.get(`/api/histories/:history/contents${path}`, reads(), async (request, reply) => {
       const { found, answers } = await list(request, only);
       reply.header('total_matches', found.total);
       if (!request.headers.accept?.includes('vnd.galaxy.history.contents.stats+json')) return answers;
@@ -274,7 +275,7 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const typeIn = (request: FastifyRequest): ContentType =>
       fixed ?? parseRequestInput(z.object({ type: contentType.optional() }), request.query).type ?? 'dataset';
 
-    app.get(base, async (request) => {
+    app.get(base, reads(), async (request) => {
       const { view, id } = await openItem(request, typeIn(request));
       const wanted = parseRequestInput(z.object(fieldSelectionParams), request.query);
       const item = typeIn(request) === 'dataset' ? datasets.get(view, id) : await collections.read(view, id);
@@ -330,7 +331,7 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return {};
   });
 
-  app.get('/api/histories/:history/contents/:id/provenance', async (request) => {
+  app.get('/api/histories/:history/contents/:id/provenance', reads(), async (request) => {
     const { view, id } = await openItem(request, 'dataset');
     const { follow } = parseRequestInput(z.object({ follow: booleanParam.optional() }), request.query);
     const dataset = datasets.get(view, id).record;
@@ -343,7 +344,7 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     );
   });
 
-  app.get('/api/histories/:history/contents/:id/extra_files', async (request) => {
+  app.get('/api/histories/:history/contents/:id/extra_files', reads(), async (request) => {
     const { view, id } = await openItem(request, 'dataset');
     return listDatasetExtraFiles(datasets.get(view, id), deps.options['api.strictGalaxy']);
   });

@@ -8,6 +8,7 @@ import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { createRepeatedFormFieldSchema, sendFormPage } from '../http/form-page.js';
+import { reads } from '../http/route-rules.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import { type CopyDatasetsPageData, renderCopyDatasetsPage } from './copy-datasets-page.js';
@@ -39,7 +40,7 @@ const copyBody = z.object({
 });
 
 export const copyDatasetsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
-  app.get('/dataset/copy_datasets', async (request, reply) => {
+  app.get('/dataset/copy_datasets', reads(), async (request, reply) => {
     const caller = requireSignedInUser(request);
     return show(deps, caller, reply, parseRequestInput(shownQuery, request.query).source_history);
   });

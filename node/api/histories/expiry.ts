@@ -10,16 +10,13 @@ import { isAnonymousCaller, requireSignedInUser } from '../http/auth.js';
 import { renderFormPage, sendFormPage } from '../http/form-page.js';
 import { isPageLoad } from '../http/moved.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
+import { getRouteRules, reads, rules } from '../http/route-rules.js';
 import { booleanParam, entityIdParam } from '../http/validation.js';
 import { isBrowserNavigation, isWebClient } from '../http/web-client.js';
 
 const VALUES_MAX = 200;
 const VALUE_CHARS_MAX = 200;
 const HISTORY_ROUTE = '/api/histories/:id';
-/** The routes that list, delete or undelete histories, or that report on storage. */
-const MANAGING_ROUTES = /^\/(api\/(histories\/(deleted|batch|archived)|storage)\b|cleanup\/keep\/)/;
-/** The routes from which Galaxy's client gets the states of jobs and workflow runs, also for the rows of its lists. */
-const PROGRESS_ROUTES = /^\/api\/(invocations|jobs)\b|\/jobs_summary$/;
 
 /**
  * Every successful request uses those of the caller's own items that it names, so a new route for reading data needs no
@@ -48,19 +45,19 @@ function isRestoringUse(request: FastifyRequest): boolean {
   const route = request.routeOptions.url;
   // The client's own pages match no route. Opening one that names a history is a use.
   if (route === undefined) return method === 'GET' && isBrowserNavigation(request);
-  if (MANAGING_ROUTES.test(route)) return false;
+  const { historyUse } = getRouteRules(request);
+  if (historyUse === 'none') return false;
   if (method !== 'GET' && method !== 'HEAD') {
     const { deleted, purged } = (body ?? {}) as { deleted?: unknown; purged?: unknown };
     const setsDeletion = method === 'DELETE' || deleted !== undefined || booleanParam.safeParse(purged).data === true;
     return route !== HISTORY_ROUTE || !setsDeletion;
   }
-  if (route === '/api/histories') return false;
   if (!isWebClient(request) || isBrowserNavigation(request)) return true;
   const { q, keys } = query as { q?: unknown; keys?: unknown };
   // The client asks for a few fields of every history that one of its lists mentions.
   const isListRow = route === HISTORY_ROUTE && keys !== undefined;
   const isPoll = [q].flat().includes('update_time-ge');
-  return !isListRow && !isPoll && !PROGRESS_ROUTES.test(route);
+  return !isListRow && !isPoll && historyUse !== 'progress';
 }
 
 function listNamedIds({ params, caller, query, body }: FastifyRequest): string[] {
@@ -75,7 +72,7 @@ function listNamedIds({ params, caller, query, body }: FastifyRequest): string[]
 }
 
 export const historyExpiryRoutes: ApiRouteModuleInstaller = (app, { historyUse, cleanup }) => {
-  app.get('/api/cleanup/notices', async (request) => {
+  app.get('/api/cleanup/notices', reads(), async (request) => {
     const { view } = requireSignedInUser(request);
     return [...view.list('cleanupNotice')].flatMap(({ id }) => {
       const histories = listExpiringHistories(view, id).map((history) => ({ id: history.id, name: history.name }));
@@ -93,13 +90,17 @@ export const historyExpiryRoutes: ApiRouteModuleInstaller = (app, { historyUse, 
   });
 
   // A link in an e-mail can only be a GET from another site. Like opening the history, it can only keep data.
-  app.get(`${KEEP_PATH}/:id`, async (request, reply) => {
-    const id = entityIdParam(request.params);
-    if (isAnonymousCaller(request.caller) && isPageLoad(request))
-      return reply.redirect(`/login/start?redirect=${encodeURIComponent(`${KEEP_PATH}/${id}`)}`, 303);
-    const histories = (await historyUse?.keep(requireSignedInUser(request).account, id)) ?? [];
-    return sendFormPage(reply.code(histories.length > 0 ? 200 : 404), renderKeptPage(histories));
-  });
+  app.get(
+    `${KEEP_PATH}/:id`,
+    rules({ changesState: 'by-link', historyUse: 'none', ids: { id: null } }),
+    async (request, reply) => {
+      const id = entityIdParam(request.params);
+      if (isAnonymousCaller(request.caller) && isPageLoad(request))
+        return reply.redirect(`/login/start?redirect=${encodeURIComponent(`${KEEP_PATH}/${id}`)}`, 303);
+      const histories = (await historyUse?.keep(requireSignedInUser(request).account, id)) ?? [];
+      return sendFormPage(reply.code(histories.length > 0 ? 200 : 404), renderKeptPage(histories));
+    },
+  );
 };
 
 function renderKeptPage(histories: readonly HistoryRecord[]): string {

@@ -21,6 +21,7 @@ import { readForm } from '../http/form-body.js';
 import { withholdFromProxy } from '../http/incomplete.js';
 import { fieldSelectionParams, listFilterQuerySchemas, pagingQuerySchemas, purgeFlagSchema } from '../http/queries.js';
 import { getCallerFairShare } from '../http/request-share.js';
+import { reads, rules } from '../http/route-rules.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import {
@@ -126,7 +127,7 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys | 'datasets' 
     return histories.visibleTo(request.caller, show, { ...wanted, includesArchived: query.show_archived || !show.own });
   };
 
-  app.get('/api/histories', async (request, reply) => {
+  app.get('/api/histories', reads({ historyUse: 'none' }), async (request, reply) => {
     const query = parseRequestInput(listQuery, request.query);
     const wanted = coreQuery(query);
     const found = await listFor(request, query, wanted);
@@ -134,14 +135,14 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys | 'datasets' 
     return serializeAll(request, found.histories, query);
   });
 
-  app.get('/api/histories/published', async (request, reply) => {
+  app.get('/api/histories/published', reads(), async (request, reply) => {
     const query = parseRequestInput(listQuery, request.query);
     const found = await histories.published({ ...coreQuery(query), includesArchived: true }, request.caller);
     reply.header('total_matches', found.total);
     return serializeAll(request, found.histories, query);
   });
 
-  app.get('/api/histories/shared_with_me', async (request, reply) => {
+  app.get('/api/histories/shared_with_me', reads(), async (request, reply) => {
     const { account } = requireSignedInUser(request);
     const query = parseRequestInput(listQuery, request.query);
     const { markIncomplete } = request.caller;
@@ -150,14 +151,14 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys | 'datasets' 
     return serializeAll(request, found.histories, query);
   });
 
-  app.get('/api/histories/deleted', async (request) => {
+  app.get('/api/histories/deleted', reads({ historyUse: 'none' }), async (request) => {
     const { view } = requireSignedInUser(request);
     const query = parseRequestInput(listQuery, request.query);
     const found = await listOwnHistories(histories, view, { ...coreQuery(query), deleted: true });
     return serializeAll(request, found.histories, query);
   });
 
-  app.get('/api/histories/archived', async (request, reply) => {
+  app.get('/api/histories/archived', reads({ historyUse: 'none' }), async (request, reply) => {
     const { view } = requireSignedInUser(request);
     const query = parseRequestInput(listQuery, request.query);
     const wanted = coreQuery(query);
@@ -172,9 +173,11 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys | 'datasets' 
   });
 
   // The client also requests this count on its sign-in page, so it must work without an account.
-  app.get('/api/histories/count', async ({ caller }) => (caller.view === undefined ? 0 : histories.count(caller.view)));
+  app.get('/api/histories/count', reads(), async ({ caller }) =>
+    caller.view === undefined ? 0 : histories.count(caller.view),
+  );
 
-  app.get('/api/histories/most_recently_used', async (request, reply) => {
+  app.get('/api/histories/most_recently_used', reads(), async (request, reply) => {
     const { view } = request.caller;
     const record = view && histories.mostRecent(view);
     return view && record ? respond(reply, view, record) : null;
@@ -230,7 +233,7 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys | 'datasets' 
     return { id, ignored: false, name: 'import_model_store', queue: '' };
   });
 
-  app.put('/api/histories/batch/delete', async (request) => {
+  app.put('/api/histories/batch/delete', rules({ historyUse: 'none', ids: { ids: 'history' } }), async (request) => {
     const { account, view } = requireSignedInUser(request);
     const { ids, purge = parseRequestInput(purgeFlagSchema, request.query).purge } = parseRequestInput(
       batch,
@@ -240,19 +243,19 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys | 'datasets' 
     return allDetailed(request, view, records);
   });
 
-  app.put('/api/histories/batch/undelete', async (request) => {
+  app.put('/api/histories/batch/undelete', rules({ historyUse: 'none', ids: { ids: 'history' } }), async (request) => {
     const { account, view } = requireSignedInUser(request);
     const records = await histories.undeleteAll(account, parseRequestInput(batch, request.body).ids);
     return allDetailed(request, view, records);
   });
 
-  app.post('/api/histories/deleted/:id/undelete', async (request, reply) => {
+  app.post('/api/histories/deleted/:id/undelete', rules({ historyUse: 'none' }), async (request, reply) => {
     const caller = requireSignedInUser(request);
     const { id } = await histories.changeable(caller, entityIdParam(request.params));
     return respond(reply, caller.view, await histories.undelete(caller.account, id));
   });
 
-  app.get('/api/histories/:id', async (request, reply) => {
+  app.get('/api/histories/:id', reads(), async (request, reply) => {
     const query = parseRequestInput(z.object(fieldSelectionParams), request.query);
     const { view, record } = await histories.readable(request.caller, entityIdParam(request.params));
     return respond(reply, view, record, query);

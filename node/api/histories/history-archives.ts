@@ -28,6 +28,7 @@ import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { toGalaxyErrorResponse } from '../http/errors.js';
 import { pagingQuerySchemas } from '../http/queries.js';
 import { getRequestBaseUrl } from '../http/request-address.js';
+import { reads } from '../http/route-rules.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { isBrowserNavigation, isWebClient } from '../http/web-client.js';
 import { isVisitorPageRequest } from '../site/visitor-pages.js';
@@ -141,13 +142,13 @@ export const historyExportRoutes: ApiRouteRegistrar<
     return toPreparedDownload(await prepareDownload(deps, await findSource(request, wanted), wanted));
   });
 
-  app.get('/api/short_term_storage/:id/ready', async (request) => {
+  app.get('/api/short_term_storage/:id/ready', reads({ ids: { id: null } }), async (request) => {
     const { id } = parseRequestInput(requestId, request.params);
     await checkDownload(deps, await findSource(request, decodeExportId(id)), id, SHORT_TERM);
     return true;
   });
 
-  app.get('/api/short_term_storage/:id', async (request, reply) => {
+  app.get('/api/short_term_storage/:id', reads({ ids: { id: null } }), async (request, reply) => {
     const { id } = parseRequestInput(requestId, request.params);
     const wanted = decodeExportId(id);
     const source = await findSource(request, wanted);
@@ -222,7 +223,7 @@ export const historyExportRoutes: ApiRouteRegistrar<
   });
 
   // Archives are generated on download, so there is an export to offer even if the user has not requested one.
-  app.get('/api/histories/:id/exports', async (request) => {
+  app.get('/api/histories/:id/exports', reads(), async (request) => {
     const id = entityIdParam(request.params);
     // The client offers its export page to every reader of a history.
     if (isWebClient(request) && !request.caller.view?.get('history', id)) {
@@ -248,7 +249,7 @@ export const historyExportRoutes: ApiRouteRegistrar<
     return [await offerExport(request, history, { view, mayRead: undefined })];
   });
 
-  app.get('/api/histories/:id/exports/:export', async (request, reply) => {
+  app.get('/api/histories/:id/exports/:export', reads({ ids: { export: null } }), async (request, reply) => {
     const id = entityIdParam(request.params);
     const { slug } = parseRequestInput(linkQuery, request.query);
     const links = new Set([...(request.caller.links ?? []), ...(slug ? [getSharingLinkKey({ id, slug })] : [])]);

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { buildHistoryGraph, type HistoryGraphNode, type HistoryGraphNodeRef } from '../../data/histories/graph.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads } from '../http/route-rules.js';
 import { booleanParam, entityId, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
 import { findToolForJob } from '../serializers/job.js';
 
@@ -27,7 +28,7 @@ const query = z.object({
 export const historyGraphRoutes: ApiRouteRegistrar<'histories' | 'datasets' | 'toolbox'> = (app, deps) => {
   const { histories, datasets, toolbox } = deps;
 
-  app.get('/api/histories/:id/graph', async ({ caller, params, query: rawQuery }) => {
+  app.get('/api/histories/:id/graph', reads(), async ({ caller, params, query: rawQuery }) => {
     const { view, record } = await histories.readable(caller, entityIdParam(params));
     const options = parseRequestInput(query, rawQuery);
     const seed = pair('seed', options.seed_src, options.seed_id);

@@ -9,6 +9,7 @@ import { getJobState } from '../../data/datasets/job-state.js';
 import { parseTimestampToMs } from '../../data/histories/query.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
+import { reads, rules } from '../http/route-rules.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import { serializeHistoryWithoutStateIds } from '../serializers/history.js';
@@ -29,7 +30,7 @@ const POLLED_IDS_MAX = 1000;
 export const historyLegacyRoutes: ApiRouteRegistrar<'histories' | 'jobs'> = (app, { histories, jobs }) => {
   const respond = createHistoryHttpResponder(histories);
 
-  app.get('/history/current_history_json', async (request, reply) => {
+  app.get('/history/current_history_json', reads(), async (request, reply) => {
     const { since } = parseRequestInput(pollQuery, request.query);
     const { account, view, via } = request.caller;
     reply.type('application/json');
@@ -56,20 +57,20 @@ export const historyLegacyRoutes: ApiRouteRegistrar<'histories' | 'jobs'> = (app
     return isAhead ? { ...shown, update_time: formatGalaxyTime(known + 1) } : shown;
   });
 
-  app.get('/history/create_new_current', async (request, reply) => {
+  app.get('/history/create_new_current', rules({ changesState: true, createsItem: true }), async (request, reply) => {
     const { account, view } = requireUserOrAnonymousAccount(request);
     const record = await histories.createCurrent(account);
     return respond(reply, view, record);
   });
 
-  app.get('/history/set_as_current', async (request, reply) => {
+  app.get('/history/set_as_current', rules({ changesState: true, ids: { id: 'history' } }), async (request, reply) => {
     const { account, view } = requireUserOrAnonymousAccount(request);
     const record = await histories.setCurrent(account, parseRequestInput(chosen, request.query).id);
     return respond(reply, view, record);
   });
 
   // "Resume Paused Jobs" in the history's menu calls this. A job stays paused while its input is still unusable.
-  app.get('/history/resume_paused_jobs', async (request) => {
+  app.get('/history/resume_paused_jobs', rules({ changesState: true }), async (request) => {
     const { account, view } = requireUserOrAnonymousAccount(request);
     parseRequestInput(onlyCurrent, request.query);
     const { id: history } = await histories.current(account);
@@ -91,7 +92,7 @@ export const historyLegacyRoutes: ApiRouteRegistrar<'histories' | 'jobs'> = (app
   });
 
   // The pencil on a card of the histories list opens this form.
-  app.get('/history/rename', async (request) => {
+  app.get('/history/rename', reads({ ids: { id: 'history' } }), async (request) => {
     const { name } = await histories.changeable(
       requireUserOrAnonymousAccount(request),
       parseRequestInput(chosen, request.query).id,
@@ -99,7 +100,7 @@ export const historyLegacyRoutes: ApiRouteRegistrar<'histories' | 'jobs'> = (app
     return { title: 'Rename history', inputs: [{ name: 'name', label: 'New name', type: 'text', value: name }] };
   });
 
-  app.put('/history/rename', async (request) => {
+  app.put('/history/rename', rules({ ids: { id: 'history' } }), async (request) => {
     const caller = requireUserOrAnonymousAccount(request);
     const { id } = await histories.changeable(caller, parseRequestInput(chosen, request.query).id);
     const { name } = await histories.update(caller.account, id, parseRequestInput(renamed, request.body));

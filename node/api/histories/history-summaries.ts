@@ -15,6 +15,7 @@ import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { commaListSchema, fieldSelectionParams } from '../http/queries.js';
+import { reads } from '../http/route-rules.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import { serializeCitations } from '../serializers/citation.js';
@@ -55,7 +56,7 @@ export const historyJobSummaryAndCitationRoutes: ApiRouteRegistrar<Uses> = (app,
   };
 
   // The client polls this route for every collection whose jobs are still running.
-  app.get('/api/histories/:id/jobs_summary', async (request) => {
+  app.get('/api/histories/:id/jobs_summary', reads({ historyUse: 'progress' }), async (request) => {
     const { view, record } = await histories.readable(request.caller, entityIdParam(request.params));
     const { ids = [], types = [] } = parseRequestInput(summaryQuery, request.query);
     if (types.length > 0 && types.length !== ids.length) {
@@ -82,19 +83,27 @@ export const historyJobSummaryAndCitationRoutes: ApiRouteRegistrar<Uses> = (app,
 
   // Job summaries for one item: the job that created a dataset, or the jobs that created a collection. As in Galaxy,
   // the item may be in another history.
-  app.get('/api/histories/:history/contents/datasets/:id/jobs_summary', async (request) => {
-    const [history, id] = [entityIdParam(request.params, 'history'), entityIdParam(request.params)];
-    const { job, record } = datasets.get(datasets.held(await histories.holderOf(request.caller, id), id), id);
-    if (record.history !== history) await histories.readable(request.caller, history);
-    return job ? stateOfJob(job) : { id: '', model: 'Job', populated_state: 'ok', states: {} };
-  });
-  app.get('/api/histories/:history/contents/dataset_collections/:id/jobs_summary', async (request) => {
-    await histories.readable(request.caller, entityIdParam(request.params, 'history'));
-    const { facts } = await getReadableCollection(deps, request);
-    return facts.job && facts.record.job && !facts.record.implicit ? stateOfJob(facts.job) : statesOfJobs(facts);
-  });
+  app.get(
+    '/api/histories/:history/contents/datasets/:id/jobs_summary',
+    reads({ historyUse: 'progress' }),
+    async (request) => {
+      const [history, id] = [entityIdParam(request.params, 'history'), entityIdParam(request.params)];
+      const { job, record } = datasets.get(datasets.held(await histories.holderOf(request.caller, id), id), id);
+      if (record.history !== history) await histories.readable(request.caller, history);
+      return job ? stateOfJob(job) : { id: '', model: 'Job', populated_state: 'ok', states: {} };
+    },
+  );
+  app.get(
+    '/api/histories/:history/contents/dataset_collections/:id/jobs_summary',
+    reads({ historyUse: 'progress' }),
+    async (request) => {
+      await histories.readable(request.caller, entityIdParam(request.params, 'history'));
+      const { facts } = await getReadableCollection(deps, request);
+      return facts.job && facts.record.job && !facts.record.implicit ? stateOfJob(facts.job) : statesOfJobs(facts);
+    },
+  );
 
-  app.get('/api/histories/:id/citations', async (request) => {
+  app.get('/api/histories/:id/citations', reads(), async (request) => {
     const { view, record } = await histories.readable(request.caller, entityIdParam(request.params));
     const used = new Map<string, JobRecord>();
     await new EventLoopYielder('finding citations').each(

@@ -12,6 +12,7 @@ import type { ApiCaller, ApiRouteRegistrar } from '../http/context.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { apiErrors } from '../http/errors.js';
 import { createIdTranslator } from '../http/id-translator.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { parseRequestInput } from '../http/validation.js';
 import { isBrowserNavigation } from '../http/web-client.js';
 import { hasNoAccount } from '../site/boot.js';
@@ -23,7 +24,8 @@ const importedLink = link.extend({ slug: z.string() });
 
 type Uses = 'histories' | 'pages' | 'savedVisualizations' | 'workflows' | 'accounts' | 'options' | 'importedIds';
 
-export const sharedLinkRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
+export const sharedLinkRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
+  const app = withRules(parent, { ids: { user: null, slug: null } });
   const open = async <T extends { record: { id: string } }>(
     request: FastifyRequest,
     items: { byLink(reader: ApiCaller, user: string, slug: string): Promise<T | undefined> },
@@ -70,13 +72,13 @@ export const sharedLinkRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
           : { url: `/${list}/list_published`, text: 'Browse published items' },
       });
     };
-    app.get(`/u/:user/${letter}/:slug`, (request, reply) =>
+    app.get(`/u/:user/${letter}/:slug`, reads(), (request, reply) =>
       openLink(request, reply).catch((error: unknown) => sendUnavailableItemPage(request, reply, error)),
     );
   }
 
   // Serves a shared workflow as JSON. The client's "Export" page shows this URL for importing into another Galaxy.
-  app.get('/u/:user/w/:slug/json', async (request) => {
+  app.get('/u/:user/w/:slug/json', reads(), async (request) => {
     const { user, slug, found } = await open(request, deps.workflows.shown);
     if (found === undefined) throw apiErrors('not-found', { what: 'shared workflow', id: `/u/${user}/w/${slug}` });
     return serializeWorkflowForDownload(deps.workflows.definition(found.view, found.record.id).definition);

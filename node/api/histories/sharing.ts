@@ -13,6 +13,7 @@ import type { DatasetPermissions, HistoryShareResult, SharedDatasetAccessOption 
 import { requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads } from '../http/route-rules.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput, stringListParam } from '../http/validation.js';
 import { serializeSharingStatus } from '../serializers/history.js';
 
@@ -104,7 +105,7 @@ export const sharingRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       return { ...caller, id };
     };
 
-    app.get(`${path}/:id/sharing`, UNCOMPRESSED, async (request) => {
+    app.get(`${path}/:id/sharing`, reads(UNCOMPRESSED), async (request) => {
       const { view, id } = await owned(request);
       return withAddresses(accounts, serializeSharingStatus(view, kind, id));
     });
@@ -157,7 +158,7 @@ export const sharingRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   };
 
   for (const path of ['/api/datasets/:id/permissions', '/api/histories/:history/contents/:id/permissions']) {
-    app.get(path, async (request) => {
+    app.get(path, reads(), async (request) => {
       const caller = requireAuthenticated(request);
       const { view, record } = await readable(request, caller);
       return roleNames(accounts, view, sharing.permissions(caller, view, record));

@@ -2,11 +2,13 @@
 
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { z } from 'zod';
+import type { ImportedIdKind } from '../../../protocol/account/imported-ids.js';
 import { type AccountView, getLastChangeTime, listUnpurged } from '../../../protocol/account/records.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
+import { reads, rules, withRules } from '../http/route-rules.js';
 import { entityId, integerParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 
@@ -22,14 +24,15 @@ const cleanupBody = z.object({ item_ids: z.array(entityId).max(10_000) });
 
 const LISTING_TASK = 'listing deleted and archived items';
 
-export const storageDashboardRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
+export const storageDashboardRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
+  const app = withRules(parent, { historyUse: 'none' });
   const lists: [path: string, items: (view: AccountView) => Promise<Item[]>][] = [
     ['datasets/discarded', (view) => discardedDatasets(deps, view)],
     ['histories/discarded', (view) => storedHistories(deps, view, 'deleted')],
     ['histories/archived', (view) => storedHistories(deps, view, 'archived')],
   ];
   for (const [path, items] of lists) {
-    app.get(`/api/storage/${path}`, async (request) => {
+    app.get(`/api/storage/${path}`, reads(), async (request) => {
       const { offset = 0, limit = 100, order = 'update_time-dsc' } = parseRequestInput(listQuery, request.query);
       const [field, direction] = order.split('-') as ['name' | 'size' | 'update_time', string];
       const compare = (a: Item, b: Item) => (a[field] < b[field] ? -1 : Number(a[field] > b[field]));
@@ -39,26 +42,29 @@ export const storageDashboardRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       );
       return (direction === 'dsc' ? found.reverse() : found).slice(offset, offset + limit);
     });
-    app.get(`/api/storage/${path}/summary`, async (request) => {
+    app.get(`/api/storage/${path}/summary`, reads(), async (request) => {
       const found = await items(requireSignedInUser(request).view);
       return { total_items: found.length, total_size: found.reduce((sum, { size }) => sum + size, 0) };
     });
   }
 
-  const cleanups: [path: string, items: (view: AccountView) => Promise<Item[]>, purge: Purge][] = [
+  const cleanups: [path: string, kind: ImportedIdKind, items: (view: AccountView) => Promise<Item[]>, purge: Purge][] =
     [
-      '/api/storage/datasets',
-      (view) => discardedDatasets(deps, view),
-      async (account, ids) => (await deps.datasets.deleteAll(account, ids, { purge: true })).errors,
-    ],
-    [
-      '/api/storage/histories',
-      (view) => storedHistories(deps, view, 'deleted', 'archived'),
-      (account, ids) => deps.histories.deleteAll(account, ids, { purge: true }).then(() => []),
-    ],
-  ];
-  for (const [path, items, purge] of cleanups) {
-    app.delete(path, async (request) => {
+      [
+        '/api/storage/datasets',
+        'history_dataset_association',
+        (view) => discardedDatasets(deps, view),
+        async (account, ids) => (await deps.datasets.deleteAll(account, ids, { purge: true })).errors,
+      ],
+      [
+        '/api/storage/histories',
+        'history',
+        (view) => storedHistories(deps, view, 'deleted', 'archived'),
+        (account, ids) => deps.histories.deleteAll(account, ids, { purge: true }).then(() => []),
+      ],
+    ];
+  for (const [path, kind, items, purge] of cleanups) {
+    app.delete(path, rules({ ids: { item_ids: kind } }), async (request) => {
       const { account, view } = requireSignedInUser(request);
       const wanted = new Set(parseRequestInput(cleanupBody, request.body).item_ids);
       const known = new Map((await items(view)).map((item) => [item.id, item]));

@@ -8,6 +8,7 @@ import { historyErrors } from '../../data/histories/errors.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiCaller, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { normalizedTagListSchema, TAGS_PER_ITEM_MAX } from '../http/tag-texts.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { getLibraryDatasetEditor } from '../libraries/library-datasets.js';
@@ -42,7 +43,8 @@ const allBody = z.object({
   item_tags: normalizedTagListSchema.nullish(),
 });
 
-export const tagRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
+export const tagRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
+  const app = withRules(parent, { ids: { tag: null } });
   const change = ({ account }: Owner, kind: 'history' | 'dataset' | 'collection', id: string) => {
     return (update: (tags: readonly string[]) => string[]) => deps.histories.retag(account, kind, id, update);
   };
@@ -86,11 +88,11 @@ export const tagRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     ],
   ];
   for (const [path, find] of paths) {
-    app.get(path, async (request) => {
+    app.get(path, reads(), async (request) => {
       const item = await find(request);
       return item.tags.map((tag) => serializeTag(item, tag));
     });
-    app.get(`${path}/:tag`, async (request) => {
+    app.get(`${path}/:tag`, reads(), async (request) => {
       const item = await find(request);
       return serializeTag(item, requireTag(item, request));
     });
@@ -148,7 +150,7 @@ export const tagRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   });
 
   // User-defined tool tags are not supported.
-  app.get('/api/tags/tool_tags', async () => ({}));
+  app.get('/api/tags/tool_tags', reads(), async () => ({}));
 };
 
 function nameOf(tag: string): string {

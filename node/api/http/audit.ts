@@ -6,9 +6,8 @@ import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { extractEntityIds } from '../../accounts/audit-entries.js';
 import type { AuditActor, AuditLog } from '../../accounts/audit-log.js';
 import { isStateChangingRequest } from './auth.js';
+import { getRouteRules } from './route-rules.js';
 
-/** Busy routes that change no permissions, and so skip actor tracking, which slows every promise (see effects.ts). */
-const UNTRACKED = /^\/api\/(tools|upload)(\/|$)/;
 /**
  * Names of the request parameters that are searched for ids to audit. Others are not, because a password or a name can
  * look like an id.
@@ -18,9 +17,8 @@ const IDS_MAX = 100;
 
 export function installAuditLogHooks(app: FastifyInstance, audit: AuditLog): void {
   app.addHook('preHandler', (request, { raw }, done) => {
-    // A destroyed response emits no further `close`.
-    if (!isStateChangingRequest(request) || UNTRACKED.test(request.routeOptions.url ?? '') || raw.destroyed)
-      return done();
+    // Tracking the actor slows every promise (see effects.ts). A destroyed response emits no further `close`.
+    if (!isStateChangingRequest(request) || getRouteRules(request).skipsActor || raw.destroyed) return done();
     audit.withActor(actorOf(request), (end) => {
       raw.once('close', end);
       done();

@@ -28,6 +28,7 @@ import type { ApiCaller, ApiDeps } from './context.js';
 import { apiErrors } from './errors.js';
 import { createIncompleteMarker } from './incomplete.js';
 import { clearRedirectCounter, isPageLoad, isRedirectLoop } from './moved.js';
+import { getRouteRules } from './route-rules.js';
 import { applyBodyRunAs, runAs, takeBodyRunAs } from './run-as.js';
 import { authenticateViewer, identifyReportReader } from './viewer-auth.js';
 import { isWebClient } from './web-client.js';
@@ -40,15 +41,6 @@ export const SHARING_LINKS_COOKIE = 'galaxylinks';
 
 const ANONYMOUS: ApiCaller = { account: undefined, view: undefined, admin: false, via: 'anonymous' };
 const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS']);
-/** GET routes that change state in Galaxy. Matched by route pattern, because a URL has many spellings. */
-const UNSAFE_GETS: ReadonlySet<string | undefined> = new Set([
-  '/history/create_new_current',
-  '/history/set_as_current',
-  '/history/resume_paused_jobs',
-  '/user/logout',
-  '/admin/impersonate',
-  '/admin/own_account',
-]);
 const KEY_CHARS_MAX = 200;
 const OWN_HISTORY = /^\/history\/current_history_json\b/;
 /** Paths of the sign-in and sign-up routes. */
@@ -218,8 +210,8 @@ export function requireAccountOrMasterKey(request: FastifyRequest): ApiCaller {
 }
 
 /** Whether the request may change something. */
-export function isStateChangingRequest({ method, routeOptions }: FastifyRequest): boolean {
-  return !SAFE_METHODS.has(method) || UNSAFE_GETS.has(routeOptions.url);
+export function isStateChangingRequest(request: FastifyRequest): boolean {
+  return !SAFE_METHODS.has(request.method) || getRouteRules(request).changesState === true;
 }
 
 /**

@@ -38,6 +38,11 @@ export interface ApiServerOptions extends AuthOptions {
   waitingIds?: () => Pick<UnreachableNodeItemDetector, 'explain'> | undefined;
   /** Additional route modules to register besides `API_ROUTE_MODULES`. */
   routes?: readonly ApiRouteModuleInstaller[];
+  /**
+   * Whether `routes` and the web client's routes must state their rules, as those of `API_ROUTE_MODULES` always do.
+   * Programs written against 0.5.0 omit it.
+   */
+  requiresRouteRules: boolean;
 }
 
 /** The dependencies and server options passed to each route module. */

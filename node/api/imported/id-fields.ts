@@ -7,12 +7,15 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { parseJsonField } from '../http/form-body.js';
 import {
   getFieldIdKind,
-  getPathIdKind,
+  getPagePathIdKind,
+  getParameterIdKind,
   getReferenceKind,
   getSourceKind,
   HDA,
   HDCA,
   ID_FIELD_KINDS,
+  type Kinds,
+  type RouteParameter,
   toText,
 } from './id-kinds.js';
 
@@ -22,6 +25,10 @@ export type Fields = Record<string, unknown>;
 export interface FieldContext {
   /** The route's pattern, or the path of a page of the web client. */
   path: string;
+  /** The kinds of the fields that depend on the route or page. */
+  fieldKinds: Kinds;
+  /** Whether most fields are a tool's parameters. */
+  hasToolFields?: boolean | undefined;
   replace: IdReplacer;
   /** Whether the requested tool takes data in this parameter, for which a bare id is a dataset's. */
   isDataInput?: ((name: string) => boolean) | undefined;
@@ -47,14 +54,20 @@ const REFERENCE_FIELDS = new Set([
   ...['inputs', 'ds_map', 'parameters', 'step_parameters', 'request_state'],
   ...['items', 'datasets', 'element_identifiers', 'source_content'],
 ]);
-/** Routes whose fields are mostly a tool's parameters, and the fields that are not. */
-const TOOL_ROUTE = /^\/(api\/tools\/\*|tool_runner)$/;
+/** The fields that are not a tool's parameters, although the route has the rule `hasToolFields`. */
 const TOOL_ROUTE_FIELDS = new Set(['id', 'history_id', 'job_id']);
 
 /** Replaces the ids in a route's path parameters. `options` are the request's query and body. */
-export function replaceParameterIds(route: string, params: Fields, options: Fields, replace: IdReplacer): Fields {
+export function replaceParameterIds(
+  parameters: readonly RouteParameter[],
+  params: Fields,
+  options: Fields,
+  replace: IdReplacer,
+): Fields {
   const result = { ...params };
-  for (const { name, kind } of listRouteParameters(route, options)) {
+  for (const parameter of parameters) {
+    const { name } = parameter;
+    const kind = getParameterIdKind(parameter, options);
     // Galaxy ignores the workflow in the path of an invocation, and scripts put the id of a version there.
     if (!kind || (name === 'workflow' && 'invocation' in params)) continue;
     result[name] = replaceInText(params[name], kind, replace);
@@ -62,20 +75,12 @@ export function replaceParameterIds(route: string, params: Fields, options: Fiel
   return result;
 }
 
-/** Lists the parameters of a route's pattern. `kind` is undefined if `getPathIdKind` does not know the place. */
-export function listRouteParameters(route: string, options: Fields = {}) {
-  return Array.from(route.matchAll(/\/(?::(\w+)|\*)/g), ({ 1: name = '*', index }) => ({
-    name,
-    kind: getPathIdKind(route.slice(0, index).replace(/:[^/]+/g, ':'), options),
-  }));
-}
-
 /** Replaces the ids in the path of a page of the web client. */
 export function replacePagePathIds(path: string, replace: IdReplacer): string {
   let before = '';
   const segments = path.split('/').map((segment, index) => {
     const isId = PREFIXED_ID.test(segment);
-    const replaced = isId ? replaceInText(segment, getPathIdKind(before) ?? undefined, replace) : segment;
+    const replaced = isId ? replaceInText(segment, getPagePathIdKind(before) ?? undefined, replace) : segment;
     if (index > 0) before += `/${isId ? ':' : segment}`;
     return replaced;
   });
@@ -84,13 +89,12 @@ export function replacePagePathIds(path: string, replace: IdReplacer): string {
 
 /** Replaces the ids in a query or body. */
 export function replaceFieldIds(fields: Fields, context: FieldContext): Fields {
-  const { path, replace, isDataInput } = context;
-  const isToolRoute = TOOL_ROUTE.test(path);
+  const { path, fieldKinds, hasToolFields, replace, isDataInput } = context;
   return mapFields(fields, (value, name) => {
     if (name === 'inputs' && isDataInput) return withinJson(value, (inputs) => replaceToolInputIds(inputs, context));
     if (REFERENCE_FIELDS.has(name)) return withinJson(value, (inner) => replaceReferenceIds(inner, replace));
     if (isDataInput?.(name)) return replaceDataInputIds(value, replace);
-    if (isToolRoute && !TOOL_ROUTE_FIELDS.has(name)) return replaceReferenceIds(value, replace);
+    if (hasToolFields && !TOOL_ROUTE_FIELDS.has(name)) return replaceReferenceIds(value, replace);
     if (NESTED_FIELDS.has(name)) {
       const inner = { ...context, isDataInput: undefined };
       return withinJson(value, (all) => mapItems(all, (one) => (isFields(one) ? replaceFieldIds(one, inner) : one)));
@@ -98,7 +102,7 @@ export function replaceFieldIds(fields: Fields, context: FieldContext): Fields {
     if (name === 'qv') return replaceFilterIds(fields.q, value, context);
     if (path.includes('/contents') && ['ids', 'details'].includes(name)) return replaceItemIds(value, replace);
     if (path.endsWith('/jobs_summary') && name === 'ids') return replaceTypedIds(value, fields.types, replace);
-    const kind = getFieldIdKind(path, fields, name);
+    const kind = getFieldIdKind(fieldKinds, fields, name);
     if (kind) return withinJson(value, (all) => mapItems(all, (one) => replaceInText(one, kind, replace)));
     // Without this prefix, the field is the name of a new history.
     const isHistory = name === 'history' && toText(value).startsWith('hist_id=');

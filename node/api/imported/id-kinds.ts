@@ -1,10 +1,11 @@
 /**
  * Says what kind of item each id in a request names. Galaxy gives the same row number the same id in every table, so an
- * old id means nothing without its kind. Null marks a value that is not translated. Pure.
+ * old id means nothing without its kind. This file has Galaxy's naming conventions; a route states its exceptions in the
+ * rule `ids`. Null marks a value that is not translated. Pure.
  */
 import type { ImportedIdKind } from '../../../protocol/account/imported-ids.js';
 
-type Kinds = Readonly<Record<string, ImportedIdKind | null>>;
+export type Kinds = Readonly<Record<string, ImportedIdKind | null>>;
 type Values = Readonly<Record<string, unknown>>;
 
 export const HDA = 'history_dataset_association';
@@ -42,23 +43,9 @@ const BY_SEGMENT: Kinds = {
   ...named('drs_hda', 'objects drs_download'),
 };
 
-/** Segments that are followed by a name, or by an id of something that is not imported. */
-const WITHOUT_IDS = new Set(
-  (
-    'access archive authnz broadcast container_resolvers converted courses credentials custom_builds datatypes decode ' +
-    'disconnect display display_data dynamic_tools encode entry_points ep exports favorites fields files genomes h interactivetool ' +
-    'join keep licenses link notifications p plugins raw resumable_upload short_term_storage tags tasks theme tool_data ' +
-    'tool_landings tool_panels tool_requests tool_shed_repositories tools tours trs_consume u unprivileged_tools v ' +
-    'versions w workflow_landings file_source_instances'
-  ).split(' '),
-);
-
-/** Exceptions, by what precedes the id in the path. Other parameters are written as `:`. */
-const BY_PATH: readonly (readonly [RegExp, ImportedIdKind | null])[] = [
-  [/^\/api\/libraries\/(datasets|:\/contents)$|^\/libraries\/folders\/:\/datasets?$/, 'library_dataset'],
-  [/^\/api\/dataset_collections\/:\/contents$/, 'dataset_collection'],
-  [/^\/api\/workflows\/download$/, 'stored_workflow'],
-  [/^\/api\/libraries\/datasets\/download$|^\/api\/users\/:\/(usage|credentials\/:\/groups)$/, null],
+/** Exceptions among the web client's pages, which have no routes that could state them. Other ids are written as `:`. */
+const BY_PAGE_PATH: readonly (readonly [RegExp, ImportedIdKind | null])[] = [
+  [/^\/libraries\/folders\/:\/datasets?$/, 'library_dataset'],
   [/^(\/static)?\/plugins\/|^\/static\/|\/:$/, null],
 ];
 
@@ -108,42 +95,70 @@ export const SOURCE_FIELDS: Readonly<Record<string, readonly string[]>> = {
   seed_scope_id: ['seed_scope_src'],
 };
 
-/** The kind of the fields `id`, `ids` and `item_ids`, which name the subject of the route or of the client's page. */
-const SUBJECTS: readonly (readonly [RegExp, ImportedIdKind])[] = [
+/** The kind of the fields `id`, `ids` and `item_ids`, which name the subject of a page of the web client. */
+const PAGE_SUBJECTS: readonly (readonly [RegExp, ImportedIdKind])[] = [
   [/^\/admin\/.*quota/, 'quota'],
   [/^\/admin\/.*_group$/, 'galaxy_group'],
   [/^\/admin\/.*_role$/, 'role'],
   [/^\/admin\/.*(_user|_password|impersonate)$/, 'galaxy_user'],
-  [/^\/(published\/|api\/storage\/)?histor(y|ies)\b|^\/api\/histories\/batch\//, 'history'],
+  [/^\/(published\/)?histor(y|ies)\b/, 'history'],
   [/^\/(published\/)?workflows?\b/, 'stored_workflow'],
   [/^\/(published\/)?pages?\b/, 'page'],
   [/^\/(published\/|plugins\/)?visualizations?\b/, 'visualization'],
-  [/^\/(api\/storage\/)?datasets?\b|^\/tool_runner\/rerun$/, HDA],
+  [/^\/datasets?\b/, HDA],
 ];
 
-/**
- * Returns the kind of the id that follows `path`, in which other parameters are written as `:`. Undefined if the place
- * is unknown. `options` are the request's query and body.
- */
-export function getPathIdKind(path: string, options: Values = {}): ImportedIdKind | null | undefined {
-  const exception = BY_PATH.find(([pattern]) => pattern.test(path));
-  const segment =
-    path
-      .replace(/\/deleted$/, '')
-      .split('/')
-      .at(-1) ?? '';
-  const kind = exception ? exception[1] : WITHOUT_IDS.has(segment) ? null : lookUp(BY_SEGMENT, segment);
+/** Returns the last segment of a path that names a resource. */
+function getResourceSegment(path: string): string | undefined {
+  return path
+    .replace(/\/deleted$/, '')
+    .split('/')
+    .at(-1);
+}
+
+/** Returns the kind of the id that follows `path` in a page's address, in which other ids are written as `:`. */
+export function getPagePathIdKind(path: string): ImportedIdKind | null | undefined {
+  const exception = BY_PAGE_PATH.find(([pattern]) => pattern.test(path));
+  return exception ? exception[1] : lookUp(BY_SEGMENT, getResourceSegment(path));
+}
+
+/** Returns the kinds of the fields in a page's query that depend on the page. */
+export function getPageFieldKinds(path: string): Kinds {
+  return getSubjectKinds(PAGE_SUBJECTS.find(([pattern]) => pattern.test(path))?.[1]);
+}
+
+export function getSubjectKinds(subject: ImportedIdKind | undefined): Kinds {
+  return subject === undefined ? {} : named(subject, 'id ids item_ids');
+}
+
+export interface RouteParameter {
+  name: string;
+  /** The path before the parameter, in which other parameters are written as `:`. */
+  before: string;
+  /** Undefined if neither the route's rule `ids` nor the segment before the parameter gives a kind. */
+  kind: ImportedIdKind | null | undefined;
+}
+
+export function listRouteParameters(route: string, stated: Kinds = {}): RouteParameter[] {
+  return Array.from(route.matchAll(/\/(?::(\w+)|\*)/g), ({ 1: name = '*', index }) => {
+    const before = route.slice(0, index).replace(/:[^/]+/g, ':');
+    const kind = Object.hasOwn(stated, name) ? stated[name] : lookUp(BY_SEGMENT, getResourceSegment(before));
+    return { name, before, kind };
+  });
+}
+
+/** Returns the kind of a path parameter's id in one request. `options` are the request's query and body. */
+export function getParameterIdKind({ kind, before }: RouteParameter, options: Values) {
   if (kind === HDA && options.hda_ldda === 'ldda') return LDDA;
-  if (kind === HDA && segment === 'contents' && /^dataset_collection/.test(toText(options.type))) return HDCA;
+  const isContent = kind === HDA && getResourceSegment(before) === 'contents';
+  if (isContent && /^dataset_collection/.test(toText(options.type))) return HDCA;
   return withInstance(kind, options);
 }
 
-/** Returns the kind of the ids in a field of `object`, which is part of a request to `path`. */
-export function getFieldIdKind(path: string, object: Values, field: string): ImportedIdKind | null | undefined {
+/** Returns the kind of the ids in a field of `object`. `stated` has the kinds that depend on the route or page. */
+export function getFieldIdKind(stated: Kinds, object: Values, field: string): ImportedIdKind | null | undefined {
   const name = field.replace(/(\[\]|%5B%5D)$/, '');
-  if (name === 'history') return path.startsWith('/api/node/') ? 'history' : undefined;
-  const subject = ['id', 'ids', 'item_ids'].includes(name) ? SUBJECTS.find(([at]) => at.test(path))?.[1] : undefined;
-  return withInstance(subject ?? getReferenceKind(object, name) ?? lookUp(ID_FIELD_KINDS, name), object);
+  return withInstance(lookUp(stated, name) ?? getReferenceKind(object, name) ?? lookUp(ID_FIELD_KINDS, name), object);
 }
 
 /** Returns the kind of a field whose object states it, as in `{src: 'hda', id}`. */

@@ -21,6 +21,7 @@ import { getRequestHost } from '../entrance/requests.js';
 import type { ApiDeps } from '../http/context.js';
 import { createIdTranslator } from '../http/id-translator.js';
 import { isPageLoad, toSafeRedirectPath } from '../http/moved.js';
+import type { RouteRules } from '../http/route-rules.js';
 import { CLASSIC_LIBRARY_PATH, findPresentAddress, renderClassicLibraryPage } from './classic-links.js';
 import {
   type Fields,
@@ -30,7 +31,8 @@ import {
   replacePagePathIds,
   replaceParameterIds,
 } from './id-fields.js';
-import { toText } from './id-kinds.js';
+import { getPageFieldKinds, listRouteParameters, toText } from './id-kinds.js';
+import { deriveIdPlaces } from './released-defaults.js';
 
 /**
  * Serves the addresses below the prefix of an imported server. Call this before installing any other hook: the request
@@ -122,6 +124,15 @@ async function withTranslatedIds<T>(
   return translated.size === 0 ? unchanged : build((id, kind) => translated.get(kind + id) ?? id);
 }
 
+/** Says where the requests to a route have ids. */
+export function getIdPlaces(route: string, rules: RouteRules | undefined) {
+  if (rules === undefined) return deriveIdPlaces(route);
+  const { ids = {}, namesTool = false, hasToolFields = false } = rules;
+  const parameters = listRouteParameters(route, ids);
+  const fields = Object.entries(ids).filter(([field]) => !parameters.some(({ name }) => name === field));
+  return { parameters, fieldKinds: Object.fromEntries(fields), namesTool, hasToolFields };
+}
+
 async function translateRequest(
   deps: Pick<ApiDeps, 'toolbox' | 'userTools'>,
   request: FastifyRequest,
@@ -129,11 +140,14 @@ async function translateRequest(
   translate: Translate,
 ): Promise<false> {
   const { params, query, body } = request as { params: Fields; query: Fields; body: unknown };
-  const inFields = (fields: Fields, replace: IdReplacer) =>
-    replaceFieldIds(fields, { path, replace, isDataInput: createDataInputCheck(deps, request, fields) });
+  const { parameters, namesTool, ...places } = getIdPlaces(path, request.routeOptions.config?.checkedRules);
+  const inFields = (fields: Fields, replace: IdReplacer) => {
+    const isDataInput = namesTool ? createDataInputCheck(deps, request, fields) : undefined;
+    return replaceFieldIds(fields, { ...places, path, replace, isDataInput });
+  };
   const options = isFields(body) ? { ...query, ...body } : query;
   const parts = await translate((replace) => ({
-    params: replaceParameterIds(path, params, options, replace),
+    params: replaceParameterIds(parameters, params, options, replace),
     query: inFields(query, replace),
     body: isFields(body) ? inFields(body, replace) : body,
   }));
@@ -142,13 +156,12 @@ async function translateRequest(
   return false;
 }
 
-/** Returns which parameters of the requested tool take data. Undefined if the request is not about a tool. */
+/** Returns which parameters of the requested tool take data. */
 function createDataInputCheck(
   { toolbox, userTools }: Pick<ApiDeps, 'toolbox' | 'userTools'>,
-  { routeOptions, params, caller }: FastifyRequest,
+  { params, caller }: FastifyRequest,
   fields: Fields,
-): ((name: string) => boolean) | undefined {
-  if (!/^\/api\/(tools(\/\*)?|jobs(\/search)?)$/.test(routeOptions.url ?? '')) return undefined;
+): (name: string) => boolean {
   let finder: ParameterFinder | undefined;
   const createFinder = () => {
     const id = toText(fields.tool_uuid ?? fields.tool_id ?? (params as Fields)['*']).replace(/\/build$/, '');
@@ -178,7 +191,7 @@ async function redirectPage(
   const query = request.query as Fields;
   const here = await translate((replace) => ({
     path: replacePagePathIds(path, replace),
-    query: replaceFieldIds(query, { path, replace }),
+    query: replaceFieldIds(query, { path, fieldKinds: getPageFieldKinds(path), replace }),
   }));
   if (!resolver.hasServers) return false;
   if (CLASSIC_LIBRARY_PATH.test(path)) {

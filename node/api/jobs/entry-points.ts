@@ -8,12 +8,14 @@ import type { InteractiveEntryPoint, InteractiveTools } from '../../jobs/interac
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 
 const listQuery = z.object({ running: booleanParam.optional(), job_id: entityId.optional() });
 
-export const interactiveEntryPointRoutes: ApiRouteRegistrar<'interactive'> = (app, { interactive }) => {
+export const interactiveEntryPointRoutes: ApiRouteRegistrar<'interactive'> = (parent, { interactive }) => {
+  const app = withRules(parent, { ids: { id: null } });
   const requireEntryPoint = (request: FastifyRequest) => {
     const { account, view } = requireUserOrAnonymousAccount(request);
     const id = entityIdParam(request.params);
@@ -22,7 +24,7 @@ export const interactiveEntryPointRoutes: ApiRouteRegistrar<'interactive'> = (ap
     return { account, entry, tools: interactive };
   };
 
-  app.get('/api/entry_points', UNCOMPRESSED, async (request) => {
+  app.get('/api/entry_points', reads(UNCOMPRESSED), async (request) => {
     const { view } = request.caller;
     // The client requests this list on every page, even when the user is not signed in.
     if (interactive === undefined || view === undefined) return [];
@@ -39,7 +41,7 @@ export const interactiveEntryPointRoutes: ApiRouteRegistrar<'interactive'> = (ap
     return Promise.all(entries.map((entry) => serializeEntryPoint(interactive, entry)));
   });
 
-  app.get('/api/entry_points/:id/access', UNCOMPRESSED, async (request) => {
+  app.get('/api/entry_points/:id/access', reads(UNCOMPRESSED), async (request) => {
     const { entry, tools } = requireEntryPoint(request);
     return { target: await tools.target(entry) };
   });

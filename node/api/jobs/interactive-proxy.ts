@@ -20,6 +20,7 @@ import {
 import { type AuthDeps, type AuthOptions, rejectCrossSiteRequest, requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { getRequestBaseUrl } from '../http/request-address.js';
+import { reads } from '../http/route-rules.js';
 import { routeWebSockets } from '../http/upgrades.js';
 
 /** Idle timeout for proxied HTTP connections. WebSockets have no idle timeout. */
@@ -57,7 +58,13 @@ export function interactiveProxyRoutes(app: FastifyInstance, deps: ProxyDeps): v
     return reply;
   };
   // Proxy in the `onRequest` hook, so that the body reaches the tool without being parsed.
-  app.route({ method: METHODS, url: `${INTERACTIVE_TOOL_PATH_ROOT}*`, onRequest: serve, handler: async () => {} });
+  app.route({
+    method: METHODS,
+    url: `${INTERACTIVE_TOOL_PATH_ROOT}*`,
+    ...reads({ ids: { '*': null } }),
+    onRequest: serve,
+    handler: async () => {},
+  });
 }
 
 /**

@@ -17,6 +17,7 @@ import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { pagingQuerySchemas } from '../http/queries.js';
+import { reads } from '../http/route-rules.js';
 import { booleanParam, entityId, parseRequestInput, stringListParam } from '../http/validation.js';
 import {
   getApiJobState,
@@ -55,7 +56,7 @@ export const jobListRoutes: ApiRouteRegistrar<'jobs' | 'accounts' | 'invocations
   app,
   { jobs, accounts, invocations, histories, options },
 ) => {
-  app.get('/api/jobs', async (request) => {
+  app.get('/api/jobs', reads({ administration: true, historyUse: 'progress' }), async (request) => {
     const caller = requireAccountOrMasterKey(request);
     const query = parseRequestInput(listQuery, request.query);
     requireRights(caller, query);

@@ -36,6 +36,7 @@ import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseJsonField } from '../http/form-body.js';
 import { limitList } from '../http/incomplete.js';
+import { reads, rules, withRules } from '../http/route-rules.js';
 import { buildMissingToolAdvice, describeNodesThatHaveTool, failBackIfToolsMissing } from '../http/seek-tools.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
@@ -103,7 +104,8 @@ function mayReadConsole(view: AccountView, job: string): boolean {
   return !(view instanceof ReaderView) || view.mayReadConsole(job);
 }
 
-export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
+export const jobRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
+  const app = withRules(parent, { administration: true, historyUse: 'progress' });
   const { histories, jobs, toolbox, datasets, mail, options, siteUrl, clock } = deps;
   const factsOf = (view: AccountView, id: string): JobWithAccountAndLiveState => {
     const record = view.get('job', id);
@@ -164,7 +166,7 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     });
   };
 
-  app.post('/api/jobs/search', async (request) => {
+  app.post('/api/jobs/search', rules({ administration: false, namesTool: true }), async (request) => {
     const { view } = requireUserOrAnonymousAccount(request);
     const body = parseRequestInput(searchBody, request.body);
     const inputs = parseRequestInput(searchInputs, parseJsonField(body.inputs, 'inputs')) as Parameters<
@@ -183,7 +185,7 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     );
   });
 
-  app.get('/api/jobs/:id', async (request) => {
+  app.get('/api/jobs/:id', reads(), async (request) => {
     const { full } = parseRequestInput(showQuery, request.query);
     const found = findExportJob(deps, request.caller.view, entityIdParam(request.params)) ?? (await facts(request));
     // A reader from whom the reason is withheld would be told that the job runs on this node.
@@ -226,12 +228,12 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return true;
   });
 
-  app.get('/api/jobs/:id/inputs', async (request) => {
+  app.get('/api/jobs/:id/inputs', reads(), async (request) => {
     const { view, record } = await facts(request);
     return listJobInputs(view, record).map(({ name, ref: { id, src } }) => ({ name, dataset: { src, id } }));
   });
 
-  app.get('/api/jobs/:id/outputs', async (request, reply) => {
+  app.get('/api/jobs/:id/outputs', reads(), async (request, reply) => {
     const { view, record } = await facts(request);
     const discovered = await discoveredOutputs(reply, view, record);
     return [
@@ -244,16 +246,16 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     ];
   });
 
-  app.get('/api/jobs/:id/metrics', async (request) =>
+  app.get('/api/jobs/:id/metrics', reads(), async (request) =>
     serializeJobMetrics((await facts(request)).record, { distinct: isWebClient(request) }),
   );
 
-  app.get('/api/jobs/:id/parameters_display', async (request) => {
+  app.get('/api/jobs/:id/parameters_display', reads(), async (request) => {
     const { view, record } = await facts(request);
     return buildJobParametersDisplay(histories.items.visibleTo(request.caller, view), record, toolbox);
   });
 
-  app.get('/api/jobs/:id/destination_params', async (request) => {
+  app.get('/api/jobs/:id/destination_params', reads(), async (request) => {
     const { record, local } = await facts(request);
     const attempt = Object.entries(record.attempts).at(-1);
     const { runner = 'local', external_id: id = record.id, environment, node } = record.outcome?.metrics ?? {};
@@ -268,7 +270,7 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     };
   });
 
-  app.get('/api/jobs/:id/common_problems', async (request) => {
+  app.get('/api/jobs/:id/common_problems', reads(), async (request) => {
     const { view, record } = await facts(request);
     const ids = Object.values(record.inputs).flatMap((list) => list.map(({ id }) => id));
     return {
@@ -279,7 +281,7 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     };
   });
 
-  app.get('/api/jobs/:id/console_output', async (request, reply) => {
+  app.get('/api/jobs/:id/console_output', reads(), async (request, reply) => {
     const found = await facts(request);
     const query = parseRequestInput(consoleQuery, request.query);
     const { outcome } = found.record;
@@ -300,7 +302,7 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 
   // These routes return the complete output; the job details contain only its beginning.
   for (const name of ['stdout', 'stderr'] as const) {
-    app.get(`/api/jobs/:id/${name}`, async (request, reply) => {
+    app.get(`/api/jobs/:id/${name}`, reads(), async (request, reply) => {
       const { view, record } = await facts(request);
       const blob = record.outcome?.[`${name}Blob`];
       if (blob !== undefined)
@@ -317,7 +319,7 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     });
   }
 
-  app.get('/api/jobs/:id/build_for_rerun', async (request, reply) => {
+  app.get('/api/jobs/:id/build_for_rerun', reads({ readsTables: true }), async (request, reply) => {
     const { view: owner, record } = await facts(request);
     const used = { kind: 'tool', id: record.tool, version: record.toolVersion } satisfies ToolOrDataRequirement;
     await failBackIfToolsMissing(deps, request, [used]);

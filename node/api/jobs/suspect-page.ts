@@ -11,6 +11,7 @@ import { isAnonymousCaller, rejectCrossSiteForm, requireSignedInUser } from '../
 import { apiErrors } from '../http/errors.js';
 import { renderFormPage, sendFormPage } from '../http/form-page.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
+import { reads } from '../http/route-rules.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
 
 const TITLE = 'Results that may be wrong';
@@ -27,7 +28,7 @@ interface SuspectRow {
 export const suspectResultsPageRoutes: ApiRouteModuleInstaller = (app, context) => {
   const { toolbox, server } = context;
 
-  app.get(SUSPECT_RESULTS_PATH, async (request, reply) => {
+  app.get(SUSPECT_RESULTS_PATH, reads(), async (request, reply) => {
     const { session } = request;
     if (session === undefined || isAnonymousCaller(request.caller))
       return reply.redirect(`/login/start?redirect=${encodeURIComponent(SUSPECT_RESULTS_PATH)}`, 303);

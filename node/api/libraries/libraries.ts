@@ -22,6 +22,7 @@ import { requireAdmin, requireAuthenticated, requireSignedInUser } from '../http
 import type { ApiCaller, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { getCallerFairShare } from '../http/request-share.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import {
   type LibraryItemRights,
@@ -35,7 +36,8 @@ const creation = z.object({ name: z.string().max(1024), description: text, synop
 const change = creation.partial().extend({ name: z.string().max(1024).nullish() });
 export const undeleteFlagSchema = z.object({ undelete: booleanParam.nullish() });
 
-export const libraryRoutes: ApiRouteRegistrar<'libraries' | HistoryImportDepKeys> = (app, deps) => {
+export const libraryRoutes: ApiRouteRegistrar<'libraries' | HistoryImportDepKeys> = (parent, deps) => {
+  const app = withRules(parent, { administration: true });
   const { libraries, accounts, clock } = deps;
   const summary = (caller: ApiCaller, owned: LibraryWithAccountView) =>
     serializeLibrarySummary(owned, getLibraryItemRights(libraries, caller, owned, owned.library), clock.now());
@@ -56,11 +58,11 @@ export const libraryRoutes: ApiRouteRegistrar<'libraries' | HistoryImportDepKeys
     return { ...caller, account: institution, view: await accounts.homed.view(institution) };
   };
 
-  app.get('/api/libraries', async (request) => {
+  app.get('/api/libraries', reads(), async (request) => {
     const { deleted } = parseRequestInput(z.object({ deleted: booleanParam.optional() }), request.query);
     return (await libraries.list(request.caller, deleted)).map((owned) => summary(request.caller, owned));
   });
-  app.get('/api/libraries/deleted', async (request) => {
+  app.get('/api/libraries/deleted', reads(), async (request) => {
     return (await libraries.list(request.caller, true)).map((owned) => summary(request.caller, owned));
   });
 
@@ -85,7 +87,7 @@ export const libraryRoutes: ApiRouteRegistrar<'libraries' | HistoryImportDepKeys
     return imported.map((owned) => summary(caller, owned));
   });
 
-  app.get('/api/libraries/:id', async (request) => summary(request.caller, await one(request)));
+  app.get('/api/libraries/:id', reads(), async (request) => summary(request.caller, await one(request)));
 
   app.patch('/api/libraries/:id', async (request) => {
     const caller = requireAuthenticated(request);
@@ -114,7 +116,7 @@ export const libraryRoutes: ApiRouteRegistrar<'libraries' | HistoryImportDepKeys
     add_library_item_role_list: library.add,
   });
 
-  app.get('/api/libraries/:id/permissions', async (request) => {
+  app.get('/api/libraries/:id/permissions', reads(), async (request) => {
     const caller = requireAuthenticated(request);
     const owned = await one(request);
     libraries.require(caller, owned.view, owned.library, 'manage', 'see the permissions');

@@ -17,6 +17,7 @@ import { apiErrors } from '../http/errors.js';
 import { parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
 import { limitList } from '../http/incomplete.js';
 import { LazyJsonList } from '../http/long-json.js';
+import { reads, rules, withRules } from '../http/route-rules.js';
 import { tagListOrTextSchema } from '../http/tag-texts.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { serializeLibraryDataset, toApiLibraryFolderId } from '../serializers/library.js';
@@ -67,11 +68,12 @@ const deletion = z.object({ purged: booleanParam.nullish(), purge: booleanParam.
 /** Maximum number of items in a recursive listing. Larger libraries must be listed folder by folder. */
 const ITEMS_MAX = 100_000;
 
-export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
+export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
+  const app = withRules(parent, { administration: true });
   const { libraries, datasets } = deps;
   const url = (library: string, id: string) => `/api/libraries/${library}/contents/${id}`;
 
-  app.get('/api/libraries/:library/contents', async (request) => {
+  app.get('/api/libraries/:library/contents', reads(), async (request) => {
     const { caller } = request;
     const { view, library } = await libraries.get(caller, entityIdParam(request.params, 'library'));
     const shown = libraries.viewFor(caller, view);
@@ -176,7 +178,7 @@ export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return { place: await libraries.dataset(request.caller, entityIdParam(request.params)) };
   };
 
-  app.get('/api/libraries/:library/contents/:id', async (request) => {
+  app.get('/api/libraries/:library/contents/:id', reads({ ids: { id: 'library_dataset' } }), async (request) => {
     const { folder, place } = await item(request);
     if (place === undefined) {
       const view = libraries.viewFor(request.caller, folder.view);
@@ -197,7 +199,7 @@ export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return path === undefined ? shown : { ...shown, file_name: path };
   });
 
-  app.delete('/api/libraries/:library/contents/:id', async (request) => {
+  app.delete('/api/libraries/:library/contents/:id', rules({ ids: { id: 'library_dataset' } }), async (request) => {
     const caller = requireAuthenticated(request);
     const wanted = { ...parseRequestInput(deletion, request.query), ...parseRequestInput(deletion, request.body) };
     const place = await libraries.dataset(caller, entityIdParam(request.params));

@@ -10,6 +10,7 @@ import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { requireAuthenticated } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { tagListOrTextSchema } from '../http/tag-texts.js';
 import { entityIdParam, parseRequestInput } from '../http/validation.js';
 import { serializeLibraryDatasetDetails } from '../serializers/library.js';
@@ -27,7 +28,8 @@ const change = z.object({
 
 export const libraryDatasetRoutes: ApiRouteRegistrar<
   'libraries' | 'accounts' | 'datasets' | 'datatypes' | 'histories'
-> = (app, deps) => {
+> = (parent, deps) => {
+  const app = withRules(parent, { administration: true, ids: { id: 'library_dataset' } });
   const { libraries, accounts, datasets } = deps;
   const one = (request: FastifyRequest) => libraries.dataset(request.caller, entityIdParam(request.params));
   /** Reads the dataset again, because a change returns it as the library's owner sees it. */
@@ -41,7 +43,7 @@ export const libraryDatasetRoutes: ApiRouteRegistrar<
     );
   };
 
-  app.get('/api/libraries/datasets/:id', async (request) => {
+  app.get('/api/libraries/datasets/:id', reads(), async (request) => {
     const place = await one(request);
     return page(request.caller, place);
   });
@@ -84,7 +86,7 @@ export const libraryDatasetRoutes: ApiRouteRegistrar<
     manage_dataset_roles: record.manage,
   });
 
-  app.get('/api/libraries/datasets/:id/permissions', async (request) => {
+  app.get('/api/libraries/datasets/:id/permissions', reads(), async (request) => {
     const caller = requireAuthenticated(request);
     const place = await one(request);
     libraries.require(caller, place.view, place.dataset, 'manage', 'see the permissions');

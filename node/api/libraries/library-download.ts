@@ -15,6 +15,7 @@ import { createDisconnectSignal, formatContentDisposition } from '../datasets/di
 import { sendZip } from '../histories/archives.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads } from '../http/route-rules.js';
 import { entityId, parseRequestInput, stringListParam } from '../http/validation.js';
 import { parseLibraryFolderId } from './library-folders.js';
 
@@ -83,5 +84,10 @@ export const libraryDownloadRoutes: ApiRouteRegistrar<'libraries' | 'datasets'> 
     const remarks = isCut ? [`All datasets after the first ${DATASETS_MAX}: download fewer folders at a time`] : [];
     return sendZip(deps, reply, first.view, files, isCut ? 'library-incomplete' : 'library', remarks);
   };
-  app.route({ method: ['GET', 'POST'], url: '/api/libraries/datasets/download/:format', handler });
+  app.route({
+    method: ['GET', 'POST'],
+    url: '/api/libraries/datasets/download/:format',
+    ...reads({ administration: true, ids: { format: null } }),
+    handler,
+  });
 };

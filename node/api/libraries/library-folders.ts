@@ -16,6 +16,7 @@ import { escapeActiveMarkup, unescapeActiveMarkup } from '../../formats/markup/i
 import { requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { booleanParam, entityId, integerParam, parseRequestInput } from '../http/validation.js';
 import {
   type LibraryFolderItem,
@@ -62,7 +63,8 @@ type Uses = 'libraries' | 'accounts' | 'datasets' | 'datatypes' | 'histories' | 
 
 const UPLOAD_WAIT_MS = 30_000;
 
-export const libraryFolderRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
+export const libraryFolderRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
+  const app = withRules(parent, { administration: true });
   const { libraries, accounts, datasets } = deps;
 
   const one = (request: FastifyRequest) =>
@@ -74,7 +76,7 @@ export const libraryFolderRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return getLibraryFolderDetails(owned, view);
   };
 
-  app.get('/api/folders/:id', async (request) => details(request.caller, await one(request)));
+  app.get('/api/folders/:id', reads(), async (request) => details(request.caller, await one(request)));
 
   app.post('/api/folders/:id', async (request) => {
     const caller = requireAuthenticated(request);
@@ -113,7 +115,7 @@ export const libraryFolderRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     add_library_item_role_list: folder.add,
   });
 
-  app.get('/api/folders/:id/permissions', async (request) => {
+  app.get('/api/folders/:id/permissions', reads(), async (request) => {
     const caller = requireAuthenticated(request);
     const owned = await one(request);
     libraries.require(caller, owned.view, owned.folder, 'manage', 'see the permissions');
@@ -141,7 +143,7 @@ export const libraryFolderRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return serializeRoleLists(accounts, caller, changed.view, permissions(changed));
   });
 
-  app.get('/api/folders/:id/contents', async (request) => {
+  app.get('/api/folders/:id/contents', reads(), async (request) => {
     const { caller } = request;
     const owned = await one(request);
     const query = parseRequestInput(contentsQuery, request.query);

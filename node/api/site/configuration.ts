@@ -19,6 +19,7 @@ import { GALAXY_VERSION } from '../../version.js';
 import { requireAdmin } from '../http/auth.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
 import type { ApiServerOptions } from '../http/route-file.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { entityIdParam } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import { parseLibraryFolderId } from '../libraries/library-folders.js';
@@ -42,33 +43,34 @@ type ConfigurationUses = 'options' | 'identity' | 'accounts' | 'fileSourceCatalo
 type WithNetwork = { server?: Pick<ApiServerOptions, 'networkUrl'> };
 
 export function configurationRoutes(
-  app: FastifyInstance,
+  parent: FastifyInstance,
   deps: Pick<ApiDeps, ConfigurationUses | 'clock' | 'toolbox'> & WithNetwork,
 ): void {
+  const app = withRules(parent, { administration: true });
   const startedAt = deps.clock.now();
-  app.get('/api/configuration', async (request) => ({
+  app.get('/api/configuration', reads(), async (request) => ({
     ...buildClientConfiguration(deps, request.caller, startedAt),
     // The flag shows the export of invocations and "Change data type". Released scripts have always read false.
     enable_celery_tasks: isWebClient(request),
   }));
 
   // A node has no database numbers behind its ids, so both routes return an item's id unchanged.
-  app.get('/api/configuration/decode/:id', async (request) => {
+  app.get('/api/configuration/decode/:id', reads({ ids: { id: null } }), async (request) => {
     requireAdmin(request);
     const id = parseLibraryFolderId((request.params as { id: string }).id);
     return { decoded_id: ENCODED_NUMBER.test(id) ? Number.parseInt(id, 16) : id };
   });
-  app.get('/api/configuration/encode/:id', async (request) => {
+  app.get('/api/configuration/encode/:id', reads({ ids: { id: null } }), async (request) => {
     requireAdmin(request);
     const { id } = request.params as { id: string };
     const encoded = /^\d{1,10}$/.test(id) ? Number(id).toString(16).padStart(16, '0') : '';
     return { encoded_id: ENCODED_NUMBER.test(encoded) ? encoded : entityIdParam(request.params) };
   });
-  app.get('/api/configuration/dynamic_tool_confs', async (request) => {
+  app.get('/api/configuration/dynamic_tool_confs', reads(), async (request) => {
     requireAdmin(request);
     return [];
   });
-  app.get('/api/configuration/tool_lineages', async (request) => {
+  app.get('/api/configuration/tool_lineages', reads(), async (request) => {
     requireAdmin(request);
     return lineages(deps.toolbox.tools());
   });

@@ -7,6 +7,7 @@ import type { UserStorageSummary } from '../../accounts/user-summary.js';
 import { type NodeAdminOverviewService, WEB_EDITABLE_OPTIONS } from '../../status/overview.js';
 import { requireAdmin } from '../http/auth.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { parseRequestInput } from '../http/validation.js';
 
 export interface NodeAdminRoutesDeps {
@@ -40,7 +41,8 @@ export function nodeAdminRoutes({
   setOption,
   clock,
 }: NodeAdminRoutesDeps): ApiRouteModuleInstaller {
-  return (app) => {
+  return (parent) => {
+    const app = withRules(parent, { administration: true });
     const handlers = {
       '/api/node/admin': async () => overview.report(),
       '/api/node/admin/can-stop': () => runWithTimeout(clock, CAN_STOP_MS, undefined, canStop),
@@ -51,7 +53,7 @@ export function nodeAdminRoutes({
       ...(missingTools && { '/api/node/admin/missing-tools': missingTools }),
     };
     for (const [path, handler] of Object.entries(handlers)) {
-      app.get(path, async (request, reply) => {
+      app.get(path, reads(), async (request, reply) => {
         requireAdmin(request);
         reply.header('cache-control', 'no-store');
         return handler();

@@ -4,26 +4,27 @@ import type { NodeStatusReporter } from '../../status/node-status.js';
 import { requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import { apiErrors } from '../http/errors.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
+import { reads } from '../http/route-rules.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 
 const listQuery = z.object({ history: entityId.optional() });
 
 export function nodeStatusRoutes({ status }: { status: NodeStatusReporter }): ApiRouteModuleInstaller {
   return (app) => {
-    app.get('/api/node/status', async (request, reply) => {
+    app.get('/api/node/status', reads({ administration: true }), async (request, reply) => {
       const caller = requireAuthenticated(request);
       reply.header('cache-control', 'no-store');
       return { ...status.report({ admin: caller.admin, account: caller.account }), isAdmin: caller.admin };
     });
 
-    app.get('/api/node/datasets', async (request, reply) => {
+    app.get('/api/node/datasets', reads({ ids: { history: 'history' } }), async (request, reply) => {
       const { view } = requireSignedInUser(request);
       const { history } = parseRequestInput(listQuery, request.query);
       reply.header('cache-control', 'no-store');
       return status.datasets(view, history);
     });
 
-    app.get('/api/node/datasets/:id', async (request, reply) => {
+    app.get('/api/node/datasets/:id', reads(), async (request, reply) => {
       const { view } = requireSignedInUser(request);
       const id = entityIdParam(request.params);
       const copies = await status.dataset(view, id);

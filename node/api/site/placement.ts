@@ -15,6 +15,7 @@ import type { UserDataPlacementService } from '../../commands/user-placement.js'
 import { hasApiKeyInUrl } from '../entrance/requests.js';
 import { requireAdmin, requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
+import { reads, rules } from '../http/route-rules.js';
 import { addCallerHook } from '../http/run-as.js';
 import { parseRequestInput } from '../http/validation.js';
 
@@ -37,12 +38,14 @@ export function dataPlacementRoutes(users: UserDataPlacementService): ApiRouteMo
     };
     const ownOrAdministered = async (request: FastifyRequest) =>
       isOwnAccount(request) ? requireSignedInUser(request).account : administered(request);
-    app.get('/api/node/placement', async (request, reply) => {
+    app.get('/api/node/placement', reads(), async (request, reply) => {
       reply.header('cache-control', 'no-store');
       return users.report(requireSignedInUser(request).account);
     });
-    app.get('/api/users/:user_id/placement', async (request) => users.report(await ownOrAdministered(request)));
-    app.put('/api/users/:user_id/placement', async (request) => {
+    app.get('/api/users/:user_id/placement', reads({ administration: true, revealsUser: false }), async (request) =>
+      users.report(await ownOrAdministered(request)),
+    );
+    app.put('/api/users/:user_id/placement', rules({ administration: true, revealsUser: false }), async (request) => {
       const { body, caller } = request;
       if (typeof body === 'object' && body !== null && 'volunteers' in body && !('localOnly' in body)) {
         const account = await ownOrAdministered(request);

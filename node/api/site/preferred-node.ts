@@ -7,13 +7,14 @@ import { peerId } from '../../../protocol/calls/shapes.js';
 import type { NetworkAccountsClient } from '../../network/network-client.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
+import { reads } from '../http/route-rules.js';
 import { parseRequestInput } from '../http/validation.js';
 
 const choice = z.object({ node: peerId, now: z.boolean().optional() });
 
 export function preferredNodeRoutes({ prefer }: Pick<NetworkAccountsClient, 'prefer'>): ApiRouteModuleInstaller {
   return (app) => {
-    app.get('/api/node/preferred', async (request, reply) => {
+    app.get('/api/node/preferred', reads(), async (request, reply) => {
       reply.header('cache-control', 'no-store');
       return prefer(requireSignedInUser(request).account);
     });

@@ -3,6 +3,7 @@
  * return 501, so that clients can tell "not implemented" from "not found".
  */
 import type { FastifyInstance } from 'fastify';
+import { reads } from '../http/route-rules.js';
 
 export const EMPTY_LIST_ENDPOINTS: readonly string[] = [
   '/api/webhooks',
@@ -28,7 +29,7 @@ const RESOURCES = new Set(
 );
 
 export function emptyListRoutes(app: FastifyInstance): void {
-  for (const path of EMPTY_LIST_ENDPOINTS) app.get(path, async () => []);
+  for (const path of EMPTY_LIST_ENDPOINTS) app.get(path, reads(), async () => []);
 }
 
 /**

@@ -11,6 +11,7 @@ import type { Tool } from '../../toolbox/tool.js';
 import { requireAdmin } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { booleanParam, integerParam, parseRequestInput, stringListParam } from '../http/validation.js';
 import { NULL_DEPENDENCY_STATUS, serializeToolPackageRequirements } from '../serializers/requirement.js';
 import { uniqueToolsById } from './tool-dependencies.js';
@@ -41,7 +42,8 @@ const query = z.object({
 
 type ResolveQuery = z.output<typeof query>;
 
-export const containerResolverRoutes: ApiRouteRegistrar<'toolbox' | 'options'> = (app, { toolbox, options }) => {
+export const containerResolverRoutes: ApiRouteRegistrar<'toolbox' | 'options'> = (parent, { toolbox, options }) => {
+  const app = withRules(parent, { administration: true, ids: { index: null } });
   const images = options['tools.container']?.images ?? {};
   const ofPackages = (from: ContainerImageSource, type: Image['type']) => (tool: Tool) => {
     const chosen = toolbox.packageImage?.(tool);
@@ -93,19 +95,19 @@ export const containerResolverRoutes: ApiRouteRegistrar<'toolbox' | 'options'> =
     return found;
   };
 
-  app.get('/api/container_resolvers', async (request) => {
+  app.get('/api/container_resolvers', reads(), async (request) => {
     requireAdmin(request);
     return resolvers.map(serializeResolver);
   });
 
-  app.get('/api/container_resolvers/:index', async (request) => {
+  app.get('/api/container_resolvers/:index', reads(), async (request) => {
     requireAdmin(request);
     return serializeResolver(at(parseRequestInput(query, request.params).index ?? 0));
   });
 
   for (const [name, respond] of Object.entries({ resolve: one, toolbox: all })) {
     for (const place of ['', '/:index']) {
-      app.get(`/api/container_resolvers${place}/${name}`, async (request) => {
+      app.get(`/api/container_resolvers${place}/${name}`, reads(), async (request) => {
         requireAdmin(request);
         const wanted = parseRequestInput(query, { ...(request.query as object), ...(request.params as object) });
         if (wanted.index !== undefined) at(wanted.index);

@@ -6,6 +6,7 @@ import { type DynamicTool, getDynamicToolId } from '../../toolbox/user-tool/dyna
 import { requireAdmin } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { parseJsonField } from '../http/form-body.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 
@@ -18,12 +19,13 @@ const createBody = z.object({
   hidden: booleanParam.nullish(),
 });
 
-export const dynamicToolRoutes: ApiRouteRegistrar<'dynamicTools'> = (app, { dynamicTools }) => {
+export const dynamicToolRoutes: ApiRouteRegistrar<'dynamicTools'> = (parent, { dynamicTools }) => {
+  const app = withRules(parent, { administration: true, ids: { id: null } });
   const idIn = (request: FastifyRequest) => parseRequestInput(params, request.params).id;
 
-  app.get('/api/dynamic_tools', async () => dynamicTools.list().map(serializeTool));
+  app.get('/api/dynamic_tools', reads(), async () => dynamicTools.list().map(serializeTool));
 
-  app.get('/api/dynamic_tools/:id', async (request) => serializeTool(dynamicTools.get(idIn(request))));
+  app.get('/api/dynamic_tools/:id', reads(), async (request) => serializeTool(dynamicTools.get(idIn(request))));
 
   app.post('/api/dynamic_tools', async (request) => {
     requireAdmin(request);

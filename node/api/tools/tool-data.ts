@@ -19,18 +19,22 @@ import { requireAdmin, requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseRange } from '../http/ranges.js';
+import { getRouteRules, reads, withRules } from '../http/route-rules.js';
 import { parseRequestInput } from '../http/validation.js';
 
 const MODEL = 'TabularToolDataTable';
-/** The routes that should show a change in a table's file at once. */
-const READS_TABLES = /^\/api\/(?:tools|tool_data|workflows|genomes)\b|^\/admin\/data_tables/;
 
 const tableParams = z.object({ table: z.string().max(1024) });
 const fieldParams = tableParams.extend({ field: z.string().max(4096) });
 const fileParams = fieldParams.extend({ file: z.string().max(4096) });
 const removed = z.object({ values: z.string().min(1).max(100_000) });
 
-export const toolDataRoutes: ApiRouteRegistrar<'tables'> = (app, { tables }) => {
+export const toolDataRoutes: ApiRouteRegistrar<'tables'> = (parent, { tables }) => {
+  const app = withRules(parent, {
+    administration: true,
+    readsTables: true,
+    ids: { table: null, field: null, file: null },
+  });
   const tableOf = (params: unknown): DataTable => {
     const { table: name } = parseRequestInput(tableParams, params);
     const table = tables.table(name);
@@ -44,18 +48,18 @@ export const toolDataRoutes: ApiRouteRegistrar<'tables'> = (app, { tables }) => 
     return field;
   };
 
-  app.addHook('preHandler', ({ routeOptions: { url = '' } }, _reply, done) => {
-    if (!READS_TABLES.test(url) || tables?.refresh === undefined) return done();
+  app.addHook('preHandler', (request, _reply, done) => {
+    if (!getRouteRules(request).readsTables || tables?.refresh === undefined) return done();
     // A fault in the tables is reported by the route that reads them.
     const proceed = () => done();
     tables.refresh().then(proceed, proceed);
   });
 
-  app.get('/api/tool_data', async () => tables.names().map((name) => ({ name, model_class: MODEL })));
+  app.get('/api/tool_data', reads(), async () => tables.names().map((name) => ({ name, model_class: MODEL })));
 
   // Table files are re-read whenever they change, so a reload only brings the next check forward.
   for (const path of ['/api/tool_data/:table', '/api/tool_data/:table/reload']) {
-    app.get(path, async (request) => {
+    app.get(path, reads(), async (request) => {
       requireReader(request);
       if (path.endsWith('/reload')) await tables.refresh?.(true);
       return serializeTable(tableOf(request.params));
@@ -71,7 +75,7 @@ export const toolDataRoutes: ApiRouteRegistrar<'tables'> = (app, { tables }) => 
     return serializeTable(tableOf(request.params));
   });
 
-  app.get('/api/tool_data/:table/fields/:field', async (request) => {
+  app.get('/api/tool_data/:table/fields/:field', reads(), async (request) => {
     requireAdmin(request);
     const { fields, folder, files, fingerprint } = await fieldOf(request.params);
     const { name } = tableOf(request.params);
@@ -85,7 +89,7 @@ export const toolDataRoutes: ApiRouteRegistrar<'tables'> = (app, { tables }) => 
     };
   });
 
-  app.get('/api/tool_data/:table/fields/:field/files/:file', async (request, reply) => {
+  app.get('/api/tool_data/:table/fields/:field/files/:file', reads(), async (request, reply) => {
     requireReader(request);
     const { file: name } = parseRequestInput(fileParams, request.params);
     const file = [...(await fieldOf(request.params)).files.keys()].find((one) => basename(one) === name);

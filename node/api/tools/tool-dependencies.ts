@@ -10,6 +10,7 @@ import { requireAdmin } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors, requireFound } from '../http/errors.js';
 import { commaListSchema } from '../http/queries.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { parseRequestInput } from '../http/validation.js';
 import { serializeDependencyStatus, serializeToolPackageRequirements } from '../serializers/requirement.js';
 
@@ -21,8 +22,9 @@ const summaryQuery = z.object({
 const removalBody = z.object({ paths: z.array(z.string().max(4096)).max(1000) });
 const installBody = z.object({ tool_ids: z.array(z.string().max(1024)).min(1).max(1000) });
 
-export const toolDependencyRoutes: ApiRouteRegistrar<'toolbox' | 'sheds'> = (app, { toolbox, sheds }) => {
-  app.get('/api/dependency_resolvers/toolbox', async (request) => {
+export const toolDependencyRoutes: ApiRouteRegistrar<'toolbox' | 'sheds'> = (parent, { toolbox, sheds }) => {
+  const app = withRules(parent, { administration: true });
+  app.get('/api/dependency_resolvers/toolbox', reads(), async (request) => {
     requireAdmin(request);
     const { index_by: by, tool_ids: wanted, resolver_type: resolver } = parseRequestInput(summaryQuery, request.query);
     const rows = new Map<string, { requirements: JsonObject[]; status: JsonObject[]; tool_ids: string[] }>();
@@ -54,7 +56,7 @@ export const toolDependencyRoutes: ApiRouteRegistrar<'toolbox' | 'sheds'> = (app
   });
 
   // No environment is offered for removal, because another Galaxy may share the conda installation.
-  app.get('/api/dependency_resolvers/unused_paths', async (request) => {
+  app.get('/api/dependency_resolvers/unused_paths', reads(), async (request) => {
     requireAdmin(request);
     return [];
   });

@@ -1,6 +1,7 @@
 /** Routes for /api/tool_panels. The only panel view is the default one, with the toolbox's sections. */
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { isWebClient } from '../http/web-client.js';
 import { serializeToolPanelView } from '../serializers/tool-panel.js';
 
@@ -16,9 +17,13 @@ const DEFAULT_VIEW = {
 /** EDAM panel views, which the client always requests. They are empty, because this node lacks EDAM's term names. */
 const EMPTY_VIEWS = new Set(['ontology:edam_operations', 'ontology:edam_topics']);
 
-export const toolPanelRoutes: ApiRouteRegistrar<'toolbox'> = (app, { toolbox }) => {
-  app.get('/api/tool_panels', async () => ({ default_panel_view: 'default', views: { default: DEFAULT_VIEW } }));
-  app.get('/api/tool_panels/:view', async (request) => {
+export const toolPanelRoutes: ApiRouteRegistrar<'toolbox'> = (parent, { toolbox }) => {
+  const app = withRules(parent, { administration: true });
+  app.get('/api/tool_panels', reads(), async () => ({
+    default_panel_view: 'default',
+    views: { default: DEFAULT_VIEW },
+  }));
+  app.get('/api/tool_panels/:view', reads({ ids: { view: null } }), async (request) => {
     const { view } = request.params as { view: string };
     if (EMPTY_VIEWS.has(view)) return {};
     if (view !== 'default') throw apiErrors('not-found', { what: 'tool panel view', id: view });

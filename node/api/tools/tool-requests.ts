@@ -9,6 +9,7 @@ import type { ToolRequestRecord } from '../../../protocol/account/records.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads, rules } from '../http/route-rules.js';
 import { sendTextAsQuotedJson } from '../http/text.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { credentialsContextParam } from '../users/tool-credentials.js';
@@ -43,7 +44,7 @@ const jobBody = z.object({
 export const toolRequestRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { histories, toolRequests } = deps;
 
-  app.post('/api/jobs', async (request, reply) => {
+  app.post('/api/jobs', rules({ submitsJobs: true, namesTool: true, readsTables: true }), async (request, reply) => {
     const caller = requireUserOrAnonymousAccount(request);
     const body = parseRequestInput(jobBody, request.body);
     const name = body.tool_uuid ?? body.tool_id;
@@ -67,7 +68,7 @@ export const toolRequestRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return { tool_request_id: id, task_result: { id, name: null, ignored: true, queue: null } };
   });
 
-  app.get('/api/tool_requests/:id', async (request) => {
+  app.get('/api/tool_requests/:id', reads({ ids: { id: null } }), async (request) => {
     const { view } = requireUserOrAnonymousAccount(request);
     const record = toolRequests.get(view, entityIdParam(request.params));
     return {
@@ -81,13 +82,13 @@ export const toolRequestRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     };
   });
 
-  app.get('/api/tool_requests/:id/state', async (request, reply) => {
+  app.get('/api/tool_requests/:id/state', reads({ ids: { id: null } }), async (request, reply) => {
     const { view } = requireUserOrAnonymousAccount(request);
     toolRequests.get(view, entityIdParam(request.params));
     return sendTextAsQuotedJson(reply, 'submitted');
   });
 
-  app.get('/api/histories/:id/tool_requests', async (request) => {
+  app.get('/api/histories/:id/tool_requests', reads(), async (request) => {
     const { view } = requireUserOrAnonymousAccount(request);
     const { id } = histories.own(view, entityIdParam(request.params));
     return toolRequests.ofHistory(view, id).map(serializeRequest);

@@ -23,6 +23,7 @@ import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { apiErrors } from '../http/errors.js';
 import { getRequestBaseUrl } from '../http/request-address.js';
+import { reads, rules } from '../http/route-rules.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
 import { parseUrlUploadSource } from '../uploads/upload-source.js';
 import { resolveUploadItems, submitUpload, type UploadDepKeys } from '../uploads/uploads.js';
@@ -54,7 +55,7 @@ export const dataSourceToolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return tool?.dataSource && { tool, source: tool.dataSource };
   };
 
-  app.get(`${PATH}/data_source_redirect`, async (request, reply) => {
+  app.get(`${PATH}/data_source_redirect`, reads(), async (request, reply) => {
     const { tool_id: id } = parseRequestInput(toolQuery, request.query);
     const found = sourceTool(id);
     if (found === undefined) throw apiErrors('no-such', { what: 'data source', id });
@@ -63,7 +64,7 @@ export const dataSourceToolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return reply.header('cache-control', 'no-store').redirect(buildDataSourceUrl(found.source, back), 302);
   });
 
-  app.get(`${PATH}/rerun`, async (request, reply) => {
+  app.get(`${PATH}/rerun`, reads({ ids: { id: 'history_dataset_association' } }), async (request, reply) => {
     const { id, job_id } = parseRequestInput(rerunQuery, request.query);
     if (isAnonymousCaller(request.caller)) return signInFirst(request, reply);
     // The form checks the access to the job.
@@ -86,7 +87,7 @@ export const dataSourceToolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return reply.redirect(`${PATH}?${query}`, 303);
   });
 
-  app.get(PATH, async (request, reply) => {
+  app.get(PATH, rules({ changesState: 'by-link', createsItem: true, hasToolFields: true }), async (request, reply) => {
     const found = sourceTool((request.query as Record<string, unknown>).tool_id);
     // For tools that are not data sources, fall through to the web client's page.
     if (found === undefined) return reply.callNotFound();

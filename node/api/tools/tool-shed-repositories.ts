@@ -16,6 +16,7 @@ import type { ToolShedInstallStatus } from '../../toolbox/shed/shed-service.js';
 import { requireAdmin } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors, requireFound } from '../http/errors.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 
 const PATH = '/api/tool_shed_repositories';
@@ -45,7 +46,8 @@ const installBody = named.extend({
 });
 const withId = z.object({ id: entityId });
 
-export const toolShedRepositoryRoutes: ApiRouteRegistrar<'sheds'> = (app, { sheds }) => {
+export const toolShedRepositoryRoutes: ApiRouteRegistrar<'sheds'> = (parent, { sheds }) => {
+  const app = withRules(parent, { administration: true, ids: { id: null } });
   const byId = async (given: unknown) => {
     const { id } = parseRequestInput(withId, given);
     return requireFound(await sheds.get(id), 'repository', id);
@@ -55,7 +57,7 @@ export const toolShedRepositoryRoutes: ApiRouteRegistrar<'sheds'> = (app, { shed
     return { message: `The repository named ${one.name} has been removed.` };
   };
 
-  app.get(PATH, async (request) => {
+  app.get(PATH, reads(), async (request) => {
     requireAdmin(request);
     const { name, owner, changeset, deleted, uninstalled } = parseRequestInput(listQuery, request.query);
     // Removed repositories leave no record, so these filters match nothing.
@@ -66,7 +68,7 @@ export const toolShedRepositoryRoutes: ApiRouteRegistrar<'sheds'> = (app, { shed
       .map(serializeRepository);
   });
 
-  app.get(`${PATH}/check_for_updates`, async (request) => {
+  app.get(`${PATH}/check_for_updates`, reads(), async (request) => {
     requireAdmin(request);
     const { id } = parseRequestInput(withId.partial(), request.query);
     const all = await sheds.list();
@@ -83,7 +85,7 @@ export const toolShedRepositoryRoutes: ApiRouteRegistrar<'sheds'> = (app, { shed
     return { status: 'ok', message };
   });
 
-  app.get(`${PATH}/:id`, async (request) => {
+  app.get(`${PATH}/:id`, reads(), async (request) => {
     requireAdmin(request);
     return serializeRepository(await byId(request.params));
   });

@@ -24,6 +24,7 @@ import { parseJsonField, readForm, releaseUploadedFiles } from '../http/form-bod
 import { limitList } from '../http/incomplete.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { matchesIfNoneMatch } from '../http/ranges.js';
+import { reads, rules, withRules } from '../http/route-rules.js';
 import { TAGS_PER_ITEM_MAX, tagListOrTextSchema } from '../http/tag-texts.js';
 import { sendTextAsQuotedJson } from '../http/text.js';
 import { acceptJsonString, booleanParam, entityId, parseRequestInput } from '../http/validation.js';
@@ -122,10 +123,14 @@ const runBody = z.object({
 /** Maximum number of tool search results. */
 const HITS_MAX = 200;
 
-export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
+/** The rules of the routes that build one tool's form. */
+const ONE_TOOL = { namesTool: true, hasToolFields: true };
+
+export const toolRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
+  const app = withRules(parent, { readsTables: true, skipsActor: true, ids: { '*': null } });
   const { toolbox, histories, datasets, collections } = deps;
 
-  app.get('/api/tools', async (request) => {
+  app.get('/api/tools', reads({ administration: true }), async (request) => {
     const query = parseRequestInput(listQuery, request.query);
     if (query.q !== undefined)
       return (
@@ -158,10 +163,12 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       .map((tool) => markTwin?.(tool, describe(tool)) ?? describe(tool));
   });
 
-  app.get('/api/tools/tests_summary', async () => summarizeToolTests(toolbox.tools()));
-  app.get('/api/tools/all_requirements', async () => toolbox.tools().flatMap(serializeToolPackageRequirements));
+  app.get('/api/tools/tests_summary', reads({ administration: true }), async () => summarizeToolTests(toolbox.tools()));
+  app.get('/api/tools/all_requirements', reads({ administration: true }), async () =>
+    toolbox.tools().flatMap(serializeToolPackageRequirements),
+  );
 
-  app.post('/api/tools', async (request, reply) => {
+  app.post('/api/tools', rules({ submitsJobs: true, namesTool: true }), async (request, reply) => {
     const caller = requireUserOrAnonymousAccount(request);
     const { fields, files } = await readForm(request, deps.uploads);
     try {
@@ -199,7 +206,7 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   });
 
   // Use one wildcard route, because tool ids may contain slashes. The last path segment selects the sub-resource.
-  app.get('/api/tools/*', async (request, reply) => {
+  app.get('/api/tools/*', reads({ administration: true, ...ONE_TOOL }), async (request, reply) => {
     const { id, part } = splitToolIdAndSubresource(toolPath(request));
     const query = parseRequestInput(showQuery, request.query);
     // A link to a form may name no version. The form then sends the version that it shows.
@@ -249,7 +256,7 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     }
   });
 
-  app.put('/api/tools/*', async (request) => {
+  app.put('/api/tools/*', rules({ administration: true }), async (request) => {
     const { id, part } = splitToolIdAndSubresource(toolPath(request));
     if (part !== 'reload') throw apiErrors('no-endpoint', { method: 'PUT', path: '/api/tools/…' });
     requireAdmin(request);
@@ -260,7 +267,7 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return { message: { id, name, version } };
   });
 
-  app.post('/api/tools/*', async (request, reply) => {
+  app.post('/api/tools/*', rules({ administration: installsDependencies, ...ONE_TOOL }), async (request, reply) => {
     const { id, part } = splitToolIdAndSubresource(toolPath(request));
     if (part === 'convert') {
       const caller = requireUserOrAnonymousAccount(request);
@@ -276,7 +283,7 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const result = await runTool(reply, deps, caller, history.id, tool, inputs, { collectionName });
       return result === undefined ? reply : serializeToolRun(deps, caller.account, caller.view, result);
     }
-    if (part === 'install_dependencies' || part === 'dependencies') {
+    if (installsDependencies(request)) {
       requireAdmin(request);
       const tool = findTool(deps, request, id, undefined);
       const error = await deps.sheds.installPrograms?.([tool.id]);
@@ -322,6 +329,11 @@ export function splitToolIdAndSubresource(path: string): { id: string; part: str
   const cut = path.lastIndexOf('/');
   const last = path.slice(cut + 1);
   return cut > 0 && PARTS.has(last) ? { id: path.slice(0, cut), part: last } : { id: path, part: undefined };
+}
+
+function installsDependencies(request: FastifyRequest): boolean {
+  const { part } = splitToolIdAndSubresource(toolPath(request));
+  return part === 'install_dependencies' || part === 'dependencies';
 }
 
 function toolPath(request: FastifyRequest): string {

@@ -8,6 +8,7 @@ import { buildUserToolAutocompleteSchema } from '../../toolbox/parameters/parame
 import type { UserTool } from '../../toolbox/user-tool/user-tools.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
+import { reads, rules, withRules } from '../http/route-rules.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 
@@ -24,17 +25,18 @@ const createBody = z.object({
   hidden: z.boolean().nullish(),
 });
 
-export const unprivilegedToolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
+export const unprivilegedToolRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
+  const app = withRules(parent, { ids: { uuid: null } });
   const { userTools, toolbox, histories } = deps;
   const uuidIn = (request: FastifyRequest) => (request.params as { uuid: string }).uuid.toLowerCase();
 
-  app.get('/api/unprivileged_tools', async (request): Promise<ToolResponse[]> => {
+  app.get('/api/unprivileged_tools', reads(), async (request): Promise<ToolResponse[]> => {
     const { active } = parseRequestInput(listQuery, request.query);
     const { view } = request.caller;
     return view === undefined ? [] : userTools.list(view, active ?? true).map(serializeTool);
   });
 
-  app.get('/api/unprivileged_tools/:uuid', async (request): Promise<ToolResponse> => {
+  app.get('/api/unprivileged_tools/:uuid', reads(), async (request): Promise<ToolResponse> => {
     const { view } = requireSignedInUser(request);
     return serializeTool(userTools.get(view, uuidIn(request)));
   });
@@ -57,7 +59,7 @@ export const unprivilegedToolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   });
 
   // Builds a form preview for a user-defined tool that has not been saved yet.
-  app.post('/api/unprivileged_tools/build', async (request) => {
+  app.post('/api/unprivileged_tools/build', rules({ readsTables: true }), async (request) => {
     const { view } = requireSignedInUser(request);
     const { history_id } = parseRequestInput(buildQuery, request.query);
     const body = parseRequestInput(createBody, request.body);

@@ -16,6 +16,7 @@ import { createDisconnectSignal } from '../datasets/display.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { findTool } from '../tools/run-tool.js';
 import { findOrImportWorkflow } from '../workflows/workflow-imports.js';
@@ -54,7 +55,8 @@ const filesBody = z.strictObject({ ...common, request_state: urlDataInputListSch
 const fetchState = z.looseObject({ request_json: z.looseObject({ targets: z.array(z.json()) }) });
 const claimBody = z.object({ client_secret: z.string().max(1024).nullish() });
 
-export const landingRequestRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
+export const landingRequestRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
+  const app = withRules(parent, { ids: { uuid: null } });
   const { landings } = deps;
 
   const create = async (
@@ -134,7 +136,7 @@ export const landingRequestRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 
   const kinds: Record<LandingRequestKind, string> = { tool: 'tool_landings', workflow: 'workflow_landings' };
   for (const [runs, name] of Object.entries(kinds) as [LandingRequestKind, string][]) {
-    app.get(`/api/${name}/:uuid`, async (request, reply) => {
+    app.get(`/api/${name}/:uuid`, reads(), async (request, reply) => {
       const uuid = uuidIn(request);
       const { content, isClaimed } = await landings.get(request.caller, runs, uuid);
       return serializeLanding(

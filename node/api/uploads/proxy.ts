@@ -14,6 +14,7 @@ import { describeDownloadFailure } from '../../remote/transfer.js';
 import { createDisconnectSignal } from '../datasets/display.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
+import { reads } from '../http/route-rules.js';
 import { parseRequestInput } from '../http/validation.js';
 
 const REQUEST_MS = 10 * 60_000;
@@ -44,6 +45,7 @@ export const remoteUrlProxyRoutes: ApiRouteRegistrar<'options' | 'clock'> = (app
   app.route({
     method: ['GET', 'HEAD'],
     url: '/api/proxy',
+    ...reads(),
     async handler(request, reply) {
       const { account } = requireSignedInUser(request);
       const { url } = parseRequestInput(query, request.query);

@@ -19,6 +19,7 @@ import { toBareUri } from '../../data/file-sources/institution-uris.js';
 import { createFileSourceFolder, getFileSourceDeps, listFileSource } from '../../data/file-sources/sources.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
+import { reads } from '../http/route-rules.js';
 import { booleanParam, integerParam, parseRequestInput, stringListParam } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import { loadCallerFileSources, toLocalUri } from './allowed-sources.js';
@@ -69,7 +70,7 @@ const STOCK_TARGETS = new Map([
 ]);
 
 export const remoteFileRoutes: ApiRouteRegistrar<'options' | 'clock' | 'fileSourceCatalog'> = (app, deps) => {
-  app.get('/api/remote_files/plugins', async (request) => {
+  app.get('/api/remote_files/plugins', reads(), async (request) => {
     // The Export tab of a shared run asks for them, whoever reads it.
     if (request.caller.via === 'visitor' && isWebClient(request)) return [];
     const caller = requireSignedInUser(request);
@@ -85,7 +86,7 @@ export const remoteFileRoutes: ApiRouteRegistrar<'options' | 'clock' | 'fileSour
 
   // `write_intent` and `writeable` are ignored: in Galaxy they only hide the published records of a repository.
   for (const url of ['/api/remote_files', '/api/ftp_files']) {
-    app.get(url, async (request, reply) => {
+    app.get(url, reads(), async (request, reply) => {
       const caller = requireSignedInUser(request);
       const query = parseRequestInput(listQuery, request.query);
       const isStock = !query.target.includes('://');

@@ -20,6 +20,7 @@ import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
 import type { ApiRouteDepsAndOptions } from '../http/route-file.js';
+import { rules, withRules } from '../http/route-rules.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
 import { prepareLibraryFetch } from '../libraries/library-uploads.js';
 import { serializeCollectionDetailed } from '../serializers/collection.js';
@@ -75,8 +76,9 @@ export const uploadRoutes: ApiRouteRegistrar<UploadDepKeys | 'accounts' | 'libra
     };
     // Chunks may have any size. The limit applies to the size of the whole upload.
     const bodyLimit = Number.MAX_SAFE_INTEGER;
-    scope.route({ method: ['POST', 'OPTIONS'], url: TUS_UPLOAD_URL_PATH, bodyLimit, handler: tus });
-    scope.route({
+    const transfers = withRules(scope, { skipsActor: true, ids: { upload: null } });
+    transfers.route({ method: ['POST', 'OPTIONS'], url: TUS_UPLOAD_URL_PATH, bodyLimit, handler: tus });
+    transfers.route({
       method: ['PATCH', 'HEAD', 'DELETE', 'OPTIONS'],
       url: `${TUS_UPLOAD_URL_PATH}/:upload`,
       bodyLimit,
@@ -85,7 +87,7 @@ export const uploadRoutes: ApiRouteRegistrar<UploadDepKeys | 'accounts' | 'libra
     });
   });
 
-  app.post('/api/tools/fetch', async (request) => {
+  app.post('/api/tools/fetch', rules({ readsTables: true, skipsActor: true }), async (request) => {
     const caller = requireUserOrAnonymousAccount(request);
     const { fields, files } = await readForm(request, uploads, fetchFileKey);
     try {

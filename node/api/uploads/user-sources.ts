@@ -18,6 +18,7 @@ import {
 } from '../../data/file-sources/own/user-sources.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { parseRequestInput } from '../http/validation.js';
 
 type Schemas = components['schemas'];
@@ -73,7 +74,8 @@ const changeBody = z
     message: 'secret_name and secret_value must be given together',
   });
 
-export const userSourceRoutes: ApiRouteRegistrar<'userSources'> = (app, deps) => {
+export const userSourceRoutes: ApiRouteRegistrar<'userSources'> = (parent, deps) => {
+  const app = withRules(parent, { ids: { uuid: null } });
   /** Programs written against earlier releases pass no service, and so have no templates. */
   const service = (): UserSources => {
     if (deps.userSources === undefined) throw userSourceErrors('unknown-template', { id: '', version: 0 });
@@ -103,12 +105,12 @@ export const userSourceRoutes: ApiRouteRegistrar<'userSources'> = (app, deps) =>
     };
   };
 
-  app.get('/api/file_source_templates', async (request) => {
+  app.get('/api/file_source_templates', reads(), async (request) => {
     const owner = findOwner(request);
     return owner ? service().listForms(owner).map(serializeForm) : [];
   });
 
-  app.get(PATH, async (request) => {
+  app.get(PATH, reads(), async (request) => {
     const owner = findOwner(request);
     return owner ? listUserSources(owner.view).map((record) => serialize(owner.account, record)) : [];
   });
@@ -123,7 +125,7 @@ export const userSourceRoutes: ApiRouteRegistrar<'userSources'> = (app, deps) =>
     return serializeStatus(await service().testNew(owner, parseRequestInput(createBody, request.body)));
   });
 
-  app.get(`${PATH}/:uuid`, async (request) => {
+  app.get(`${PATH}/:uuid`, reads(), async (request) => {
     const { owner, record } = requireOwnSource(request);
     return serialize(owner.account, record);
   });
@@ -143,7 +145,7 @@ export const userSourceRoutes: ApiRouteRegistrar<'userSources'> = (app, deps) =>
     return reply.code(204).send();
   });
 
-  app.get(`${PATH}/:uuid/test`, async (request) => {
+  app.get(`${PATH}/:uuid/test`, reads(), async (request) => {
     const { owner, record } = requireOwnSource(request);
     return serializeStatus(await service().testChange(owner, record.uuid, {}));
   });

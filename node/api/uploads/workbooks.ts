@@ -24,6 +24,7 @@ import { formatContentDisposition } from '../datasets/display.js';
 import { requireAccountOrMasterKey } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { getCallerFairShare } from '../http/request-share.js';
+import { reads, rules } from '../http/route-rules.js';
 import { parseRequestInput } from '../http/validation.js';
 
 type ParsedForCollection = components['schemas']['ParsedWorkbookForCollection'];
@@ -69,12 +70,12 @@ const elementsBody = z.object({ column_definitions, prefix_values });
 const elementsContent = z.object({ column_definitions, content });
 
 export const spreadsheetTemplateRoutes: ApiRouteRegistrar<'histories' | 'collections'> = (app, deps) => {
-  app.get('/api/tools/fetch/workbook', async (request, reply) => {
+  app.get('/api/tools/fetch/workbook', reads({ administration: true, readsTables: true }), async (request, reply) => {
     const { type, collection_type: collectionType, filename } = parseRequestInput(fetchQuery, request.query);
     return download(reply, buildUploadWorkbookTemplate(type, collectionType), filename || 'galaxy_import.xlsx');
   });
 
-  app.post('/api/tools/fetch/workbook/parse', async (request) => {
+  app.post('/api/tools/fetch/workbook/parse', rules({ readsTables: true, skipsActor: true }), async (request) => {
     requireAccountOrMasterKey(request);
     const body = parseRequestInput(fetchBody, request.body);
     return parseUploadWorkbook(await readSheet(request, body.content), body.fill_identifiers ?? undefined);

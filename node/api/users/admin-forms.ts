@@ -1,27 +1,28 @@
 /** Forms on the client's admin pages for users, roles, groups and quotas. GET describes a form and PUT saves it. */
 
 import { z } from 'zod';
-import { keepUncompressed } from '../../../protocol/runtime/http/response-compression.js';
+import type { ImportedIdKind } from '../../../protocol/account/imported-ids.js';
+import { UNCOMPRESSED } from '../../../protocol/runtime/http/response-compression.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { resetUserPassword, runAdminActionOnUser } from '../../accounts/administration/user-actions.js';
 import type { Role, UserGroup } from '../../accounts/roles.js';
 import { requireAdmin } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors, requireFound } from '../http/errors.js';
+import { reads, rules, withRules } from '../http/route-rules.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { formatGalaxySize } from '../serializers/time.js';
 import { changeQuota, createQuota } from './quotas.js';
 import { REVOKE_KEYS_INPUT } from './user-forms.js';
-import { requireAllowedProxy } from './users.js';
 
 type Accounts = ApiDeps['accounts'];
 type Option = [label: string, value: string];
 
 interface AdminForm {
   path: string;
-  /** Set if the form creates a record, and so is opened without an id. */
-  isNew?: true;
-  /** Set if the form shows something that gives access to the user's account. */
+  /** The kind of the record in the query's `id`. Null if the form creates a record, and so is opened without an id. */
+  kind: ImportedIdKind | null;
+  /** Set if opening the form creates a link that gives access to the user's account, and saving it sets a password. */
   hasSecret?: true;
   show(id: string, onIncomplete: () => void): Promise<{ title: string; inputs: object[] }>;
   /** Saves the form and resolves with the confirmation message to display. */
@@ -44,24 +45,23 @@ const groupForm = members.extend({ name, auto_create_role: booleanParam.nullish(
 const OTHERS_SHOWN_MAX = 100;
 
 export const adminFormRoutes: ApiRouteRegistrar<'accounts' | 'passwords' | 'log'> = (
-  app,
+  parent,
   { accounts, passwords, log },
 ) => {
-  for (const { path, isNew, hasSecret, show, save } of [
+  const app = withRules(parent, { administration: true });
+  for (const { path, kind, hasSecret, show, save } of [
     ...userForms(accounts, passwords, log),
     ...groupForms(accounts),
     ...quotaForms(accounts),
   ]) {
-    const idOf = (query: unknown) => (isNew ? '' : parseRequestInput(named, query).id);
-    app.get(path, async (request) => {
+    const idOf = (query: unknown) => (kind === null ? '' : parseRequestInput(named, query).id);
+    const stated = { ids: { id: kind }, revealsUser: hasSecret ?? false };
+    const opening = hasSecret ? rules({ ...stated, ...UNCOMPRESSED, changesState: true }) : reads(stated);
+    app.get(path, opening, async (request) => {
       requireAdmin(request);
-      if (hasSecret) {
-        requireAllowedProxy(request, idOf(request.query));
-        keepUncompressed(request);
-      }
       return show(idOf(request.query), () => request.caller.markIncomplete?.('unconfirmed'));
     });
-    app.put(path, async (request) => {
+    app.put(path, rules(stated), async (request) => {
       requireAdmin(request);
       return { message: await save(idOf(request.query), request.body) };
     });
@@ -73,6 +73,7 @@ function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: Api
   return [
     {
       path: '/admin/reset_user_password',
+      kind: 'galaxy_user',
       hasSecret: true,
       async show(id) {
         const { email } = (await accounts.administration.user(id)).record;
@@ -105,6 +106,7 @@ function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: Api
     },
     {
       path: '/admin/manage_roles_and_groups_for_user',
+      kind: 'galaxy_user',
       async show(id) {
         const { email } = (await accounts.administration.user(id)).record;
         const { given, groups } = ofUser(accounts, id);
@@ -143,6 +145,7 @@ function groupForms(accounts: Accounts): AdminForm[] {
   return [
     {
       path: '/admin/rename_role',
+      kind: 'role',
       async show(id) {
         const { name, description } = role(id);
         return { title: `Role ${name}`, inputs: [textInput('name', name), textInput('description', description)] };
@@ -155,6 +158,7 @@ function groupForms(accounts: Accounts): AdminForm[] {
     },
     {
       path: '/admin/manage_users_and_groups_for_role',
+      kind: 'role',
       async show(id, onIncomplete) {
         const { name, users } = role(id);
         return {
@@ -174,7 +178,7 @@ function groupForms(accounts: Accounts): AdminForm[] {
     },
     {
       path: '/admin/create_group',
-      isNew: true,
+      kind: null,
       async show(_id, onIncomplete) {
         return {
           title: 'Create Group',
@@ -203,6 +207,7 @@ function groupForms(accounts: Accounts): AdminForm[] {
     },
     {
       path: '/admin/rename_group',
+      kind: 'galaxy_group',
       async show(id) {
         return { title: `Group ${group(id).name}`, inputs: [textInput('name', group(id).name)] };
       },
@@ -213,6 +218,7 @@ function groupForms(accounts: Accounts): AdminForm[] {
     },
     {
       path: '/admin/manage_users_and_roles_for_group',
+      kind: 'galaxy_group',
       async show(id, onIncomplete) {
         const { name, users, roles: given } = group(id);
         return {
@@ -256,7 +262,7 @@ function quotaForms(accounts: Accounts): AdminForm[] {
   return [
     {
       path: '/admin/create_quota',
-      isNew: true,
+      kind: null,
       async show(_id, onIncomplete) {
         return {
           title: 'Create Quota',
@@ -270,6 +276,7 @@ function quotaForms(accounts: Accounts): AdminForm[] {
     },
     {
       path: '/admin/rename_quota',
+      kind: 'quota',
       async show(id) {
         const { name, description } = quota(id);
         return { title: `Quota ${name}`, inputs: [textInput('name', name), textInput('description', description)] };
@@ -278,6 +285,7 @@ function quotaForms(accounts: Accounts): AdminForm[] {
     },
     {
       path: '/admin/edit_quota',
+      kind: 'quota',
       async show(id) {
         const before = quota(id);
         const value = before.amount === null ? 'unlimited' : formatGalaxySize(before.amount);
@@ -287,6 +295,7 @@ function quotaForms(accounts: Accounts): AdminForm[] {
     },
     {
       path: '/admin/set_quota_default',
+      kind: 'quota',
       async show(id) {
         const { name, defaultFor } = quota(id);
         return { title: `Set the quota ${name} as a default`, inputs: [byDefault(defaultFor ?? 'no')] };
@@ -295,6 +304,7 @@ function quotaForms(accounts: Accounts): AdminForm[] {
     },
     {
       path: '/admin/manage_users_and_groups_for_quota',
+      kind: 'quota',
       async show(id, onIncomplete) {
         const { name, users, groups } = quota(id);
         return {

@@ -6,6 +6,7 @@ import type { AccountRecord } from '../../../protocol/account/records.js';
 import { isEmailUnverified } from '../../accounts/admission/admission.js';
 import { requireAdmin } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { integerParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxySize, formatGalaxyTime } from '../serializers/time.js';
 
@@ -21,7 +22,8 @@ const query = z.object({
 });
 const lock = z.object({ active: z.boolean() });
 
-export const adminGridRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
+export const adminGridRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
+  const app = withRules(parent, { administration: true });
   const { accounts, tables, datatypes, toolbox, jobs } = deps;
   const { roles, quotas } = accounts;
   const groupNames = (ids: readonly string[]) => ids.map((id) => roles.group(id)?.name ?? id).join(', ');
@@ -50,13 +52,13 @@ export const adminGridRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     ['/forms/forms_list', () => []],
   ];
   for (const [path, rows] of grids) {
-    app.get(path, async (request) => {
+    app.get(path, reads(), async (request) => {
       requireAdmin(request);
       return paged(request, await rows());
     });
   }
 
-  app.get('/admin/users_list', async (request) => {
+  app.get('/admin/users_list', reads(), async (request) => {
     requireAdmin(request);
     const onIncomplete = () => request.caller.markIncomplete?.('unconfirmed');
     const all = await accounts.list({ deleted: 'either' }, onIncomplete);
@@ -74,7 +76,7 @@ export const adminGridRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return { rows, rows_total };
   });
 
-  app.get('/admin/data_tables_list', async (request) => {
+  app.get('/admin/data_tables_list', reads({ readsTables: true }), async (request) => {
     requireAdmin(request);
     const data = tables.names().map((name) => ({
       name,
@@ -85,7 +87,7 @@ export const adminGridRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return { data, message: '', status: '' };
   });
   for (const path of ['/data_manager/tool_data_table_items', '/data_manager/reload_tool_data_table']) {
-    app.get(path, async (request) => {
+    app.get(path, reads({ readsTables: true }), async (request) => {
       requireAdmin(request);
       const { table_name: name } = parseRequestInput(z.object({ table_name: z.string().max(1024) }), request.query);
       const table = tables.table(name);
@@ -97,7 +99,7 @@ export const adminGridRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       return { data: { columns, items }, message: '', status: '' };
     });
   }
-  app.get('/data_manager/data_managers_list', async (request) => {
+  app.get('/data_manager/data_managers_list', reads(), async (request) => {
     requireAdmin(request);
     const managers = toolbox.tools().filter((tool) => tool.dataManager !== undefined);
     const managed = new Set(managers.flatMap((tool) => tool.dataManager?.tables.map(({ name }) => name) ?? []));
@@ -108,7 +110,7 @@ export const adminGridRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return { dataManagers, dataTables, viewOnly: false, message: '', status: '' };
   });
 
-  app.get('/admin/data_types_list', async (request) => {
+  app.get('/admin/data_types_list', reads(), async (request) => {
     requireAdmin(request);
     const data = datatypes.all().map(({ extension, className, mimetype, displayInUpload }) => ({
       extension,
@@ -120,7 +122,7 @@ export const adminGridRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   });
 
   // Lists the tool wrappers that failed to load.
-  app.get('/api/tools/error_stack', async (request) => {
+  app.get('/api/tools/error_stack', reads({ readsTables: true }), async (request) => {
     requireAdmin(request);
     return toolbox.problems().map(({ file, line, message }) => ({
       file: line === undefined ? file : `${file}:${line}`,
@@ -130,7 +132,7 @@ export const adminGridRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     }));
   });
 
-  app.get('/api/job_lock', async (request) => {
+  app.get('/api/job_lock', reads(), async (request) => {
     requireAdmin(request);
     return { active: jobs.isLocked };
   });

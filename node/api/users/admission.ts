@@ -13,6 +13,7 @@ import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { sendFormPage } from '../http/form-page.js';
 import { isPageLoad, toSafeRedirectPath } from '../http/moved.js';
 import type { ApiRouteDepsAndOptions, ApiRouteModuleInstaller } from '../http/route-file.js';
+import { type RouteRules, rules } from '../http/route-rules.js';
 import { entityIdParam, parseRequestInput } from '../http/validation.js';
 import {
   RESEND_VERIFICATION_PATH,
@@ -30,7 +31,11 @@ declare module 'fastify' {
 }
 
 const STEP_PATH = '/user/admission';
-export const SKIP_EMAIL_AND_TERMS_CHECK = { config: { beforeAdmission: true }, exposeHeadRoute: false };
+
+/** Returns the options of a route that skips the check of the e-mail address and the terms. */
+export function beforeAdmission(stated: RouteRules = {}) {
+  return { config: { ...stated, beforeAdmission: true }, exposeHeadRoute: false };
+}
 
 const text = z.string().max(4096);
 const stepQuery = z.object({ to: text.optional() });
@@ -60,7 +65,7 @@ export async function sendSignUpVerification(
 export const emailAndTermsRoutes: ApiRouteModuleInstaller = (app, context) => {
   const { accounts, verification, options, identity, server } = context;
 
-  app.get(STEP_PATH, SKIP_EMAIL_AND_TERMS_CHECK, async (request, reply) => {
+  app.get(STEP_PATH, beforeAdmission({ changesState: false }), async (request, reply) => {
     const to = toSafeRedirectPath(parseRequestInput(stepQuery, request.query).to);
     const step = pendingStep(context, request.caller);
     if (step === undefined || request.session === undefined) return reply.redirect(encodeNonAscii(to), 303);
@@ -72,7 +77,7 @@ export const emailAndTermsRoutes: ApiRouteModuleInstaller = (app, context) => {
     return sendFormPage(reply, page);
   });
 
-  app.post(TERMS_PATH, SKIP_EMAIL_AND_TERMS_CHECK, async (request, reply) => {
+  app.post(TERMS_PATH, beforeAdmission(), async (request, reply) => {
     const caller = requireSignedInUser(request);
     const form = parseRequestInput(termsForm, request.body);
     rejectCrossSiteForm(request, context, server, form.session_csrf_token);
@@ -83,7 +88,7 @@ export const emailAndTermsRoutes: ApiRouteModuleInstaller = (app, context) => {
     return reply.redirect(stepUrl(form.to), 303);
   });
 
-  app.get(EMAIL_VERIFICATION_PATH, SKIP_EMAIL_AND_TERMS_CHECK, async (request, reply) => {
+  app.get(EMAIL_VERIFICATION_PATH, beforeAdmission({ changesState: 'by-link' }), async (request, reply) => {
     if (isAnonymousCaller(request.caller))
       return reply.redirect(`/login/start?redirect=${encodeURIComponent(request.url)}`, 303);
     try {
@@ -114,7 +119,7 @@ export const emailAndTermsRoutes: ApiRouteModuleInstaller = (app, context) => {
     return { message: 'A new confirmation link has been sent by e-mail.' };
   };
 
-  app.post(RESEND_VERIFICATION_PATH, SKIP_EMAIL_AND_TERMS_CHECK, async (request, reply) => {
+  app.post(RESEND_VERIFICATION_PATH, beforeAdmission(), async (request, reply) => {
     const sending = resend(request, () => requireSignedInUser(request).account);
     if (!request.headers.accept?.includes('text/html')) return sending;
     try {
@@ -125,10 +130,14 @@ export const emailAndTermsRoutes: ApiRouteModuleInstaller = (app, context) => {
     }
   });
 
-  app.post('/api/users/:id/send_activation_email', async (request) => {
-    requireAdmin(request);
-    return resend(request, () => entityIdParam(request.params));
-  });
+  app.post(
+    '/api/users/:id/send_activation_email',
+    rules({ administration: true, revealsUser: false }),
+    async (request) => {
+      requireAdmin(request);
+      return resend(request, () => entityIdParam(request.params));
+    },
+  );
 };
 
 function pendingStep({ accounts }: Pick<ApiDeps, 'accounts'>, caller: ApiCaller): PendingSignUpRequirement | undefined {

@@ -5,8 +5,9 @@ import { z } from 'zod';
 import type { CustomGenomeBuildRecord } from '../../../protocol/account/records.js';
 import { listCustomBuilds } from '../../data/datasets/genome-builds.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
+import { reads, rules, withRules } from '../http/route-rules.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
-import { requireAllowedProxy, requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
+import { requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
 
 type CustomBuild = components['schemas']['CustomBuildModel'];
 
@@ -18,20 +19,19 @@ const buildBody = z.object({
 });
 
 export const customGenomeBuildRoutes: ApiRouteRegistrar<'accounts' | 'histories' | 'datasets' | 'genomeBuilds'> = (
-  app,
+  parent,
   deps,
 ) => {
+  const app = withRules(parent, { administration: true, ids: { key: null } });
   const { accounts, histories, datasets, genomeBuilds } = deps;
   const owner = async (request: FastifyRequest) =>
     accounts.servedViewOf(await requireSelfOrInstitutionAdmin(request, accounts));
 
-  app.get('/api/users/:id/custom_builds', async (request) =>
-    listCustomBuilds(await accounts.servedViewOf(requireAllowedProxy(request, requireSelfOrAdmin(request)))).map(
-      customBuild,
-    ),
+  app.get('/api/users/:id/custom_builds', reads({ revealsUser: true }), async (request) =>
+    listCustomBuilds(await accounts.servedViewOf(requireSelfOrAdmin(request))).map(customBuild),
   );
 
-  app.put('/api/users/:id/custom_builds/:key', async (request, reply) => {
+  app.put('/api/users/:id/custom_builds/:key', rules({ revealsUser: false }), async (request, reply) => {
     const view = await owner(request);
     const { key } = parseRequestInput(buildParams, request.params);
     const { name, 'len|type': type, 'len|value': value } = parseRequestInput(buildBody, request.body);
@@ -40,7 +40,7 @@ export const customGenomeBuildRoutes: ApiRouteRegistrar<'accounts' | 'histories'
     return reply.code(204).send();
   });
 
-  app.delete('/api/users/:id/custom_builds/:key', async (request) => {
+  app.delete('/api/users/:id/custom_builds/:key', rules({ revealsUser: false }), async (request) => {
     const { account } = await owner(request);
     const { key } = parseRequestInput(buildParams, request.params);
     await genomeBuilds.remove(account, key);
@@ -48,7 +48,7 @@ export const customGenomeBuildRoutes: ApiRouteRegistrar<'accounts' | 'histories'
   });
 
   // Lists the history's FASTA datasets from which a custom build can be created.
-  app.get('/api/histories/:id/custom_builds_metadata', async (request) => {
+  app.get('/api/histories/:id/custom_builds_metadata', reads({ administration: false }), async (request) => {
     const { view, record } = await histories.readable(request.caller, entityIdParam(request.params));
     const fasta = (await datasets.allItems(view, record.id))
       .filter((one) => one.kind === 'dataset' && one.extension === 'fasta' && !one.deleted && one.state === 'ok')

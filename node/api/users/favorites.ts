@@ -4,8 +4,9 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { ApiCaller, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads, rules, withRules } from '../http/route-rules.js';
 import { parseRequestInput } from '../http/validation.js';
-import { requireAllowedProxy, requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
+import { requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
 
 type Favorites = Required<components['schemas']['FavoriteObjectsSummary']>;
 
@@ -27,32 +28,31 @@ const stored = z.object({
 /** Maximum number of favourites of each type. */
 const FAVORITES_MAX = 500;
 
-export const favoriteRoutes: ApiRouteRegistrar<'accounts' | 'toolbox'> = (app, { accounts, toolbox }) => {
+export const favoriteRoutes: ApiRouteRegistrar<'accounts' | 'toolbox'> = (parent, { accounts, toolbox }) => {
+  const app = withRules(parent, { administration: true, ids: { type: null, '*': null } });
   const updateFavorites = async (
     request: FastifyRequest,
     change: (now: Favorites) => Favorites,
   ): Promise<Favorites> => {
     // Store favourites as a JSON string, which is the format that Galaxy's client reads.
     const value = await accounts.changePreference(
-      requireAllowedProxy(request, await requireSelfOrInstitutionAdmin(request, accounts)),
+      await requireSelfOrInstitutionAdmin(request, accounts),
       'favorites',
       (old) => JSON.stringify(withoutEmpty(change(parseFavorites(old)))),
     );
     return parseFavorites(value);
   };
 
-  app.get('/api/users/:id/favorites', async (request) =>
-    parseFavorites(
-      (await accounts.record(requireAllowedProxy(request, requireSelfOrAdmin(request)))).preferences.favorites,
-    ),
+  app.get('/api/users/:id/favorites', reads({ revealsUser: true }), async (request) =>
+    parseFavorites((await accounts.record(requireSelfOrAdmin(request))).preferences.favorites),
   );
 
-  app.put('/api/users/:id/favorites/order', (request) => {
+  app.put('/api/users/:id/favorites/order', rules({ revealsUser: true }), (request) => {
     const body = parseRequestInput(z.object({ order: order.default([]) }), request.body);
     return updateFavorites(request, (now) => ({ ...now, order: normalizeOrder(now, body.order) }));
   });
 
-  app.put('/api/users/:id/favorites/:type', (request) => {
+  app.put('/api/users/:id/favorites/:type', rules({ revealsUser: true }), (request) => {
     const { type } = parseRequestInput(typeParams, request.params);
     const { object_id: id } = parseRequestInput(favoriteBody, request.body);
     return updateFavorites(request, (now) => {
@@ -66,7 +66,7 @@ export const favoriteRoutes: ApiRouteRegistrar<'accounts' | 'toolbox'> = (app, {
   });
 
   // Use a wildcard, because Tool Shed tool ids contain slashes.
-  app.delete('/api/users/:id/favorites/:type/*', (request) => {
+  app.delete('/api/users/:id/favorites/:type/*', rules({ revealsUser: true }), (request) => {
     const { type } = parseRequestInput(typeParams, request.params);
     const { '*': id } = request.params as { '*': string };
     return updateFavorites(request, (now) => {

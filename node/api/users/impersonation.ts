@@ -6,28 +6,33 @@ import { z } from 'zod';
 import { requireAdmin, setSessionCookie } from '../http/auth.js';
 import { apiErrors } from '../http/errors.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
+import { rules, withRules } from '../http/route-rules.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
-import { requireAllowedProxy } from './users.js';
 
 export const END_IMPERSONATION_PATH = '/admin/own_account';
 
-export const impersonationRoutes: ApiRouteModuleInstaller = (app, context) => {
+export const impersonationRoutes: ApiRouteModuleInstaller = (parent, context) => {
+  const app = withRules(parent, { administration: true });
   const { options, impersonations } = context;
 
-  app.get('/admin/impersonate', { exposeHeadRoute: false }, async (request, reply) => {
+  const actsAsUser = rules({ changesState: true, revealsUser: true, ids: { id: 'galaxy_user' } });
+  app.get('/admin/impersonate', { ...actsAsUser, exposeHeadRoute: false }, async (request, reply) => {
     requireAdmin(request);
     if (!options.allowUserImpersonation) throw apiErrors('no-impersonation');
     // Impersonation needs a browser session. Callers with an API key use the `run-as` header instead.
     if (request.session === undefined) throw apiErrors('sign-in-needed');
     const { id } = parseRequestInput(z.object({ id: entityId }), request.query);
-    requireAllowedProxy(request, id);
     setSessionCookie(request, reply, await impersonations.begin(request.session, id), context);
     return reply.header('cache-control', 'no-store').redirect('/', 303);
   });
 
-  app.get(END_IMPERSONATION_PATH, { exposeHeadRoute: false }, async (request, reply) => {
-    const token = request.session && (await impersonations.end(request.session));
-    if (token !== undefined) setSessionCookie(request, reply, token, context);
-    return reply.header('cache-control', 'no-store').redirect(token === undefined ? '/' : '/admin/users', 303);
-  });
+  app.get(
+    END_IMPERSONATION_PATH,
+    { ...rules({ changesState: true }), exposeHeadRoute: false },
+    async (request, reply) => {
+      const token = request.session && (await impersonations.end(request.session));
+      if (token !== undefined) setSessionCookie(request, reply, token, context);
+      return reply.header('cache-control', 'no-store').redirect(token === undefined ? '/' : '/admin/users', 303);
+    },
+  );
 };

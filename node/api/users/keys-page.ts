@@ -7,6 +7,7 @@ import type { ListedApiKey } from '../../accounts/auth/account-keys.js';
 import { isAnonymousCaller, rejectCrossSiteForm, requireSignedInUser } from '../http/auth.js';
 import { renderFormPage, sendFormPage } from '../http/form-page.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
+import { reads } from '../http/route-rules.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
 import { renderMessagePage } from './admission-pages.js';
 
@@ -16,7 +17,7 @@ const revokeForm = z.object({ key: entityId.or(z.literal('all')), session_csrf_t
 export const apiKeysPageRoutes: ApiRouteModuleInstaller = (app, context) => {
   const { accounts, server } = context;
 
-  app.get(PATH, async (request, reply) => {
+  app.get(PATH, reads(), async (request, reply) => {
     const { session } = request;
     if (session === undefined || isAnonymousCaller(request.caller))
       return reply.redirect(`/login/start?redirect=${encodeURIComponent(PATH)}`, 303);

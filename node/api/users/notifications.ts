@@ -21,6 +21,7 @@ import { requireAdmin, requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { limitList } from '../http/incomplete.js';
+import { reads, rules } from '../http/route-rules.js';
 import { entityId, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 
@@ -80,17 +81,21 @@ export const notificationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return notifications.change(account, named.filter(isAllowed), fields);
   };
 
-  app.get('/api/notifications', async (request): Promise<Schemas['UserNotificationListResponse']> => {
-    const { offset = 0, limit } = parseRequestInput(listQuery, request.query);
-    // The client also polls this route before sign-in.
-    const { view } = request.caller;
-    const shown = view === undefined ? [] : notifications.shown(view);
-    const rest = shown.slice(offset);
-    const page = limit === undefined ? limitList(request.caller, rest, SHOWN_MAX) : rest.slice(0, limit);
-    return page.map(serializeNotification);
-  });
+  app.get(
+    '/api/notifications',
+    reads({ administration: true }),
+    async (request): Promise<Schemas['UserNotificationListResponse']> => {
+      const { offset = 0, limit } = parseRequestInput(listQuery, request.query);
+      // The client also polls this route before sign-in.
+      const { view } = request.caller;
+      const shown = view === undefined ? [] : notifications.shown(view);
+      const rest = shown.slice(offset);
+      const page = limit === undefined ? limitList(request.caller, rest, SHOWN_MAX) : rest.slice(0, limit);
+      return page.map(serializeNotification);
+    },
+  );
 
-  app.get('/api/notifications/status', async (request): Promise<Schemas['NotificationStatusSummary']> => {
+  app.get('/api/notifications/status', reads(), async (request): Promise<Schemas['NotificationStatusSummary']> => {
     const { since } = parseRequestInput(z.object({ since: time.optional() }), request.query);
     const isNew = (changedAt: number) => since === undefined || changedAt >= since;
     const { view } = request.caller;
@@ -106,48 +111,60 @@ export const notificationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     };
   });
 
-  app.post('/api/notifications', async (request): Promise<Schemas['NotificationCreatedResponse']> => {
-    requireAdmin(request);
-    const { recipients, notification } = parseRequestInput(messageBody, request.body);
-    const { publication_time, expiration_time, ...fields } = notification;
-    const requested = { ...fields, publishedAt: publication_time ?? undefined, expiresAt: expiration_time };
-    let sent = 0;
-    for (const account of recipientsOf(accounts, recipients)) {
-      try {
-        if (
-          (
-            await runAdminActionOnUser({ accounts, notifications }, account, {
-              type: 'notify',
-              notification: requested,
-            })
-          ).sent
-        )
-          sent += 1;
-      } catch (error) {
-        // A failing home node must not block other recipients. The response counts the successful deliveries.
-        if (accounts.isHome(account) || !isDomainError(error)) throw error;
+  app.post(
+    '/api/notifications',
+    rules({ administration: true }),
+    async (request): Promise<Schemas['NotificationCreatedResponse']> => {
+      requireAdmin(request);
+      const { recipients, notification } = parseRequestInput(messageBody, request.body);
+      const { publication_time, expiration_time, ...fields } = notification;
+      const requested = { ...fields, publishedAt: publication_time ?? undefined, expiresAt: expiration_time };
+      let sent = 0;
+      for (const account of recipientsOf(accounts, recipients)) {
+        try {
+          if (
+            (
+              await runAdminActionOnUser({ accounts, notifications }, account, {
+                type: 'notify',
+                notification: requested,
+              })
+            ).sent
+          )
+            sent += 1;
+        } catch (error) {
+          // A failing home node must not block other recipients. The response counts the successful deliveries.
+          if (accounts.isHome(account) || !isDomainError(error)) throw error;
+        }
       }
-    }
-    const now = clock.now();
-    const result = { ...fields, id: '0'.repeat(16), createdAt: now, publishedAt: publication_time ?? now };
-    return {
-      total_notifications_sent: sent,
-      notification: { ...shown({ ...result, expiresAt: expiration_time ?? null }, now), ...fields },
-    };
-  });
+      const now = clock.now();
+      const result = { ...fields, id: '0'.repeat(16), createdAt: now, publishedAt: publication_time ?? now };
+      return {
+        total_notifications_sent: sent,
+        notification: { ...shown({ ...result, expiresAt: expiration_time ?? null }, now), ...fields },
+      };
+    },
+  );
 
-  app.put('/api/notifications', async (request): Promise<Schemas['NotificationsBatchUpdateResponse']> => {
-    requireSignedInUser(request);
-    const body = parseRequestInput(z.object({ notification_ids: ids, changes }), request.body);
-    return { updated_count: await change(request, body.notification_ids, body.changes) };
-  });
-  app.delete('/api/notifications', async (request): Promise<Schemas['NotificationsBatchUpdateResponse']> => {
-    requireSignedInUser(request);
-    const { notification_ids } = parseRequestInput(z.object({ notification_ids: ids }), request.body);
-    return { updated_count: await change(request, notification_ids, { deleted: true }) };
-  });
+  app.put(
+    '/api/notifications',
+    rules({ administration: true }),
+    async (request): Promise<Schemas['NotificationsBatchUpdateResponse']> => {
+      requireSignedInUser(request);
+      const body = parseRequestInput(z.object({ notification_ids: ids, changes }), request.body);
+      return { updated_count: await change(request, body.notification_ids, body.changes) };
+    },
+  );
+  app.delete(
+    '/api/notifications',
+    rules({ administration: true }),
+    async (request): Promise<Schemas['NotificationsBatchUpdateResponse']> => {
+      requireSignedInUser(request);
+      const { notification_ids } = parseRequestInput(z.object({ notification_ids: ids }), request.body);
+      return { updated_count: await change(request, notification_ids, { deleted: true }) };
+    },
+  );
 
-  app.get('/api/notifications/preferences', async (request, reply) => {
+  app.get('/api/notifications/preferences', reads(), async (request, reply) => {
     const { view } = requireSignedInUser(request);
     reply.header('supported-channels', mail.isOn ? 'push,email' : 'push');
     return { preferences: getNotificationPreferences(view) } satisfies Schemas['UserNotificationPreferences'];
@@ -169,47 +186,56 @@ export const notificationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 
   app.get(
     '/api/notifications/broadcast',
+    reads({ administration: true }),
     async (request): Promise<Schemas['BroadcastNotificationListResponse']> =>
       broadcasts.list({ waiting: request.caller.admin }).map(serializeBroadcast),
   );
-  app.post('/api/notifications/broadcast', async (request): Promise<Schemas['NotificationCreatedResponse']> => {
-    requireAdmin(request);
-    const { publication_time, expiration_time, ...fields } = parseRequestInput(broadcastBody, request.body);
-    const publishedAt = publication_time ?? clock.now();
-    const created = await broadcasts.create({ ...fields, publishedAt, expiresAt: expiration_time ?? null });
-    return { total_notifications_sent: 1, notification: serializeBroadcast(created) };
-  });
-  app.get('/api/notifications/broadcast/:id', async (request) =>
+  app.post(
+    '/api/notifications/broadcast',
+    rules({ administration: true }),
+    async (request): Promise<Schemas['NotificationCreatedResponse']> => {
+      requireAdmin(request);
+      const { publication_time, expiration_time, ...fields } = parseRequestInput(broadcastBody, request.body);
+      const publishedAt = publication_time ?? clock.now();
+      const created = await broadcasts.create({ ...fields, publishedAt, expiresAt: expiration_time ?? null });
+      return { total_notifications_sent: 1, notification: serializeBroadcast(created) };
+    },
+  );
+  app.get('/api/notifications/broadcast/:id', reads({ administration: true, ids: { id: null } }), async (request) =>
     serializeBroadcast(broadcasts.get(entityIdParam(request.params), { waiting: request.caller.admin })),
   );
-  app.put('/api/notifications/broadcast/:id', async (request, reply) => {
-    requireAdmin(request);
-    const body = parseRequestInput(broadcastChange, request.body);
-    await broadcasts.change(entityIdParam(request.params), {
-      ...(body.source == null ? {} : { source: body.source }),
-      ...(body.variant == null ? {} : { variant: body.variant }),
-      ...(body.content == null ? {} : { content: body.content }),
-      ...(body.publication_time == null ? {} : { publishedAt: body.publication_time }),
-      ...(body.expiration_time === undefined ? {} : { expiresAt: body.expiration_time }),
-    });
-    return reply.code(204).send();
-  });
+  app.put(
+    '/api/notifications/broadcast/:id',
+    rules({ administration: true, ids: { id: null } }),
+    async (request, reply) => {
+      requireAdmin(request);
+      const body = parseRequestInput(broadcastChange, request.body);
+      await broadcasts.change(entityIdParam(request.params), {
+        ...(body.source == null ? {} : { source: body.source }),
+        ...(body.variant == null ? {} : { variant: body.variant }),
+        ...(body.content == null ? {} : { content: body.content }),
+        ...(body.publication_time == null ? {} : { publishedAt: body.publication_time }),
+        ...(body.expiration_time === undefined ? {} : { expiresAt: body.expiration_time }),
+      });
+      return reply.code(204).send();
+    },
+  );
 
   const requireNotification = (view: Parameters<typeof notifications.shown>[0], id: string): NotificationRecord => {
     const found = notifications.shown(view).find((one) => one.id === id);
     if (found === undefined) throw apiErrors('not-found', { what: 'notification', id });
     return found;
   };
-  app.get('/api/notifications/:id', async (request) =>
+  app.get('/api/notifications/:id', reads({ ids: { id: null } }), async (request) =>
     serializeNotification(requireNotification(requireSignedInUser(request).view, entityIdParam(request.params))),
   );
-  app.put('/api/notifications/:id', async (request, reply) => {
+  app.put('/api/notifications/:id', rules({ ids: { id: null } }), async (request, reply) => {
     const { view } = requireSignedInUser(request);
     const { id } = requireNotification(view, entityIdParam(request.params));
     await change(request, [id], parseRequestInput(changes, request.body));
     return reply.code(204).send();
   });
-  app.delete('/api/notifications/:id', async (request, reply) => {
+  app.delete('/api/notifications/:id', rules({ ids: { id: null } }), async (request, reply) => {
     const { view } = requireSignedInUser(request);
     const { id } = requireNotification(view, entityIdParam(request.params));
     await change(request, [id], { deleted: true });

@@ -11,6 +11,7 @@ import { renderInterstitialPage } from '../http/entry-page.js';
 import { readForm, releaseUploadedFiles } from '../http/form-body.js';
 import { deferSignInHandOff, getVerifiedOwnUrl } from '../http/hand-off.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
+import { reads, rules, withRules } from '../http/route-rules.js';
 import { parseRequestInput } from '../http/validation.js';
 import { sendSignUpVerification } from './admission.js';
 import { finishRedirectedSignIn } from './redirected-sign-in.js';
@@ -21,7 +22,8 @@ const COOKIE_SECONDS = 600;
 const loginForm = z.object({ next: z.string().max(2048).nullish() });
 const loginQuery = z.object({ idphint: z.string().max(1024).optional() });
 
-export const openIdRoutes: ApiRouteModuleInstaller = (app, context) => {
+export const openIdRoutes: ApiRouteModuleInstaller = (parent, context) => {
+  const app = withRules(parent, { ids: { provider: null, email: null } });
   const { entrance, identities, options, server, siteUrl, uploads, log } = context;
   const providerOf = (request: FastifyRequest) => (request.params as { provider: string }).provider;
   const cookie = (request: FastifyRequest) => ({ ...cookieOptions(request, options.publicUrl), path: '/authnz' });
@@ -34,7 +36,7 @@ export const openIdRoutes: ApiRouteModuleInstaller = (app, context) => {
   const finishSignIn = (request: FastifyRequest, reply: FastifyReply, signedIn: SignInResult, to: string) =>
     finishRedirectedSignIn(request, reply, context, signedIn, to);
 
-  app.get('/authnz', async (request) =>
+  app.get('/authnz', reads(), async (request) =>
     listLinkedIdentities(requireSignedInUser(request).view).map(({ id, provider, email }) => ({
       id,
       provider,
@@ -43,7 +45,7 @@ export const openIdRoutes: ApiRouteModuleInstaller = (app, context) => {
     })),
   );
 
-  app.get('/authnz/get_cilogon_idps', () => entrance.listInstitutions());
+  app.get('/authnz/get_cilogon_idps', reads(), () => entrance.listInstitutions());
 
   app.post('/authnz/:provider/login', async (request, reply) => {
     const { fields, files } = request.body || request.isMultipart() ? await readForm(request, uploads) : EMPTY_FORM;
@@ -58,7 +60,8 @@ export const openIdRoutes: ApiRouteModuleInstaller = (app, context) => {
     return { redirect_uri: begun.url };
   });
 
-  app.get('/authnz/:provider/callback', { exposeHeadRoute: false }, async (request, reply) => {
+  const fromProvider = { ...rules({ changesState: 'by-link' }), exposeHeadRoute: false };
+  app.get('/authnz/:provider/callback', fromProvider, async (request, reply) => {
     const provider = providerOf(request);
     reply.headers({ 'cache-control': 'no-store', 'referrer-policy': 'no-referrer' });
     try {
@@ -129,7 +132,7 @@ export const openIdRoutes: ApiRouteModuleInstaller = (app, context) => {
   }
 
   // The client calls this after sign-out. The provider's session is left intact, because other services share it.
-  app.get('/authnz/logout', async () => {
+  app.get('/authnz/logout', reads(), async () => {
     const network = server.networkUrl?.();
     return network === undefined ? {} : { redirect_uri: `${network}/network/signed-out?to=/` };
   });

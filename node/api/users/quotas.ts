@@ -7,6 +7,7 @@ import { requireAdmin } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors, requireDeleted, requireFound } from '../http/errors.js';
 import { purgeFlagSchema } from '../http/queries.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { sendTextAsQuotedJson } from '../http/text.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxySize } from '../serializers/time.js';
@@ -39,7 +40,8 @@ const change = z.object({
   in_groups: members,
 });
 
-export const quotaRoutes: ApiRouteRegistrar<'accounts'> = (app, { accounts }) => {
+export const quotaRoutes: ApiRouteRegistrar<'accounts'> = (parent, { accounts }) => {
+  const app = withRules(parent, { administration: true });
   const { quotas } = accounts;
 
   const named = (request: FastifyRequest): Quota => {
@@ -48,12 +50,12 @@ export const quotaRoutes: ApiRouteRegistrar<'accounts'> = (app, { accounts }) =>
     return requireFound(quotas.get(id), 'quota', id);
   };
 
-  app.get('/api/quotas', async (request) => {
+  app.get('/api/quotas', reads(), async (request) => {
     requireAdmin(request);
     const { deleted } = parseRequestInput(z.object({ deleted: booleanParam.optional() }), request.query);
     return quotas.list({ deleted: deleted ?? false }).map(summary);
   });
-  app.get('/api/quotas/deleted', async (request) => {
+  app.get('/api/quotas/deleted', reads(), async (request) => {
     requireAdmin(request);
     return quotas.list({ deleted: true }).map(summary);
   });
@@ -65,7 +67,7 @@ export const quotaRoutes: ApiRouteRegistrar<'accounts'> = (app, { accounts }) =>
   });
 
   for (const path of ['/api/quotas/:id', '/api/quotas/deleted/:id']) {
-    app.get(path, async (request) => details(accounts, named(request)));
+    app.get(path, reads(), async (request) => details(accounts, named(request)));
   }
 
   app.put('/api/quotas/:id', async (request, reply) =>

@@ -9,6 +9,7 @@ import { requireAdmin, requireAuthenticated } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors, requireDeleted, requireFound } from '../http/errors.js';
 import { pagingQuerySchemas } from '../http/queries.js';
+import { reads, rules, withRules } from '../http/route-rules.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 
 type RoleResponse = components['schemas']['RoleModelResponse'];
@@ -28,7 +29,8 @@ const listQuery = z.object({ search: z.string().max(255).optional(), ...pagingQu
 const groupBody = z.object({ name, user_ids: members, role_ids: members, auto_create_role: booleanParam.nullish() });
 const groupChange = z.object({ name: name.nullish(), user_ids: members, role_ids: members });
 
-export const roleRoutes: ApiRouteRegistrar<'accounts' | 'options'> = (app, { accounts, options }) => {
+export const roleRoutes: ApiRouteRegistrar<'accounts' | 'options'> = (parent, { accounts, options }) => {
+  const app = withRules(parent, { administration: true });
   const { roles } = accounts;
   // A group may list a user's private role, as in Galaxy. `UserRoleAndGroupService.of` does not grant that role to the
   // group's members, so the user's data stays private.
@@ -41,7 +43,7 @@ export const roleRoutes: ApiRouteRegistrar<'accounts' | 'options'> = (app, { acc
     return ids;
   };
 
-  app.get('/api/roles', async (request) => {
+  app.get('/api/roles', reads(), async (request) => {
     const { view, admin } = requireAuthenticated(request);
     const { search = '', offset, limit } = parseRequestInput(listQuery, request.query);
     // An administrator from another institution also sees the roles managed on this node.
@@ -72,7 +74,7 @@ export const roleRoutes: ApiRouteRegistrar<'accounts' | 'options'> = (app, { acc
     return serializeRole(role);
   });
 
-  app.get('/api/roles/:id', async (request) => {
+  app.get('/api/roles/:id', reads(), async (request) => {
     const { view, admin } = requireAuthenticated(request);
     const id = entityIdParam(request.params);
     const choosable = listSelectableRoles(accounts, view).find((role) => role.id === id);
@@ -98,7 +100,7 @@ export const roleRoutes: ApiRouteRegistrar<'accounts' | 'options'> = (app, { acc
     return serializeRole(role);
   });
 
-  app.get('/api/groups', async (request) => {
+  app.get('/api/groups', reads(), async (request) => {
     requireAdmin(request);
     return roles.listGroups({ deleted: isDeleted(request) }).map(serializeGroup);
   });
@@ -117,7 +119,7 @@ export const roleRoutes: ApiRouteRegistrar<'accounts' | 'options'> = (app, { acc
     const id = entityIdParam(request.params);
     return requireFound(roles.group(id), 'group', id);
   };
-  app.get('/api/groups/:id', async (request) => serializeGroup(group(request)));
+  app.get('/api/groups/:id', reads(), async (request) => serializeGroup(group(request)));
   app.put('/api/groups/:id', async (request) => {
     const { id } = group(request);
     const body = parseRequestInput(groupChange, request.body);
@@ -145,11 +147,11 @@ export const roleRoutes: ApiRouteRegistrar<'accounts' | 'options'> = (app, { acc
     return serializeGroup(found);
   });
 
-  app.get('/api/groups/:id/users', async (request) => {
+  app.get('/api/groups/:id/users', reads(), async (request) => {
     const { id, users } = group(request);
     return Promise.all(users.map((user) => serializeMember(accounts, id, user)));
   });
-  app.get('/api/groups/:id/roles', async (request) => {
+  app.get('/api/groups/:id/roles', reads(), async (request) => {
     const { id, roles: given } = group(request);
     return (await Promise.all(given.map(anyRole))).flatMap((role) => (role ? serializeGroupRole(id, role) : []));
   });
@@ -170,16 +172,16 @@ export const roleRoutes: ApiRouteRegistrar<'accounts' | 'options'> = (app, { acc
       requireListed(request, found.users, 'group member', user);
       return { found, user };
     };
-    app.get(path, async (request) => {
+    app.get(path, reads({ revealsUser: false }), async (request) => {
       const { found, user } = await member(request);
       return serializeMember(accounts, found.id, user);
     });
-    app.put(path, async (request) => {
+    app.put(path, rules({ revealsUser: false }), async (request) => {
       const { found, user } = await member(request);
       await roles.changeGroup(found.id, { users: [...new Set([...found.users, user])] });
       return serializeMember(accounts, found.id, user);
     });
-    app.delete(path, async (request) => {
+    app.delete(path, rules({ revealsUser: false }), async (request) => {
       const { found, user } = await member(request);
       await roles.changeGroup(found.id, { users: found.users.filter((id) => id !== user) });
       return serializeMember(accounts, found.id, user);
@@ -192,7 +194,7 @@ export const roleRoutes: ApiRouteRegistrar<'accounts' | 'options'> = (app, { acc
     requireListed(request, found.roles, 'group role', id);
     return { found, role: requireFound(await anyRole(id), 'role', id) };
   };
-  app.get('/api/groups/:id/roles/:role', async (request) => {
+  app.get('/api/groups/:id/roles/:role', reads(), async (request) => {
     const { found, role } = await groupRole(request);
     return serializeGroupRole(found.id, role);
   });

@@ -6,7 +6,7 @@ import { accountErrors } from '../../accounts/errors.js';
 import { isRelayedRequest } from '../http/administration.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { parseRequestInput } from '../http/validation.js';
-import { SKIP_EMAIL_AND_TERMS_CHECK } from './admission.js';
+import { beforeAdmission } from './admission.js';
 
 const query = z.object({ login: z.string().min(1).max(2048) });
 /** Enough for a course behind one address. */
@@ -15,7 +15,7 @@ const LOOKUPS_PER_CLIENT_MINUTE = 200;
 export const signInSiteRoutes: ApiRouteModuleInstaller = (app, { accounts, options, clock, server }) => {
   const quota = new PeerRateLimiter({ perMinute: LOOKUPS_PER_CLIENT_MINUTE });
 
-  app.get('/user/sign_in_site', SKIP_EMAIL_AND_TERMS_CHECK, async (request, reply) => {
+  app.get('/user/sign_in_site', beforeAdmission({ changesState: false }), async (request, reply) => {
     const { login } = parseRequestInput(query, request.query);
     const { passwordRules, vouched } = accounts;
     reply.header('cache-control', 'no-store');

@@ -18,6 +18,7 @@ import { serializeCredentialService } from '../../toolbox/requirements/credentia
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads, rules, withRules } from '../http/route-rules.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 import { requireSelfOrAdmin } from './users.js';
@@ -56,7 +57,8 @@ export function serializeJobCredentialsContext(view: AccountView, job: JobRecord
   }));
 }
 
-export const toolCredentialRoutes: ApiRouteRegistrar<'accounts' | 'toolbox'> = (app, { accounts, toolbox }) => {
+export const toolCredentialRoutes: ApiRouteRegistrar<'accounts' | 'toolbox'> = (parent, { accounts, toolbox }) => {
+  const app = withRules(parent, { administration: true, ids: { service: null, group: null } });
   const findService = (key: CredentialServiceKey) => {
     const tool = toolbox.tool(key.tool, key.toolVersion);
     const service = tool?.credentials?.find(
@@ -92,41 +94,46 @@ export const toolCredentialRoutes: ApiRouteRegistrar<'accounts' | 'toolbox'> = (
     return serializeGroup(account, await accounts.toolCredentials.save(account, found.tool, found.service, given));
   };
 
-  app.get(PATH, async (request): Promise<Schemas['UserServiceCredentialsResponse'][]> => {
-    // Administrators may call this route for another user, as in 0.1.0, but see none of that user's credentials.
-    if (requireSelfOrAdmin(request) !== request.caller.account) return [];
-    const { account, view } = requireOwner(request);
-    const query = parseRequestInput(listQuery, request.query);
-    const services = new Map<string, { key: CredentialServiceKey; groups: ToolCredentialGroupRecord[] }>();
-    for (const group of listCredentialGroups(view)) {
-      if (query.source_id && query.source_id !== group.tool) continue;
-      if (query.source_version && query.source_version !== group.toolVersion) continue;
-      const id = getCredentialServiceId(account, group);
-      if (!services.has(id)) services.set(id, { key: group, groups: [] });
-      services.get(id)?.groups.push(group);
-    }
-    return [...services].map(([id, { key, groups }]) => ({
-      id,
-      user_id: account,
-      source_type: 'tool',
-      source_id: key.tool,
-      source_version: key.toolVersion,
-      name: key.service,
-      version: key.serviceVersion,
-      current_group_id: findSelectedGroup(groups)?.id ?? null,
-      groups: groups.map((group) => serializeGroup(account, group)),
-      ...(query.include_definition && { definition: describeService(key) }),
-    }));
-  });
+  // No route states `revealsUser: true`, because they serve only the owner, whose every request is checked.
+  app.get(
+    PATH,
+    reads({ revealsUser: false }),
+    async (request): Promise<Schemas['UserServiceCredentialsResponse'][]> => {
+      // Administrators may call this route for another user, as in 0.1.0, but see none of that user's credentials.
+      if (requireSelfOrAdmin(request) !== request.caller.account) return [];
+      const { account, view } = requireOwner(request);
+      const query = parseRequestInput(listQuery, request.query);
+      const services = new Map<string, { key: CredentialServiceKey; groups: ToolCredentialGroupRecord[] }>();
+      for (const group of listCredentialGroups(view)) {
+        if (query.source_id && query.source_id !== group.tool) continue;
+        if (query.source_version && query.source_version !== group.toolVersion) continue;
+        const id = getCredentialServiceId(account, group);
+        if (!services.has(id)) services.set(id, { key: group, groups: [] });
+        services.get(id)?.groups.push(group);
+      }
+      return [...services].map(([id, { key, groups }]) => ({
+        id,
+        user_id: account,
+        source_type: 'tool',
+        source_id: key.tool,
+        source_version: key.toolVersion,
+        name: key.service,
+        version: key.serviceVersion,
+        current_group_id: findSelectedGroup(groups)?.id ?? null,
+        groups: groups.map((group) => serializeGroup(account, group)),
+        ...(query.include_definition && { definition: describeService(key) }),
+      }));
+    },
+  );
 
-  app.post(PATH, async (request) => {
+  app.post(PATH, rules({ revealsUser: false }), async (request) => {
     const { account } = requireOwner(request);
     const body = parseRequestInput(createBody, request.body);
     const { name: service, version: serviceVersion, group } = body.service_credential;
     return save(account, { tool: body.source_id, toolVersion: body.source_version, service, serviceVersion }, group);
   });
 
-  app.put(PATH, async (request, reply) => {
+  app.put(PATH, rules({ revealsUser: false }), async (request, reply) => {
     const { account } = requireOwner(request);
     const choices = parseRequestInput(selectBody, request.body).service_credentials.map(
       (choice) => [choice.user_credentials_id, choice.current_group_id ?? undefined] as const,
@@ -135,7 +142,7 @@ export const toolCredentialRoutes: ApiRouteRegistrar<'accounts' | 'toolbox'> = (
     return reply.code(204).send();
   });
 
-  app.put(`${PATH}/:service/groups/:group`, async (request) => {
+  app.put(`${PATH}/:service/groups/:group`, rules({ revealsUser: false }), async (request) => {
     const { account, view } = requireOwner(request);
     const { service, group: id } = parseRequestInput(z.object({ service: entityId, group: entityId }), request.params);
     return save(account, requireCredentialGroup(view, service, id), {
@@ -145,7 +152,7 @@ export const toolCredentialRoutes: ApiRouteRegistrar<'accounts' | 'toolbox'> = (
   });
 
   for (const path of [`${PATH}/:service`, `${PATH}/:service/groups/:group`]) {
-    app.delete(path, async (request, reply) => {
+    app.delete(path, rules({ revealsUser: false }), async (request, reply) => {
       const { account } = requireOwner(request);
       const ids = parseRequestInput(z.object({ service: entityId, group: entityId.optional() }), request.params);
       await accounts.toolCredentials.delete(account, ids.service, ids.group);

@@ -9,6 +9,7 @@ import { accountHomeErrors } from '../../network/homes/home-errors.js';
 import { requireAuthenticated, setSessionCookie } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads, rules, withRules } from '../http/route-rules.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import { requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
@@ -43,12 +44,13 @@ const VOLUNTEERS_INPUT = {
 };
 
 export function userFormRoutes(
-  app: FastifyInstance,
+  parent: FastifyInstance,
   deps: Pick<ApiDeps, 'accounts' | 'options' | 'log' | 'verification'>,
 ): void {
+  const app = withRules(parent, { administration: true });
   const { accounts, verification, options, log } = deps;
 
-  app.get('/api/users/:id/information/inputs', async (request) => {
+  app.get('/api/users/:id/information/inputs', reads({ revealsUser: false }), async (request) => {
     const account = requireSelfOrAdmin(request);
     const { record } = await accounts.administration.user(account);
     const { email, username } = record;
@@ -72,7 +74,7 @@ export function userFormRoutes(
       ],
     };
   });
-  app.put('/api/users/:id/information/inputs', async (request) => {
+  app.put('/api/users/:id/information/inputs', rules({ revealsUser: false }), async (request) => {
     const account = await requireSelfOrInstitutionAdmin(request, accounts);
     const { email, username, allow_volunteers: allowed } = parseRequestInput(informationBody, request.body);
     const change = { ...(email ? { email } : {}), ...(username ? { username } : {}) };
@@ -93,7 +95,7 @@ export function userFormRoutes(
     return { message: 'User information has been saved.' };
   });
 
-  app.get('/api/users/:id/password/inputs', async (request) => {
+  app.get('/api/users/:id/password/inputs', reads({ revealsUser: false }), async (request) => {
     const account = await requireSelfOrInstitutionAdmin(request, accounts);
     const field = (name: string, label: string) => ({ name, type: 'password', label, value: '' });
     const own = account === request.caller.account;
@@ -107,7 +109,7 @@ export function userFormRoutes(
       ],
     };
   });
-  app.put('/api/users/:id/password/inputs', async (request, reply) => {
+  app.put('/api/users/:id/password/inputs', rules({ revealsUser: true }), async (request, reply) => {
     const account = await requireSelfOrInstitutionAdmin(request, accounts);
     const body = parseRequestInput(passwordBody, request.body);
     const own = account === request.caller.account;
@@ -129,7 +131,7 @@ export function userFormRoutes(
   });
 
   for (const form of ['toolbox_filters', 'communication']) {
-    app.get(`/api/users/:id/${form}/inputs`, async (request) => {
+    app.get(`/api/users/:id/${form}/inputs`, reads({ revealsUser: false }), async (request) => {
       requireAuthenticated(request);
       requireSelfOrAdmin(request);
       return { inputs: [] };

@@ -11,25 +11,25 @@ import { isDirectClientRequest, isRelayedRequest } from '../http/administration.
 import { getRequestApiKey, recheckCredentials } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads, rules, withRules } from '../http/route-rules.js';
 import { sendTextAsQuotedJson } from '../http/text.js';
 import { entityIdParam } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
-import {
-  getAdministeredUserView,
-  requireAllowedProxy,
-  requireSelfOrAdmin,
-  requireSelfOrInstitutionAdmin,
-} from './users.js';
+import { requireAllowedProxy } from './proxy-guard.js';
+import { getAdministeredUserView, requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
 
 type Key = components['schemas']['APIKeyModel'];
 
-export function userApiKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' | 'options'>): void {
+const SHOWS_KEY = { ...UNCOMPRESSED, revealsUser: true };
+
+export function userApiKeyRoutes(parent: FastifyInstance, deps: Pick<ApiDeps, 'accounts' | 'options'>): void {
+  const app = withRules(parent, { administration: true });
   const { accounts } = deps;
   // In Galaxy, only the newest key is valid.
   const isStrict = () => deps.options?.['api.strictGalaxy'] ?? false;
   // The web client shows one key, so regenerating it replaces all. Scripts rely on creating several keys.
   const create = async (request: FastifyRequest, replaces = isStrict() || request.session !== undefined) => {
-    const account = requireAllowedProxy(request, await requireSelfOrInstitutionAdmin(request, accounts));
+    const account = await requireSelfOrInstitutionAdmin(request, accounts);
     await getAdministeredUserView(accounts, account);
     const authorize = () => recheckCredentials(request, deps);
     if (await accounts.remote.has(account)) {
@@ -42,39 +42,39 @@ export function userApiKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'acco
     return replaces ? accounts.keys.replace(account, authorize) : accounts.keys.create(account, authorize);
   };
   const newestKey = async (request: FastifyRequest) => {
-    const account = requireAllowedProxy(request, await requireSelfOrInstitutionAdmin(request, accounts));
+    const account = await requireSelfOrInstitutionAdmin(request, accounts);
     if (await accounts.remote.has(account)) await accounts.remote.view(account);
     return accounts.keys.newest(account);
   };
 
-  app.get('/api/users/:id/api_key', UNCOMPRESSED, async (request, reply) => {
+  app.get('/api/users/:id/api_key', reads(SHOWS_KEY), async (request, reply) => {
     await getAdministeredUserView(accounts, requireSelfOrAdmin(request));
     return sendTextAsQuotedJson(reply, (await newestKey(request))?.key ?? (await create(request, isStrict())));
   });
-  app.get('/api/users/:id/api_key/detailed', UNCOMPRESSED, async (request, reply) => {
+  app.get('/api/users/:id/api_key/detailed', reads(SHOWS_KEY), async (request, reply) => {
     const key = await newestKey(request);
     if (!key) return reply.code(204).send();
     return { key: key.key, create_time: formatGalaxyTime(key.createdAt) } satisfies Key;
   });
-  app.get('/api/users/:id/api_key/inputs', UNCOMPRESSED, async (request) =>
+  app.get('/api/users/:id/api_key/inputs', reads(SHOWS_KEY), async (request) =>
     inputs((await newestKey(request))?.key, 'The API key is unchanged.'),
   );
-  app.post('/api/users/:id/api_key', UNCOMPRESSED, async (request, reply) =>
+  app.post('/api/users/:id/api_key', rules(SHOWS_KEY), async (request, reply) =>
     sendTextAsQuotedJson(reply, await create(request)),
   );
-  app.put('/api/users/:id/api_key', UNCOMPRESSED, async (request, reply) =>
+  app.put('/api/users/:id/api_key', rules(SHOWS_KEY), async (request, reply) =>
     sendTextAsQuotedJson(reply, await create(request)),
   );
-  app.put('/api/users/:id/api_key/inputs', UNCOMPRESSED, async (request) =>
+  app.put('/api/users/:id/api_key/inputs', rules(SHOWS_KEY), async (request) =>
     inputs(await create(request), 'Generated a new web API key.'),
   );
-  app.delete('/api/users/:id/api_key', async (request, reply) => {
+  app.delete('/api/users/:id/api_key', rules({ revealsUser: false }), async (request, reply) => {
     await runAdminActionOnUser(deps, requireSelfOrAdmin(request), { type: 'revoke-keys' });
     return reply.code(204).send();
   });
 
-  app.get('/api/users/:id/api_keys', UNCOMPRESSED, async (request) => {
-    const account = requireAllowedProxy(request, await requireSelfOrInstitutionAdmin(request, accounts));
+  app.get('/api/users/:id/api_keys', reads(SHOWS_KEY), async (request) => {
+    const account = await requireSelfOrInstitutionAdmin(request, accounts);
     await getAdministeredUserView(accounts, account);
     if (await accounts.remote.has(account)) await accounts.remote.view(account);
     const used = hashApiKey(getRequestApiKey(request) ?? '');
@@ -85,13 +85,13 @@ export function userApiKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'acco
       current: hash === used,
     }));
   });
-  app.delete('/api/users/:id/api_keys/:key_id', async (request, reply) => {
+  app.delete('/api/users/:id/api_keys/:key_id', rules({ revealsUser: false }), async (request, reply) => {
     const account = requireSelfOrAdmin(request);
     await runAdminActionOnUser(deps, account, { type: 'revoke-key', key: entityIdParam(request.params, 'key_id') });
     return reply.code(204).send();
   });
 
-  app.get('/api/authenticate/baseauth', UNCOMPRESSED, async (request) => {
+  app.get('/api/authenticate/baseauth', reads({ ...UNCOMPRESSED, administration: false }), async (request) => {
     const { login, password } = parseBasicAuth(request);
     const isRelayed = isRelayedRequest(request);
     const { account, here } = await accounts.signIn({ login, password, from: request.clientAddress, isRelayed });

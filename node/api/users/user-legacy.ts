@@ -25,8 +25,9 @@ import {
 import { apiErrors, toGalaxyErrorResponse } from '../http/errors.js';
 import { beginSignInHandOff, clearHandOffCookies, deferSignInHandOff } from '../http/hand-off.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
+import { reads, rules } from '../http/route-rules.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';
-import { SKIP_EMAIL_AND_TERMS_CHECK, sendSignUpVerification } from './admission.js';
+import { beforeAdmission, sendSignUpVerification } from './admission.js';
 import { prepareProxySignOut } from './proxy-sign-in.js';
 
 /** Rejections of a newcomer whom another institution may admit. */
@@ -97,7 +98,7 @@ export const signInUpAndOutFormRoutes: ApiRouteModuleInstaller = (app, context) 
 
   const originOf = (request: FastifyRequest) => ({ from: request.clientAddress, isRelayed: isRelayedRequest(request) });
 
-  app.post('/user/login', SKIP_EMAIL_AND_TERMS_CHECK, async (request, reply) => {
+  app.post('/user/login', beforeAdmission({ administration: true }), async (request, reply) => {
     const form = parseRequestInput(loginForm, request.body);
     rejectCrossSiteForm(request, context, server, form.session_csrf_token);
     const signedIn = await accounts.signIn({ login: form.login, password: form.password, ...originOf(request) });
@@ -106,7 +107,7 @@ export const signInUpAndOutFormRoutes: ApiRouteModuleInstaller = (app, context) 
     return { message: 'Success.', redirect };
   });
 
-  app.post('/user/create', async (request, reply) => {
+  app.post('/user/create', rules({ administration: true }), async (request, reply) => {
     const form = parseRequestInput(createForm, request.body);
     rejectCrossSiteForm(request, context, server, form.session_csrf_token);
     try {
@@ -146,7 +147,7 @@ export const signInUpAndOutFormRoutes: ApiRouteModuleInstaller = (app, context) 
     app.route({
       method,
       url: '/user/logout',
-      ...SKIP_EMAIL_AND_TERMS_CHECK,
+      ...beforeAdmission({ changesState: true, administration: true }),
       handler: async (request, reply) => {
         const query = parseRequestInput(logoutQuery, {
           ...(request.query as object),
@@ -187,7 +188,7 @@ export const signInUpAndOutFormRoutes: ApiRouteModuleInstaller = (app, context) 
     });
   }
 
-  app.get('/root/login', async (_request, reply) => reply.redirect('/login/start', 302));
+  app.get('/root/login', reads(), async (_request, reply) => reply.redirect('/login/start', 302));
 
   app.post('/user/reset_password', async (request) => {
     if (options['mail.server'] === null) throw accountErrors('no-mail');

@@ -13,7 +13,6 @@ import {
   isAccountPurged,
   isAnonymousAccount,
 } from '../../../protocol/account/records.js';
-import { dataPlacementErrors } from '../../../protocol/calls/placement.js';
 import type { Accounts } from '../../accounts/accounts.js';
 import { runAdminActionOnUser } from '../../accounts/administration/user-actions.js';
 import { accountErrors } from '../../accounts/errors.js';
@@ -22,6 +21,7 @@ import { requireAdmin, requireAuthenticated, requireSignedInUser } from '../http
 import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { withholdFromProxy } from '../http/incomplete.js';
+import { reads, rules, withRules } from '../http/route-rules.js';
 import { sendTextAsQuotedJson } from '../http/text.js';
 import { booleanParam, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
@@ -50,7 +50,8 @@ const createBody = z.object({ email: text, username: text, password: text });
 const updateBody = z.object({ username: text.nullish(), active: z.boolean().nullish() });
 const THEME = /^[\w.-]{1,64}$/;
 
-export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' | 'histories'>): void {
+export function userRoutes(parent: FastifyInstance, deps: Pick<ApiDeps, 'accounts' | 'histories'>): void {
+  const app = withRules(parent, { administration: true });
   const { accounts } = deps;
 
   const current = (request: FastifyRequest): DetailedUser | AnonymousUserResponse => {
@@ -76,8 +77,8 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
     return found.slice(offset, query.limit === undefined ? undefined : offset + query.limit).map(serializeBasicUser);
   };
 
-  app.get('/api/users', (request) => list(request, undefined));
-  app.get('/api/users/deleted', (request) => list(request, true));
+  app.get('/api/users', reads(), (request) => list(request, undefined));
+  app.get('/api/users/deleted', reads(), (request) => list(request, true));
 
   app.post('/api/users', async (request) => {
     requireAdmin(request);
@@ -86,23 +87,24 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
     return { ...(await loadUserDetails(accounts, request.caller, account)), last_password_change };
   });
 
-  app.get('/api/users/current', async (request) => current(request));
-  app.get('/api/whoami', async (request) => {
+  app.get('/api/users/current', reads(), async (request) => current(request));
+  app.get('/api/whoami', reads(), async (request) => {
     const { view } = request.caller;
     const record = view?.get('account', view.account);
     return record && !isAnonymousAccount(record) ? serializeBasicUser(record) : null;
   });
 
-  app.get('/api/users/:id', async (request) => {
+  // Instead of rejecting a forbidden proxy, `loadUserDetails` leaves out the settings.
+  app.get('/api/users/:id', reads({ revealsUser: false }), async (request) => {
     if (isCurrent(request)) return current(request);
     return loadUserDetails(accounts, request.caller, requireSelfOrAdmin(request));
   });
-  app.get('/api/users/deleted/:id', async (request) => {
+  app.get('/api/users/deleted/:id', reads({ revealsUser: false }), async (request) => {
     requireAdmin(request);
     return loadUserDetails(accounts, request.caller, entityIdParam(request.params));
   });
 
-  app.put('/api/users/:id', async (request) => {
+  app.put('/api/users/:id', rules({ revealsUser: false }), async (request) => {
     const account = requireSelfOrAdmin(request);
     const body = parseRequestInput(updateBody, request.body);
     const activates =
@@ -117,7 +119,7 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
     return loadUserDetails(accounts, request.caller, account);
   });
 
-  app.delete('/api/users/:id', async (request) => {
+  app.delete('/api/users/:id', rules({ revealsUser: false }), async (request) => {
     const account = requireSelfOrAdmin(request);
     const { purge } = parseRequestInput(z.object({ purge: booleanParam.optional() }), {
       ...(request.query as object),
@@ -130,14 +132,14 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
     return loadUserDetails(accounts, request.caller, account);
   });
 
-  app.post('/api/users/deleted/:id/undelete', async (request) => {
+  app.post('/api/users/deleted/:id/undelete', rules({ revealsUser: false }), async (request) => {
     requireAdmin(request);
     const account = entityIdParam(request.params);
     await runAdminActionOnUser(deps, account, { type: 'disable', disabled: false });
     return loadUserDetails(accounts, request.caller, account);
   });
 
-  app.get('/api/users/:id/roles', async (request) => {
+  app.get('/api/users/:id/roles', reads({ revealsUser: false }), async (request) => {
     const account = requireSelfOrAdmin(request);
     const own = listSelectableRoles(accounts, await getAdministeredUserView(accounts, account));
     const byCourses = accounts.courseRoles.of(account, 'routing').map(({ id }) => id);
@@ -156,18 +158,22 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
       ...others.map(([label, size]) => ({ quota_source_label: label, total_disk_usage: size, ...unlimited })),
     ];
   };
-  app.get('/api/users/:id/usage', listUsage);
-  app.get<{ Params: { label: string } }>('/api/users/:id/usage/:label', async (request) => {
-    const all = await listUsage(request);
-    return all.find((one) => one.quota_source_label === request.params.label) ?? all[0];
-  });
-  app.get('/api/users/:id/objectstore_usage', async (request) => {
+  app.get('/api/users/:id/usage', reads({ revealsUser: false }), listUsage);
+  app.get<{ Params: { label: string } }>(
+    '/api/users/:id/usage/:label',
+    reads({ revealsUser: false, ids: { label: null } }),
+    async (request) => {
+      const all = await listUsage(request);
+      return all.find((one) => one.quota_source_label === request.params.label) ?? all[0];
+    },
+  );
+  app.get('/api/users/:id/objectstore_usage', reads({ revealsUser: false }), async (request) => {
     const { bytes } = (await accounts.administration.user(requireSelfOrAdmin(request))).view.usage();
     // The client lists the datasets that have this id as their storage. Released scripts have always read `default`.
     return [{ object_store_id: isWebClient(request) ? 'blobs' : 'default', total_disk_usage: bytes }];
   });
   // Usage is derived on every request, so there is nothing to recalculate. Galaxy also responds with 204.
-  app.put('/api/users/:id/recalculate_disk_usage', async (request, reply) => {
+  app.put('/api/users/:id/recalculate_disk_usage', rules({ revealsUser: false }), async (request, reply) => {
     requireSelfOrAdmin(request);
     return reply.code(204).send();
   });
@@ -179,16 +185,20 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
     });
   }
 
-  app.put('/api/users/:id/theme/:theme', async (request, reply) => {
-    const account = await requireSelfOrInstitutionAdmin(request, accounts);
-    const { theme } = request.params as { theme: string };
-    if (!THEME.test(theme))
-      throw apiErrors('bad-parameter', { parameter: 'theme', reason: 'is not a valid theme name' });
-    await accounts.setPreferences(account, { theme });
-    return sendTextAsQuotedJson(reply, theme);
-  });
+  app.put(
+    '/api/users/:id/theme/:theme',
+    rules({ revealsUser: false, ids: { theme: null } }),
+    async (request, reply) => {
+      const account = await requireSelfOrInstitutionAdmin(request, accounts);
+      const { theme } = request.params as { theme: string };
+      if (!THEME.test(theme))
+        throw apiErrors('bad-parameter', { parameter: 'theme', reason: 'is not a valid theme name' });
+      await accounts.setPreferences(account, { theme });
+      return sendTextAsQuotedJson(reply, theme);
+    },
+  );
 
-  app.get('/api/users/:id/beacon', async (request) => {
+  app.get('/api/users/:id/beacon', reads({ revealsUser: false }), async (request) => {
     requireSelfOrAdmin(request);
     return { enabled: false };
   });
@@ -213,12 +223,6 @@ export function requireSelfOrAdmin(request: FastifyRequest): string {
 export async function requireSelfOrInstitutionAdmin(request: FastifyRequest, accounts: Accounts): Promise<string> {
   const account = requireSelfOrAdmin(request);
   if (account !== request.caller.account) await accounts.remote.requireInCharge(account);
-  return account;
-}
-
-/** For routes that reveal a user's keys or settings, which a proxy can read. Returns the account. */
-export function requireAllowedProxy({ caller }: FastifyRequest, account: string): string {
-  if (caller.hasForbiddenProxy?.(account)) throw dataPlacementErrors('user-not-proxied');
   return account;
 }
 

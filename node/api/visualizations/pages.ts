@@ -15,6 +15,7 @@ import { blankForeignReportIds, findIdsOutsideRun } from '../../workflows/invoca
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads } from '../http/route-rules.js';
 import { filterAndSortShareables, listVisibleShareables } from '../http/shareable-lists.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, entityId, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
@@ -88,7 +89,7 @@ export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'
     return { ...shown, content, ...('content_editor' in shown && { content_editor: content }) };
   };
 
-  app.get('/api/pages', async (request, reply) => {
+  app.get('/api/pages', reads(), async (request, reply) => {
     const query = parseRequestInput(options['api.strictGalaxy'] ? strictListQuery : listQuery, request.query);
     const shown = await listVisibleShareables(request.caller, pages.shown, query);
     const all = shown.flatMap(({ view, ids }) => pages.list(view, ids).map((one) => ({ view, one })));
@@ -131,7 +132,7 @@ export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'
     );
   });
 
-  app.get('/api/pages/:id', async (request) => {
+  app.get('/api/pages/:id', reads(), async (request) => {
     const { view, record } = await readable(request);
     const page = pages.get(view, record.id);
     const details = serializePageDetails(view, page);
@@ -141,7 +142,7 @@ export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'
     return withoutPlantedIds(request, view, details);
   });
 
-  app.get('/api/pages/:id.pdf', async (request) => {
+  app.get('/api/pages/:id.pdf', reads(), async (request) => {
     const { view, record } = await readable(request);
     const isHtml = pages.get(view, record.id).revisions.at(-1)?.format === 'html';
     throw isHtml ? pageErrors('not-markdown') : apiErrors('no-pdf', { what: 'page' });
@@ -185,14 +186,14 @@ export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'
     });
   }
 
-  app.get('/api/pages/:id/revisions', async (request) => {
+  app.get('/api/pages/:id/revisions', reads(), async (request) => {
     const { view, record } = await readable(request);
     const { revisions } = pages.get(view, record.id);
     const { sort_desc: newestFirst } = parseRequestInput(revisionsQuery, request.query);
     return (newestFirst ? [...revisions].reverse() : revisions).map(serializePageRevisionSummary);
   });
 
-  app.get('/api/pages/:id/revisions/:revision', async (request) => {
+  app.get('/api/pages/:id/revisions/:revision', reads(), async (request) => {
     const { view, record } = await readable(request);
     const page = pages.get(view, record.id);
     const revision = getPageRevision(page, entityIdParam(request.params, 'revision'));

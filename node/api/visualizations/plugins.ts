@@ -10,6 +10,7 @@ import { canPluginShowDatatype } from '../../data/visualizations/plugin-xml.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { serializeVisualizationPlugin, type VisualizationPluginResponse } from '../serializers/plugin.js';
 import { sendVisualization, withHtmlErrorPage } from './visualization-page.js';
@@ -23,19 +24,20 @@ const DATASETS_MAX = 500;
 
 type Uses = 'histories' | 'datasets' | 'visualizations' | 'tables';
 
-export const visualizationPluginRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
+export const visualizationPluginRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
+  const app = withRules(parent, { ids: { name: null } });
   const { visualizations, datasets, histories } = deps;
   const serialize = (plugin: Parameters<typeof serializeVisualizationPlugin>[0]) =>
     serializeVisualizationPlugin(plugin, visualizations.logo(plugin.name));
 
-  app.get('/api/plugins', async (request): Promise<VisualizationPluginResponse[]> => {
+  app.get('/api/plugins', reads(), async (request): Promise<VisualizationPluginResponse[]> => {
     const query = parseRequestInput(listQuery, request.query);
     const facts = query.dataset_id && (await datasetOf(deps, request, query.dataset_id)).facts;
     const all = !facts ? visualizations.list() : isReadable(facts) ? visualizations.for(facts.extension) : [];
     return all.filter(({ embeddable }) => embeddable || !query.embeddable).map(serialize);
   });
 
-  app.get('/api/plugins/:name', async (request) => {
+  app.get('/api/plugins/:name', reads(), async (request) => {
     const plugin = pluginOf(deps, request);
     const { history_id: history } = parseRequestInput(oneQuery, request.query);
     if (history === undefined) return serialize(plugin);
@@ -55,7 +57,7 @@ export const visualizationPluginRoutes: ApiRouteRegistrar<Uses> = (app, deps) =>
     return { hdas: shown.map(({ id, hid, record }) => ({ id, hid, name: record.name })) };
   });
 
-  app.get('/plugins/visualizations/:name/show', (request, reply) =>
+  app.get('/plugins/visualizations/:name/show', reads(), (request, reply) =>
     withHtmlErrorPage(reply, async () => {
       const plugin = serialize(pluginOf(deps, request));
       const { dataset_id: id } = parseRequestInput(showQuery, request.query);

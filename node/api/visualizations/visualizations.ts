@@ -18,6 +18,7 @@ import { listGenomeBuildOptions } from '../datasets/genomes.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads, rules } from '../http/route-rules.js';
 import { filterAndSortShareables, listVisibleShareables } from '../http/shareable-lists.js';
 import {
   booleanParam,
@@ -108,7 +109,7 @@ export const visualizationRoutes: ApiRouteRegistrar<Uses> = (
     return (await saved.create(account, given, config)).record.id;
   };
 
-  app.get('/api/visualizations', async (request, reply) => {
+  app.get('/api/visualizations', reads(), async (request, reply) => {
     const query = parseRequestInput(listQuery, request.query);
     const shown = await listVisibleShareables(request.caller, saved.shown, query);
     const all = shown.flatMap(({ view, ids }) => saved.list(view, ids).map((one) => ({ view, one })));
@@ -138,7 +139,7 @@ export const visualizationRoutes: ApiRouteRegistrar<Uses> = (
     return { id: created.record.id };
   });
 
-  app.get('/api/visualizations/:id', async (request) => {
+  app.get('/api/visualizations/:id', reads(), async (request) => {
     const { view, record } = await saved.shown.readable(request.caller, entityIdParam(request.params));
     const found = saved.get(view, record.id);
     return serializeVisualizationDetails(view, found, pluginOf(found.record.type));
@@ -171,16 +172,16 @@ export const visualizationRoutes: ApiRouteRegistrar<Uses> = (
       const { config: shown = {} } = revisions.at(-1) ?? {};
       return sendVisualization(reply, plugin, { id: record.id, title: record.title, config: shown });
     });
-  app.get('/plugins/visualizations/:name/saved', show);
-  app.get('/visualization/saved', show);
+  app.get('/plugins/visualizations/:name/saved', reads({ ids: { name: null, id: 'visualization' } }), show);
+  app.get('/visualization/saved', reads({ ids: { id: 'visualization' } }), show);
 
   // Legacy routes behind the client's "Edit Attributes" page for visualisations.
-  app.get('/visualization/edit', async (request) => {
+  app.get('/visualization/edit', reads({ ids: { id: 'visualization' } }), async (request) => {
     const caller = requireSignedInUser(request);
     const { id } = await saved.shown.changeable(caller, parseRequestInput(idQuery, request.query).id);
     return editForm(saved.get(caller.view, id), caller.view);
   });
-  app.put('/visualization/edit', async (request) => {
+  app.put('/visualization/edit', rules({ ids: { id: 'visualization' } }), async (request) => {
     const caller = requireSignedInUser(request);
     const { id } = await saved.shown.changeable(caller, parseRequestInput(idQuery, request.query).id);
     const { dbkey, slug, annotation, ...rest } = parseRequestInput(editBody, request.body);

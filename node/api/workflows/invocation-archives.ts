@@ -40,6 +40,7 @@ import {
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { getCallerFairShare } from '../http/request-share.js';
+import { reads } from '../http/route-rules.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { buildBioComputeObject } from '../serializers/biocompute.js';
 import { serializeInvocationDetails, serializeInvocationSummary } from '../serializers/invocation.js';
@@ -111,8 +112,10 @@ export const invocationArchiveRoutes: ApiRouteRegistrar<
     return toPreparedDownload(await prepareDownload(deps, { view, mayRead }, wanted));
   });
 
-  app.get('/api/invocations/:invocation/biocompute/download', async (request, reply) =>
-    sendBioComputeObject(deps, reply, await loadReadableInvocation(deps, request)),
+  app.get(
+    '/api/invocations/:invocation/biocompute/download',
+    reads({ historyUse: 'progress' }),
+    async (request, reply) => sendBioComputeObject(deps, reply, await loadReadableInvocation(deps, request)),
   );
 
   app.post('/api/invocations/:invocation/write_store', async (request) => {

@@ -8,6 +8,7 @@ import type { ResolvedWorkflowInvocation } from '../../workflows/invocations/pro
 import { isAnonymousCaller, rememberSharingLink, requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
+import { reads } from '../http/route-rules.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { admitsVisitorsToPages } from '../site/visitor-pages.js';
 
@@ -31,29 +32,33 @@ export const invocationLinkRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return { id, url: `/workflows/invocations/${id}/link/${secret}` };
   });
 
-  app.get('/workflows/invocations/:invocation/link/:secret', async (request, reply) => {
-    const { invocation: id, secret } = parseRequestInput(link, request.params);
-    const { caller } = request;
-    // Signing in can lead to another node, so the link itself is opened again afterwards.
-    const signIn = `/login/start?redirect=${encodeURIComponent(request.url)}`;
-    const links = await deps.histories.items.findRunLinks(id, secret);
-    if (links && (await deps.histories.items.invocationHolder({ ...caller, links: new Set(links) }, id))) {
-      rememberSharingLink(request, reply, deps, links[0], links);
-      const mustSignIn =
-        caller.via === 'anonymous' && !deps.accounts.visitors.mayCome && !admitsVisitorsToPages(deps.options);
-      return reply.redirect(mustSignIn ? signIn : `/workflows/invocations/${id}`, 302);
-    }
-    if (links && isAnonymousCaller(caller)) return reply.redirect(signIn, 302);
-    reply.code(404).type('text/html; charset=utf-8');
-    return renderInterstitialPage({
-      title: 'Shared workflow run not found',
-      text: [
-        'This link does not lead to a workflow run that you may read.',
-        'Ask the owner whether it is still shared, and for the current link.',
-      ],
-      link: { url: '/', text: 'Return to Galaxy' },
-    });
-  });
+  app.get(
+    '/workflows/invocations/:invocation/link/:secret',
+    reads({ ids: { secret: null } }),
+    async (request, reply) => {
+      const { invocation: id, secret } = parseRequestInput(link, request.params);
+      const { caller } = request;
+      // Signing in can lead to another node, so the link itself is opened again afterwards.
+      const signIn = `/login/start?redirect=${encodeURIComponent(request.url)}`;
+      const links = await deps.histories.items.findRunLinks(id, secret);
+      if (links && (await deps.histories.items.invocationHolder({ ...caller, links: new Set(links) }, id))) {
+        rememberSharingLink(request, reply, deps, links[0], links);
+        const mustSignIn =
+          caller.via === 'anonymous' && !deps.accounts.visitors.mayCome && !admitsVisitorsToPages(deps.options);
+        return reply.redirect(mustSignIn ? signIn : `/workflows/invocations/${id}`, 302);
+      }
+      if (links && isAnonymousCaller(caller)) return reply.redirect(signIn, 302);
+      reply.code(404).type('text/html; charset=utf-8');
+      return renderInterstitialPage({
+        title: 'Shared workflow run not found',
+        text: [
+          'This link does not lead to a workflow run that you may read.',
+          'Ask the owner whether it is still shared, and for the current link.',
+        ],
+        link: { url: '/', text: 'Return to Galaxy' },
+      });
+    },
+  );
 };
 
 /**

@@ -14,6 +14,7 @@ import {
 import { requireAuthenticated } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { serializeInvocationStep } from '../serializers/invocation.js';
 import { INVOCATION_PATHS, loadReadableInvocation } from './invocation-links.js';
@@ -22,11 +23,12 @@ const reviewBody = z.object({ action: booleanParam });
 
 type Uses = 'invocations' | 'histories' | 'accounts' | 'jobs';
 
-export const invocationStepRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
+export const invocationStepRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
+  const app = withRules(parent, { historyUse: 'progress' });
   const { invocations, jobs } = deps;
 
   for (const path of ['/api/invocations', ...INVOCATION_PATHS]) {
-    app.get(`${path}/steps/:step`, async (request) => {
+    app.get(`${path}/steps/:step`, reads(), async (request) => {
       const { invocation, index } = await loadReadableStep(deps, request);
       const step = serializeInvocationStep(invocation, index, jobs);
       if (!step) throw noStep(request);

@@ -20,6 +20,7 @@ import { getLatestWorkflowVersionIds, WORKFLOW_UUID_PATTERN } from '../../workfl
 import { requireAccountOrMasterKey, requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads, rules } from '../http/route-rules.js';
 import { booleanParam, entityId, integerParam, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import { buildBioComputeObject } from '../serializers/biocompute.js';
@@ -72,7 +73,7 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return invocation;
   };
 
-  app.get('/api/invocations', async (request, reply) => {
+  app.get('/api/invocations', reads({ administration: true, historyUse: 'progress' }), async (request, reply) => {
     const query = parseRequestInput(listQuery, request.query);
     // Allow visitors, because the client makes this request for every job that it displays.
     if (query.job_id && isVisitorPageRequest(request, deps.options)) return [];
@@ -82,18 +83,22 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   });
 
   for (const segment of ['invocations', 'usage']) {
-    app.post(`/api/workflows/:workflow/${segment}`, async (request) => {
-      const caller = requireSignedInUser(request);
-      const { workflow } = request.params as { workflow: string };
-      const { drafts, invocations: wanted, isBatch } = await prepareInvocations(deps, request, workflow);
-      const records = await invocations.create(caller.account, wanted, drafts);
-      const answers = records.map((record) =>
-        serializeInvocationDetails(invocations.get(caller.view, record.id), jobs, { isNew: true }),
-      );
-      return isBatch ? answers : answers[0];
-    });
+    app.post(
+      `/api/workflows/:workflow/${segment}`,
+      rules({ submitsJobs: true, readsTables: true }),
+      async (request) => {
+        const caller = requireSignedInUser(request);
+        const { workflow } = request.params as { workflow: string };
+        const { drafts, invocations: wanted, isBatch } = await prepareInvocations(deps, request, workflow);
+        const records = await invocations.create(caller.account, wanted, drafts);
+        const answers = records.map((record) =>
+          serializeInvocationDetails(invocations.get(caller.view, record.id), jobs, { isNew: true }),
+        );
+        return isBatch ? answers : answers[0];
+      },
+    );
 
-    app.get(`/api/workflows/:workflow/${segment}`, async (request, reply) => {
+    app.get(`/api/workflows/:workflow/${segment}`, reads(), async (request, reply) => {
       const { workflow } = request.params as { workflow: string };
       const { view, record } = await deps.workflows.readable(request.caller, workflow);
       const named = deps.workflows.inner(view, record.id, workflow) ? workflow : record.id;
@@ -105,7 +110,7 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   }
 
   for (const one of INVOCATION_PATHS) {
-    app.get(one, async (request) => {
+    app.get(one, reads({ historyUse: 'progress' }), async (request) => {
       const query = parseRequestInput(showQuery, request.query);
       return show(deps, await found(request), query);
     });
@@ -117,26 +122,32 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       return show(deps, invocations.get(view, record.id), query);
     });
 
-    app.get(`${one}/jobs_summary`, async (request) => summarizeInvocationJobs(await found(request), jobs));
-    app.get(`${one}/step_jobs_summary`, async (request) => summarizeStepJobs(await found(request), jobs));
+    app.get(`${one}/jobs_summary`, reads({ historyUse: 'progress' }), async (request) =>
+      summarizeInvocationJobs(await found(request), jobs),
+    );
+    app.get(`${one}/step_jobs_summary`, reads({ historyUse: 'progress' }), async (request) =>
+      summarizeStepJobs(await found(request), jobs),
+    );
 
-    app.get(`${one}/report`, async (request) => report(await found(request), isWebClient(request)));
+    app.get(`${one}/report`, reads({ historyUse: 'progress' }), async (request) =>
+      report(await found(request), isWebClient(request)),
+    );
 
-    app.get(`${one}/report.pdf`, async (request) => {
+    app.get(`${one}/report.pdf`, reads({ historyUse: 'progress' }), async (request) => {
       await found(request);
       throw invocationErrors('no-pdf');
     });
   }
 
-  app.get('/api/invocations/:invocation/biocompute', async (request) =>
+  app.get('/api/invocations/:invocation/biocompute', reads({ historyUse: 'progress' }), async (request) =>
     buildBioComputeObject(await found(request), { ...deps, site: deps.siteUrl() }),
   );
 
-  app.get('/api/invocations/:invocation/request', async (request) =>
+  app.get('/api/invocations/:invocation/request', reads({ historyUse: 'progress' }), async (request) =>
     buildInvocationRerunRequest(await changeable(request)),
   );
 
-  app.get('/api/invocations/:invocation/completion', async (request) => {
+  app.get('/api/invocations/:invocation/completion', reads({ historyUse: 'progress' }), async (request) => {
     const invocation = await found(request);
     const { ended } = invocation.record;
     const all = flattenInvocations(invocation);
@@ -149,7 +160,7 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     };
   });
 
-  app.get('/api/invocations/:invocation/metrics', async (request) =>
+  app.get('/api/invocations/:invocation/metrics', reads({ historyUse: 'progress' }), async (request) =>
     flattenInvocations(await found(request)).flatMap((one) =>
       one.definition.steps.flatMap((step, index) =>
         getExistingStepJobs(one, index).flatMap((id) => {

@@ -13,16 +13,18 @@ import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { parseJsonField } from '../http/form-body.js';
 import { getCallerFairShare } from '../http/request-share.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';
 import { fetchWorkflowText } from './workflow-imports.js';
 
 const search = z.object({ trs_server: z.string().max(255), query: z.string().max(1000).default('') });
 const place = z.object({ server: z.string().max(255), tool: z.string().max(2000) });
 
-export const workflowRegistryRoutes: ApiRouteRegistrar<'options' | 'clock'> = (app, deps) => {
+export const workflowRegistryRoutes: ApiRouteRegistrar<'options' | 'clock'> = (parent, deps) => {
+  const app = withRules(parent, { ids: { server: null, tool: null, version: null } });
   const known = () => deps.options['workflows.registries'];
 
-  app.get('/api/trs_consume/servers', async () =>
+  app.get('/api/trs_consume/servers', reads(), async () =>
     known().map(({ id, label, api, link }) => ({ id, label, api_url: api, link_url: link, doc: label })),
   );
 
@@ -49,11 +51,11 @@ export const workflowRegistryRoutes: ApiRouteRegistrar<'options' | 'clock'> = (a
     return parseRequestInput(trsToolVersionsSchema, await fetchJson(buildTrsToolUrl({ api }, tool), reply));
   };
 
-  app.get('/api/trs_consume/:server/tools/:tool', describeTool);
-  app.get('/api/trs_consume/:server/tools/:tool/versions', async (request, reply) => {
+  app.get('/api/trs_consume/:server/tools/:tool', reads(), describeTool);
+  app.get('/api/trs_consume/:server/tools/:tool/versions', reads(), async (request, reply) => {
     return (await describeTool(request, reply)).versions ?? [];
   });
-  app.get('/api/trs_consume/:server/tools/:tool/versions/:version', async (request, reply) => {
+  app.get('/api/trs_consume/:server/tools/:tool/versions/:version', reads(), async (request, reply) => {
     const { version } = parseRequestInput(z.object({ version: z.string().max(255) }), request.params);
     return parseRequestInput(
       z.looseObject({}),
@@ -61,7 +63,7 @@ export const workflowRegistryRoutes: ApiRouteRegistrar<'options' | 'clock'> = (a
     );
   });
 
-  app.get('/api/trs_search', async (request, reply) => {
+  app.get('/api/trs_search', reads(), async (request, reply) => {
     requireSignedInUser(request);
     const { trs_server: server, query } = parseRequestInput(search, request.query);
     return parseRequestInput(

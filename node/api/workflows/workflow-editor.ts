@@ -9,6 +9,7 @@ import { buildEditorStepModel, generateStepOutlines, runFormsInSlices } from '..
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { parseJsonField } from '../http/form-body.js';
+import { withRules } from '../http/route-rules.js';
 import { parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import { createEditorStepModelDeps, loadRemoteChoices, type WorkflowDepKeys } from './workflows.js';
@@ -26,7 +27,8 @@ const moduleBody = z.looseObject({
   inputs: z.unknown().optional(),
 });
 
-export const workflowEditorRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) => {
+export const workflowEditorRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (parent, deps) => {
+  const app = withRules(parent, { readsTables: true });
   app.post('/api/workflows/build_module', async (request) => {
     const { view } = requireSignedInUser(request);
     const body = parseRequestInput(moduleBody, request.body);

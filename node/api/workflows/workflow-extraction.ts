@@ -19,6 +19,7 @@ import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { createRepeatedFormFieldSchema, sendFormPage } from '../http/form-page.js';
 import { LazyJsonList } from '../http/long-json.js';
+import { reads, rules } from '../http/route-rules.js';
 import { acceptJsonString, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { serializeExtractionJob } from '../serializers/extraction.js';
 import { renderWorkflowCreatedPage, renderWorkflowExtractionPage } from './extraction-page.js';
@@ -66,7 +67,7 @@ const form = z.looseObject({
 export const workflowExtractionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { histories } = deps;
 
-  app.get('/api/histories/:id/extraction_summary', async (request) => {
+  app.get('/api/histories/:id/extraction_summary', reads(), async (request) => {
     const { view } = requireSignedInUser(request);
     const { id } = histories.own(view, entityIdParam(request.params));
     const jobs = new LazyJsonList(await originsOf(deps, view, id), (origin) =>
@@ -87,7 +88,7 @@ export const workflowExtractionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => 
     return { id: record.id };
   });
 
-  app.post('/api/workflows/extract', async (request) => {
+  app.post('/api/workflows/extract', rules({ readsTables: true }), async (request) => {
     const selection = parseRequestInput(byIds, request.body);
     const { record } = await extract(deps, request, {
       name: selection.workflow_name,
@@ -101,7 +102,7 @@ export const workflowExtractionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => 
     return { id: record.id };
   });
 
-  app.get('/workflow/build_from_current_history', async (request, reply) => {
+  app.get('/workflow/build_from_current_history', reads(), async (request, reply) => {
     const { view } = requireSignedInUser(request);
     const { history_id: id } = parseRequestInput(z.object({ history_id: entityId.optional() }), request.query);
     const history = id === undefined ? await histories.current(view.account) : histories.own(view, id);

@@ -31,6 +31,7 @@ import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { type FormBody, parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
 import { getCallerFairShare } from '../http/request-share.js';
+import { rules, withRules } from '../http/route-rules.js';
 import { buildMissingToolAdvice } from '../http/seek-tools.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { serializeWorkflowSummary } from '../serializers/workflow.js';
@@ -70,7 +71,8 @@ const created = z.object({
   workflow_annotation: z.string().max(65_535).nullish(),
 });
 
-export const workflowImportRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
+export const workflowImportRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
+  const app = withRules(parent, { readsTables: true });
   const { workflows } = deps;
 
   app.post('/api/workflows', async (request, reply) => {
@@ -95,11 +97,15 @@ export const workflowImportRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   });
 
   // Backs the "Import" link of a shared workflow.
-  app.get('/workflow/imp', async (request, reply) => {
-    const { id } = parseRequestInput(z.object({ id: entityId }), request.query);
-    await copy(deps, request, id);
-    return reply.redirect('/workflows/list', 302);
-  });
+  app.get(
+    '/workflow/imp',
+    rules({ changesState: 'by-link', createsItem: true, ids: { id: 'stored_workflow' } }),
+    async (request, reply) => {
+      const { id } = parseRequestInput(z.object({ id: entityId }), request.query);
+      await copy(deps, request, id);
+      return reply.redirect('/workflows/list', 302);
+    },
+  );
 
   app.put('/workflow/create', async (request) => {
     const { account } = requireSignedInUser(request);

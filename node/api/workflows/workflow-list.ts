@@ -9,10 +9,10 @@ import type { WorkflowWithVersions } from '../../workflows/workflows.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { createSearchPredicate, getSearchableFields, listVisibleShareables } from '../http/shareable-lists.js';
 import { booleanParam, entityId, integerParam, parseRequestInput } from '../http/validation.js';
 import { getWorkflowUpdateTime, serializeWorkflowSummary } from '../serializers/workflow.js';
-
 import { createEditorStepModelDeps, type WorkflowDepKeys } from './workflows.js';
 
 const listQuery = z.object({
@@ -29,10 +29,11 @@ const listQuery = z.object({
   offset: integerParam({ min: 0, max: 1_000_000 }).nullish(),
 });
 
-export const workflowListRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) => {
+export const workflowListRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (parent, deps) => {
+  const app = withRules(parent, { readsTables: true });
   const { workflows } = deps;
 
-  app.get('/api/workflows', async (request, reply) => {
+  app.get('/api/workflows', reads(), async (request, reply) => {
     const query = parseRequestInput(listQuery, request.query);
     const found = await listWorkflows(deps, request.caller, query);
     reply.header('total_matches', found.length);
@@ -52,7 +53,7 @@ export const workflowListRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps
     );
   });
 
-  app.get('/api/workflows/menu', async (request) => {
+  app.get('/api/workflows/menu', reads(), async (request) => {
     const { view } = requireSignedInUser(request);
     const own = workflows.list(view).filter(({ record }) => !record.deleted && !record.hidden);
     const listed = deps.options['api.strictGalaxy']

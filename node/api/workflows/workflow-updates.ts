@@ -26,11 +26,11 @@ import type { WorkflowUpdateFields } from '../../workflows/workflows.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { withRules } from '../http/route-rules.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { sendTextAsQuotedJson } from '../http/text.js';
 import { acceptJsonString, booleanParam, integerParam, parseRequestInput } from '../http/validation.js';
 import { generateWorkflowForEditor, serializeWorkflowDetails } from '../serializers/workflow.js';
-
 import {
   createEditorStepModelDeps,
   createWorkflowExportDeps,
@@ -62,7 +62,8 @@ const refactorBody = z.object({
   version: integerParam({ min: 0, max: 1_000_000 }).nullish(),
 });
 
-export const workflowUpdateRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) => {
+export const workflowUpdateRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (parent, deps) => {
+  const app = withRules(parent, { readsTables: true });
   const { workflows } = deps;
 
   app.put('/api/workflows/:id', async (request) => {

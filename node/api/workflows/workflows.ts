@@ -28,6 +28,7 @@ import type { WorkflowWithVersions } from '../../workflows/workflows.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { stringifyIndented } from '../http/long-json.js';
+import { reads, withRules } from '../http/route-rules.js';
 import { buildMissingToolAdvice, failBackIfToolsMissing, listWorkflowToolRefs } from '../http/seek-tools.js';
 import { booleanParam, entityId, integerParam, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
@@ -81,10 +82,11 @@ export function parseWorkflowIdParam(request: FastifyRequest): string {
   return parseRequestInput(idParam, request.params).id;
 }
 
-export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) => {
+export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (parent, deps) => {
+  const app = withRules(parent, { readsTables: true });
   const { workflows } = deps;
 
-  app.get('/api/workflows/:id', async (request) => {
+  app.get('/api/workflows/:id', reads(), async (request) => {
     const { version } = parseRequestInput(showQuery, request.query);
     const { view, workflow, found, isInner } = await loadRequestedWorkflow(deps, request, version);
     // For a subworkflow, echo the requested id, so that the client's later requests find the same subworkflow.
@@ -95,7 +97,7 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
   });
 
   // Counts the caller's invocations of the workflow by state.
-  app.get('/api/workflows/:id/counts', async (request) => {
+  app.get('/api/workflows/:id/counts', reads(), async (request) => {
     const { record } = await workflows.readable(request.caller, parseWorkflowIdParam(request));
     const { view } = request.caller;
     const counts: { [state: string]: number } = {};
@@ -108,7 +110,7 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
     return counts;
   });
 
-  app.get('/api/workflows/:id/versions', async (request) => {
+  app.get('/api/workflows/:id/versions', reads(), async (request) => {
     const { workflow, found, isInner } = await loadRequestedWorkflow(deps, request, undefined);
     const only = { createdAt: workflow.record.createdAt, steps: found.definition.steps.length };
     return (isInner ? [only] : workflow.versions).flatMap((one, version) =>
@@ -185,12 +187,12 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
       }
     }
   };
-  app.get('/api/workflows/:id/download', download);
+  app.get('/api/workflows/:id/download', reads(), download);
   // BioBlend uses this alternative download path.
-  app.get('/api/workflows/download/:id', download);
+  app.get('/api/workflows/download/:id', reads({ ids: { id: 'stored_workflow' } }), download);
 
   // Renders the workflow as an SVG image for reports, pages and the "Export" page.
-  app.get('/workflow/gen_image', async (request, reply) => {
+  app.get('/workflow/gen_image', reads({ ids: { id: 'stored_workflow' } }), async (request, reply) => {
     const { id, version } = parseRequestInput(pictureQuery, request.query);
     const { found } = await loadRequestedWorkflow(deps, request, version, id);
     const tools = createEditorStepModelDeps(deps, request.caller);

@@ -32,6 +32,7 @@ const PROBE_LATE_MS = 1;
 /** Marks a proxied submission as part of a burst at the gateway, of which a node may see only a trickle. */
 export const SUBMISSION_BURST_HEADER = 'x-galaxy-burst';
 
+/** For the gateway, which has no route table. A test compares it with the node's routes that state `submitsJobs`. */
 const SUBMISSION_PATH = /^\/api\/(tools|jobs|workflows\/[^/?]+\/(invocations|usage))\/?(\?|$)/;
 
 /** Whether a request runs a tool or a workflow. Multipart forms are uploads, and do not count. */
@@ -40,7 +41,11 @@ export function isJobSubmission({
   url,
   headers,
 }: Pick<IncomingMessage, 'method' | 'url' | 'headers'>): boolean {
-  return method === 'POST' && SUBMISSION_PATH.test(url ?? '') && !headers['content-type']?.startsWith('multipart/');
+  return method === 'POST' && SUBMISSION_PATH.test(url ?? '') && !isMultipartRequest({ headers });
+}
+
+export function isMultipartRequest({ headers }: Pick<IncomingMessage, 'headers'>): boolean {
+  return headers['content-type']?.startsWith('multipart/') ?? false;
 }
 
 /** Returns how many of a limit's concurrent requests may be submissions. The rest stay free for other requests. */

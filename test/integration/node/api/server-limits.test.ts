@@ -9,6 +9,7 @@ import { setImmediate } from 'node:timers/promises';
 import fc from 'fast-check';
 import type { FastifyInstance } from 'fastify';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { reads } from '../../../../node/api/http/route-rules.js';
 import { assertJsonTextDepth, isWithinJsonLimits } from '../../../../protocol/runtime/json-bounds.js';
 import { openAuthFixture } from '../../../fixtures/node/api/auth/auth-fixture.js';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
@@ -128,7 +129,7 @@ it('idle keep-alive connections do not block a new client', async () => {
 async function withHeldRoute(settings: Parameters<typeof openAuthFixture>[0] = {}) {
   const events = new EventEmitter();
   const hold = (app: FastifyInstance) => {
-    app.get('/hold', () => {
+    app.get('/hold', reads(), () => {
       events.emit('held');
       return once(events, 'released');
     });

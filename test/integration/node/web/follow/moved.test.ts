@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { ApiRouteModuleInstaller } from '../../../../../node/api/http/route-file.js';
+import { rules } from '../../../../../node/api/http/route-rules.js';
 import { accountHomeErrors } from '../../../../../node/network/homes/home-errors.js';
 import {
   type AccountServedHereGate,
@@ -156,7 +157,7 @@ describe('a change to an account that is moving', () => {
   beforeEach(async () => {
     await fixture.close();
     const steps: ApiRouteModuleInstaller = (app) => {
-      app.post('/api/step/:what', async (request) => {
+      app.post('/api/step/:what', rules({ ids: { what: null } }), async (request) => {
         await changes[(request.params as { what: string }).what]?.();
         return 'done';
       });

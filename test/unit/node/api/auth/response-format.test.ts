@@ -1,6 +1,7 @@
 import { connect } from 'node:net';
 import { duplexPair } from 'node:stream';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { reads } from '../../../../../node/api/http/route-rules.js';
 import { defineErrors } from '../../../../../protocol/runtime/errors.js';
 import { type AuthFixture, MASTER_KEY, openAuthFixture } from '../../../../fixtures/node/api/auth/auth-fixture.js';
 
@@ -19,10 +20,12 @@ beforeAll(async () => {
     server: {
       routes: [
         (app) => {
-          app.get('/api/test/busy', async () => Promise.reject(errors('busy', { what: 'a test' })));
-          app.get('/api/test/full', async () => Promise.reject(errors('full')));
-          app.get('/api/test/broken', async () => Promise.reject(errors('broken', { secret: 'hunter2' })));
-          app.get('/api/test/bug', async () => Promise.reject(new Error('/home/ada/secret is not a function')));
+          app.get('/api/test/busy', reads(), async () => Promise.reject(errors('busy', { what: 'a test' })));
+          app.get('/api/test/full', reads(), async () => Promise.reject(errors('full')));
+          app.get('/api/test/broken', reads(), async () => Promise.reject(errors('broken', { secret: 'hunter2' })));
+          app.get('/api/test/bug', reads(), async () =>
+            Promise.reject(new Error('/home/ada/secret is not a function')),
+          );
           app.post('/api/test/echo', async (request) => ({ body: request.body ?? null }));
         },
       ],

@@ -1,8 +1,8 @@
 /** The ids and links of two imported servers that had the same `id_secret`, and so the same ids. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { listRouteParameters, replaceFieldIds } from '../../../../../node/api/imported/id-fields.js';
-import { ID_FIELD_KINDS, SOURCE_FIELDS } from '../../../../../node/api/imported/id-kinds.js';
+import { replaceFieldIds } from '../../../../../node/api/imported/id-fields.js';
+import { ID_FIELD_KINDS, listRouteParameters, SOURCE_FIELDS } from '../../../../../node/api/imported/id-kinds.js';
 import { deriveElementId } from '../../../../../node/data/collections/traversal.js';
 import { createDraftEntry } from '../../../../../protocol/account/entries.js';
 import { deriveImportedId } from '../../../../../protocol/account/imported-ids.js';
@@ -247,7 +247,11 @@ it("replaces only the references among a workflow run's inputs", () => {
     inputs: JSON.stringify({ 0: { src: 'hdca', id: OLD_ID }, 1: OLD_ID, 2: { src: 'ld', id: OLD_ID } }),
     replacement_params: { history_id: OLD_ID },
   };
-  const context = { path: '/api/workflows/:workflow/invocations', replace: (_id: string, kind: string) => kind };
+  const context = {
+    path: '/api/workflows/:workflow/invocations',
+    fieldKinds: {},
+    replace: (_id: string, kind: string) => kind,
+  };
   expect(replaceFieldIds(fields, context)).toEqual({
     ...fields,
     history: 'hist_id=history',
@@ -285,14 +289,11 @@ const listApiSources = () =>
     .map((name) => readFileSync(`node/api/${name}`, 'utf8'));
 
 it('knows for every parameter of every route whether it is an id, and of which kind', () => {
-  // The fixture lacks the routes that the composition root adds.
-  const written = listApiSources().flatMap((text) =>
-    [...text.matchAll(/app\.\w+\('(\/[^']*)'/g)].map(([, path]) => path),
+  // The routes that the composition root adds are checked when a node starts.
+  const unknown = api.routes.filter(({ method, path }) =>
+    listRouteParameters(path, api.routeRules.get(`${method} ${path}`)?.ids).some(({ kind }) => kind === undefined),
   );
-  const unknown = [...api.routes.map(({ path }) => path), ...written].filter((path = '') =>
-    listRouteParameters(path).some(({ kind }) => kind === undefined),
-  );
-  expect([...new Set(unknown)], 'Add these to node/api/imported/id-kinds.ts').toEqual([]);
+  expect(unknown).toEqual([]);
 });
 
 it('knows the kind of every field that is validated as an id', () => {
