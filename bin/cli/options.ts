@@ -19,6 +19,7 @@ import {
 } from '../../protocol/runtime/config/config.js';
 import { DataFolder, type DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
+import { quoteIfNeeded } from '../../protocol/runtime/text/shell.js';
 import type { NewFolderConfig } from '../../protocol/trust/init-folder.js';
 import { collectRepeatedFlag } from './arguments.js';
 
@@ -250,7 +251,7 @@ export function getProgramLaunchCommand(program: string): string {
 
 /** Returns the flag that names a data folder in a hint, so that it can be pasted into a shell. */
 export function formatDataFlag(folder: string): string {
-  return `--data ${/^[\p{L}\d_/.,:@+=-]+$/u.test(folder) ? folder : `'${folder.replaceAll("'", "'\\''")}'`}`;
+  return `--data ${quoteIfNeeded(folder)}`;
 }
 
 export function printResult(flags: { json?: boolean }, result: object, text: () => string[]): void {

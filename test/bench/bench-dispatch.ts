@@ -17,7 +17,6 @@ import { JOB_MANAGER_DEFAULT_OPTIONS, JobManager } from '../../node/jobs/manager
 import { JOB_DB_NAMESPACES } from '../../node/jobs/namespaces.js';
 import type { JobExecutor, JobRunCallbacks, JobRunSpec } from '../../node/jobs/run-spec.js';
 import { probeBubblewrap } from '../../node/jobs/runners/bubblewrap.js';
-import { quoteForShell } from '../../node/jobs/runners/enclosed.js';
 import { getJobSearchPath } from '../../node/toolbox/requirements/job-path.js';
 import type { Tool, Toolbox } from '../../node/toolbox/tool.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
@@ -28,6 +27,7 @@ import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
 import { type KeyValueStore, openStore } from '../../protocol/runtime/store/store.js';
+import { quoteForShell } from '../../protocol/runtime/text/shell.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { issueLease } from '../../protocol/trust/lease.js';
 import { deriveEntityId } from '../../protocol/wire/ids.js';

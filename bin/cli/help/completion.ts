@@ -5,6 +5,8 @@
  * The positions are `COMMAND:flags`, `COMMAND:--flag` for a flag's value, `COMMAND:1`, `COMMAND:2`, … for arguments,
  * and `COMMAND:rest` for a variadic argument. The first argument of a command group is a subcommand.
  */
+
+import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
 import {
   type CliCommandInfo,
   flattenCommandTree,
@@ -76,18 +78,14 @@ function shortenDescription(about: string): string {
   return `${sentence.slice(0, ABOUT_CHARACTERS_MAX).replace(/\s+\S*$/, '')}...`;
 }
 
-function shellQuote(text: string): string {
-  return `'${text.replaceAll("'", "'\\''")}'`;
-}
-
 /** Renders the completion table as shell functions that work in both bash and zsh. */
 function tableFunctions(
   { own, rows, commands }: CompletionTable,
   entry: (word: ShellCompletionWord) => string,
 ): string {
   const cases = rows.map(({ places, offer }) => {
-    const offered = getWords(offer).map((word) => shellQuote(entry(word)));
-    return `    ${places.map(shellQuote).join('|')})\n      kind=${offer.is} offered=(${offered.join(' ')}) ;;`;
+    const offered = getWords(offer).map((word) => quoteForShell(entry(word)));
+    return `    ${places.map(quoteForShell).join('|')})\n      kind=${offer.is} offered=(${offered.join(' ')}) ;;`;
   });
   return `${own}_offer() {
   case $1 in
@@ -105,7 +103,7 @@ ${own}_find() {
     elif [[ $1 == -* ]]; then ${own}_offer "\${name}:$1" && flag=$1
     else
       case "$name $1" in
-        ${commands.map(shellQuote).join('|')}) name="$name $1" ;;
+        ${commands.map(quoteForShell).join('|')}) name="$name $1" ;;
         *) count=$((count + 1)) ;;
       esac
     fi

@@ -8,6 +8,7 @@ import { basename, dirname, join } from 'node:path';
 import { z } from 'zod';
 import { writeDurably } from '../../../protocol/runtime/data-folder.js';
 import { createFoldersDurably } from '../../../protocol/runtime/folders.js';
+import { quoteIfNeeded } from '../../../protocol/runtime/text/shell.js';
 import { isMapping } from '../../jobs/routing/source.js';
 import type { GalaxySetupDeps } from './setup-context.js';
 
@@ -113,5 +114,5 @@ export function planOption(config: GalaxySetupDeps['config'], name: string, want
 
 export function formatConfigCommand(option: string, value: unknown): string {
   const text = typeof value === 'string' ? value : JSON.stringify(value);
-  return `galaxy-node config set ${option} ${/^[\w/][\w./:@-]*$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`}`;
+  return `galaxy-node config set ${option} ${quoteIfNeeded(text)}`;
 }

@@ -9,9 +9,9 @@
  * discard the outputs, and a signal is lost if the container is still starting.
  */
 
+import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
 import type { ToolFailureRule } from '../../toolbox/tool.js';
 import type { JobRunSpec } from '../run-spec.js';
-import { quoteForShell } from '../runners/enclosed.js';
 import { entryPointStartPath } from './addresses.js';
 import { interactiveToolErrors } from './errors.js';
 

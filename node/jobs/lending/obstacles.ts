@@ -4,8 +4,8 @@ import type { RequiredDataTableRow } from '../../../protocol/account/needs.js';
 import type { JobRecord } from '../../../protocol/account/records.js';
 import { IGNORES_PLACEMENT_RULES } from '../../../protocol/placement/decisions.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
+import { quoteIfNeeded } from '../../../protocol/runtime/text/shell.js';
 import { compareVersions } from '../../../protocol/wire/versions.js';
-import { quoteForShell } from '../runners/enclosed.js';
 import { LENDER_TOOL_MISMATCH_MESSAGE } from './lendable.js';
 
 export interface PoolingRemedy {
@@ -45,10 +45,9 @@ export interface RemedyContext {
   cores: number;
 }
 
-const quoteWord = (word: string) => (/^[\w/.,:@+=-]+$/.test(word) ? word : quoteForShell(word));
 const run = (at: PoolingRemedy['at'], words: string[], note: string | null = null): PoolingRemedy => ({
   at,
-  command: ['galaxy-node', ...words].map(quoteWord).join(' '),
+  command: ['galaxy-node', ...words].map(quoteIfNeeded).join(' '),
   note,
 });
 const advise = (at: PoolingRemedy['at'], note: string): PoolingRemedy => ({ at, command: null, note });

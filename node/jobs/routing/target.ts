@@ -1,6 +1,8 @@
 /**
  * A routing target (a job_conf environment, or a TPV destination evaluated for one job) and the resources it provides.
  */
+
+import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
 import { ANY_BATCH_SYSTEM, BATCH_SYSTEM_IDS, type BatchSystemId } from '../batch-systems.js';
 import type { JobDestination } from '../destination.js';
 import { parseCoreCount, parseNativeSpecification, parseWalltimeMs } from './native-specification.js';
@@ -210,7 +212,7 @@ function variablesOf(items: readonly JobConfEnvItem[]): Pick<JobDestination, 'en
     else if (/[$`]/.test(item.text)) lines.push(`export ${item.name}="${item.text}"`);
     else {
       plain.set(item.name, item.text);
-      if (lines.length > 0) lines.push(`export ${item.name}='${item.text.replaceAll("'", "'\\''")}'`);
+      if (lines.length > 0) lines.push(`export ${item.name}=${quoteForShell(item.text)}`);
     }
   }
   return { env: Object.fromEntries(plain), ...(lines.length > 0 && { setUp: lines.join('\n') }) };

@@ -1,6 +1,7 @@
 /** Passes a batch job's real allocation to its tool. Cluster defaults and plugins can change what the node requested. */
+
+import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
 import { getJobRunFolderPaths, type JobRunSpec } from '../run-spec.js';
-import { quoteForShell } from './enclosed.js';
 
 /** Variables in which a batch system lists the job's GPUs. */
 const GPU_VARIABLES = ['CUDA_VISIBLE_DEVICES', 'ROCR_VISIBLE_DEVICES', 'GPU_DEVICE_ORDINAL', 'ZE_AFFINITY_MASK'];

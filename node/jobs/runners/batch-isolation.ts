@@ -6,6 +6,8 @@
  * As in isolation/mount-plan.ts, the rule for the deepest path wins, and among rules for one path the last. Paths stay
  * in shell variables and never pass through a program's input, so a file name cannot add a rule.
  */
+
+import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
 import { ACCELERATOR_DEVICE_PATTERNS } from '../isolation/machine-paths.js';
 import { completeUnresolvedRules, type UnresolvedSandboxPathRule } from '../isolation/mount-plan.js';
 import { getJobRunStateFilePath, UNISOLATED_RUN_FILE } from '../run-folder/run-state.js';
@@ -13,7 +15,6 @@ import { writeFileWithoutFollowingLink } from '../run-folder/work-files.js';
 import { type BatchJobIsolationSpec, getJobRunFolderPaths, JOB_PROCESS_MARKER_ENV_VARIABLE } from '../run-spec.js';
 import { BATCH_DRIVERS } from './batch-drivers.js';
 import { BUBBLEWRAP_FLAGS, BUBBLEWRAP_IGNORED_SIGNALS, BUBBLEWRAP_SEALING_FLAGS } from './bubblewrap.js';
-import { quoteForShell } from './enclosed.js';
 import { createTooManyMountsError, listIsolationRules, MOUNTS_MAX, writeIsolatedEntry } from './isolated-start.js';
 import type { JobLaunchCommand, JobScriptLaunchRequest } from './start.js';
 import { ENV_COMMAND_RESET_SIGNALS_FLAG, ENV_PROGRAM, quoteShellArguments } from './supervisor.js';

@@ -4,6 +4,8 @@
  * The environment is passed as a file that the shell sources. Command lines are visible to all local processes, and the
  * engines' own environment files either cannot hold newlines or are interpreted as shell code.
  */
+
+import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
 import type { PrivateFolder } from '../isolation/private-folders.js';
 import {
   getJobRunFolderPaths,
@@ -67,10 +69,6 @@ export function buildEnvironmentScript(environment: Readonly<Record<string, stri
       return `export ${name}=${quoteForShell(value)}\n`;
     })
     .join('');
-}
-
-export function quoteForShell(text: string): string {
-  return `'${text.replaceAll("'", "'\\''")}'`;
 }
 
 /** Returns the run's mounts, parents first, so that later mounts can be nested in earlier ones. */

@@ -3,10 +3,10 @@
  * so is not in the shared folder. The job's event log says why it ended, also after it has left the queue.
  */
 import { z } from 'zod';
+import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
 import { BATCH_SYSTEMS } from '../batch-systems.js';
 import { tryParseJsonWithSchema } from '../run-folder/run-state.js';
 import type { BatchSystem, BatchSystemJobSpec, BatchSystemJobStatus, TerminatedJobRunState } from './batch.js';
-import { quoteForShell } from './enclosed.js';
 import {
   awaitsRelease,
   describeHold,

@@ -4,6 +4,7 @@
  * has started.
  */
 
+import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
 import { ensureJavaPerfDataFolder } from '../isolation/machine-paths.js';
 import { buildBubblewrapMountArguments, type UnresolvedSandboxPathRule } from '../isolation/mount-plan.js';
 import { createPathResolver } from '../isolation/path-resolver.js';
@@ -17,7 +18,6 @@ import {
   type JobIsolationSpec,
 } from '../run-spec.js';
 import { bubblewrapCommand, withDefaultSignals } from './bubblewrap.js';
-import { quoteForShell } from './enclosed.js';
 import type { JobLaunchCommand, JobScriptLaunchRequest } from './start.js';
 import { buildShellExports, quoteShellArguments } from './supervisor.js';
 

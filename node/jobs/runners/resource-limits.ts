@@ -5,9 +5,9 @@
 import { accessSync, constants, existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
 import { basename, dirname, join } from 'node:path';
+import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
 import { buildUniqueJobRunName } from '../run-folder/run-name.js';
 import { getJobRunFolderPaths, type JobRunSpec, type ResourceLimitBackend } from '../run-spec.js';
-import { quoteForShell } from './enclosed.js';
 
 export const RESOURCE_LIMIT_BACKENDS = [
   'cgroup v2',

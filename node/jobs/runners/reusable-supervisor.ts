@@ -10,10 +10,10 @@
  * and after any run that did not end cleanly, so that no state or pipe leaks into the next run.
  */
 
+import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
 import { getJobRunStateFolder } from '../run-folder/run-state.js';
 import { getJobRunFolderPaths, type JobRunSpec } from '../run-spec.js';
 import { ignoreSignalsInShell } from './bubblewrap.js';
-import { quoteForShell } from './enclosed.js';
 import type { ResourceLimitShellHooks } from './resource-limits.js';
 import type { JobLaunchCommand } from './start.js';
 import {

@@ -4,6 +4,7 @@
  */
 import { existsSync, lstatSync, mkdirSync, readdirSync, readlinkSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
 import { WRAPPER_SCRIPT_HEADER } from '../../toolbox/rendering/script-header.js';
 import { hasImageStore } from '../../toolbox/requirements/requirement-engine.js';
 import { createPrivateFolders, PRIVATE_FOLDERS } from '../isolation/private-folders.js';
@@ -13,12 +14,7 @@ import { getJobRunFolderPaths, isConfinedAsUntrusted } from '../run-spec.js';
 import { buildIsolatedBatchCommand } from './batch-isolation.js';
 import { withDefaultSignals } from './bubblewrap.js';
 import { buildContainerCommand } from './container.js';
-import {
-  buildEnvironmentScript,
-  buildSandboxEntryScript,
-  quoteForShell,
-  type SandboxedJobLaunchRequest,
-} from './enclosed.js';
+import { buildEnvironmentScript, buildSandboxEntryScript, type SandboxedJobLaunchRequest } from './enclosed.js';
 import { buildIsolatedCommand } from './isolated-start.js';
 import { type MachineProbe, UNPROBED_MACHINE } from './machine-probe.js';
 import { buildContainerOomCheck } from './resource-limits.js';

@@ -7,10 +7,10 @@
  * directly, every `> /dev/stderr` would truncate them.
  */
 
+import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
 import { buildFileSizesScript } from '../run-folder/file-sizes.js';
 import { getJobRunStateFolder, PAUSED_RUN_FILE, WANTED_RUN_FILE } from '../run-folder/run-state.js';
 import { getJobRunFolderPaths, type JobRunSpec } from '../run-spec.js';
-import { quoteForShell } from './enclosed.js';
 import type { ResourceLimitShellHooks } from './resource-limits.js';
 import type { JobLaunchCommand } from './start.js';
 

@@ -2,7 +2,7 @@
  * What wrappers expect of Galaxy's jobs: a UTF-8 locale, no Python warnings, and a `python` command. The locale and the
  * command are chosen by shell code, because a container or a cluster's machine has others than the node.
  */
-import { quoteForShell } from './enclosed.js';
+import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
 
 /** The empty values replace those of an image or a cluster, and leave the choice to `buildWrapperPrelude`. */
 export const WRAPPER_JOB_VARIABLES = { LC_ALL: '', LANG: '', PYTHONWARNINGS: 'ignore' };

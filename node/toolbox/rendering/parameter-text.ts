@@ -3,6 +3,7 @@
  */
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
+import { quoteLikePython } from '../../../protocol/runtime/text/shell.js';
 import { attributeError } from '../cheetah/errors.js';
 import { defineBuiltin } from '../cheetah/functions.js';
 import { getBoundMethod } from '../cheetah/methods.js';
@@ -188,7 +189,7 @@ export class TemplateParameterValue extends TemplateHostObject {
         return SELECT_TYPES.has(parameter.type) ? this.labels() : undefined;
       case 'get_display_text':
         return defineBuiltin(name, 'quote?', ([quote = true]) =>
-          isTruthy(quote) ? quoteShellWord(this.displayText()) : this.displayText(),
+          isTruthy(quote) ? quoteLikePython(this.displayText()) : this.displayText(),
         );
       case 'name':
         return SELECT_TYPES.has(parameter.type) ? parameter.name : undefined;
@@ -238,10 +239,6 @@ export class TemplateParameterValue extends TemplateHostObject {
       .map((value) => parameter.sanitize(options.find((option) => option.value === value)?.label ?? value))
       .join(',');
   }
-}
-
-function quoteShellWord(text: string): string {
-  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'"'"'`)}'`;
 }
 
 /** Sanitises the result of a string method: a string, or a list or tuple of strings. */

@@ -1,4 +1,6 @@
 /** Builds the shell setup code that is sourced before a tool's command. */
+
+import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
 import type { RequiredToolPackage } from './image-names.js';
 
 /**
@@ -17,5 +19,5 @@ export function buildPackageSetupScript(template: string, packages: readonly Req
 }
 
 export function quoteSetupScriptArgument(text: string): string {
-  return /^[\w.+-]+$/.test(text) ? text : `'${text.replace(/[\0\r\n]/g, ' ').replace(/'/g, `'\\''`)}'`;
+  return /^[\w.+-]+$/.test(text) ? text : quoteForShell(text.replace(/[\0\r\n]/g, ' '));
 }

@@ -3,6 +3,8 @@
  * variable, and the command contains only references, whose content the shell does not parse again. See
  * docs/design/decisions/017-user-tool-expressions.md.
  */
+
+import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
 import { toolErrors, type WrapperSourcePosition } from '../errors.js';
 import type { AuthorOrUserTextFragment } from './marks.js';
 import type { ShellQuotingContext } from './shell-frames.js';
@@ -67,7 +69,7 @@ export function buildSafeShellScript(parts: readonly ShellScriptFragment[]): Saf
   const late = scanner.end();
   const spot = spots[late?.value ?? -1];
   if (late && spot) throw expressionError(spot, `an input value cannot be used ${late.refused}`);
-  const assignments = [...names].map(([text, name]) => `${name}=${singleQuoted(text)}\n`).join('');
+  const assignments = [...names].map(([text, name]) => `${name}=${quoteForShell(text)}\n`).join('');
   return { script: `${assignments}${script}`, shown };
 }
 
@@ -96,9 +98,9 @@ function reference(name: string, quotes: Quotes): string {
 function visible(text: string, quotes: Quotes): string {
   switch (quotes) {
     case 'none':
-      return singleQuoted(text);
+      return quoteForShell(text);
     case 'single':
-      return text.replace(/'/g, `'\\''`);
+      return quoteForShell(text).slice(1, -1);
     case 'ansi':
       return text.replace(/['\\]/g, '\\$&');
     case 'double':
@@ -108,8 +110,4 @@ function visible(text: string, quotes: Quotes): string {
     case 'comment':
       return '';
   }
-}
-
-function singleQuoted(text: string): string {
-  return `'${text.replace(/'/g, `'\\''`)}'`;
 }

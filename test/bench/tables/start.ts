@@ -3,9 +3,9 @@ import { execFile } from 'node:child_process';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { quoteForShell } from '../../../node/jobs/runners/enclosed.js';
 import { getTabularToolsLaunchCommand } from '../../../node/toolbox/table-program/launch.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
+import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
 import { type BenchResultRow, BenchResults } from '../rows.js';
 
 const STARTS_PER_RUN = 10;

@@ -12,9 +12,9 @@ import { getJobRunStateFolder, writeJobRunMarkerFile } from '../../../../node/jo
 import { relocateBatchRun } from '../../../../node/jobs/run-folder/shared-run.js';
 import type { JobRunSpec, JobSandboxPathAccessRule } from '../../../../node/jobs/run-spec.js';
 import { buildIsolatedBatchCommand } from '../../../../node/jobs/runners/batch-isolation.js';
-import { quoteForShell } from '../../../../node/jobs/runners/enclosed.js';
 import type { ToolCommandWorkload } from '../../../../node/jobs/runners/start.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
+import { quoteForShell } from '../../../../protocol/runtime/text/shell.js';
 import { FakeDatatypes } from '../../../fixtures/node/jobs/fakes.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
