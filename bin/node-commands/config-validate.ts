@@ -5,6 +5,7 @@ import { formatConfigProblem } from '../../node/formats/config-problems.js';
 import type { NodeOptions } from '../../node/options.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
+import { capitalise } from '../../protocol/runtime/text/text.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { runCommandAndExit } from '../cli/run.js';
 
@@ -55,7 +56,7 @@ function summariseReport(report: ConfigFileReport): string {
   const counts = [pluralise(notes, 'note'), pluralise(errors + waits, 'error')];
   if (warnings > 0) counts.splice(1, 0, pluralise(warnings, 'warning'));
   if (entries !== undefined) counts.unshift(`${entries} in effect`);
-  return `${subject.charAt(0).toUpperCase()}${subject.slice(1)}: ${counts.join(', ')}.`;
+  return `${capitalise(subject)}: ${counts.join(', ')}.`;
 }
 
 function summariseRouting(report: ConfigFileReport | undefined): string {

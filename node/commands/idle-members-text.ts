@@ -1,7 +1,7 @@
 /** Formats the idle members for `pool status` and `job explain`. Members with the same obstacle share one entry. */
 
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
-import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
+import { capitalise, withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import type { IdleMember, IdleMemberReport } from '../jobs/lending/idle-members.js';
 import type { PoolingRemedy } from '../jobs/lending/obstacles.js';
 
@@ -64,8 +64,4 @@ function wrapList(start: string, items: string[], end: string): string[] {
     line += index < items.length - 1 ? `${item}, ` : `${item}${end}`;
   }
   return [...lines, line];
-}
-
-function capitalise(text: string): string {
-  return `${text.slice(0, 1).toUpperCase()}${text.slice(1)}`;
 }

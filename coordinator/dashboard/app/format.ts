@@ -2,9 +2,11 @@
 
 import type { UsageReportDescription } from '../../../protocol/ops/usage/report.js';
 import { formatBytes, formatDuration } from '../../../protocol/runtime/text/amounts.js';
+import { capitalise } from '../../../protocol/runtime/text/text.js';
 import type { MapCoordinates } from '../../watch/views.js';
 
 export { formatBytes, formatDuration, pluralise } from '../../../protocol/runtime/text/amounts.js';
+export { capitalise };
 export type PlotUnit = UsageReportDescription['plot']['unit'];
 
 /** The titles of the periods of a report, by their number of days. */
@@ -24,7 +26,6 @@ export const formatCount = (value: number) => NUMBER.format(value);
 export const formatTimeOfDay = (ms: number) => TIME.format(ms);
 export const formatDay = (ms: number) => DAY.format(ms);
 export const formatDateTime = (ms: number) => `${formatDay(ms)}, ${formatTimeOfDay(ms).slice(0, 5)}`;
-export const capitalise = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
 export const columnTitle = (name: string) => capitalise(name.replaceAll('_', ' '));
 
 export function formatWithUnit(value: number, unit: PlotUnit): string {

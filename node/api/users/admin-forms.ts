@@ -4,6 +4,7 @@ import { z } from 'zod';
 import type { ImportedIdKind } from '../../../protocol/account/imported-ids.js';
 import { UNCOMPRESSED } from '../../../protocol/runtime/http/response-compression.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
+import { capitalise } from '../../../protocol/runtime/text/text.js';
 import { resetUserPassword, runAdminActionOnUser } from '../../accounts/administration/user-actions.js';
 import type { Role, UserGroup } from '../../accounts/roles.js';
 import { requireAdmin } from '../http/auth.js';
@@ -333,7 +334,7 @@ const DEFAULTS: Option[] = [
 ];
 
 function textInput(field: string, value: string) {
-  const label = field.charAt(0).toUpperCase() + field.slice(1);
+  const label = capitalise(field);
   return { name: field, label, type: 'text', value, optional: field === 'description' };
 }
 

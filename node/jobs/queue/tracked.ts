@@ -7,6 +7,7 @@
  * the run or the uploaded files, and will report the outcome.
  */
 
+import { capitalise } from '../../../protocol/runtime/text/text.js';
 import type { InMemoryActiveJobState } from '../../data/datasets/job-state.js';
 import type { JobDestination } from '../destination.js';
 import { describeQueuePosition, type FairShareQueueEntry, type JobQueue, type JobQueueRecord } from './queue.js';
@@ -130,5 +131,5 @@ export function describeTrackedJob(
 }
 
 function asSentence(reason: string): string {
-  return `${reason.slice(0, 1).toUpperCase()}${reason.slice(1)}.`;
+  return `${capitalise(reason)}.`;
 }

@@ -2,7 +2,7 @@
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { JobRecord } from '../../../protocol/account/records.js';
-import { withoutControlCharacters } from '../../../protocol/runtime/text/text.js';
+import { capitalise, withoutControlCharacters } from '../../../protocol/runtime/text/text.js';
 import type { InMemoryActiveJobState } from '../../data/datasets/job-state.js';
 import { describeReusedResult } from '../../data/provenance/reused-result.js';
 
@@ -58,8 +58,7 @@ function describeCurrentRun(
   const { reason } = local;
   if (/^running (at|on) /.test(reason)) return { text: `The job is ${reason}.`, isPooled: true };
   // The run has ended, and its outputs are in transfer or held back for a check.
-  if (reason.includes('volunteer'))
-    return { text: `${reason.charAt(0).toUpperCase()}${reason.slice(1)}.`, isPooled: true };
+  if (reason.includes('volunteer')) return { text: `${capitalise(reason)}.`, isPooled: true };
   return { text: `The job is running at ${here}.`, isPooled: false };
 }
 

@@ -1,5 +1,6 @@
 /** Sanitises log fields into size-limited plain JSON, without secrets or duplicate keys. */
 import { getErrorMessage } from '../errors.js';
+import { capitalise } from '../text/text.js';
 import { REDACTED, redactSecrets } from './redaction.js';
 
 export type LoggerFields = Record<string, unknown>;
@@ -42,7 +43,7 @@ export function sanitiseLoggerFields(data: object, describe: (error: Error) => u
 
   const fields: LoggerFields = {};
   for (const [key, value] of Object.entries(data)) {
-    const name = OWN_KEYS.has(key) ? `its${key.charAt(0).toUpperCase()}${key.slice(1)}` : key;
+    const name = OWN_KEYS.has(key) ? `its${capitalise(key)}` : key;
     objects = 0;
     fields[name] = sanitiseEntry(key, value, 0);
   }

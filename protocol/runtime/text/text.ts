@@ -21,6 +21,11 @@ export function replaceControlCharacters(text: string, replacement: string, keep
   return text.replace(EACH, (found) => (keep.includes(found) ? found : replacement));
 }
 
+/** Makes the first letter a capital, and leaves the others as they are. */
+export function capitalise(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}
+
 const NAMES: Record<string, string> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;', "'": '&#39;' };
 
 /** Escapes text for HTML content and attribute values. */

@@ -1,6 +1,7 @@
 /** Turns one entry of file_sources_conf.yml into a source that can be built for each user. */
 import { resolve, sep } from 'node:path';
 import { getErrorMessage, isDomainError } from '../../../../protocol/runtime/errors.js';
+import { capitalise } from '../../../../protocol/runtime/text/text.js';
 import type { AdminFiles } from '../../../formats/admin-files.js';
 import { findMeantKey } from '../../../formats/config-problems.js';
 import type { ConfiguredSource } from '../catalog.js';
@@ -142,7 +143,7 @@ export async function readConfEntry(
     return template;
   } catch (error) {
     if (!isDomainError(error)) throw error;
-    throw new ConfEntryError(`${String(error.data.reason).replace(/^./, (first) => first.toUpperCase())}.`);
+    throw new ConfEntryError(`${capitalise(String(error.data.reason))}.`);
   }
 }
 

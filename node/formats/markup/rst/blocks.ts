@@ -3,6 +3,8 @@
  * quotations, line blocks, tables, admonitions, classes, code, substitutions, footnotes and targets. Unsupported syntax
  * becomes a paragraph or is shown verbatim. It never causes an error, because the reader cannot fix the help.
  */
+
+import { capitalise } from '../../../../protocol/runtime/text/text.js';
 import { normalizeRstReferenceName } from './inline.js';
 import { countWhile, joinWithIndentedBlock, parseRstDirective, readIndentedBlock } from './lines.js';
 import {
@@ -336,7 +338,7 @@ class Parser {
     }
     if (ADMONITIONS.has(name)) {
       const own = name === 'admonition' ? [] : [args];
-      const title = name === 'admonition' ? args : `${name[0]?.toUpperCase()}${name.slice(1)}`;
+      const title = name === 'admonition' ? args : capitalise(name);
       const blocks = this.parse([...own.filter((one) => one !== ''), ...content], depth + 1);
       return { found: [{ kind: 'admonition', type: name, title, blocks }] };
     }
