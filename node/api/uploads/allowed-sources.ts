@@ -1,10 +1,6 @@
 /** Returns the file sources that a caller may use. Routes must not read the options, which include restricted sources. */
 import { FileSourceCatalog } from '../../data/file-sources/catalog.js';
-import {
-  type FileSource,
-  filterAllowedFileSources,
-  type OfferedFileSource,
-} from '../../data/file-sources/file-sources.js';
+import type { OfferedFileSource } from '../../data/file-sources/file-sources.js';
 import type { ApiDeps } from '../http/context.js';
 
 export type FileSourceAccessDeps = Pick<ApiDeps, 'options' | 'fileSourceCatalog'> & Partial<Pick<ApiDeps, 'accounts'>>;
@@ -42,13 +38,4 @@ export function toLocalUri(
   uri: string,
 ): string {
   return deps.fileSourceCatalog?.places?.toLocalUri(account, uri) ?? uri;
-}
-
-/** @deprecated Knows only `uploads.fileSources`. Use `loadCallerFileSources`. */
-export function getCallerFileSources(
-  { options, accounts }: FileSourceAccessDeps,
-  { account }: { account?: string | undefined },
-): FileSource[] {
-  const user = account === undefined ? undefined : accounts?.membershipsOf(account);
-  return filterAllowedFileSources(options['uploads.fileSources'], user ?? NO_MEMBERSHIPS);
 }
