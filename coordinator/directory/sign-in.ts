@@ -5,6 +5,7 @@
 import { hash, parseOptions, verify } from '@node-rs/argon2';
 import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
+import { LruCache } from '../../protocol/runtime/lru-cache.js';
 import { PasswordAttemptLimiter } from '../../protocol/runtime/waiting/password-attempt-limiter.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { getArgon2Hash, PasswordChecker } from '../../protocol/trust/wrapped-password.js';
@@ -48,7 +49,7 @@ export class SignInPasswordVerifier {
   private readonly checks: Semaphore;
   private readonly checker = new PasswordChecker((hashed, password) => verify(hashed, password));
   private readonly guesses: PasswordAttemptLimiter;
-  private readonly failures = new Map<string, { sinceMs: number; count: number }>();
+  private readonly failures = new LruCache<string, { sinceMs: number; count: number }>(FAILURES_MAX);
   private readonly options: SignInPasswordVerifierOptions;
   private decoy: Promise<string> | undefined;
 
@@ -124,9 +125,7 @@ export class SignInPasswordVerifier {
   private recordFailure(name: string): void {
     const count = this.countFailures(name) + 1;
     const sinceMs = count === 1 ? this.deps.clock.monotonic() : (this.failures.get(name)?.sinceMs ?? 0);
-    this.failures.delete(name);
     this.failures.set(name, { sinceMs, count });
-    if (this.failures.size > FAILURES_MAX) this.failures.delete(this.failures.keys().next().value as string);
   }
 }
 

@@ -14,6 +14,7 @@ import { describeError, isExpectedFailure } from '../../protocol/runtime/errors.
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import { LruCache } from '../../protocol/runtime/lru-cache.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
@@ -61,7 +62,7 @@ export class AccountDirectoryChangeReplicator implements LifecycleService {
    */
   private readonly holders = new Map<string, number>();
   /** Numbers of the directory changes already fetched from members and merged. Most members store the same ones. */
-  private readonly merged = new Set<number>();
+  private readonly merged = new LruCache<number, true>(MERGED_MAX);
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   private unsubscribe: Cancel | undefined;
@@ -191,7 +192,7 @@ export class AccountDirectoryChangeReplicator implements LifecycleService {
   }
 
   private async merge({ number, sealed }: EncryptedAccountDirectoryChange, peer: string): Promise<void> {
-    if (this.merged.has(number)) return;
+    if (this.merged.get(number)) return;
     const plain = decryptWithSignerDerivedKey(this.deps.key, purposeOf(number), sealed);
     if (plain === undefined)
       return this.deps.log.warn(
@@ -199,8 +200,7 @@ export class AccountDirectoryChangeReplicator implements LifecycleService {
         'member returned a corrupt directory change that it held for the standby',
       );
     await mergeOtherCoordinatorRows(this.deps, coordinatorDirectoryRowsSchema.parse(parseStoredJson(plain)));
-    if (this.merged.size >= MERGED_MAX) this.merged.clear();
-    this.merged.add(number);
+    this.merged.set(number, true);
   }
 
   /**

@@ -4,13 +4,14 @@
  */
 import type { AccountLogWriteLease, AccountLogWriteLeaseSource } from '../../protocol/log/account-log.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
+import { LruCache } from '../../protocol/runtime/lru-cache.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { issueLease } from '../../protocol/trust/lease.js';
 
 const HELD_MAX = 10_000;
 
 export class StandaloneLeases implements AccountLogWriteLeaseSource {
-  private readonly held = new Map<string, AccountLogWriteLease>();
+  private readonly held = new LruCache<string, AccountLogWriteLease>(HELD_MAX);
 
   constructor(private readonly deps: { signer: Signer; clock: Clock }) {}
 
@@ -28,8 +29,7 @@ export class StandaloneLeases implements AccountLogWriteLeaseSource {
         return token;
       },
     };
-    // Clearing the cache is safe, because leases with epoch 0 are interchangeable and are reissued on demand.
-    if (this.held.size >= HELD_MAX) this.held.clear();
+    // Eviction is safe, because leases with epoch 0 are interchangeable and are reissued on demand.
     this.held.set(account, lease);
     return lease;
   }

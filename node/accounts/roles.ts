@@ -3,6 +3,8 @@
  * (docs/design/decisions/078-institution-log.md); methods that take no account operate on this node's institution. Each
  * user also has a private role with the account's id, and creates roles by sharing (kinds/role.ts).
  */
+
+import { LruCache } from '../../protocol/runtime/lru-cache.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { accountErrors } from './errors.js';
 import {
@@ -24,7 +26,7 @@ export const ROLES_MAX = 10_000;
 export class UserRoleAndGroupService {
   private readonly rights: RoleGroupQuotaStore;
   /** The roles of each account, cached for as long as the snapshot is current. */
-  private readonly roleCache = new WeakMap<RoleGroupQuotaSnapshot, Map<string, ReadonlySet<string>>>();
+  private readonly roleCache = new WeakMap<RoleGroupQuotaSnapshot, LruCache<string, ReadonlySet<string>>>();
 
   constructor(private readonly deps: { store: KeyValueStore; ids: { next(): string }; rights?: RoleGroupQuotaStore }) {
     this.rights = deps.rights ?? new RowBackedRoleGroupQuotaStore(deps.store);
@@ -164,14 +166,14 @@ export class UserRoleAndGroupService {
   }
 
   private getAssignedRoles(rights: RoleGroupQuotaSnapshot, account: string): ReadonlySet<string> {
-    const cache = this.roleCache.get(rights) ?? new Map<string, ReadonlySet<string>>();
+    const cache = this.roleCache.get(rights) ?? new LruCache<string, ReadonlySet<string>>(ROLES_MAX);
     const known = cache.get(account);
     if (known) return known;
     const direct = rights.role.find('users', account).map(({ id }) => id);
     const byGroups = listUserGroups(rights, account).flatMap(({ roles }) => roles);
     const found = new Set([...direct, ...byGroups].filter((id) => rights.role.get(id)?.deleted === false));
-    if (cache.size >= ROLES_MAX) cache.clear();
-    this.roleCache.set(rights, cache.set(account, found));
+    cache.set(account, found);
+    this.roleCache.set(rights, cache);
     return found;
   }
 }

@@ -4,12 +4,13 @@
  * unchecked pushes then fail, and their senders retry.
  */
 import { findSelfSignedLeaseProblem } from '../../protocol/log/origin.js';
+import { LruCache } from '../../protocol/runtime/lru-cache.js';
 import type { UserDirectoryAccount } from '../accounts/directory.js';
 
 const VOUCHED_MAX = 10_000;
 
 export class EpochZeroLogWriterValidator {
-  private readonly vouched = new Set<string>();
+  private readonly vouched = new LruCache<string, true>(VOUCHED_MAX);
 
   constructor(
     private readonly deps: {
@@ -27,14 +28,13 @@ export class EpochZeroLogWriterValidator {
     const origin = this.deps.known(account);
     if (origin !== undefined) return findSelfSignedLeaseProblem({ node, pusher }, { origin });
     const name = `${pusher}/${account}/${node}`;
-    if (this.vouched.has(name)) return undefined;
+    if (this.vouched.get(name)) return undefined;
     const known = await this.deps.directory.byId(account);
     const reason = findSelfSignedLeaseProblem({ node, pusher }, known);
     // Do not cache the result for an account that is not in the directory, because its creating node is not recorded
     // yet.
     if (reason !== undefined || known === undefined) return reason;
-    if (this.vouched.size >= VOUCHED_MAX) this.vouched.clear();
-    this.vouched.add(name);
+    this.vouched.set(name, true);
     return undefined;
   }
 }

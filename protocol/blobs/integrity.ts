@@ -6,6 +6,7 @@
 import { statSync } from 'node:fs';
 import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
+import { LruCache } from '../runtime/lru-cache.js';
 import type { BlobId, BlobStore, BlobVerificationPurpose } from './blob.js';
 import { splitIntoChunks } from './chunker.js';
 import { isDiskDamage } from './disk.js';
@@ -47,8 +48,8 @@ export async function hasIntactBlob(blobs: Pick<BlobStore, 'has' | 'verify'>, bl
 }
 
 export class BlobIntegrityChecker {
-  /** The state of each large file when it was last hashed, oldest first. */
-  private readonly hashed = new Map<BlobId, { stamp: string | undefined; at: number }>();
+  /** The state of each large file when it was last hashed. */
+  private readonly hashed = new LruCache<BlobId, { stamp: string | undefined; at: number }>(REMEMBERED_MAX);
   /** When each file was last found damaged, oldest first. */
   private readonly damagedAt = new Map<BlobId, number>();
   /** The latest time that was dropped from `damagedAt`. Any blob may have been damaged until then. */
@@ -64,9 +65,7 @@ export class BlobIntegrityChecker {
   /** Records that a blob's file has just been hashed. Also called for every new blob. */
   remember(blob: BlobId, stamp?: string): void {
     if ((this.blobs.size(blob) ?? 0) <= ALWAYS_HASHED_BYTES.reader) return;
-    this.hashed.delete(blob);
     this.hashed.set(blob, { stamp: stamp ?? this.getFileStamp(blob), at: this.clock.monotonic() });
-    if (this.hashed.size > REMEMBERED_MAX) this.hashed.delete(this.hashed.keys().next().value as BlobId);
   }
 
   noteDamage(blob: BlobId): void {

@@ -12,6 +12,7 @@ import { basename, dirname, join } from 'node:path';
 import type { Clock } from '../runtime/clock.js';
 import { describeError, isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
+import { LruCache } from '../runtime/lru-cache.js';
 import { raceWithAbortSignal } from '../runtime/waiting/deadline.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
@@ -67,7 +68,7 @@ interface PendingImport {
 export class SharedFolderBlobImporter {
   private readonly imports = new Map<BlobId, PendingImport>();
   /** Corrupt files, each with the time until which it is skipped. */
-  private readonly corrupt = new Map<string, number>();
+  private readonly corrupt = new LruCache<string, number>(CORRUPT_FILES_MAX);
   private readonly large = new Semaphore(LARGE_CONCURRENCY);
   private readonly small = new Semaphore(SMALL_CONCURRENCY);
   private readonly attempts = new Set<AbortController>();
@@ -174,7 +175,6 @@ export class SharedFolderBlobImporter {
         if (this.isStopped) return false;
         if (getErrnoCode(error) === 'ENOENT' || getErrnoCode(error) === 'ENOTDIR') continue;
         if (isDomainError(error, 'blobs/damaged')) {
-          if (this.corrupt.size >= CORRUPT_FILES_MAX) this.corrupt.clear();
           this.corrupt.set(identity, clock.monotonic() + CORRUPT_SKIP_MS);
         }
         const reason = isDomainError(error, 'blobs/damaged')

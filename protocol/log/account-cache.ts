@@ -11,6 +11,7 @@ import { type Clock, yieldToEventLoop } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
 import { BackgroundTasks } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
+import { LruCache } from '../runtime/lru-cache.js';
 import type { KeyValueStore } from '../runtime/store/store.js';
 import { withDefaults } from '../runtime/with-defaults.js';
 import { readAccountExcerpt } from './account-excerpt.js';
@@ -81,7 +82,7 @@ export class AccountViewCache {
     if (this.evicted.get(account)?.deref() === undefined) this.evicted.delete(account);
   });
   /** Accounts whose hash chains have been verified since startup, or are being verified. */
-  private readonly checked = new Set<string>();
+  private readonly checked: LruCache<string, true>;
   /** The verifications that a write in passing left out. Any other use of the state waits for them. */
   private readonly deferredChecks = new WeakMap<InMemoryAccountLogState, () => Promise<void>>();
   /** Corruption errors found by background verification, by account. */
@@ -99,6 +100,7 @@ export class AccountViewCache {
     this.deps = withDefaults(deps, ACCOUNT_CACHE_DEFAULTS);
     this.background = new BackgroundTasks({ log: this.deps.log });
     this.times = new MonotonicUpdateTimeClock(this.deps);
+    this.checked = new LruCache(options.viewRecordsMax / RECORDS_PER_CHECKED);
     this.residents = new AccountCacheEvictionPolicy(
       { clock: this.deps.clock, onEvicted: (state) => this.retainWeakly(state) },
       options,
@@ -205,7 +207,7 @@ export class AccountViewCache {
       const loaded = await loadAccountFromDisk(deps, {
         account,
         generation,
-        check: !this.checked.has(account),
+        check: !this.checked.get(account),
         defersCheck: purpose === 'pass-write',
         save: !this.deps.isInDoubt(),
         applied: this.nextApplied(),
@@ -224,7 +226,7 @@ export class AccountViewCache {
       }
       if (generation !== this.generation) return;
       if (loaded.deferredCheck) this.deferCheck(loaded.state, loaded.deferredCheck);
-      else this.noteChecked(account);
+      else this.checked.set(account, true);
       const { unchecked, unsavedRow } = loaded;
       // Not awaited: later writes are ordered after this one, and a failure invalidates the whole cache.
       if (unsavedRow && !this.deps.isInDoubt()) this.deps.store.commit([unsavedRow]).catch(() => {});
@@ -270,21 +272,13 @@ export class AccountViewCache {
       try {
         await check();
         this.deferredChecks.delete(state);
-        if (this.isCurrent(state)) this.noteChecked(state.account);
+        if (this.isCurrent(state)) this.checked.set(state.account, true);
       } catch (error) {
         running = undefined;
         if (this.isCurrent(state) && !this.deps.isErased(state.account)) throw error;
       }
     };
     this.deferredChecks.set(state, () => (running ??= run()));
-  }
-
-  private noteChecked(account: string): void {
-    this.checked.add(account);
-    for (const oldest of this.checked) {
-      if (this.checked.size <= this.options.viewRecordsMax / RECORDS_PER_CHECKED) return;
-      this.checked.delete(oldest);
-    }
   }
 
   private async verifyInBackground(

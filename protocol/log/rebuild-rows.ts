@@ -12,6 +12,7 @@
  */
 import { z } from 'zod';
 import type { StampedAccountRecord } from '../account/patch.js';
+import { LruCache } from '../runtime/lru-cache.js';
 import { type KeyValueWriteOp, parseStoredJson } from '../runtime/store/store.js';
 import { accountTotalsSchema } from './account-totals.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder, toSortableKey } from './namespaces.js';
@@ -131,7 +132,7 @@ const RECENT_RECORDS_MAX = 16;
 
 /** Caches the last few records that were read. */
 export class RecentRecords {
-  private readonly records = new Map<string, StampedAccountRecord | undefined>();
+  private readonly records = new LruCache<string, { record: StampedAccountRecord | undefined }>(RECENT_RECORDS_MAX);
 
   constructor(
     readonly account: string,
@@ -139,11 +140,7 @@ export class RecentRecords {
   ) {}
 
   get(name: string): StampedAccountRecord | undefined {
-    if (this.records.has(name)) return this.records.get(name);
-    if (this.records.size >= RECENT_RECORDS_MAX) this.records.clear();
-    const record = this.read(name);
-    this.records.set(name, record);
-    return record;
+    return this.records.getOrMake(name, () => ({ record: this.read(name) })).record;
   }
 
   storedOf(kind: string, id: string): StampedAccountRecord | undefined {

@@ -40,6 +40,12 @@ export class LruCache<K, V> {
     this.oldestKeys = undefined;
   }
 
+  clear(): void {
+    this.entries.clear();
+    this.weight = 0;
+    this.oldestKeys = undefined;
+  }
+
   /** Returns the cached value, or creates and caches it. Nothing is cached if the factory throws. */
   getOrMake(key: K, create: () => V): V {
     const value = this.entries.get(key) ?? create();

@@ -22,6 +22,7 @@ import type { Ed25519PrivateKey } from '@libp2p/interface';
 import { peerIdFromPrivateKey, peerIdFromString } from '@libp2p/peer-id';
 import { z } from 'zod';
 import { fsyncPath } from '../runtime/folders.js';
+import { LruCache } from '../runtime/lru-cache.js';
 import { trustErrors } from './errors.js';
 
 /** Signs data on behalf of a PeerId. */
@@ -170,17 +171,16 @@ export function getPublicKeyFromPeerId(peerId: string): Uint8Array {
 }
 
 /** Cache of validated PeerIds. Parsing them is most of the cost of checking a heartbeat. */
-const peerIds = new Set<string>();
+const peerIds = new LruCache<string, true>(CACHED_KEYS_MAX);
 
 export function isPeerId(text: string): boolean {
-  if (peerIds.has(text)) return true;
+  if (peerIds.get(text)) return true;
   try {
     if (getPublicKeyFromPeerId(text).length !== SEED_BYTES) return false;
   } catch {
     return false;
   }
-  if (peerIds.size >= CACHED_KEYS_MAX) peerIds.clear();
-  peerIds.add(text);
+  peerIds.set(text, true);
   return true;
 }
 
@@ -190,7 +190,8 @@ export const peerIdSchema = z
   .max(64)
   .refine((text) => isPeerId(text), 'must be the PeerId of an Ed25519 key');
 
-const publicKeys = new Map<string, KeyObject>();
+/** Is limited, since untrusted peers can supply any number of keys. */
+const publicKeys = new LruCache<string, KeyObject>(CACHED_KEYS_MAX);
 
 /** Verifies a peer's signature. Also returns false if the PeerId contains no Ed25519 key. */
 export function verifySignature(peerId: string, bytes: Uint8Array, signature: Uint8Array): boolean {
@@ -202,8 +203,6 @@ export function verifySignature(peerId: string, bytes: Uint8Array, signature: Ui
     } catch {
       return false;
     }
-    // Clear the cache when it is full, since untrusted peers can supply any number of keys.
-    if (publicKeys.size >= CACHED_KEYS_MAX) publicKeys.clear();
     publicKeys.set(peerId, key);
   }
   return verifyBytes(null, bytes, key, signature);

@@ -7,6 +7,7 @@ import type { AccountView, ApiKeyRecord } from '../../../protocol/account/record
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import { assertAccountWritable } from '../../../protocol/log/draft-check.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import type { UserDirectory } from '../directory.js';
@@ -47,7 +48,7 @@ const KEYS_PER_ACCOUNT_MAX = 50;
 
 export class AccountApiKeys {
   /** Cache from key hash to account. Validity is still checked against the account view on every use. */
-  private readonly known = new Map<string, string>();
+  private readonly known = new LruCache<string, string>(KNOWN_KEYS_MAX);
   private readonly mutex = new KeyedMutex();
 
   constructor(private readonly deps: AccountApiKeysDeps) {}
@@ -172,7 +173,6 @@ export class AccountApiKeys {
       this.known.delete(hash);
       return undefined;
     }
-    if (this.known.size >= KNOWN_KEYS_MAX) this.known.clear();
     this.known.set(hash, account);
     return { account, view };
   }

@@ -2,6 +2,7 @@
 import type { HybridTimeWriterStamp } from '../../../protocol/account/entry.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { parseSegmentKey } from '../../../protocol/log/namespaces.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import type { NodeMembershipList } from '../../../protocol/trust/members.js';
 import { verifyLogSegmentLease } from '../../../protocol/trust/temporary-home-lease.js';
 import { getNodeNumberFromId } from '../../../protocol/wire/ids.js';
@@ -22,7 +23,7 @@ export interface SignUpNodeAndInstitutionLookupDeps {
 const LEARNED_MAX = 100_000;
 
 export class SignUpNodeAndInstitutionLookup {
-  private readonly learned = new Map<string, string>();
+  private readonly learned = new LruCache<string, string>(LEARNED_MAX);
 
   constructor(private readonly deps: SignUpNodeAndInstitutionLookupDeps) {}
 
@@ -52,7 +53,6 @@ export class SignUpNodeAndInstitutionLookup {
     for await (const { lease } of this.readLeases(account)) {
       const origin = lease.epoch === 0 ? lease.node : lease.origin;
       if (origin === undefined) continue;
-      if (this.learned.size >= LEARNED_MAX) this.learned.clear();
       this.learned.set(account, origin);
       return;
     }

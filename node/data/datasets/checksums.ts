@@ -11,6 +11,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
@@ -67,7 +68,7 @@ const FINISHED_MAX = 1000;
 
 export class DatasetChecksumService implements LifecycleService {
   private readonly running = new Map<string, RunningTask>();
-  private readonly finished = new Map<string, DatasetChecksumTask>();
+  private readonly finished = new LruCache<string, DatasetChecksumTask>(FINISHED_MAX);
   private readonly background: BackgroundTasks;
   private readonly semaphore = new Semaphore(1);
 
@@ -158,10 +159,7 @@ export class DatasetChecksumService implements LifecycleService {
   }
 
   private end(task: DatasetChecksumTask): DatasetChecksumTask {
-    this.finished.delete(task.id);
     this.finished.set(task.id, task);
-    const [oldest] = this.finished.keys();
-    if (this.finished.size > FINISHED_MAX && oldest !== undefined) this.finished.delete(oldest);
     return task;
   }
 }

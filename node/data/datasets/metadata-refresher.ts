@@ -25,6 +25,7 @@ import type { AccountLog, AccountLogEntriesAppliedEvent } from '../../../protoco
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import { type DatatypeFinder, getBaseExtension } from '../../formats/datatypes/datatypes.js';
@@ -74,7 +75,7 @@ export class MetadataRefresher {
   private readonly locks = new KeyedMutex();
   private readonly running = new Map<string, Promise<void>>();
   /** How often each repair has not helped, for example on a malformed file. A restart resets the counts. */
-  private readonly attempts = new Map<string, number>();
+  private readonly attempts = new LruCache<string, number>(ATTEMPTS_REMEMBERED_MAX);
   private unsubscribe = () => {};
 
   constructor(private readonly deps: MetadataRefresherDeps) {
@@ -212,7 +213,7 @@ export class MetadataRefresher {
   /** Checks a stored file without the lock, so that the check does not wait for another dataset's indexing. */
   private async repairIfNeeded(account: string, subject: Subject, repair: Repair): Promise<void> {
     if (repair === 'metadata') return this.locks.take(repair, () => this.repair(account, subject, repair));
-    if (await checkStoredFile(subject, this.deps.blobs)) return this.setAttempts(keyOf(subject, repair), ATTEMPTS_MAX);
+    if (await checkStoredFile(subject, this.deps.blobs)) return this.attempts.set(keyOf(subject, repair), ATTEMPTS_MAX);
     return this.locks.take(`${subject.wanted?.name}`, () => this.repair(account, subject, repair));
   }
 
@@ -232,13 +233,7 @@ export class MetadataRefresher {
       const after = subjectOf(this.deps, view, view.get('dataset', id));
       if (!after || keyOf(after, repair) !== key || !this.listRepairs(after).includes(repair)) return;
     }
-    this.setAttempts(key, toDrafts ? ATTEMPTS_MAX : (this.attempts.get(key) ?? 0) + 1);
-  }
-
-  private setAttempts(key: string, count: number): void {
-    this.attempts.set(key, count);
-    const [oldest = ''] = this.attempts.keys();
-    if (this.attempts.size > ATTEMPTS_REMEMBERED_MAX) this.attempts.delete(oldest);
+    this.attempts.set(key, toDrafts ? ATTEMPTS_MAX : (this.attempts.get(key) ?? 0) + 1);
   }
 
   private async inspect(subject: Subject, file: DatasetFileOnDisk) {

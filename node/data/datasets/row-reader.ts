@@ -3,6 +3,7 @@
  * reads are cached, so scrolling through a long table reads it only once.
  */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { decodeFileStartAsText } from '../../formats/datatypes/text-encoding.js';
 import type { OpenedDatasetContent } from './dataset-reader.js';
 
@@ -48,8 +49,8 @@ interface Checkpoint {
 }
 
 export class DatasetRowReader {
-  /** Cached row offsets for each table, least recently used first. */
-  private readonly checkpoints = new Map<string, Checkpoint[]>();
+  /** Cached row offsets for each table. */
+  private readonly checkpoints = new LruCache<string, Checkpoint[]>(TABLES_MAX);
 
   /**
    * Reads the requested range of rows from an open dataset.
@@ -91,10 +92,7 @@ export class DatasetRowReader {
   private remember(key: string, checkpoint: Checkpoint): void {
     const marks = (this.checkpoints.get(key) ?? []).filter(({ row }) => row !== checkpoint.row);
     marks.push(checkpoint);
-    this.checkpoints.delete(key);
     this.checkpoints.set(key, marks.slice(-CHECKPOINTS_MAX));
-    const [oldest] = this.checkpoints.keys();
-    if (this.checkpoints.size > TABLES_MAX && oldest !== undefined) this.checkpoints.delete(oldest);
   }
 }
 

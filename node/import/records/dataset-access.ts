@@ -1,6 +1,7 @@
 /** Applies Galaxy's dataset permissions for the owner of histories, and translates their roles for the owner's log. */
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import { ROLES_PER_PERMISSION_MAX } from '../../../protocol/account/kind.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import type { GalaxyImportContext, ImportedUser } from '../context.js';
 
 export const DATASET_ACCESS_IMPORT_RULES = {
@@ -23,7 +24,7 @@ export interface TranslatedRoles {
 }
 
 export class HistoryOwnerAccess {
-  private readonly translations = new Map<string, TranslatedRoles>();
+  private readonly translations = new LruCache<string, TranslatedRoles>(CACHED_TRANSLATIONS_MAX);
 
   private constructor(
     private readonly context: Pick<GalaxyImportContext, 'roles'>,
@@ -52,7 +53,6 @@ export class HistoryOwnerAccess {
     if (roles.length === 0) return { ids: [], drafts: [] };
     if (roles.length > ROLES_PER_PERMISSION_MAX) return { ids: [this.account], drafts: [], isNarrowed: true };
     const key = roles.join();
-    if (this.translations.size >= CACHED_TRANSLATIONS_MAX) this.translations.clear();
     const translated = this.translations.get(key) ?? (await this.context.roles.translate(roles, this.account));
     this.translations.set(key, translated);
     return translated;

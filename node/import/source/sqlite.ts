@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import Database from 'libsql';
 import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { type GalaxyConnection, groupColumnsByTable, readUtcTime, withoutHexEncoding } from './connection.js';
 import type { GalaxyColumnValue, GalaxyQuery, GalaxyRow } from './database.js';
 import { galaxySourceErrors } from './errors.js';
@@ -117,7 +118,7 @@ function digestRows(fetched: readonly [Buffer | null][]): string {
 
 class SqliteConnection implements GalaxyConnection {
   tables: GalaxyConnection['tables'] = new Map();
-  private readonly statements = new Map<string, PreparedQuery>();
+  private readonly statements = new LruCache<string, PreparedQuery>(STATEMENTS_MAX);
 
   constructor(
     private readonly name: string,
@@ -204,7 +205,6 @@ class SqliteConnection implements GalaxyConnection {
         return row as GalaxyRow;
       },
     };
-    if (this.statements.size >= STATEMENTS_MAX) this.statements.clear();
     this.statements.set(sql, prepared);
     return prepared;
   }

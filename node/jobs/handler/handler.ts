@@ -8,6 +8,7 @@
  */
 import { type Cancel, type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import type { EnvironmentVariables } from '../../../protocol/runtime/outgoing/proxy-settings.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import type { SiteDatatypes } from '../../formats/datatypes/site-datatypes.js';
@@ -111,7 +112,7 @@ export class JobRunSupervisor {
   /**
    * Launch commands of the runs whose folder was created in advance, while the record of their start was being fsynced.
    */
-  private readonly prepared = new Map<string, JobLaunchCommand>();
+  private readonly prepared = new LruCache<string, JobLaunchCommand>(PREPARED_MAX);
   private readonly runners: Runners;
   private readonly collector: JobRunResultCollector;
   private readonly network: JobNetworkAccess;
@@ -221,8 +222,6 @@ export class JobRunSupervisor {
 
   private prepare(spec: JobRunSpec): void {
     this.prepared.delete(runKey(spec));
-    const [oldest = ''] = this.prepared.keys();
-    if (this.prepared.size >= PREPARED_MAX) this.prepared.delete(oldest);
     try {
       // Skip a run whose folder exists: the request to prepare it may be so late that another handler process already
       // has the run.

@@ -3,6 +3,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { writeFileWithoutFollowingLink } from '../run-folder/work-files.js';
 import { runLocalProcess } from '../runners/local.js';
 import type { JobLaunchCommand } from '../runners/start.js';
@@ -25,7 +26,7 @@ export interface ToolVersionCommandOptions {
 }
 
 export class ToolVersionCommandCache {
-  private readonly cache = new Map<string, { text: string; at: number }>();
+  private readonly cache = new LruCache<string, { text: string; at: number }>(CACHE_ENTRIES_MAX);
 
   constructor(private readonly deps: { clock: Clock }) {}
 
@@ -36,12 +37,7 @@ export class ToolVersionCommandCache {
     const cached = this.cache.get(key);
     if (cached && now - cached.at < CACHE_TTL_MS) return cached.text || undefined;
     const text = await this.runCommand(script, run).catch(() => '');
-    this.cache.delete(key);
     this.cache.set(key, { text, at: now });
-    for (const oldest of this.cache.keys()) {
-      if (this.cache.size <= CACHE_ENTRIES_MAX) break;
-      this.cache.delete(oldest);
-    }
     return text || undefined;
   }
 

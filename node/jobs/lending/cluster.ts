@@ -2,6 +2,8 @@
  * The lender's cluster: each institution's budget of cores, and the wait in the cluster's queue. A borrowed job counts
  * against the budget from its acceptance until it ends.
  */
+
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import type { JobDestination } from '../destination.js';
 import type { TrackedJob } from '../queue/tracked.js';
@@ -23,7 +25,7 @@ export class LentCluster {
   /** After a restart, a recovered job looks as if it were waiting until its handler reports, so waits start here. */
   private readonly startedAt: number;
   /** Environment → the time until which it is not lent, because a job waited there for too long. */
-  private readonly congested = new Map<string, number>();
+  private readonly congested = new LruCache<string, number>(REMEMBERED_ENVIRONMENTS_MAX);
 
   constructor(
     private readonly deps: {
@@ -73,7 +75,6 @@ export class LentCluster {
     const [waitedMs, limitMs] = [this.waitedMs(item), this.options.cluster?.waitMs ?? 0];
     if (waitedMs < YIELD_AFTER_MS || item.unwanted !== undefined) return;
     if (waitedMs >= limitMs) {
-      if (this.congested.size >= REMEMBERED_ENVIRONMENTS_MAX) this.congested.clear();
       this.congested.set(item.destination?.environment ?? '', clock.now() + limitMs);
       jobs.kill(item, "the job waited too long in the queue of that node's cluster");
     } else if (queue.peek(['batch']) !== undefined) {

@@ -1,6 +1,7 @@
 /** Caches lenders' rejections, so that the same request is not repeated immediately. */
 import type { JobSlotAvailabilityRequest, LendingRejection } from '../../../protocol/calls/lending.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 
 export type ToolAndReferenceNeeds = Pick<
@@ -35,7 +36,7 @@ export class JobLendingRejectionCache {
    * Cached rejections by lenders, keyed by peer, or by peer plus required tool and reference data. `until` is the
    * expiry on the monotonic clock.
    */
-  private readonly known = new Map<string, { reason: string; until: number; times: number }>();
+  private readonly known = new LruCache<string, { reason: string; until: number; times: number }>(REFUSALS_MAX);
 
   constructor(private readonly deps: { clock: Pick<Clock, 'monotonic'> }) {}
 
@@ -46,9 +47,7 @@ export class JobLendingRejectionCache {
       times > 0
         ? getExponentialDelayMs(times - 1, { firstMs: REFUSAL_MS.busy, mostMs: REFUSAL_MS.node })
         : REFUSAL_MS[of];
-    this.known.delete(key);
     this.known.set(key, { reason, times, until: this.deps.clock.monotonic() + ms });
-    if (this.known.size > REFUSALS_MAX) this.known.delete(this.known.keys().next().value as string);
   }
 
   forget(peer: string): void {

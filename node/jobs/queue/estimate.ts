@@ -2,6 +2,8 @@
  * Estimates when a queued job will start, from the run times observed on this node. Input size is not modelled: that
  * would need many runs of each tool, and the displayed estimate is coarse anyway.
  */
+
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 
 const TOOLS_MAX = 2000;
@@ -10,19 +12,16 @@ const RUNS_MAX = 200;
 
 /** Durations of recent runs, per tool and overall. */
 export class RecentJobDurationStats {
-  /** Recent durations by tool, with the most recently used tool last. */
-  private readonly byTool = new Map<string, number[]>();
+  /** Recent durations by tool. */
+  private readonly byTool = new LruCache<string, number[]>(TOOLS_MAX);
   private readonly latest: number[] = [];
 
   /** Records a run's duration. Ignores invalid values, for example after the clock was set back. */
   record(tool: string, ms: number): void {
     if (!Number.isFinite(ms) || ms < 0) return;
-    const runs = this.byTool.get(tool) ?? [];
-    this.byTool.delete(tool);
-    this.byTool.set(tool, runs);
+    const runs = this.byTool.getOrMake(tool, () => []);
     if (runs.push(ms) > RUNS_OF_TOOL_MAX) runs.shift();
     if (this.latest.push(ms) > RUNS_MAX) this.latest.shift();
-    if (this.byTool.size > TOOLS_MAX) this.byTool.delete(this.byTool.keys().next().value as string);
   }
 
   /** Returns the tool's median run time, which is robust to outliers. */

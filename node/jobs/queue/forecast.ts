@@ -9,6 +9,8 @@
  *
  * Jobs blocked by a limit are not counted, unless the given job has the same limit.
  */
+
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import {
   type AccountJobSubqueue,
   isConcurrencyLimitReached,
@@ -27,7 +29,7 @@ const ROUNDING = 1e-6;
 
 /** Cached predictions of queue positions. Valid until the queue or a limit's running count changes. */
 export class QueuePositionForecast {
-  private readonly blocks = new Map<string, JobCountAndRequestedCores[]>();
+  private readonly blocks = new LruCache<string, JobCountAndRequestedCores[]>(BLOCKS_MAX);
 
   ahead(entry: JobQueueEntry, groups: FairShareQueueLevel<JobQueueFairShareGroup>): JobCountAndRequestedCores {
     const { line } = entry;
@@ -68,13 +70,7 @@ export class QueuePositionForecast {
     accumulate: Accumulator<S>,
   ): JobCountAndRequestedCores {
     const from = turn - (turn % BLOCK_TURNS);
-    const key = `${from}${name}`;
-    let block = this.blocks.get(key);
-    if (block === undefined) {
-      if (this.blocks.size >= BLOCKS_MAX) this.blocks.clear();
-      block = computeBlock(level, own, from, accumulate);
-      this.blocks.set(key, block);
-    }
+    const block = this.blocks.getOrMake(`${from}${name}`, () => computeBlock(level, own, from, accumulate));
     return block[turn - from] as JobCountAndRequestedCores;
   }
 }

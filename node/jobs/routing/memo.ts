@@ -1,15 +1,14 @@
-/** A size-limited cache of computed values that evicts the oldest entry. */
-export class BoundedMemoCache<T> {
-  private readonly known = new Map<string, { value: T }>();
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 
-  constructor(private readonly entriesMax = 20_000) {}
+/** A size-limited cache of computed values, which may be undefined. */
+export class BoundedMemoCache<T> {
+  private readonly known: LruCache<string, { value: T }>;
+
+  constructor(entriesMax = 20_000) {
+    this.known = new LruCache(entriesMax);
+  }
 
   get(key: string, work: () => T): T {
-    const cached = this.known.get(key);
-    if (cached) return cached.value;
-    const value = work();
-    if (this.known.size >= this.entriesMax) this.known.delete(this.known.keys().next().value ?? '');
-    this.known.set(key, { value });
-    return value;
+    return this.known.getOrMake(key, () => ({ value: work() })).value;
   }
 }

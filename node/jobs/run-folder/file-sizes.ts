@@ -7,6 +7,7 @@ import { constants, createReadStream, existsSync, rmSync } from 'node:fs';
 import { lstat, open, readdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import type { JobRunSpec } from '../run-spec.js';
 import { getJobRunStateFilePath, readJobRunMarkerFiles, writeJobRunMarkerFile } from './run-state.js';
 import { getLocalRunPath } from './shared-run.js';
@@ -101,7 +102,7 @@ function toByteText(path: string): string {
 
 /** Looks at files as the collection of outputs does: through their folder's listing, and by their size. */
 class ListedFiles {
-  private readonly listings = new Map<string, Set<string>>();
+  private readonly listings = new LruCache<string, Set<string>>(LISTINGS_MAX);
 
   async has(path: string, size: number): Promise<boolean> {
     try {
@@ -115,7 +116,6 @@ class ListedFiles {
     const folder = dirname(path);
     const name = path.slice(folder.length + 1);
     if (this.listings.get(folder)?.has(name)) return true;
-    if (this.listings.size >= LISTINGS_MAX) this.listings.clear();
     const names = new Set(await readdir(Buffer.from(folder, 'latin1'), 'latin1'));
     this.listings.set(folder, names);
     return names.has(name);

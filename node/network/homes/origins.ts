@@ -5,12 +5,13 @@
  */
 import type { AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { checkLease, type HomeNodeLease } from '../../../protocol/trust/lease.js';
 
 const CACHED_MAX = 10_000;
 
 export class AccountOriginNodeCache {
-  private readonly cached = new Map<string, string>();
+  private readonly cached = new LruCache<string, string>(CACHED_MAX);
 
   constructor(private readonly deps: { leases: AccountLogWriteLeaseSource; coordinator: () => string | undefined }) {}
 
@@ -19,12 +20,7 @@ export class AccountOriginNodeCache {
    * do.
    */
   note({ account, origin }: HomeNodeLease): void {
-    if (origin === undefined) return;
-    // Re-insert the account, so that it is evicted last.
-    this.cached.delete(account);
-    this.cached.set(account, origin);
-    const [oldest] = this.cached.keys();
-    if (this.cached.size > CACHED_MAX && oldest !== undefined) this.cached.delete(oldest);
+    if (origin !== undefined) this.cached.set(account, origin);
   }
 
   /** Returns the PeerId of the node that created the account, or undefined if this node does not know it. */

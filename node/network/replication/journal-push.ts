@@ -8,6 +8,7 @@ import { type AccountLogSegmentKey, formatSegmentKey } from '../../../protocol/a
 import type { AccountLog, AccountLogJournalItem } from '../../../protocol/log/account-log.js';
 import type { LogSegmentEntryBatch } from '../../../protocol/log/segment.js';
 import { ACCOUNT_LOG_BATCHES_PER_MESSAGE_MAX, getBatchOverheadBytes } from '../../../protocol/log/short-runs.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
 import type { AccountLogPushBatch } from './holders.js';
 
@@ -133,7 +134,9 @@ const SHARED_PUSHES_MAX = 4;
  * much as accepting its changes did.
  */
 export class AccountLogPushCache {
-  private readonly cache = new Map<string, { push: Promise<AccountLogPushBatch | undefined>; takers: number }>();
+  private readonly cache = new LruCache<string, { push: Promise<AccountLogPushBatch | undefined>; takers: number }>(
+    SHARED_PUSHES_MAX,
+  );
 
   constructor(private readonly deps: { log: Pick<AccountLog, 'journal' | 'read'>; partners: () => number }) {}
 
@@ -151,8 +154,6 @@ export class AccountLogPushCache {
     const shared = { push: buildNextAccountLogPush(this.deps.log, writer, after), takers: 0 };
     const drop = () => this.cache.get(name) === shared && this.cache.delete(name);
     shared.push.then((push) => (push?.through ?? after) - after < SHARED_ITEMS_MIN && drop(), drop);
-    const [oldest] = this.cache.keys();
-    if (oldest !== undefined && this.cache.size >= SHARED_PUSHES_MAX) this.cache.delete(oldest);
     this.cache.set(name, shared);
     return shared;
   }

@@ -13,6 +13,7 @@
 import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { toolErrors } from '../errors.js';
 import type { ResolvedToolRequirement, Tool } from '../tool.js';
 import { stripToolIdVersion } from '../tool-address.js';
@@ -140,7 +141,7 @@ const EMPTY_INVENTORY: InstalledImagesAndCondaEnvs = {
 
 export class ToolDependencyResolver {
   /** Caches whether each program is on PATH. Cleared when a PATH folder changes. */
-  private readonly found = new Map<string, boolean>();
+  private readonly found = new LruCache<string, boolean>(PATH_CACHE_ENTRIES_MAX);
   /** The requirements to use in place of those that a wrapper names, by `getRequirementsKey`. */
   private readonly substitutes = new Map<string, ToolWithRequirements['requirements']>();
   private readonly folders: readonly string[];
@@ -315,16 +316,11 @@ export class ToolDependencyResolver {
 
   private has(program: string): boolean {
     this.expireCache();
-    const known = this.found.get(program);
-    if (known !== undefined) return known;
-    const exists = this.folders.some((folder) => isProgram(join(folder, program)));
-    this.found.set(program, exists);
-    return exists;
+    return this.found.getOrMake(program, () => this.folders.some((folder) => isProgram(join(folder, program))));
   }
 
   private expireCache(): void {
     const now = this.deps.clock.monotonic();
-    if (this.found.size > PATH_CACHE_ENTRIES_MAX) this.found.clear();
     if (now - this.checkedAt <= PATH_CHECK_MS) return;
     this.checkedAt = now;
     const stamp = this.folders.map(stampOf).join(delimiter);

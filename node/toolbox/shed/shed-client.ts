@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { getBareHostname } from '../../remote/allowed-hosts.js';
@@ -67,7 +68,7 @@ export function getShedPrivateHosts(shed: string): string[] {
 
 export class ToolShedClient {
   /** The tools of recently searched revisions, because a search for several versions passes the same revisions. */
-  private readonly toolsByRevision = new Map<string, ToolShedRevisionInfo['tools']>();
+  private readonly toolsByRevision = new LruCache<string, ToolShedRevisionInfo['tools']>(REVISIONS_MAX);
 
   constructor(private readonly deps: { clock: Clock }) {}
 
@@ -137,7 +138,6 @@ export class ToolShedClient {
   private async toolsOf(one: ToolShedRevision, signal: AbortSignal): Promise<ToolShedRevisionInfo['tools']> {
     const key = `${getShedRepositoryKey(one)}@${one.revision}`;
     const tools = this.toolsByRevision.get(key) ?? (await this.info(one, signal)).tools;
-    if (this.toolsByRevision.size >= REVISIONS_MAX) this.toolsByRevision.clear();
     this.toolsByRevision.set(key, tools);
     return tools;
   }

@@ -2,6 +2,7 @@
 import type { Connection, Libp2p } from '@libp2p/interface';
 import { peerIdFromString } from '@libp2p/peer-id';
 import { type Cancel, type Clock, systemClock } from '../clock.js';
+import { LruCache } from '../lru-cache.js';
 import { CIRCUIT_HOP, CIRCUIT_STOP } from './circuit-messages.js';
 import { Libp2pKeepAlive } from './libp2p-keep-alive.js';
 import { type Libp2pServices, lacksGossipStream, resumeGossip } from './libp2p-node.js';
@@ -20,7 +21,7 @@ const HOUSEKEEPING = /^\/(ipfs|meshsub|galaxy\/kad)\//;
 
 export class Libp2pConnections {
   readonly keepAlive: Libp2pKeepAlive;
-  private readonly peerIds = new Map<string, ReturnType<typeof peerIdFromString>>();
+  private readonly peerIds = new LruCache<string, ReturnType<typeof peerIdFromString>>(PEER_IDS_MAX);
   private readonly routes = new WeakMap<Connection, PeerRouteKind>();
   private readonly timers = new Set<Cancel>();
 
@@ -57,13 +58,7 @@ export class Libp2pConnections {
 
   all(peer: string): Connection[] {
     // Cache parsed PeerIds: parsing is slow, and listing holders calls this for every member.
-    let id = this.peerIds.get(peer);
-    if (id === undefined) {
-      if (this.peerIds.size >= PEER_IDS_MAX) this.peerIds.clear();
-      id = peerIdFromString(peer);
-      this.peerIds.set(peer, id);
-    }
-    return this.node.getConnections(id);
+    return this.node.getConnections(this.peerIds.getOrMake(peer, () => peerIdFromString(peer)));
   }
 
   /** Returns the oldest usable connection of the best kind. */

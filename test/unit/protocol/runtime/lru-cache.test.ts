@@ -38,3 +38,12 @@ it('evicts by weight, also when an entry is replaced or is too heavy itself', ()
   cache.set('d', 11);
   expect(cache.size).toBe(0);
 });
+
+it('has its whole capacity again after it is cleared, and evicts in the new order', () => {
+  const cache = new LruCache<number, number>(2);
+  for (const key of [1, 2, 3]) cache.set(key, key);
+  cache.clear();
+  expect(cache.size).toBe(0);
+  for (const key of [4, 5, 6]) cache.set(key, key);
+  expect([3, 4, 5, 6].map((key) => cache.get(key))).toEqual([undefined, undefined, 5, 6]);
+});
