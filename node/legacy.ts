@@ -1,5 +1,6 @@
 /** Exports that only programs written against earlier releases use. No source file imports this one. */
 
+import { createHash, createHmac } from 'node:crypto';
 import { type DatasetContent, type DatasetContentFile, getPrimaryFile } from '../protocol/account/entries.js';
 import type { DraftLogEntry } from '../protocol/account/entry.js';
 import type { AccountView, HistoryRecord } from '../protocol/account/records.js';
@@ -12,6 +13,7 @@ import {
   type CollectionElementWithPath,
   type InheritedCollectionFields,
 } from './data/collections/collection-drafts.js';
+import type { S3AccessKey } from './data/file-sources/file-sources.js';
 import { historyErrors } from './data/histories/errors.js';
 import { buildHistoryArchiveMembers, type ExportArchiveFile } from './data/model-store/export.js';
 import { generateHistoryImport, type ModelStoreImportTarget } from './data/model-store/import.js';
@@ -162,4 +164,29 @@ export function filledRows({ rows }: Spreadsheet, column: number): (readonly Spr
   const lines = rows.slice(1);
   const end = lines.findIndex((row) => (row[column] ?? '') === '');
   return lines.slice(0, end < 0 ? undefined : end);
+}
+
+/** Signs a GET request to S3, whose URL is encoded and has a sorted query. `signS3Request` cannot return at once. */
+export function signedHeaders(
+  url: URL,
+  { id, secret }: S3AccessKey,
+  region: string,
+  now: Date,
+): Record<string, string> {
+  const sha256 = (text: string) => createHash('sha256').update(text).digest('hex');
+  const hmac = (key: Buffer, text: string) => createHmac('sha256', key).update(text).digest();
+  const time = now.toISOString().replace(/[-:]|\.\d+/g, '');
+  const added = { 'x-amz-content-sha256': sha256(''), 'x-amz-date': time };
+  const signed = { host: url.host, ...added };
+  const names = Object.keys(signed).join(';');
+  const lines = Object.entries(signed).map(([name, value]) => `${name}:${value}`);
+  const request = ['GET', url.pathname, url.search.slice(1), ...lines, '', names, sha256('')].join('\n');
+  const scope = [time.slice(0, 8), region, 's3', 'aws4_request'];
+  const key = scope.reduce(hmac, Buffer.from(`AWS4${secret}`));
+  const signature = hmac(key, ['AWS4-HMAC-SHA256', time, scope.join('/'), sha256(request)].join('\n')).toString('hex');
+  const credential = [id, ...scope].join('/');
+  return {
+    ...added,
+    authorization: `AWS4-HMAC-SHA256 Credential=${credential}, SignedHeaders=${names}, Signature=${signature}`,
+  };
 }

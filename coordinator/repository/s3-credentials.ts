@@ -1,12 +1,7 @@
 /** Reads S3 credentials from the environment or an AWS credentials file, so that they never appear in options. */
 import { readFile } from 'node:fs/promises';
+import type { S3Credentials } from '../../protocol/runtime/outgoing/s3-signature.js';
 import { coordinatorErrors } from '../errors.js';
-
-export interface S3Credentials {
-  accessKeyId: string;
-  secretAccessKey: string;
-  sessionToken?: string;
-}
 
 type Variables = Record<string, string | undefined>;
 

@@ -1,9 +1,8 @@
 /** Signs and sends s3mini's requests. s3mini itself has no session tokens, and drops the service's error messages. */
-import { AwsV4Signer } from 'aws4fetch';
 import { type Clock, startDeadline } from '../../protocol/runtime/clock.js';
 import { getErrorMessage } from '../../protocol/runtime/errors.js';
 import { outgoingFetch } from '../../protocol/runtime/outgoing/client.js';
-import type { S3Credentials } from './s3-credentials.js';
+import { type S3Credentials, signS3Request } from '../../protocol/runtime/outgoing/s3-signature.js';
 
 /** Timeout of one request, enough for one part at 150 kB/s. */
 export const S3_REQUEST_MS = 120_000;
@@ -30,11 +29,11 @@ export function createS3Fetch(
 ): typeof fetch {
   return async (url, init = {}) => {
     const request = { url: String(url), method: init.method ?? 'GET', headers: new Headers(init.headers) };
-    const signed = await new AwsV4Signer({ ...request, ...(await deps.credentials()), service: 's3', region }).sign();
+    const signed = await signS3Request({ ...request, region }, await deps.credentials());
     const limit = startDeadline(deps.clock, S3_REQUEST_MS);
     try {
       // A redirect would take the session token to another host, where the signature is invalid anyway.
-      const options = { headers: signed.headers, signal: limit.signal, redirect: 'manual' } as const;
+      const options = { headers: signed, signal: limit.signal, redirect: 'manual' } as const;
       const response = await outgoingFetch(url, { ...init, ...options });
       // Read the body now, so that the timeout covers it too.
       const body = await response.arrayBuffer();

@@ -44,7 +44,7 @@ export async function followRedirects(
     options.checkUrl?.(url);
     if (url.protocol === 'ftp:') return { url };
     await options.beforeRequest?.(url);
-    const sent = { ...headers, ...options.publicHeaders, ...sign?.(url) };
+    const sent = { ...headers, ...options.publicHeaders, ...(await sign?.(url)) };
     const response = await send(url, await findAllowedRoute(deps, url, options), { headers: sent, form }, options);
     const status = response.statusCode ?? 0;
     const { location } = response.headers;

@@ -31,7 +31,7 @@ export interface UrlDownloadOptions {
   /** Whether the caller expects a gzip file, so that `Content-Encoding: gzip` describes the file itself. */
   keepsGzip?: boolean;
   /** Returns headers for each request to the URL's own server. It is called when the request is sent. */
-  sign?: (url: URL) => Record<string, string>;
+  sign?: (url: URL) => Record<string, string> | Promise<Record<string, string>>;
   /** Called with each URL before it is contacted, also after a redirect. If it throws, the download stops. */
   checkUrl?: (url: URL) => void;
   /** Called with the file's size once the server responds. If it throws, the download stops. */

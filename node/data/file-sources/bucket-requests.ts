@@ -3,12 +3,12 @@ import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { sleep } from '../../../protocol/runtime/clock.js';
 import { sendOutgoingRequest } from '../../../protocol/runtime/outgoing/client.js';
+import { signS3Request } from '../../../protocol/runtime/outgoing/s3-signature.js';
 import { fileSourceErrors } from '../../remote/errors.js';
 import { type BucketFileSource, type FileSourceLocation, formatFileSourceUri } from './file-sources.js';
-import { encodeS3UriComponent, signS3Request } from './signature.js';
 import { type FileSourceDeps, isRetryableSourceError } from './source-access.js';
 import { findSourceRoute, toConnectionError } from './source-connection.js';
-import { readAccessKey } from './source-store.js';
+import { buildBucketUrl, readBucketCredentials } from './source-store.js';
 import { WRITE_IDLE_MS } from './source-write.js';
 
 const RESPONSE_BYTES_MAX = 2 ** 20;
@@ -24,7 +24,6 @@ export interface BucketRequest {
   method: 'GET' | 'PUT' | 'POST' | 'DELETE';
   /** The whole key. Without it, the request is for the bucket. */
   key?: string;
-  /** The parameters, sorted by name. */
   query?: Record<string, string>;
   headers?: Record<string, string>;
   body?: Buffer;
@@ -66,23 +65,19 @@ export function findElementText(xml: string, name: string): string | undefined {
 async function sendOnce(
   deps: FileSourceDeps,
   { source, path }: FileSourceLocation<BucketFileSource>,
-  { method, key, query = {}, body = Buffer.alloc(0), signal, ...request }: BucketRequest,
+  { method, key, query, body = Buffer.alloc(0), signal, ...request }: BucketRequest,
 ): Promise<BucketResponse> {
   const uri = formatFileSourceUri(source, path);
-  const url = new URL(
-    source.bucket + (key === undefined ? '' : `/${key.split('/').map(encodeS3UriComponent).join('/')}`),
-  );
-  url.search = Object.entries(query)
-    .map(([name, value]) => `${name}=${encodeS3UriComponent(value)}`)
-    .join('&');
-  const accessKey = await readAccessKey(source).catch((cause: Error) => {
+  const url = new URL(buildBucketUrl(source, { key, query }));
+  const credentials = await readBucketCredentials(source).catch((cause: Error) => {
     throw fileSourceErrors('failed', { uri, reason: cause.message }, { cause });
   });
   const route = await findSourceRoute(deps, { source, uri }, url, signal);
   const digest = request.digest ?? createHash('sha256').update(body).digest('hex');
+  const unsigned = { url, method, region: source.region, digest, nowMs: deps.clock.now() };
   const headers = {
     ...{ 'user-agent': 'distributed-galaxy', 'content-length': String(body.length), ...request.headers },
-    ...(accessKey && signS3Request(url, accessKey, source.region, new Date(deps.clock.now()), { method, digest })),
+    ...(credentials && (await signS3Request(unsigned, credentials))),
   };
   const response = await sendOutgoingRequest(url, route, { method, headers, body, signal, idleMs: WRITE_IDLE_MS })
     .then(readResponse)

@@ -5,7 +5,6 @@
  */
 import { z } from 'zod';
 import { fileSourceErrors } from '../../remote/errors.js';
-import type { S3AccessKey } from './signature.js';
 
 export const SOURCE_ID_PATTERN = /^[a-zA-Z0-9_][\w.-]{0,99}$/;
 
@@ -66,6 +65,11 @@ export type RemoteConnection =
   | { type: 'sftp'; host: string; port: number; user: string; password?: string; privateKey?: string; hostKey?: string }
   | { type: 'ftp'; host: string; port: number; user?: string; password?: string; tls?: boolean }
   | { type: 'rclone'; options: Readonly<Record<string, string>> };
+
+export interface S3AccessKey {
+  id: string;
+  secret: string;
+}
 
 export type FolderFileSource = z.output<typeof folderSourceSchema> & FileSourceTraits;
 export type BucketFileSource = z.output<typeof bucketSourceSchema> &

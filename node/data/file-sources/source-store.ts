@@ -2,8 +2,10 @@
  * A file source backed by a bucket in S3 or a compatible store (MinIO, Ceph, Garage). Buckets have no folders, so key
  * prefixes ending in a slash are shown as folders.
  */
+import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { describeError } from '../../../protocol/runtime/errors.js';
+import { type S3Credentials, signS3Request } from '../../../protocol/runtime/outgoing/s3-signature.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { download, type UrlDownloadOptions } from '../../remote/download.js';
 import { fileSourceErrors } from '../../remote/errors.js';
@@ -21,9 +23,9 @@ import {
   type FileSourceListOptions,
   type FileSourceLocation,
   formatFileSourceUri,
+  type S3AccessKey,
 } from './file-sources.js';
 import { selectListingPage } from './listing-page.js';
-import { encodeS3UriComponent, type S3AccessKey, signS3Request } from './signature.js';
 import type { FileSourceDeps } from './source-access.js';
 import { listReachableHosts } from './source-connection.js';
 
@@ -31,6 +33,7 @@ import { listReachableHosts } from './source-connection.js';
 const PAGES_MAX = 20;
 const PAGE_BYTES_MAX = 8 * 2 ** 20;
 const LIST_MS = 60_000;
+const EMPTY_DIGEST = createHash('sha256').digest('hex');
 
 /** A bucket to read. Its key is in `keyFile` or `accessKey`; without either, requests are anonymous. */
 export type ReadableBucket = Pick<BucketFileSource, 'bucket' | 'prefix' | 'region' | 'keyFile' | 'hasUserHost'> & {
@@ -108,14 +111,14 @@ export async function readBucketListingPage(
   { prefix, after, recursive }: { prefix: string; after?: string | undefined; recursive?: boolean | undefined },
   signal: AbortSignal,
 ): Promise<BucketListingPage> {
-  const query = Object.entries({
+  const query = {
     ...(after === undefined ? {} : { 'continuation-token': after }),
     ...(recursive ? {} : { delimiter: '/' }),
     'encoding-type': 'url',
     'list-type': '2',
     prefix,
-  });
-  const url = `${source.bucket}?${query.map(([name, value]) => `${name}=${encodeS3UriComponent(value)}`).join('&')}`;
+  };
+  const url = buildBucketUrl(source, { query });
   const chunks: Buffer[] = [];
   for await (const chunk of downloadSigned(deps, source, url, { bytesMax: PAGE_BYTES_MAX, signal })) chunks.push(chunk);
   const response = parseXml(Buffer.concat(chunks), 'the bucket listing');
@@ -148,8 +151,25 @@ export function readFromBucket(
   { source, path }: { source: ReadableBucket; path: string },
   options: Omit<UrlDownloadOptions, 'privateHosts'>,
 ): AsyncGenerator<Buffer> {
-  const url = `${source.bucket}/${keyOf(source, path).split('/').map(encodeS3UriComponent).join('/')}`;
-  return downloadSigned(deps, source, url, options);
+  return downloadSigned(deps, source, buildBucketUrl(source, { key: keyOf(source, path) }), options);
+}
+
+/** Returns the URL of a key, or without one that of the bucket. */
+export function buildBucketUrl(
+  { bucket }: ReadableBucket,
+  { key, query = {} }: { key?: string | undefined; query?: Record<string, string> | undefined },
+): string {
+  const path = key === undefined ? '' : `/${key.split('/').map(encodeS3UriComponent).join('/')}`;
+  const parameters = Object.entries(query).map(([name, value]) => `${name}=${encodeS3UriComponent(value)}`);
+  return parameters.length === 0 ? bucket + path : `${bucket}${path}?${parameters.join('&')}`;
+}
+
+/** Percent-encodes all but unreserved characters, as a signature does. Some stores verify it against the URL as sent. */
+export function encodeS3UriComponent(text: string): string {
+  return encodeURIComponent(text).replace(
+    /[!'()*]/g,
+    (character) => `%${character.charCodeAt(0).toString(16).toUpperCase()}`,
+  );
 }
 
 async function* downloadSigned(
@@ -158,21 +178,24 @@ async function* downloadSigned(
   url: string,
   options: Omit<UrlDownloadOptions, 'privateHosts'>,
 ): AsyncGenerator<Buffer> {
-  const { clock } = deps;
-  const accessKey = await readAccessKey(source);
+  const credentials = await readBucketCredentials(source);
+  const request = { method: 'GET', region: source.region, digest: EMPTY_DIGEST };
   const sign = (target: URL) =>
-    accessKey ? signS3Request(target, accessKey, source.region, new Date(clock.now())) : {};
+    credentials ? signS3Request({ ...request, url: target, nowMs: deps.clock.now() }, credentials) : {};
   const privateHosts = listReachableHosts(deps, source, new URL(url));
   yield* download(deps, { url }, { ...options, privateHosts, sign, keepsGzip: true });
 }
 
 /** @throws A plain `Error` if the key file is unusable */
-export async function readAccessKey({ keyFile, accessKey }: ReadableBucket): Promise<S3AccessKey | undefined> {
-  if (keyFile === null) return accessKey;
+export async function readBucketCredentials({
+  keyFile,
+  accessKey,
+}: ReadableBucket): Promise<S3Credentials | undefined> {
+  if (keyFile === null) return accessKey && { accessKeyId: accessKey.id, secretAccessKey: accessKey.secret };
   // Discard the read error, which would reveal the key file's path to users.
   const [id, secret] = (await readFile(keyFile, 'utf8').catch(() => '')).trim().split(/\s+/);
   if (!id || !secret) throw new Error('This node cannot read the access key and secret for the bucket.');
-  return { id, secret };
+  return { accessKeyId: id, secretAccessKey: secret };
 }
 
 function keyOf({ prefix }: ReadableBucket, path: string): string {

@@ -154,6 +154,9 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
   ['ldapts', ['node/accounts/ldap/connection.ts']],
   ['pg', ['node/import/source/postgres.ts']],
   ['libsql', ['node/import/source/sqlite.ts']],
+  ['aws4fetch', ['protocol/runtime/outgoing/s3-signature.ts']],
+  // Its XML parser takes quadratic time, so it must not read from a server that a user chose (decision 156).
+  ['s3mini', ['coordinator/repository/bucket.ts']],
   ['tar-stream', ['node/formats/archives/tar.ts']],
   // Users' documents go through the readers that enforce docs/reference/limits.md.
   ['sax', ['node/data/workbooks/xlsx-parts.ts']],

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -5,9 +6,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { fileSourcesSchema, parseFileSourceUri } from '../../../../../node/data/file-sources/file-sources.js';
-import { encodeS3UriComponent, signS3Request } from '../../../../../node/data/file-sources/signature.js';
+import { encodeS3UriComponent } from '../../../../../node/data/file-sources/source-store.js';
 import { listFileSource, readFromFileSource } from '../../../../../node/data/file-sources/sources.js';
+import { signedHeaders } from '../../../../../node/legacy.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
+import { signS3Request } from '../../../../../protocol/runtime/outgoing/s3-signature.js';
 import { escapeHtml } from '../../../../../protocol/runtime/text/text.js';
 
 const KEY = { id: 'AKIAIOSFODNN7EXAMPLE', secret: 'wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY' };
@@ -24,7 +27,7 @@ let store: Server;
 /** Handles a request to a mock S3 server with one bucket. It verifies signatures and lists two keys per page. */
 function respond(url: URL, headers: NodeJS.Dict<string | string[]>): { status: number; body: string } {
   const time = String(headers['x-amz-date']).replace(/^(\d{4})(\d\d)(\d\dT\d\d)(\d\d)/, '$1-$2-$3:$4:');
-  if (headers.authorization !== signS3Request(url, KEY, 'us-east-1', new Date(time)).authorization) {
+  if (headers.authorization !== signedHeaders(url, KEY, 'us-east-1', new Date(time)).authorization) {
     return { status: 403, body: '' };
   }
   const { searchParams: query, pathname } = url;
@@ -79,10 +82,14 @@ const list = async (path: string, more: { recursive?: boolean; query?: string; k
   return (await listFileSource({ clock: systemClock }, at(path, keyFile), options)).entries.map((entry) => entry.path);
 };
 
-it('produces the signature from the example in the S3 documentation', () => {
+it('produces the signature from the example in the S3 documentation', async () => {
   const url = new URL('https://examplebucket.s3.amazonaws.com/?max-keys=2&prefix=J');
-  const { authorization } = signS3Request(url, KEY, 'us-east-1', new Date('2013-05-24T00:00:00Z'));
-  expect(authorization).toContain('Signature=34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7');
+  const now = new Date('2013-05-24T00:00:00Z');
+  const digest = createHash('sha256').digest('hex');
+  const request = { url, method: 'GET', region: 'us-east-1', digest, nowMs: now.getTime() };
+  const headers = await signS3Request(request, { accessKeyId: KEY.id, secretAccessKey: KEY.secret });
+  expect(headers.authorization).toContain('Signature=34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7');
+  expect(signedHeaders(url, KEY, 'us-east-1', now)).toEqual(headers);
 });
 
 it('lists key prefixes as folders, and nothing outside the configured prefix', async () => {
