@@ -31,6 +31,7 @@ function build(...compilerFlags) {
     run('bin/build/protons.mjs') &&
     run(COMPILER, '-p', 'tsconfig.build.json', ...compilerFlags) &&
     run('bin/build/bundle.mjs') &&
+    run('bin/build/unbundled.mjs') &&
     run('bin/build/forward.mjs') &&
     run('bin/build/dashboard.mjs') &&
     run('bin/build/plotly.mjs');

@@ -6,7 +6,7 @@ import { isBuiltin } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { rolldown } from 'rolldown';
-import { collectLicenses, EXTERNAL_PACKAGES } from './packages.mjs';
+import { collectLicenses, EXTERNAL_PACKAGES, recordBundle } from './packages.mjs';
 import { withoutLeadingSpreads } from './spreads.mjs';
 
 const PROGRAMS = ['galaxy-node', 'galaxy-coordinator'];
@@ -61,6 +61,7 @@ const { output } = await bundle.write({
 });
 await bundle.close();
 writeFileSync(join(folder, 'LICENSES.txt'), collectLicenses(output));
+recordBundle('dist/bundled/program', output);
 copyFileSync(join(root, 'bin/build/code-cache.cjs'), join(folder, 'code-cache.cjs'));
 const { CODE_CACHE_FOLDER, writeCache } = await import(join(folder, 'code-cache.cjs'));
 rmSync(dirname(CODE_CACHE_FOLDER), { recursive: true, force: true });

@@ -4,10 +4,11 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import vue from '@vitejs/plugin-vue';
 import { build } from 'vite';
+import { recordBundle } from './packages.mjs';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 
-await build({
+const { output } = await build({
   configFile: false,
   root: join(root, 'coordinator/dashboard/app'),
   base: '/operator/',
@@ -23,3 +24,4 @@ await build({
     license: { fileName: 'LICENSES.md' },
   },
 });
+recordBundle('dist/dashboard', output);

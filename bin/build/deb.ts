@@ -19,6 +19,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { Command } from 'commander';
 import { z } from 'zod';
@@ -101,6 +102,7 @@ async function build(flags: Flags): Promise<string> {
     if (!flags.systemNode) addNode(stage);
     addProgram(stage);
     await addClient(stage);
+    await fitSbom(stage, flags);
     addServices(stage, flags);
     addControl(stage, { ...flags, architecture, version });
     mkdirSync(dirname(file), { recursive: true });
@@ -169,6 +171,18 @@ async function addClient(stage: string): Promise<void> {
   for (const folder of [getWebClientFolder(), getGeoIpDatabaseFolder(), ...visualizations]) {
     if (existsSync(folder)) copy(folder, join(stage, DEB_INSTALL_FOLDER, relative(source, folder)));
   }
+}
+
+/** Makes the bill of materials name what is staged: Node.js, and only this platform's native modules. */
+async function fitSbom(stage: string, { systemNode }: Flags): Promise<void> {
+  const { updateSbom } = (await import(pathToFileURL(join(source, 'bin/build/sbom.mjs')).href)) as {
+    updateSbom(change: { added: object[]; keeps: (location: string) => boolean; folder: string }): void;
+  };
+  const folder = join(stage, DEB_INSTALL_FOLDER);
+  const runtime = { name: 'node', version: process.versions.node, license: 'MIT', location: 'runtime/node' };
+  const added = systemNode ? [] : [{ ...runtime, type: 'application', purlType: 'generic' }];
+  updateSbom({ added, keeps: (location) => existsSync(join(folder, location)), folder });
+  link(stage, `${DOCUMENTS}/sbom.cdx.json`, `${DEB_INSTALL_FOLDER}/dist/sbom.cdx.json`);
 }
 
 function addServices(stage: string, { systemNode }: Flags): void {

@@ -5,21 +5,24 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { updateSbom } from './sbom.mjs';
 
 const PARTS = ['bin', 'node', 'coordinator', 'protocol'];
+const LOCATION = 'dist/node_modules';
 const CHUNKS = 'shared-chunks';
 /** Matches package imports in compiled code. Relies on the compiler emitting each import on one line. */
 const IMPORTED = /(?:^import |^(?:import|export) .* from |\bimport\()['"]([@\w][^'"]*)['"]/gm;
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
-const folder = join(root, 'dist/node_modules');
+const folder = join(root, LOCATION);
 
 rmSync(folder, { recursive: true, force: true });
+updateSbom({ keeps: (location) => location !== LOCATION });
 if (!process.argv.includes('--remove')) await build();
 
 async function build() {
   const { rolldown } = await import('rolldown');
-  const { EXTERNAL_PACKAGES, collectLicenses } = await import('./packages.mjs');
+  const { EXTERNAL_PACKAGES, collectLicenses, recordBundle } = await import('./packages.mjs');
   const sources = new Map();
   const input = {};
   const manifests = new Map([[CHUNKS, {}]]);
@@ -52,6 +55,7 @@ async function build() {
   for (const [name, exports] of manifests)
     writeFileSync(join(folder, name, 'package.json'), `${JSON.stringify({ name, type: 'module', exports })}\n`);
   writeFileSync(join(folder, CHUNKS, 'LICENSES.txt'), collectLicenses(output));
+  recordBundle(LOCATION, output);
 }
 
 function importedLibraries() {

@@ -1,7 +1,8 @@
-// Third-party package handling for bundle.mjs and libraries.mjs: the external packages, and the licences of bundled
+// Third-party package handling for the build steps: the external packages, and the licences and versions of bundled
 // ones.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { updateSbom } from './sbom.mjs';
 
 /**
  * Matches packages that are not bundled, because they have native code or load their own files at run time. These are
@@ -12,15 +13,9 @@ export const EXTERNAL_PACKAGES =
 
 /** Returns the licence texts of all packages in the chunks, which must be distributed with the bundle. */
 export function collectLicenses(chunks) {
-  const packages = new Set();
-  for (const module of chunks.flatMap(({ moduleIds = [] }) => moduleIds)) {
-    const [found] = /^.*\/node_modules\/(@[^/]+\/)?[^/]+/.exec(module) ?? [];
-    if (found !== undefined && existsSync(join(found, 'package.json'))) packages.add(found);
-  }
-  return [...packages]
-    .sort()
+  return listPackageFolders(chunks)
     .map((path) => {
-      const { name, version, license } = JSON.parse(readFileSync(join(path, 'package.json'), 'utf8'));
+      const { name, version, license } = readManifest(path);
       const texts = readdirSync(path, { withFileTypes: true }).filter(
         (entry) => entry.isFile() && /^(licen[cs]e|notice|copying)/i.test(entry.name),
       );
@@ -28,4 +23,28 @@ export function collectLicenses(chunks) {
       return [`${name} ${version} (${license})`, ...contents].join('\n\n');
     })
     .join(`\n\n${'-'.repeat(80)}\n\n`);
+}
+
+/** Adds all packages in the chunks to the bill of materials. `location` is the bundle's path in the package. */
+export function recordBundle(location, chunks) {
+  recordPackages(location, listPackageFolders(chunks));
+}
+
+/** Adds the installed packages in `folders` to the bill of materials, for a step that copies their files. */
+export function recordPackages(location, folders) {
+  const added = folders.map(readManifest).map(({ name, version, license }) => ({ name, version, license, location }));
+  updateSbom({ added });
+}
+
+function listPackageFolders(chunks) {
+  const folders = new Set();
+  for (const module of chunks.flatMap(({ moduleIds = [] }) => moduleIds)) {
+    const [found] = /^.*\/node_modules\/(@[^/]+\/)?[^/]+/.exec(module) ?? [];
+    if (found !== undefined && existsSync(join(found, 'package.json'))) folders.add(found);
+  }
+  return [...folders].sort();
+}
+
+function readManifest(folder) {
+  return JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
 }

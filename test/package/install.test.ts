@@ -26,6 +26,7 @@ import { packageRoot } from '../../protocol/runtime/package.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { findLockFileDifferences, getPackageNameFromPath, LOCKED_RUNTIME_PACKAGES } from '../support/install/lock.js';
 import { packInstalledPackage, startRegistry } from '../support/install/registry.js';
+import { findSchemaViolations, findUndeclaredContents, readSbom } from '../support/install/sbom.js';
 import { type SpawnedProgramReadyMessage, scratchFolder } from '../support/processes.js';
 import { programPath } from '../support/programs.js';
 import {
@@ -40,7 +41,8 @@ const canRun = process.getuid?.() === 0 && ['systemd-sysusers', 'systemd-analyze
 /** An unprivileged uid and gid that no real account uses. */
 const INSTALLER = { uid: 54_321, gid: 54_321 };
 const EMBEDDER = { uid: 54_322, gid: 54_322 };
-const PACKED_FROM = /^(bin|coordinator|dist|docs|node|protocol|package\.json|\.(gitignore|npmrc)|[A-Z]+(\.md)?)$/;
+const PACKED_FROM =
+  /^(bin|coordinator|dist|docs|node|protocol|package(-lock)?\.json|\.(gitignore|npmrc)|[A-Z]+(\.md)?)$/;
 
 const WRAPPER = `<tool id="shout" name="Shout" version="1" profile="24.0">
   <command>tr a-z A-Z &lt; '$text' &gt; '$loud'; grep -E '^(Uid|CapEff)' /proc/self/status &gt;&gt; '$loud'</command>
@@ -175,6 +177,14 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     const there = new Set(LOCKED_RUNTIME_PACKAGES.map(([path]) => getPackageNameFromPath(path)));
     const { builtinModules } = process.getBuiltinModule('node:module');
     expect([...names].filter((name) => !there.has(name) && !builtinModules.includes(name))).toEqual([]);
+  });
+
+  it('has a valid bill of materials, which also names the libraries for embedding', () => {
+    const sbom = readSbom(installed());
+    expect(findSchemaViolations(sbom)).toEqual([]);
+    expect(findUndeclaredContents(installed())).toEqual([]);
+    const undeclared = findUndeclaredContents(installed(), { ...sbom, components: [] });
+    expect(undeclared).toContainEqual(expect.stringMatching(/^libp2p \S+ in dist\/node_modules$/));
   });
 
   it('exports every module and name of each earlier release, with working libraries', async () => {

@@ -13,6 +13,7 @@ import { packageRoot } from '../../../protocol/runtime/package.js';
 import { scratchFolder } from '../processes.js';
 import { eventually } from '../stand-alone.js';
 import { findLockFileDifferences, LOCKED_PACKAGES } from './lock.js';
+import { findSchemaViolations, findUndeclaredContents, listDeclaredPackages, readSbom } from './sbom.js';
 
 const STEP_MS = 20 * 60_000;
 const scratch = scratchFolder('galaxy-install-');
@@ -53,11 +54,17 @@ async function expectWebClient([program = '', ...args]: string[], cwd: string): 
   }
 }
 
+function expectCompleteSbom(folder: string): void {
+  assert.deepEqual(findSchemaViolations(readSbom(folder)), []);
+  assert.deepEqual(findUndeclaredContents(folder), []);
+}
+
 async function installPackage(prefix: string, ...what: string[]): Promise<void> {
   const { stderr } = run(['npm', 'install', '-g', '--prefix', at(prefix), ...what]);
   assert.doesNotMatch(stderr, /EBADENGINE/);
   const installed = at(prefix, 'lib/node_modules/distributed-galaxy');
   assert.deepEqual(findLockFileDifferences(installed), []);
+  expectCompleteSbom(installed);
   const builtIn = readFileSync(join(installed, 'dist/bundled/program/LICENSES.txt'), 'utf8');
   for (const name of ['libp2p', 'fastify', 'p-retry']) {
     const [, locked] = Object.entries(LOCKED_PACKAGES).find(([path]) => path.endsWith(`node_modules/${name}`)) ?? [];
@@ -93,6 +100,10 @@ function debianPackage(): void {
     (line) => !/^([d-]rwxr-xr-x|-rw-r--r--|lrwxrwxrwx) root\/root|^-rw------- .*\.env$/.test(line),
   );
   assert.deepEqual(odd, []);
+  run(['dpkg-deb', '--extract', first, at('unpacked')]);
+  const unpacked = at('unpacked/usr/lib/distributed-galaxy');
+  expectCompleteSbom(unpacked);
+  assert.ok(listDeclaredPackages(readSbom(unpacked)).includes(`node ${process.versions.node} in runtime/node`));
   mkdirSync(at('overlay'));
   const script = join(packageRoot(), 'test/support/install/deb-in-overlay.sh');
   run(['unshare', '--mount', '--net', '--pid', '--fork', '--kill-child', 'sh', script, at('overlay'), first, newer]);
