@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { ROOT_PAGES } from './manual/sources.mjs';
 
 const SETTINGS = ['package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json'];
 /** Files left out of the fingerprint: generated codecs and editor swap files. */
@@ -10,6 +11,10 @@ const IGNORED = /\.pb\.ts$|^\.|~$/;
 export function fingerprintSources(root) {
   const { include } = JSON.parse(readFileSync(join(root, 'tsconfig.build.json'), 'utf8'));
   return fingerprint(root, [...SETTINGS, ...include]);
+}
+
+export function fingerprintManual(root) {
+  return fingerprint(root, ['docs', ...ROOT_PAGES]);
 }
 
 export function fingerprintOutputs(root) {

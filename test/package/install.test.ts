@@ -166,6 +166,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     );
     expect(files.filter((path) => /^(dist\/)?test\b|^\.|\.(ts|js\.map|log|tgz|deb)$/.test(path))).toEqual([]);
     expect(files).toContain('dist/dashboard/index.html');
+    expect(files).toContain('dist/manual/users/guide.html');
     expect(files).toContain('dist/plotly/plotly-basic.min.js');
     const code = files
       .filter((path) => /^dist\/bundled\/.*\.js$/.test(path))

@@ -60,6 +60,17 @@ it('treats an edited, renamed or deleted source as a change, but not a test or a
   expect(isChange(() => rmSync(join(root, 'node/new.ts')))).toBe(true);
 });
 
+it('treats an edited document as a change of the manual, which needs no whole build', async () => {
+  const { fingerprintManual, fingerprintSources } = await import(join(packageRoot(), 'bin/build/fingerprint.mjs'));
+  const sources = fingerprintSources(root);
+  for (const path of ['docs/users/guide.md', 'CHANGELOG.md']) {
+    const manual = fingerprintManual(root);
+    write(path, '# A title');
+    expect(fingerprintManual(root)).not.toBe(manual);
+  }
+  expect(fingerprintSources(root)).toBe(sources);
+});
+
 it('runs one build at a time, and takes over the lock of a process that has exited', async () => {
   const { withLock } = await import(join(packageRoot(), 'bin/build/lock.mjs'));
   const lock = join(root, 'lock');

@@ -1,0 +1,15 @@
+// Renders the manual into dist/manual, from where both programs serve it.
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { buildManualSite } from './manual/site.mjs';
+
+const root = fileURLToPath(new URL('../../', import.meta.url));
+const folder = join(root, 'dist/manual');
+
+const files = await buildManualSite(root);
+rmSync(folder, { recursive: true, force: true });
+for (const [path, content] of files) {
+  mkdirSync(dirname(join(folder, path)), { recursive: true });
+  writeFileSync(join(folder, path), content);
+}
