@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import type { FastifyInstance } from 'fastify';
 import type { BlobGarbageCollectionStatus } from '../../protocol/deletion/deletion.js';
 import { buildContentSecurityPolicy } from '../../protocol/runtime/http/content-policy.js';
+import { createManualHandler, MANUAL_PATH } from '../../protocol/runtime/http/manual.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import type { NetworkCondition } from '../members/conditions.js';
 import type { OperatorNodeListEntry } from '../members/peer.js';
@@ -48,6 +49,11 @@ const POLICY = buildContentSecurityPolicy({
   'frame-ancestors': "'none'",
 });
 
+/** The coordinator serves the manual itself, because an operator needs it most when no node answers. */
+export function addManualRoutes(app: FastifyInstance): void {
+  for (const path of [MANUAL_PATH, `${MANUAL_PATH}/*`]) app.get(path, createManualHandler());
+}
+
 export function createPublicPageRoutes(deps: {
   listing: () => PublicPeersPageData;
   more?: (app: FastifyInstance) => void;
@@ -61,6 +67,7 @@ export function createPublicPageRoutes(deps: {
         return bytes;
       });
     }
+    addManualRoutes(app);
     app.get('/api/network/peers.json', async (_request, reply) => {
       reply.header('cache-control', 'no-store');
       return deps.listing();

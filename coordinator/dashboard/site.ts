@@ -20,6 +20,7 @@ import { packageRoot } from '../../protocol/runtime/package.js';
 import { dashboardErrors } from '../watch/errors.js';
 import { addDashboardApi, type DashboardApiDeps } from './api.js';
 import { DASHBOARD_PATH, DASHBOARD_SECURITY_HEADERS, sendDashboardError } from './guard.js';
+import { addManualRoutes } from './pages.js';
 
 const TYPES: Record<string, string> = {
   '.html': 'text/html; charset=utf-8',
@@ -92,6 +93,7 @@ export class DashboardServer implements LifecycleService {
     this.app.register(async (site) => {
       await site.addHook('onSend', applyResponsePolicy).register(fastifyCompress, COMPRESSION_OPTIONS);
       addDashboardRoutes(site, deps);
+      addManualRoutes(site);
     });
   }
 

@@ -43,6 +43,7 @@ export const SIGN_IN_SITES_SCRIPT_PATH = '/static/galaxy-node/sign-in-sites.js';
 export const INSTITUTIONS_SCRIPT_PATH = '/static/galaxy-node/institutions.js';
 export const ABSENT_PAGES_SCRIPT_PATH = '/static/galaxy-node/absent-pages.js';
 export const TOOL_LANDING_SCRIPT_PATH = '/static/galaxy-node/landing.js';
+export const MANUAL_LINKS_SCRIPT_PATH = '/static/galaxy-node/manual-links.js';
 export const CHANGES_SCRIPT_PATH = '/static/galaxy-node/changes.js';
 
 /** The node's scripts of the client's page, in the order in which they run. */
@@ -63,6 +64,7 @@ export const PAGE_SCRIPT_PATHS = [
   LIST_ROWS_SCRIPT_PATH,
   SHARED_RUNS_SCRIPT_PATH,
   ABSENT_PAGES_SCRIPT_PATH,
+  MANUAL_LINKS_SCRIPT_PATH,
   SIGN_IN_SITES_SCRIPT_PATH,
   INSTITUTIONS_SCRIPT_PATH,
   EXPIRY_SCRIPT_PATH,

@@ -10,6 +10,7 @@ import fastifyStatic from '@fastify/static';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { buildContentSecurityPolicy, CSP_HEADER } from '../../protocol/runtime/http/content-policy.js';
+import { createManualHandler, MANUAL_PATH } from '../../protocol/runtime/http/manual.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
@@ -38,6 +39,7 @@ import {
   HTML_PAGES_SCRIPT_PATH,
   INSTITUTIONS_SCRIPT_PATH,
   LIST_ROWS_SCRIPT_PATH,
+  MANUAL_LINKS_SCRIPT_PATH,
   PAGE_SCRIPT_PATHS,
   PICK_VALUE_SCRIPT_PATH,
   renderClientInstallPage,
@@ -123,6 +125,7 @@ const VERSIONED = {
   [LIST_ROWS_SCRIPT_PATH]: 'lists.js',
   [SHARED_RUNS_SCRIPT_PATH]: 'shared-runs.js',
   [ABSENT_PAGES_SCRIPT_PATH]: 'absent-pages.js',
+  [MANUAL_LINKS_SCRIPT_PATH]: 'manual-links.js',
   '/static/galaxy-node/again.js': 'again.js',
   '/static/galaxy-node/node.js': 'node/node.js',
   '/static/galaxy-node/admin.js': 'node/admin.js',
@@ -239,6 +242,7 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
         reply.header(CSP_HEADER, buildNodeStatusPageCsp(deps.networkUrl?.()));
         return reply.header('cache-control', 'no-store').sendFile('node/index.html', own);
       });
+      for (const path of [MANUAL_PATH, `${MANUAL_PATH}/*`]) app.get(path, asFile, createManualHandler());
       const welcomeFolder = resolve(deps.options.dataFolder, SITE_WELCOME.folder);
       app.get(`${SITE_WELCOME.path}*`, asFile, (request, reply) => {
         const name = (request.params as { '*': string })['*'];

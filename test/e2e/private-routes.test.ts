@@ -30,6 +30,7 @@ const NO_USER_IDS: Record<string, string[]> = {
     ...['tool_panels', 'tool_shed_repositories', 'tools', 'tours', 'notifications/broadcast'],
   ].map((name) => `/api/${name}/`),
   'files of the web client': ['/static/', '/plugins/visualizations/'],
+  'the manual': ['/galaxy-node/help/'],
   'conversions of any id': ['/api/configuration/'],
   'an archive format': ['/api/libraries/datasets/download/'],
   'a provider’s name': ['/authnz/'],

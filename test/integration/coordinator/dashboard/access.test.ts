@@ -116,3 +116,19 @@ it.each([
   expect(await (await fetch(`${address}/operator/api/session`, { method: 'POST' })).text()).toContain(expectedText);
   expect((await fetch(`${address}/peers`)).status).toBe(200);
 });
+
+it("the coordinator serves the manual without a node, at the network's address and on the dashboard's listener", async () => {
+  const network = await SimulatedNetwork.start({ options: { 'dashboard.listen': '127.0.0.1:0' } });
+  onTestFinished(network.stop);
+  for (const origin of [network.doors.http.address, new URL(network.doors.page.link().url).origin]) {
+    const request = (path: string) => fetch(`${origin}/galaxy-node/help${path}`, { headers: { accept: 'text/html' } });
+    for (const path of ['', '/', '/operate/dashboard.html']) {
+      const response = await request(path);
+      expect([response.status, response.headers.get('content-encoding')]).toEqual([200, 'gzip']);
+      expect(response.headers.get('content-security-policy')).toContain("script-src 'self';");
+      expect(await response.text()).toContain('<nav id="manualContents"');
+    }
+    const missing = await request('/nothing.html');
+    expect([missing.status, await missing.text()]).toEqual([404, expect.stringContaining('not in the manual')]);
+  }
+});
