@@ -22,6 +22,7 @@ import { defineErrors } from '../../protocol/runtime/errors.js';
 import { quoteIfNeeded } from '../../protocol/runtime/text/shell.js';
 import type { NewFolderConfig } from '../../protocol/trust/init-folder.js';
 import { collectRepeatedFlag } from './arguments.js';
+import { withManualPaths } from './manual-paths.js';
 
 const flagErrors = defineErrors('flags', {
   'bad-set': {
@@ -255,5 +256,5 @@ export function formatDataFlag(folder: string): string {
 }
 
 export function printResult(flags: { json?: boolean }, result: object, text: () => string[]): void {
-  process.stdout.write(flags.json ? `${JSON.stringify(result)}\n` : `${text().join('\n')}\n`);
+  process.stdout.write(flags.json ? `${JSON.stringify(result)}\n` : `${withManualPaths(text().join('\n'))}\n`);
 }

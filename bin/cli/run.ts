@@ -10,6 +10,7 @@ import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { createTerminalClosedCheck } from '../../protocol/runtime/hang-up.js';
 import { extendConnectionAttempts } from '../../protocol/runtime/outgoing/connection-attempts.js';
 import { disableV8Pretenuring, setV8HeapGrowth } from './garbage.js';
+import { withManualPaths } from './manual-paths.js';
 
 /** Delay before re-checking the terminal after SIGHUP, because some terminals send the signal before they close. */
 const TERMINAL_CLOSE_DELAY_MS = 1000;
@@ -214,7 +215,7 @@ function fail(error: unknown, json: boolean): Promise<never> {
       : { error: { code: 'internal', message: describeError(error), mend: '' } };
     process.stdout.write(`${JSON.stringify(body)}\n`);
   }
-  process.stderr.write(`${describeError(error)}\n`);
+  process.stderr.write(`${withManualPaths(describeError(error))}\n`);
   if (!isDomainError(error) && error instanceof Error && process.env.GALAXY_TRACE)
     process.stderr.write(`${error.stack}\n`);
   return flushAndExit(1);

@@ -5,6 +5,7 @@ import type { NodeOptions } from '../../node/options.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { initFolder } from '../../protocol/trust/init-folder.js';
+import { withManualPaths } from '../cli/manual-paths.js';
 import {
   addCommonFlags,
   buildNewConfig,
@@ -108,7 +109,7 @@ Example:
                 'Stop it:             Ctrl+C',
               );
             }
-            if (info.isolationWarning) lines.push(info.isolationWarning);
+            if (info.isolationWarning) lines.push(withManualPaths(info.isolationWarning));
             if (info.toolProblems > 0)
               lines.push(
                 `${pluralise(info.toolProblems, 'tool wrapper')} ${info.toolProblems === 1 ? 'was' : 'were'} not loaded; galaxy-node status says why.`,

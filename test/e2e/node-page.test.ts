@@ -1,4 +1,4 @@
-/** The /node page of a real member as an administrator sees it in Chromium, and `status --watch` in a terminal. */
+/** The /node page and the manual of a real member in Chromium, and `status --watch` in a terminal. */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -8,6 +8,7 @@ import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { TestBrowser } from '../support/chromium.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
+import { findDashboardViewProblems } from '../support/operator-page.js';
 import { killAllPrograms, scratchFolder, spawnProgram } from '../support/processes.js';
 import { programPath } from '../support/programs.js';
 import { CHEAP_HASHING_SETTING, eventually, getTestPassword, signUpTestUser } from '../support/stand-alone.js';
@@ -191,7 +192,50 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
     expect(other.status()).toBe(400);
   });
 
+  it("links the manual from the node's page, the masthead, the help page and a message that cites it", async () => {
+    const { page } = browser;
+    const getAddress = (name: string) => page.getByRole('link', { name, exact: true }).getAttribute('href');
+    expect(await getAddress('Manual')).toBe('/galaxy-node/help/operate/node-page.html');
+    await page.goto(`${url}/about`);
+    expect(await getAddress('Manual')).toBe('/galaxy-node/help/');
+    expect(await getAddress('user guide')).toBe('/galaxy-node/help/users/guide.html');
+
+    const json = { err_msg: 'Ask the administrator (docs/tools/interactive.md).', err_code: 400008 };
+    await page.route('**/api/tools/cat1/build*', (route) => route.fulfill({ status: 400, json }));
+    await page.goto(`${url}/?tool_id=cat1`);
+    expect(await getAddress('Read more in the manual.')).toBe('/galaxy-node/help/tools/interactive.html');
+    await browser.screenshot('cited-page');
+  });
+
+  it("searches the manual at the network's address, and loads the search's text only then", async () => {
+    const { page } = browser;
+    const requested: string[] = [];
+    page.on('request', (sent) => requested.push(sent.url()));
+    await page.goto(`${network.networkUrl}/galaxy-node/help/`);
+    expect(await findDashboardViewProblems(browser, 'manual')).toEqual([]);
+    expect(requested.join()).not.toContain('search.json');
+
+    await page.getByRole('searchbox').fill('jobs.slots');
+    await shows('#manualResults li:first-child', 'jobs.slots');
+    expect(await findDashboardViewProblems(browser, 'manual-search')).toEqual([]);
+    await page.getByRole('searchbox').press('Enter');
+    await page.locator('#manualResults a:focus').press('Enter');
+    await shows('tr:target', 'GALAXY_NODE_JOBS_SLOTS');
+    await page.goBack();
+    await shows('#manualResults li:first-child', 'jobs.slots');
+  });
+
+  it.each(['users/guide.html', 'design/architecture.html', 'nothing.html'])(
+    'shows %s of the manual accessibly, also on a phone',
+    async (path) => {
+      await browser.page.goto(`${url}/galaxy-node/help/${path}`);
+      expect(await browser.page.evaluate('[...document.images].every((image) => image.naturalWidth > 0)')).toBe(true);
+      expect(await findDashboardViewProblems(browser, `manual-${path.replace(/\W/g, '-')}`)).toEqual([]);
+    },
+  );
+
   it('status --watch shows the loss of the coordinator, and keeps running when the node stops', async () => {
+    await browser.page.goto(`${url}/node`);
     const { output } = spawnProgram('galaxy-node', ['status', '--watch', '--data', data]);
     const waitForOutput = (text: string) => eventually(text, async () => output.some((line) => line.includes(text)));
     await waitForOutput('The node is healthy.');

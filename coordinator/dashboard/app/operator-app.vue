@@ -93,7 +93,10 @@ watchEffect(() => {
         <ProblemNote :text="problem" />
         <p>Run this command on the coordinator's machine, and open the link that it prints.</p>
         <pre>galaxy-coordinator dashboard</pre>
-        <p class="quiet">The <a href="/peers">list of nodes</a> at the network's address needs no sign-in.</p>
+        <p class="quiet">
+          The <a href="/galaxy-node/help/operate/dashboard.html">manual</a> needs no sign-in, nor does the
+          <a href="/peers">list of nodes</a> at the network's address.
+        </p>
       </template>
     </section>
   </main>
@@ -118,6 +121,7 @@ watchEffect(() => {
             one.title
           }}</a
         >
+        <a href="/galaxy-node/help/operate/dashboard.html" target="_blank">Manual</a>
       </nav>
       <div class="side-end">
         <select v-model="theme" aria-label="Colours">

@@ -1,5 +1,6 @@
 /** The banner in which follow.js reports on the user's home node. */
 (() => {
+  const HELP_PAGE = '/galaxy-node/help/users/guide.html#when-your-node-leaves-or-fails';
   let banner;
 
   /** Shows a banner. Screen readers announce a live region only if it exists before its text. */
@@ -23,7 +24,10 @@
       banner.append(part);
     };
     if (link) add('a', 'Open your Galaxy', { href: link });
-    if (close) add('button', 'Close', { type: 'button', onclick: close });
+    // The other banners report that this server does not answer, so its manual would not load either.
+    if (!close) return;
+    add('a', 'Help', { href: HELP_PAGE, target: '_blank' });
+    add('button', 'Close', { type: 'button', onclick: close });
   }
 
   function hide() {

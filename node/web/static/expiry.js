@@ -1,5 +1,6 @@
 /** Shows a banner about histories that will expire. Galaxy's client would show only a number beside its bell. */
 (() => {
+  const HELP_PAGE = '/galaxy-node/help/users/expiry.html';
   const POLL_MS = 60_000;
   const REQUEST_MS = 30_000;
   const NAMES_MAX = 3;
@@ -56,7 +57,8 @@
       markSeen().then(() => location.assign('/user/notifications')),
     );
     const text = `Your unused ${what} will be deleted ${describeTimeLeft(notices)} unless you keep ${isOne ? 'it' : 'them'}.`;
-    show(text, keep, details, createButton('Dismiss', 'secondary', markSeen));
+    const help = create('a', { href: HELP_PAGE, target: '_blank', className: 'flex-shrink-0', textContent: 'Help' });
+    show(text, keep, details, createButton('Dismiss', 'secondary', markSeen), help);
   }
 
   async function poll() {

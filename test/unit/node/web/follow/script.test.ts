@@ -294,6 +294,7 @@ describe('follow.js', () => {
       expect(page.address).toBe('/histories/list?a=1');
       await page.settle();
       expect(page.banner?.text).toContain(text);
+      expect(page.banner?.parts[0]?.href).toMatch(/^\/galaxy-node\/help\/users\//);
       page.banner?.parts.find(({ tag }) => tag === 'button')?.onclick?.();
       expect(page.banner).toBeUndefined();
     }
