@@ -3,13 +3,15 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { buildManualSite } from './manual/site.mjs';
+import { recordBundle } from './packages.mjs';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 const folder = join(root, 'dist/manual');
 
-const files = await buildManualSite(root);
+const { files, script } = await buildManualSite(root);
 rmSync(folder, { recursive: true, force: true });
 for (const [path, content] of files) {
   mkdirSync(dirname(join(folder, path)), { recursive: true });
   writeFileSync(join(folder, path), content);
 }
+recordBundle('dist/manual', [script]);

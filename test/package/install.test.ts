@@ -284,6 +284,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
       new RegExp(`^HELLO\\nUid:(\\t${uid}){4}\\nCapEff:\\t0+\\n$`),
     );
 
+    expect((await fetch(`${url}/galaxy-node/help/diagrams/drain.svg`)).status).toBe(200);
     const isServed = async () => (await fetch(`${url}/static/dist/base.css`, { method: 'HEAD' })).ok;
     await eventually('the client is served', isServed);
     expect(existsSync(folder('galaxy-client', WEB_CLIENT_PACKAGE.version, 'asset.json'))).toBe(true);

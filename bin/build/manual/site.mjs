@@ -16,7 +16,7 @@ The address may be mistyped, or it may belong to another version. Search for the
 or start at the [front page](README.md).
 `;
 
-/** Returns the content of each file of the manual, by its path. */
+/** Returns `files`, the content of each file of the manual by its path, and the bundler's chunk of its `script`. */
 export async function buildManualSite(root) {
   const read = (path) => readFileSync(join(root, path));
   const sources = listManualSources(root);
@@ -41,7 +41,7 @@ export async function buildManualSite(root) {
   const site = { assets, sections, version: JSON.parse(read('package.json')).version };
   for (const page of [...pages, renderMarkdownPage('docs/404.md', MISSING_PAGE, shipped)])
     files.set(getManualPath(page.source), renderManualPage(page, site));
-  return files;
+  return { files, script };
 }
 
 function listSearchEntries(pages, sections) {

@@ -32,7 +32,7 @@ describe('the rendered manual', () => {
   const ids = new Map<string, string[]>();
 
   beforeAll(async () => {
-    files = await buildManualSite(ROOT);
+    ({ files } = await buildManualSite(ROOT));
     pages = [...files].filter(([path]) => path.endsWith('.html')).map(([path, html]) => [path, String(html)]);
     entries = JSON.parse(String(files.get('assets/search.json')));
     for (const [path, html] of pages)
