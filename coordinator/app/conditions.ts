@@ -9,7 +9,7 @@ import {
 } from '../members/conditions.js';
 import { type CoordinatorPeerView, toOperatorNodeListEntry } from '../members/peer.js';
 import type { StatusAudience } from '../peers/commands.js';
-import { describeCompleteness } from '../repository/completeness.js';
+import { describeCompleteness, type RepositoryCompleteness } from '../repository/completeness.js';
 import { getStandbyWarnings } from '../standby/status.js';
 import type { CoordinatorCore } from './core.js';
 import { getStandbyStatusSeenByActive } from './standby-services.js';
@@ -24,9 +24,14 @@ export interface NodeFailureSource {
 /** The same age as in the supplied alert rules. */
 const BACKUP_AGE_MS_MAX = 2 * 86_400_000;
 
-export function listNetworkConditions(core: CoordinatorCore, failures: NodeFailureSource): NetworkCondition[] {
+/** `completeness` takes a pass over all members, so a caller that has it passes it in. */
+export function listNetworkConditions(
+  core: CoordinatorCore,
+  failures: NodeFailureSource,
+  completeness = core.gapFiller.status(),
+): NetworkCondition[] {
   const ofNodes = core.registry.list().flatMap((peer) => listPeerConditions(peer, failures));
-  return sortConditions([...ofNodes, ...listCoordinatorConditions(core)]);
+  return sortConditions([...ofNodes, ...listCoordinatorConditions(core, completeness)]);
 }
 
 /** Describes what revoking a node would lose, without changing anything. */
@@ -61,7 +66,7 @@ function listPeerConditions(peer: CoordinatorPeerView, failures: NodeFailureSour
   });
 }
 
-function listCoordinatorConditions(core: CoordinatorCore): NetworkCondition[] {
+function listCoordinatorConditions(core: CoordinatorCore, completeness: RepositoryCompleteness): NetworkCondition[] {
   const found: NetworkCondition[] = [];
   const add = (code: NetworkCondition['code'], cause: string, remedy: string, sinceMs: number | null = null) =>
     found.push({ code, severity: 'warning', node: null, cause, sinceMs, remedy });
@@ -73,7 +78,6 @@ function listCoordinatorConditions(core: CoordinatorCore): NetworkCondition[] {
   }
   if (ownerProblem)
     add('repository-refuses', ownerProblem, 'A rehearsal needs no change. After a takeover, restart the coordinator.');
-  const completeness = core.gapFiller.status();
   if (completeness.lacksSpace || completeness.unavailableFiles > 0) {
     const remedy =
       'Its backups lack these files too. Back up again once `galaxy-coordinator status` says that nothing is missing.';

@@ -27,14 +27,16 @@ import { RoleEventRecorder, type StandbySnapshot } from '../watch/role-events.js
 import { explainUserRouting } from '../watch/routing-view.js';
 import { GeoTrafficFlowCounter } from '../watch/traffic-flows.js';
 import type { DashboardCondition } from '../watch/views.js';
-import { previewRevocation } from './conditions.js';
+import { listNetworkConditions, previewRevocation } from './conditions.js';
 import type { CoordinatorCore } from './core.js';
 import { inviteNode, revokeNode } from './operator.js';
 import { getStandbyStatusSeenByActive } from './standby-services.js';
-import { buildPeerListing, type NetworkUrlAndPeerProblemSource } from './status.js';
+import { buildPlainListing, type NetworkUrlAndPeerProblemSource } from './status.js';
 
 /** Extra time that each game day check allows on top of the configured thresholds. */
 const SLACK_MS = { notice: 1000, rehome: 10_000, catchUp: 60_000, repair: 5 * 60_000 };
+/** Shared by all healthy nodes, so that the feed sees no change without serialising their lists. */
+const NO_CONDITIONS: DashboardCondition[] = [];
 
 export interface DashboardSignInControl {
   /**
@@ -158,16 +160,17 @@ function getDashboardSnapshot(
   facts: NetworkUrlAndPeerProblemSource,
   events: NetworkEventLog,
 ): ReturnType<DashboardFeedDeps['look']> {
-  const { network, peers, repository, notice, rebuild, conditions = [] } = buildPeerListing(core, facts, 'operator');
+  const { network, peers, repository, notice, rebuild } = buildPlainListing(core, facts, 'operator');
   const standby = getStandbyStatusSeenByActive(core);
-  const { missing } = core.gapFiller.status();
+  const completeness = core.gapFiller.status();
+  const { missing } = completeness;
   const notices = [
     notice,
     rebuild &&
       `The repository is fetching ${rebuild.isTakeover ? 'missing' : 'lost'} data from the nodes. It holds ${formatBytes(repository.bytes)}.`,
   ];
   const conditionsByNode = new Map<string | undefined, DashboardCondition[]>();
-  for (const { node, sinceMs, ...condition } of conditions) {
+  for (const { node, sinceMs, ...condition } of listNetworkConditions(core, facts, completeness)) {
     // A time that is derived from the monotonic clock varies by a millisecond, which would cause an update.
     const rounded = { ...condition, sinceMs: sinceMs && Math.round(sinceMs / 1000) * 1000 };
     conditionsByNode.set(node?.peerId, [...(conditionsByNode.get(node?.peerId) ?? []), rounded]);
@@ -177,7 +180,7 @@ function getDashboardSnapshot(
     nodes: peers.map((row) => ({
       ...row,
       localOnlyBytes: row.localOnlyBytes ?? 0,
-      conditions: conditionsByNode.get(row.peerId) ?? [],
+      conditions: conditionsByNode.get(row.peerId) ?? NO_CONDITIONS,
       isEntrance: Boolean(core.members.get(row.peerId)?.credential.entrance),
       ...countVolunteers(core.registry.get(row.peerId)),
     })),

@@ -108,6 +108,17 @@ export function buildPeerListing(
   audience: StatusAudience,
   all = false,
 ): PublicPeersPageData {
+  const listing = buildPlainListing(core, adapters, audience, all);
+  return audience === 'operator' ? { ...listing, conditions: listNetworkConditions(core, adapters) } : listing;
+}
+
+/** The list of nodes without the network's conditions. */
+export function buildPlainListing(
+  core: CoordinatorCore,
+  adapters: NetworkUrlAndPeerProblemSource,
+  audience: StatusAudience,
+  all = false,
+): PublicPeersPageData {
   const { options, clock, repository, rebuild, deletion } = core;
   return {
     network: options.networkName,
@@ -119,7 +130,6 @@ export function buildPeerListing(
     version: packageVersion(),
     notice: getRestoreNotice(core),
     ...getPeerRows(core, adapters, audience, all),
-    ...(audience === 'operator' && { conditions: listNetworkConditions(core, adapters) }),
   };
 }
 

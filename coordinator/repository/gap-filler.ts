@@ -87,13 +87,20 @@ export class RepositoryGapFiller implements LifecycleService {
   private listMembers(): (MemberDelivery & { peerId: string; name: string })[] {
     const { reports, registry, directory, clock } = this.deps;
     const now = clock.monotonic();
-    return reports.listDeliveries().map(({ peerId, name, ...reported }) => {
+    return reports.listDeliveries().map(({ peerId, name, delivery, hasDelivered }) => {
       const peer = registry.get(peerId);
       const isAlive = peer?.presence === 'alive';
       if (directory.homes(peerId) > 0) this.homes.add(peerId);
       else if (isAlive) this.homes.delete(peerId);
-      const state = { isAlive, isHome: this.homes.has(peerId), servingMs: now - (peer?.wellSinceMs ?? now) };
-      return { peerId, name, ...judgeDelivery({ ...reported, ...state, atRiskBytes: peer?.load?.atRiskBytes }) };
+      const { logs, isDone } = judgeDelivery({
+        delivery,
+        hasDelivered,
+        isAlive,
+        isHome: this.homes.has(peerId),
+        servingMs: now - (peer?.wellSinceMs ?? now),
+        atRiskBytes: peer?.load?.atRiskBytes,
+      });
+      return { peerId, name, logs, isDone };
     });
   }
 
