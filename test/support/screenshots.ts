@@ -23,15 +23,11 @@ const WINDOW = { width: 1280, height: 760 };
 /** Sets each element's own style, because the Content-Security-Policy of some pages forbids adding a style sheet. */
 const HIDE_TOOLTIPS = `for (const one of document.querySelectorAll('.tooltip, .g-tooltip, .b-toast')) one.style.visibility = 'hidden'`;
 
-/** Saves the window, or one element, without the tooltip of the last click. */
-async function savePicture(page: Page, name: string, selector?: string): Promise<void> {
+/** Saves the window, without the tooltip of the last click. */
+async function savePicture(page: Page, name: string): Promise<void> {
   const path = join(packageRoot(), 'docs', 'screenshots', `${name}.png`);
   await page.evaluate(HIDE_TOOLTIPS);
-  await (selector === undefined ? page : page.locator(selector)).screenshot({
-    path,
-    animations: 'disabled',
-    caret: 'initial',
-  });
+  await page.screenshot({ path, animations: 'disabled', caret: 'initial' });
   process.stderr.write(`Saved ${path}\n`);
 }
 
@@ -107,7 +103,6 @@ async function photographDashboard({ network }: DemoContext, page: Page): Promis
   await page.locator('[data-figure="At risk"]', { hasText: '0 B' }).waitFor();
   await page.getByText('Where visitors came from').waitFor();
   await savePicture(page, 'dashboard');
-  await savePicture(page, 'network-map', '.map');
 }
 
 async function photographNodePage({ network }: DemoContext, browser: TestBrowser): Promise<void> {
