@@ -12,7 +12,7 @@ import { digestOfJson } from '../../toolbox/data-tables/line-files.js';
 
 /**
  * Raise a revision with every change that could give a job another result. Choose the narrowest feature, because older
- * volunteers lose all jobs that need it. test/unit/structure/volunteer-features.test.ts notices changes of their code.
+ * volunteers lose all jobs that need it. feature-revisions.test.ts compares results with those of each release.
  */
 const REVISIONS = {
   /** The calls between the two. A field that the other side may ignore needs no new revision. */

@@ -111,7 +111,7 @@ function createMask(paths: readonly string[]): (text: string) => string {
 }
 
 /** A compressed file gets the metadata of its content's datatype. An unknown datatype has no ancestors. */
-function listLineage(extension: string): string[] {
+export function listLineage(extension: string): string[] {
   const lineage = new Set([extension, stripCompressionSuffix(extension)]);
   for (const one of lineage) lineage.add(PARENTS.get(one) ?? one);
   return [...lineage];

@@ -1,10 +1,11 @@
 /**
- * `node dist/test/support/replay/record.js [PACKAGE]`: sends the request scenario, the tool cases and the job cases to a
- * built release (this checkout by default), and writes the records that it lacks in test/data/releases. The release's
- * route table must be recorded already.
+ * `node dist/test/support/replay/record.js [PACKAGE]`: sends the request scenario and the cases of tools, jobs and
+ * volunteers to a built release (this checkout by default), and writes the records that it lacks in test/data/releases.
+ * The release's route table must be recorded already.
  */
-import { readFileSync } from 'node:fs';
+import { readFileSync, realpathSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import { killAllPrograms, scratchFolder } from '../processes.js';
 import { parseJobCases } from './job-cases.js';
@@ -15,15 +16,19 @@ import {
   hasRecord,
   type RecordedHttpExchange,
   type RecordedToolRun,
+  type RecordedVolunteer,
   readRecordedExchanges,
   writeRecordedExchanges,
   writeRecordedJobs,
   writeRecordedToolRuns,
+  writeRecordedVolunteer,
 } from './records.js';
 import { computeRouteCoverage, findRouteForStep, readReleaseRoutes } from './routes.js';
 import { describeRequest, parseScenario, type ReplayStep } from './steps.js';
 import { listBundledTools, parseToolCases } from './tool-cases.js';
 import { playToolCases, type ToolRun } from './tool-player.js';
+import { VOLUNTEER_CASES } from './volunteer-cases.js';
+import { VolunteerCasePlayer } from './volunteer-player.js';
 
 const packageFolder = resolve(process.argv[2] ?? packageRoot());
 const { version: release } = JSON.parse(readFileSync(join(packageFolder, 'package.json'), 'utf8')) as {
@@ -81,6 +86,20 @@ function recordJobs() {
   return playJobCases(cases, { folder: join(scratch.path, 'jobs'), release, packageFolder });
 }
 
+async function recordVolunteer(): Promise<RecordedVolunteer> {
+  const module = join(packageFolder, 'dist/node/jobs/volunteers/compatibility.js');
+  const { VOLUNTEER_FEATURES } = await import(pathToFileURL(module).href);
+  const folder = join(realpathSync(scratch.path), 'volunteer');
+  const player = await VolunteerCasePlayer.start(packageFolder, folder);
+  const recorded: RecordedVolunteer = { features: VOLUNTEER_FEATURES, results: new Map() };
+  try {
+    for (const [name, volunteerCase] of VOLUNTEER_CASES) recorded.results.set(name, await player.play(volunteerCase));
+  } finally {
+    await player.stop();
+  }
+  return recorded;
+}
+
 function printCoverage(exchanges: readonly RecordedHttpExchange[]): void {
   const { served, onlyRefused, notRequested } = computeRouteCoverage(release, exchanges);
   for (const route of onlyRefused) console.log(`always rejected: ${route}`);
@@ -94,6 +113,9 @@ function printCoverage(exchanges: readonly RecordedHttpExchange[]): void {
 try {
   if (!hasRecord(release, 'tools.tsv')) writeRecordedToolRuns(release, await recordTools());
   if (!hasRecord(release, 'jobs.tsv')) writeRecordedJobs(release, await recordJobs());
+  // Earlier volunteers have no features, and serve only a sponsor of their own release.
+  if (isAtLeast('0.5.0') && !hasRecord(release, 'volunteer.tsv'))
+    writeRecordedVolunteer(release, await recordVolunteer());
   if (!hasRecord(release, 'requests.tsv')) writeRecordedExchanges(release, await recordRequests());
   printCoverage(readRecordedExchanges(release));
 } finally {

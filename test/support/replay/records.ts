@@ -1,6 +1,6 @@
 /**
- * Reads and writes a release's `requests.tsv`, `responses.tsv`, `tools.tsv` and `jobs.tsv`. A response's larger objects
- * are stored once each, under a label that is derived from their content.
+ * Reads and writes a release's `requests.tsv`, `responses.tsv`, `tools.tsv`, `jobs.tsv` and `volunteer.tsv`. A response's
+ * larger objects are stored once each, under a label that is derived from their content.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -20,6 +20,12 @@ export interface RecordedHttpExchange {
 export interface RecordedToolRun {
   toolCase: ToolCase;
   result: JsonValue;
+}
+
+export interface RecordedVolunteer {
+  features: string[];
+  /** Each volunteer case's result by its name. */
+  results: Map<string, JsonObject>;
 }
 
 /** Shorter objects stay inside their parent's line. */
@@ -90,6 +96,16 @@ export function writeRecordedJobs(release: string, results: ReadonlyMap<string, 
 
 export function readRecordedJobs(release: string): Map<string, JsonObject> {
   return new Map(readTable(release, 'jobs.tsv').map(([text = '', json = '']) => [text, JSON.parse(json)]));
+}
+
+export function writeRecordedVolunteer(release: string, { features, results }: RecordedVolunteer): void {
+  const rows = Array.from(results, ([name, result]) => [name, JSON.stringify(result)]);
+  writeTable(release, 'volunteer.tsv', [features, ...rows]);
+}
+
+export function readRecordedVolunteer(release: string): RecordedVolunteer {
+  const [features = [], ...rows] = readTable(release, 'volunteer.tsv');
+  return { features, results: new Map(rows.map(([name = '', json = '']) => [name, JSON.parse(json)])) };
 }
 
 export function hasRecord(release: string, file: string): boolean {
