@@ -1,6 +1,7 @@
 /** Changing network-related options at runtime, in the simulator. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import ts from 'typescript';
 import { expect, it } from 'vitest';
 import { COORDINATOR_OPTIONS, type CoordinatorOptions } from '../../../coordinator/options.js';
 import type { MemberNetworkClient } from '../../../node/app/member.js';
@@ -285,13 +286,33 @@ it('replication.waitSeconds switches the wait for a second holder off and on', (
     },
   }));
 
+/** Lists the names in calls such as `set('name', value)`. */
+function listSetOptions(code: string): string[] {
+  const names: string[] = [];
+  const visit = (node: ts.Node): void => {
+    if (ts.isCallExpression(node) && node.arguments.length > 1 && /\bset\w*$/.test(node.expression.getText(source))) {
+      const [name] = node.arguments;
+      if (name && ts.isStringLiteral(name)) names.push(name.text);
+    }
+    ts.forEachChild(node, visit);
+  };
+  const source = ts.createSourceFile('test.ts', code, ts.ScriptTarget.Latest);
+  visit(source);
+  return names;
+}
+
+it('an option counts as set only in a call, not in a comment or a string', () => {
+  const code = `// set('a', 1)\n/* set('b', 1) */ log("set('c', 1)"); await node.set('d', 1);`;
+  expect(listSetOptions(code)).toEqual(['d']);
+});
+
 it.each([
   ['node', NODE_OPTIONS],
   ['coordinator', COORDINATOR_OPTIONS],
 ])('most options of a %s are live, and a test of this folder sets each of them', (_kind, specs) => {
   const tests = readdirSync(import.meta.dirname).map((name) => readFileSync(join(import.meta.dirname, name), 'utf8'));
+  const setNames = tests.flatMap(listSetOptions);
   const live = Object.entries(specs).filter(([, spec]) => spec.live);
   expect(live.length).toBeGreaterThanOrEqual(Object.keys(specs).length / 2);
-  const isSet = (name: string) => tests.some((text) => new RegExp(`\\bset\\w*\\(\\s*'${name}',`).test(text));
-  expect(live.map(([name]) => name).filter((name) => !isSet(name))).toEqual([]);
+  expect(live.map(([name]) => name).filter((name) => !setNames.includes(name))).toEqual([]);
 });
