@@ -29,6 +29,7 @@ export const SANITIZE_SCRIPT_PATH = '/static/galaxy-node/sanitize.js';
 export const CLIENT_HOOK_SCRIPT_PATH = '/static/galaxy-node/client-hook.js';
 export const HTML_PAGES_SCRIPT_PATH = '/static/galaxy-node/html-pages.js';
 export const PICK_VALUE_SCRIPT_PATH = '/static/galaxy-node/pick-value.js';
+export const RUN_GRAPH_SCRIPT_PATH = '/static/galaxy-node/run-graph.js';
 export const VISITOR_SCRIPT_PATH = '/static/galaxy-node/visitor.js';
 export const CHARTS_SCRIPT_PATH = '/static/galaxy-node/charts.js';
 export const BANNER_SCRIPT_PATH = '/static/galaxy-node/banner.js';
@@ -55,6 +56,7 @@ export const PAGE_SCRIPT_PATHS = [
   SANITIZE_SCRIPT_PATH,
   HTML_PAGES_SCRIPT_PATH,
   PICK_VALUE_SCRIPT_PATH,
+  RUN_GRAPH_SCRIPT_PATH,
   VISITOR_SCRIPT_PATH,
   CHARTS_SCRIPT_PATH,
   UPLOAD_ERRORS_SCRIPT_PATH,

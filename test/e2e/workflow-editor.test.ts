@@ -3,6 +3,7 @@
  */
 
 import { join } from 'node:path';
+import type { Route } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
 import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
@@ -142,6 +143,40 @@ describe('the workflow editor', () => {
     await eventually('the step has picked', async () => (await findList()) !== undefined);
     expect(await ada.api(`/api/dataset_collections/${await findList()}`)).toMatchObject({ element_count: 2 });
     expect(browser.unexpected()).toEqual([]);
+  });
+});
+
+describe("a run's page", () => {
+  it('follows jobs that begin after a pause, and draws their end even if that comes during a drawing', async () => {
+    const { page } = browser;
+    const workflow = {
+      class: 'GalaxyWorkflow',
+      inputs: { reads: 'data' },
+      steps: {
+        review: { type: 'pause', in: { input: 'reads' } },
+        join: { tool_id: 'cat1', in: { input1: 'review/output' } },
+      },
+    };
+    const stored = await ada.api<{ id: string }>('/api/workflows', { method: 'POST', json: { workflow } });
+    const history = await ada.api<{ id: string }>('/api/histories', { method: 'POST', json: { name: 'Paused' } });
+    const reads = await ada.paste(history.id, 'a\n');
+    const json = { history_id: history.id, inputs: { 0: { src: 'hda', id: reads.id } } };
+    const run = await ada.api<{ id: string }>(`/api/workflows/${stored.id}/invocations`, { method: 'POST', json });
+    const path = `/api/invocations/${run.id}`;
+    type Steps = { steps: { id: string }[] };
+    const pause = await eventually('the run has paused', async () => (await ada.api<Steps>(path)).steps[1] ?? false);
+
+    // The graph's first drawing waits for the input's details.
+    const drawing = new Promise<Route>(
+      (resolve) => void page.route(`**/api/datasets/${reads.id}?*`, resolve, { times: 1 }),
+    );
+    await page.goto(`${url}/workflows/invocations/${run.id}`);
+    const heldRequest = await drawing;
+    await browser.answerTo(/\/jobs_summary$/, 'GET', async () => {});
+    await ada.api(`${path}/steps/${pause.id}`, { method: 'PUT', json: { action: true } });
+    await page.getByText('1 of 1 jobs complete.').waitFor();
+    await heldRequest.continue();
+    await page.getByText('1 job successful').waitFor();
   });
 });
 

@@ -122,9 +122,13 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       return show(deps, invocations.get(view, record.id), query);
     });
 
-    app.get(`${one}/jobs_summary`, reads({ historyUse: 'progress' }), async (request) =>
-      summarizeInvocationJobs(await found(request), jobs),
-    );
+    app.get(`${one}/jobs_summary`, reads({ historyUse: 'progress' }), async (request) => {
+      const invocation = await found(request);
+      const summary = summarizeInvocationJobs(invocation, jobs);
+      // The client stops polling at an `ok` summary without active jobs. Scripts get `ok`, as they always have.
+      const mayGetJobs = invocation.record.ended === undefined && isWebClient(request);
+      return mayGetJobs ? { ...summary, populated_state: 'new' } : summary;
+    });
     app.get(`${one}/step_jobs_summary`, reads({ historyUse: 'progress' }), async (request) =>
       summarizeStepJobs(await found(request), jobs),
     );
