@@ -9,8 +9,10 @@ import type { JobOutcome } from '../../../protocol/account/entries.js';
 import { withoutPeek } from '../../../protocol/account/peeks.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { KeyValueWriteOp } from '../../../protocol/runtime/store/store.js';
+import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
 import {
   addLogsToOutcome,
@@ -44,6 +46,8 @@ export interface FinishedJobFinalizerDeps {
   leases: Pick<AccountLogWriteLeaseSource, 'current'>;
   executor: Pick<JobExecutor, 'remove'> | undefined;
   outbox: JobOutcomeRecorder;
+  /** Programs written against 0.2.0 omit this. */
+  background: Pick<BackgroundTasks, 'signal'>;
   dataManagers?: Pick<DataManagers, 'fillTables'> | undefined;
   nodeName?: () => string;
   clock: Pick<Clock, 'now'>;
@@ -172,7 +176,10 @@ export class FinishedJobFinalizer {
   async discard(item: TrackedJob): Promise<void> {
     if (item.attempt === 0) return;
     const folder = this.folderOf(item);
-    if (await this.deps.executor?.remove?.(folder)) return;
+    const removal = this.deps.executor?.remove?.(folder);
+    // A removal that hangs must not keep the node from stopping. The next start removes what is left.
+    const stopped = this.deps.background?.signal;
+    if (await (removal && stopped ? raceWithAbortSignal(removal, stopped) : removal)) return;
     await removeJobRunFolders(folder).catch((err: unknown) => {
       this.deps.logger.warn({ job: item.job, err }, 'failed to remove a run folder');
     });

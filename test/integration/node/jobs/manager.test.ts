@@ -16,6 +16,7 @@ import type { JobOutcome } from '../../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
 import { getDatasetContent } from '../../../../protocol/account/records.js';
 import { blobErrors } from '../../../../protocol/blobs/errors.js';
+import { createDeferred } from '../../../../protocol/runtime/waiting/deferred.js';
 import { FakeExecutor } from '../../../fixtures/node/jobs/fakes.js';
 import {
   ANNA_ACCOUNT_ID,
@@ -577,6 +578,25 @@ describe('crash recovery', () => {
     await copy.idle();
     expect(await readFile(join(fixture.folder, spooled), 'utf8')).toBe('x');
     await expect(readFile(join(copy.folder, spooled))).rejects.toThrow('ENOENT');
+  });
+
+  it("stops although a run's folder is never removed, and keeps the outcome", async () => {
+    await fixture.close();
+    const removal = createDeferred();
+    const remove = () => {
+      removal.end();
+      return new Promise<boolean>(() => {});
+    };
+    fixture.executor = Object.assign(new FakeExecutor(), { remove });
+    fixture.options.stopMs = 1;
+    await fixture.open();
+    const { job } = await fixture.submit('true');
+    await fixture.fake.until(1);
+    fixture.fake.finish(job);
+    await removal.ended;
+    await fixture.close();
+    await fixture.open();
+    expect(await fixture.ended(job)).toMatchObject({ state: 'ok', attempt: 1 });
   });
 
   it('does not count a clean stop as a crash', async () => {
