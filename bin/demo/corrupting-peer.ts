@@ -29,6 +29,7 @@ export class CorruptDataDemoPeer {
   private constructor(
     readonly peerId: string,
     private readonly host: P2pHost,
+    private readonly blob: string,
     private readonly close: () => Promise<void>,
   ) {}
 
@@ -49,7 +50,7 @@ export class CorruptDataDemoPeer {
       { key, gate: allowAllPeersGate, log, clock },
       { listen, announce: [], gossip: false, dht: true },
     );
-    const member = new CorruptDataDemoPeer(key.peerId, host, async () => {
+    const member = new CorruptDataDemoPeer(key.peerId, host, blob, async () => {
       await host.stop();
       await blobs.stop?.();
       await store.close();
@@ -68,6 +69,12 @@ export class CorruptDataDemoPeer {
     await host.connect(record.coordinator, record.addresses, createTimeoutSignal(WAIT_MS));
     await host.provide(blob, createTimeoutSignal(WAIT_MS));
     return member;
+  }
+
+  /** Connects to a peer and announces the file in the DHT again, so that this peer stores the record itself. */
+  async offerTo(peer: string, addresses: readonly string[]): Promise<void> {
+    await this.connect(peer, addresses);
+    await this.host.provide(this.blob, createTimeoutSignal(WAIT_MS));
   }
 
   /** Connects to a peer, retrying because the peer may not have learnt of this member yet. */

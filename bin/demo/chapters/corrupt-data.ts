@@ -20,13 +20,16 @@ export const corruptBlobFromPeerDemoChapter: DemoChapter = {
     const { network, visitor } = scene;
     const [id, home] = scene.home();
     const [large, sha256] = await scene.largest();
+    const countFetches = async () => {
+      const { asked, dht } = (await home.status()).fetched;
+      return asked + dht;
+    };
     let corruptingPeerId = '';
     await scene.check(
       corruptBlobFromPeerDemoChapter,
       'corrupt blob data from a member is detected and not stored',
       async (count) => {
         await scene.untilSafe(id);
-        // The member joins first, because the restarted node soon replaces its lost copy by itself.
         const invitation = await network.invite(CORRUPTING_MEMBER.name, undefined);
         const corruptingPeer = await CorruptDataDemoPeer.join(
           join(scene.folder, 'liar'),
@@ -36,28 +39,25 @@ export const corruptBlobFromPeerDemoChapter: DemoChapter = {
         );
         corruptingPeerId = corruptingPeer.peerId;
         try {
-          await home.command('stop');
-          await home.program.exited;
+          // The offer comes before the loss, because the node replaces a lost copy as soon as it notices.
+          await corruptingPeer.offerTo(home.ready.peerId, home.ready.addresses);
           const before = await hashBlobFiles(home.folder);
+          const earlierFetches = await countFetches();
           await simulateBlobFileLoss(home.folder, sha256);
-          const node = await network.startNode(id, home.place, ['--log-level', 'info']);
-          await corruptingPeer.connect(node.ready.peerId, node.ready.addresses);
           const got = await scene.followed(() => visitor.download(large));
           assertEqual(got.sha256, sha256, 'the hash of the download');
           count(got.bytes);
           if (corruptingPeer.lies === 0) throw new Error('the node never requested the blob from the corrupting peer');
-          if (!node.program.errors.some((line) => /corrupt (blob chunk|data)/.test(line)))
-            throw new Error('the node did not log the corruption');
+          await eventually('the node has logged the corruption', 60_000, async () =>
+            home.program.errors.some((line) => /corrupt (blob chunk|data)/.test(line)),
+          );
           // The download can finish before the blob is synced and moved into the store.
-          await eventually('the fetch has finished', 60_000, async () => {
-            const { asked, dht } = (await node.status()).fetched;
-            return asked + dht > 0;
-          });
-          const after = await hashBlobFiles(node.folder);
+          await eventually('the fetch has finished', 60_000, async () => (await countFetches()) > earlierFetches);
+          const after = await hashBlobFiles(home.folder);
           if (!after.has(sha256)) throw new Error('the correct blob was not stored');
           for (const hash of after) if (!before.has(hash)) throw new Error(`an unexpected blob was stored: ${hash}`);
           await eventually('no partial file is left', 60_000, async () => {
-            const all = await listBlobFiles(node.folder, { unfinished: true });
+            const all = await listBlobFiles(home.folder, { unfinished: true });
             return all.length === after.size;
           });
         } finally {
