@@ -159,8 +159,9 @@ it('the download of a library folder also considers the subfolders beyond 10,000
 
 it('the download of a library folder is marked beyond 100,000 datasets', async () => {
   const { root_folder_id: root } = (await ada.post('/api/libraries', { name: 'Huge' })).body;
-  const { record } = await createDataset();
+  const { history, record } = await createDataset();
   // Archives omit purged datasets, so no file is read.
+  await ada.request('DELETE', `/api/histories/${history}/contents/${record.id}?purge=true`, {});
   const listed = Array(100_001).fill({ dataset: { ...record, deleted: true, purged: true }, folders: [] });
   vi.spyOn(DataLibraryService.prototype, 'listReadable').mockResolvedValue(listed);
   expect(await markOf(ada, `/api/libraries/datasets/download/zip?folder_ids=${root}`)).toBe('limit');
