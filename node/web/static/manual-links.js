@@ -4,8 +4,12 @@
  */
 (() => {
   const MANUAL = '/galaxy-node/help/';
-  /** A message cites a page by its path in the source, which also works at a terminal and in a log. */
-  const CITED_PAGE = /(?:\S |\()docs\/(\w+\/[\w/.-]+)\.md(#[\w-]+)?/;
+  /**
+   * A message cites a page by its path in the source, which also works at a terminal and in a log. Users and tools write
+   * such paths too, so the folder must be one of the manual's, and no part may lead out of it.
+   */
+  const CITED_PAGE =
+    /(?:\S |\()docs\/((?:design|develop|operate|reference|start|tools|upgrade|users)(?:\/\w[\w.-]*)+)\.md(#[\w-]+)?/;
   const TOPICS = [
     [/This result was reused from (a|the) published history/, '/galaxy-node/help/users/reuse.html'],
     [/This result may be wrong\. It, or data/, '/galaxy-node/help/users/volunteers.html#if-a-result-may-be-wrong'],

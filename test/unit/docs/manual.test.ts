@@ -195,7 +195,10 @@ describe('a message that cites a page', () => {
     ['Request less (docs/tools/routing.md).', 'tools/routing.html'],
     [describeReusedResult(origin, 'Class'), 'users/reuse.html'],
     [SUSPECT_NOTICE, 'users/volunteers.html#if-a-result-may-be-wrong'],
-    ['\n  docs/api/name-of-a-dataset.md', undefined],
+    ['See docs/upgrade/0.6.0.md#nodes.', 'upgrade/0.6.0.html#nodes'],
+    ['\n  docs/users/name-of-a-dataset.md', undefined],
+    ['A tool says: see docs/usage/options.md', undefined],
+    ['A name with docs/users/../../../datasets/page.md', undefined],
   ])('gets a link in a browser: %s', (text, page) => {
     expect(findAddedLink(text)).toBe(page);
   });
