@@ -73,6 +73,7 @@ export function buildInvocationReport(
       /(```galaxy[ \t]*\n)([\s\S]*?)(```)/g,
       (_, start: string, text: string, end: string) => start + named(text) + end,
     )
+    .replace(/```vega[ \t]*\n[\s\S]*?```/g, (block) => resolveChartData(invocation, block))
     .replace(/(\$\{galaxy )([^}]*)(\}?)/g, (whole, start: string, text: string, end: string) =>
       end === '' ? whole : start + named(text) + end,
     );
@@ -99,6 +100,21 @@ export function convertInvocationReportToPageText(invocation: ResolvedWorkflowIn
   return buildInvocationReport(invocation)
     .replace(/```galaxy\s+invocation_inputs\(invocation_id=\w+\)\s*```/, () => section('input'))
     .replace(/```galaxy\s+invocation_outputs\(invocation_id=\w+\)\s*```/, () => section('output'));
+}
+
+/** Matches the address of a Vega chart's data that refers to a label: `"url": "output:Fold changes"`. */
+const CHART_DATA = /"url"\s{0,9}:\s{0,9}"(input|output):([^"\n]{1,255})"/g;
+
+/** Points a chart at the datasets of this run. If one is missing, a sentence replaces the chart, which would be blank. */
+function resolveChartData(invocation: ResolvedWorkflowInvocation, block: string): string {
+  let isComplete = true;
+  const resolved = block.replace(CHART_DATA, (whole, kind: 'input' | 'output', label: string) => {
+    const item = labelled(invocation, kind, label);
+    if (item?.kind === 'dataset') return `"url": "/api/datasets/${item.id}/display"`;
+    isComplete = false;
+    return whole;
+  });
+  return isComplete ? resolved : '*A chart is not shown, because the run has no dataset with the label that it names.*';
 }
 
 /** Matches a directive argument that refers to a label: `output="mapped"`, `step='map'`, `input=reads`. */

@@ -141,6 +141,27 @@ it('resolves labels to ids in the report, and renders the workflow image', async
   expect((await eve.get(`/workflow/gen_image?id=${id}`)).status).toBe(403);
 });
 
+it("points a report's chart at the run's datasets, and replaces one whose label is unknown", async () => {
+  const chart = (url: string) => `\`\`\`vega\n{"data": {"url": "${url}"}}\n\`\`\``;
+  const report = ['output:twice', 'input:lines', 'output:absent', 'https://example.org/a.csv'].map(chart).join('\n\n');
+  const id = await saveWorkflow(anna, { ...chain, report });
+  const { body } = await anna.post(`/api/workflows/${id}/invocations`, {
+    history_id: history,
+    inputs: { 0: { src, id: dataset } },
+  });
+  await waitForState(body.id, 'scheduled');
+  const { outputs } = (await anna.get(`/api/invocations/${body.id}`)).body as unknown as {
+    outputs: { twice: { id: string } };
+  };
+  const { markdown } = (await anna.get(`/api/invocations/${body.id}/report`)).body as unknown as { markdown: string };
+  expect(markdown.split('\n\n')).toEqual([
+    chart(`/api/datasets/${outputs.twice.id}/display`),
+    chart(`/api/datasets/${dataset}/display`),
+    expect.stringContaining('A chart is not shown'),
+    chart('https://example.org/a.csv'),
+  ]);
+});
+
 it('cancels an invocation and its jobs idempotently', async () => {
   const id = await saveWorkflow(anna, chain);
   const { body } = await anna.post(`/api/workflows/${id}/usage`, { inputs: { 0: { src, id: dataset } } });
