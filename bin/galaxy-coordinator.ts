@@ -5,10 +5,11 @@
  */
 import '../protocol/runtime/polyfill.js';
 import { createCoordinatorProgram } from './coordinator-commands/program.js';
-import { readCoordinatorOptions } from './coordinator-commands/source.js';
+import { COORDINATOR_CONFIG_SPEC, readCoordinatorOptions } from './coordinator-commands/source.js';
+import { completePrintedCommands } from './install/before-command.js';
 import { printVersionIfInteractive } from './shared-commands/version-command.js';
 
-const program = createCoordinatorProgram();
+const program = completePrintedCommands(createCoordinatorProgram(), 'coordinator', COORDINATOR_CONFIG_SPEC);
 
 // The bundle is CommonJS, which has no top-level `await`. An unhandled rejection still exits the process.
 void printVersionIfInteractive('coordinator', readCoordinatorOptions).then(() => program.parseAsync());

@@ -5,10 +5,12 @@
  * are listed in node-commands/program.ts.
  */
 import '../protocol/runtime/polyfill.js';
+import { completePrintedCommands } from './install/before-command.js';
+import { NODE_CONFIG_SPEC } from './node-commands/node-source.js';
 import { createNodeProgram, readNodeOptions } from './node-commands/program.js';
 import { printVersionIfInteractive } from './shared-commands/version-command.js';
 
-const program = createNodeProgram();
+const program = completePrintedCommands(createNodeProgram(), 'node', NODE_CONFIG_SPEC);
 
 // The bundle is CommonJS, which has no top-level `await`. An unhandled rejection still exits the process.
 void printVersionIfInteractive('node', readNodeOptions).then(() => program.parseAsync());

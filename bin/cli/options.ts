@@ -1,7 +1,7 @@
 /** Helpers for the commands of both programs: locating the data folder, loading options and printing results. */
 
 import { existsSync } from 'node:fs';
-import { join, relative, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import {
   type ConfigReadResult,
@@ -22,7 +22,9 @@ import { defineErrors } from '../../protocol/runtime/errors.js';
 import { quoteIfNeeded } from '../../protocol/runtime/text/shell.js';
 import type { NewFolderConfig } from '../../protocol/trust/init-folder.js';
 import { collectRepeatedFlag } from './arguments.js';
+import { findLaunchWords } from './launch-command.js';
 import { withManualPaths } from './manual-paths.js';
+import { findCallerService, formatCommands, printNotice } from './printed-commands.js';
 
 const flagErrors = defineErrors('flags', {
   'bad-set': {
@@ -140,7 +142,7 @@ export function readOptions<T extends OptionSpecs>(
   const [problem] = problems;
   if (problem !== undefined) {
     if (problem.code === 'config/unreadable' || DataFolder.running(folder) === undefined) throw problem;
-    process.stderr.write(`Warning: ${problem.message} The running process keeps its current options.\n`);
+    printNotice(`Warning: ${problem.message} The running process keeps its current options.`);
   }
   return { options, folder, configFile, sources };
 }
@@ -246,8 +248,19 @@ function getNonSecretSpec<T extends OptionSpecs>(source: ProgramConfigSpec<T>, n
 
 /** Returns the command that invokes this program, for use in hints. In a clone the program is not on the PATH. */
 export function getProgramLaunchCommand(program: string): string {
-  const script = process.argv[1] ?? program;
-  return script.endsWith('.js') ? `node ${relative(process.cwd(), script)}` : program;
+  const running = {
+    script: process.argv[1] ?? program,
+    execPath: process.execPath,
+    searchPath: process.env.PATH ?? '',
+  };
+  return findLaunchWords(program, running).map(quoteIfNeeded).join(' ');
+}
+
+/** Returns the command that starts a server on the caller's data folder. Only systemd should start a service's. */
+export function formatStartCommand(program: string, folder: string): string {
+  const service = findCallerService();
+  if (service === undefined) return `${getProgramLaunchCommand(program)} start ${formatDataFlag(folder)}`;
+  return `${service === 'system' ? 'sudo systemctl' : 'systemctl --user'} enable --now ${program}`;
 }
 
 /** Returns the flag that names a data folder in a hint, so that it can be pasted into a shell. */
@@ -255,6 +268,11 @@ export function formatDataFlag(folder: string): string {
   return `--data ${quoteIfNeeded(folder)}`;
 }
 
+export function formatConfigFlag(file: string): string {
+  return `--config ${quoteIfNeeded(file)}`;
+}
+
 export function printResult(flags: { json?: boolean }, result: object, text: () => string[]): void {
-  process.stdout.write(flags.json ? `${JSON.stringify(result)}\n` : `${withManualPaths(text().join('\n'))}\n`);
+  const output = flags.json ? JSON.stringify(result) : formatCommands(withManualPaths(text().join('\n')));
+  process.stdout.write(`${output}\n`);
 }

@@ -11,6 +11,7 @@ import { createTerminalClosedCheck } from '../../protocol/runtime/hang-up.js';
 import { extendConnectionAttempts } from '../../protocol/runtime/outgoing/connection-attempts.js';
 import { disableV8Pretenuring, setV8HeapGrowth } from './garbage.js';
 import { withManualPaths } from './manual-paths.js';
+import { printNotice } from './printed-commands.js';
 
 /** Delay before re-checking the terminal after SIGHUP, because some terminals send the signal before they close. */
 const TERMINAL_CLOSE_DELAY_MS = 1000;
@@ -188,7 +189,7 @@ export async function runInterruptible(
   } catch (error) {
     const { reason } = controller.signal;
     if (!(reason instanceof Interrupted)) return fail(error, options.json ?? false);
-    process.stderr.write(`${options.interrupted ?? 'Interrupted; everything was cleaned up.'}\n`);
+    printNotice(options.interrupted ?? 'Interrupted; everything was cleaned up.');
     return flushAndExit(reason.code);
   }
   return flushAndExit(code);
@@ -215,7 +216,7 @@ function fail(error: unknown, json: boolean): Promise<never> {
       : { error: { code: 'internal', message: describeError(error), mend: '' } };
     process.stdout.write(`${JSON.stringify(body)}\n`);
   }
-  process.stderr.write(`${withManualPaths(describeError(error))}\n`);
+  printNotice(withManualPaths(describeError(error)));
   if (!isDomainError(error) && error instanceof Error && process.env.GALAXY_TRACE)
     process.stderr.write(`${error.stack}\n`);
   return flushAndExit(1);

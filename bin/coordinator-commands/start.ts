@@ -16,11 +16,12 @@ import {
   addCommonFlags,
   type CommonCliFlags,
   formatDataFlag,
-  getProgramLaunchCommand,
+  formatStartCommand,
   printResult,
   readValidOptions,
   renderConfigFile,
 } from '../cli/options.js';
+import { formatCommands } from '../cli/printed-commands.js';
 import { type RunningServerControls, runCommandAndExit, runUntilStopped } from '../cli/run.js';
 import type { StandbyCoordinatorEnrolment } from './enrolment.js';
 import { readStandbyEnrolmentFile } from './enrolment.js';
@@ -54,7 +55,7 @@ export function addCoordinatorInitAndStartCommands(program: Command): void {
                 'and addresses as before, so that the nodes can find it.',
               ]
             : []),
-          `Next: ${getProgramLaunchCommand('galaxy-coordinator')} start ${formatDataFlag(folder)}`,
+          `Next: ${formatStartCommand('galaxy-coordinator', folder)}`,
         ]);
         return 0;
       }, flags),
@@ -135,7 +136,9 @@ async function start(
     else if (role === 'standby') process.stdout.write(`This is the standby of the network "${options.networkName}".\n`);
     else {
       process.stdout.write(
-        `The network "${options.networkName}" is at ${networkUrl}; its nodes are listed at ${networkUrl}/peers\nInvite a node: galaxy-coordinator invite --name "…" ${formatDataFlag(folder.path)}\n`,
+        formatCommands(
+          `The network "${options.networkName}" is at ${networkUrl}; its nodes are listed at ${networkUrl}/peers\nInvite a node: galaxy-coordinator invite --name "…" ${formatDataFlag(folder.path)}\n`,
+        ),
       );
     }
     const stop = async () => {

@@ -1,13 +1,21 @@
 /**
- * A hook that runs before every command with `--data`. It chooses the default data folder, and the system user to run
- * as.
+ * The hooks that run before a command. They choose the default data folder, the system user to run as, and the form of
+ * the commands that the program prints.
  */
 import { chownSync, existsSync, readdirSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { type OptionSpecs, toEnvironmentVariableName } from '../../protocol/runtime/config/config.js';
 import type { DataFolderKind } from '../../protocol/runtime/data-folder.js';
-import { type CommonCliFlags, type ProgramConfigSpec, readOptions } from '../cli/options.js';
+import {
+  type CommonCliFlags,
+  formatConfigFlag,
+  formatDataFlag,
+  getProgramLaunchCommand,
+  type ProgramConfigSpec,
+  readOptions,
+} from '../cli/options.js';
+import { type CommandContext, setCommandContext } from '../cli/printed-commands.js';
 import { runCommandAndExit } from '../cli/run.js';
 import { findInstalledService, findUserService, SYSTEM_ROOT_OVERRIDE_ENV_VAR } from './find-service.js';
 import { findNonRootOwner, switchToFolderOwner } from './folder-owner.js';
@@ -36,13 +44,54 @@ export function shouldUseSystemServiceDataFolder({ command, hasOwn, awaitsInit }
   return command !== 'init' || awaitsInit;
 }
 
+/** Commands whose output is a record or a file, which must stay as it is. */
+const VERBATIM_COMMANDS = ['audit', 'completion', 'config show', 'manual', 'service apparmor'];
+
+/** Makes the commands that the program prints work in its caller's shell, and on the same data. */
+export function completePrintedCommands(
+  program: Command,
+  kind: DataFolderKind,
+  source: ProgramConfigSpec<OptionSpecs>,
+): Command {
+  return program.hook('preAction', (_program, command) => {
+    const words = getCommandPath(command);
+    const flags = command.optsWithGlobals<CommonCliFlags & { print?: boolean }>();
+    if (flags.print || VERBATIM_COMMANDS.includes(words.join(' '))) return;
+    const isVolunteer = words[0] === 'volunteer';
+    // A server's hints are followed in another terminal, where the default folder may be another one.
+    const isChosen = words[0] === 'start' || (flags.data ?? flags.config) !== undefined || flags.set?.some(setsFolder);
+    const folder = isChosen ? resolveFolder(source, flags) : undefined;
+    const folderFlags = [
+      ...(folder === undefined ? [] : [formatDataFlag(folder)]),
+      ...(flags.config === undefined ? [] : [formatConfigFlag(resolve(flags.config))]),
+    ];
+    const service = folder === undefined ? undefined : findServiceOfFolder(kind, folder);
+    setCommandContext({ program, launch: getProgramLaunchCommand(program.name()), folderFlags, isVolunteer, service });
+  });
+}
+
+function findServiceOfFolder(kind: DataFolderKind, folder: string): CommandContext['service'] {
+  const root = getSystemRoot();
+  const runsFolder = (unit: { folder: string } | undefined) => unit && resolve(join(root, unit.folder)) === folder;
+  if (runsFolder(findUserService(kind, root))) return 'user';
+  return runsFolder(findInstalledService(kind, root)) ? 'system' : undefined;
+}
+
+function getSystemRoot(): string {
+  return resolve(process.env[SYSTEM_ROOT_OVERRIDE_ENV_VAR] ?? '/');
+}
+
+function setsFolder(setting: string): boolean {
+  return setting.startsWith('dataFolder=');
+}
+
 export async function selectDataFolderAndSystemUser(
   command: Command,
   kind: DataFolderKind,
   source: ProgramConfigSpec<OptionSpecs>,
 ): Promise<void> {
   const words = getCommandPath(command);
-  const root = resolve(process.env[SYSTEM_ROOT_OVERRIDE_ENV_VAR] ?? '/');
+  const root = getSystemRoot();
   const hasTarget = words[0] === 'backup' && words[1] !== 'encrypt';
   const target = hasTarget && process.getuid?.() === 0 ? resolve(command.args[0] ?? '') : undefined;
   if (words[0] === 'service' || words[0] === 'volunteer') return;
@@ -57,7 +106,7 @@ export async function selectDataFolderAndSystemUser(
   const named = flags.data ?? process.env[toEnvironmentVariableName(source.prefix, 'dataFolder')];
   const defaultFolder = String(source.specs.dataFolder?.default);
   if (serviceFolder !== undefined) {
-    const isSet = flags.set?.some((text) => text.startsWith('dataFolder=')) ?? false;
+    const isSet = flags.set?.some(setsFolder) ?? false;
     const hasOwn = named !== undefined || flags.config !== undefined || isSet || existsSync(defaultFolder);
     if (shouldUseSystemServiceDataFolder({ command: words.join(' '), hasOwn, awaitsInit: awaitsInit(serviceFolder) })) {
       command.setOptionValue('data', serviceFolder);

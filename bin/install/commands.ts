@@ -11,7 +11,7 @@ import { collectRepeatedFlag } from '../cli/arguments.js';
 import { buildCommandTree } from '../cli/help/command-tree.js';
 import { COMPLETION_SHELLS, type CompletionShell, renderCompletionScript } from '../cli/help/completion.js';
 import { renderManPage } from '../cli/help/man-page.js';
-import { type ProgramConfigSpec, printResult } from '../cli/options.js';
+import { formatDataFlag, type ProgramConfigSpec, printResult } from '../cli/options.js';
 import { runCommandAndExit } from '../cli/run.js';
 import { selectDataFolderAndSystemUser } from './before-command.js';
 import { systemServiceInstallErrors } from './errors.js';
@@ -287,7 +287,12 @@ function installedText({ kind, user, folder, root }: ServiceInstallPlan): string
           `Unless configured otherwise, this node drains when the service stops. To prevent that: sudo ${name} config set network.onTerminate away`,
         ]
       : []),
-    ...(existing === undefined ? [`Next: ${init}`] : []),
+    ...(existing === undefined
+      ? [
+          `Next, for a new ${kind}: ${init}`,
+          `Or, to replace a lost one: sudo ${name} restore BACKUP ${formatDataFlag(folder)}`,
+        ]
+      : []),
     `${existing === undefined ? 'Then' : 'Next'}: sudo systemctl enable --now ${name}`,
   ];
 }

@@ -14,6 +14,7 @@ import {
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { KEY_FILES } from '../../protocol/trust/init-folder.js';
 import { COMPLETION_SHELLS, type CompletionShell } from '../cli/help/completion.js';
+import { printNotice } from '../cli/printed-commands.js';
 import {
   canInstallSandboxProfile,
   listSandboxProfileFiles,
@@ -182,8 +183,8 @@ export function needsSandboxProfile({ kind, root }: Pick<ServiceInstallPlan, 'ki
 function installSandboxProfileOrWarn(user: SystemUser, root: string): void {
   const problem = tryInstallSandboxProfile(user, root);
   if (problem === undefined) return;
-  process.stderr.write(
-    `Warning: the AppArmor profile was not installed: ${problem}. \`galaxy-node doctor\` shows whether jobs are isolated.\n`,
+  printNotice(
+    `Warning: the AppArmor profile was not installed: ${problem}. \`galaxy-node doctor\` shows whether jobs are isolated.`,
   );
 }
 

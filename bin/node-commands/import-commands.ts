@@ -15,6 +15,7 @@ import {
   printResult,
   readValidOptions,
 } from '../cli/options.js';
+import { printNotice } from '../cli/printed-commands.js';
 import { createProgressBar, type ProgressBar } from '../cli/progress.js';
 import { promptConfirmation } from '../cli/prompt.js';
 import { runInterruptible } from '../cli/run.js';
@@ -128,7 +129,7 @@ Example:
       runInterruptible(async (signal) => {
         const result = await withNode(optionsOf, flags, signal, async (ask) => {
           if (!flags.yes) {
-            process.stderr.write(`${((await ask('import-status')) as { text: string[] }).text.join('\n')}\n`);
+            printNotice(((await ask('import-status')) as { text: string[] }).text.join('\n'));
             await promptConfirmation(
               'Finish without a last run? What no run has brought can never be imported.',
               signal,
@@ -207,7 +208,7 @@ async function importGalaxy(ask: Ask, file: string, flags: ImportFlags, signal: 
     )) as ImportResult;
   };
   if (!flags.dryRun && !flags.yes) {
-    process.stderr.write(`${(await run('preview')).text.join('\n')}\n`);
+    printNotice((await run('preview')).text.join('\n'));
     await promptConfirmation(finish ? 'Finish the import?' : 'Import it?', signal);
   }
   // An older node rejects an unknown mode, whereas it would ignore the flag and make a real import.

@@ -1,6 +1,7 @@
 /** The choice of pooling that follows `galaxy-node join`. Its text goes to standard error. */
 import type { NodeOptions } from '../../node/options.js';
 import { type CommonCliFlags, formatDataFlag, getProgramLaunchCommand } from '../cli/options.js';
+import { printNotice } from '../cli/printed-commands.js';
 import { promptOffer } from '../cli/prompt.js';
 
 const WHAT_POOLING_MEANS = `
@@ -19,10 +20,9 @@ export async function offerPooling(flags: CommonCliFlags, options: NodeOptions, 
   // An administrator who has set one of the two options has already chosen.
   if (isTerminal && !sends && !lends && (await promptOffer('Pool job slots with the other members?', flags)))
     return true;
-  process.stderr.write(`To turn pooling on${isTerminal ? '' : ', add --pool to `join`, or run'}:
+  printNotice(`To turn pooling on${isTerminal ? '' : ', add --pool to `join`, or run'}:
   ${formatPoolCommand(true, folder)}
-A workstation can help as a volunteer without joining; see \`galaxy-node pool invite\`.
-`);
+A workstation can help as a volunteer without joining; see \`galaxy-node pool invite\`.`);
   return false;
 }
 

@@ -9,11 +9,11 @@ import { randomHex, systemRandom } from '../../protocol/runtime/random.js';
 import {
   addCommonFlags,
   type CommonCliFlags,
-  formatDataFlag,
-  getProgramLaunchCommand,
+  formatStartCommand,
   type OptionsResolver,
   printResult,
 } from '../cli/options.js';
+import { printNotice } from '../cli/printed-commands.js';
 import { createProgressBar } from '../cli/progress.js';
 import { runCommandAndExit } from '../cli/run.js';
 import { formatPoolCommand, offerPooling } from './join-pooling.js';
@@ -66,9 +66,7 @@ export function addJoinCommands(program: Command, optionsOf: OptionsResolver<Nod
           printResult(flags, { ...joined, pooling }, () => [
             `Joined the network "${joined.network}" as ${joined.name} (node ${joined.nodeNumber}).`,
             `Other nodes reach this one: ${joined.reachable.peer}. Browsers: ${joined.reachable.web}.`,
-            joined.running
-              ? 'The node is serving.'
-              : `Next: ${getProgramLaunchCommand('galaxy-node')} start ${formatDataFlag(folder)}`,
+            joined.running ? 'The node is serving.' : `Next: ${formatStartCommand('galaxy-node', folder)}`,
           ]);
           if (flags.pool === undefined && (await offerPooling(flags, options, folder)))
             await applyPoolingChoice(flags, folder, true);
@@ -97,7 +95,7 @@ export function addJoinCommands(program: Command, optionsOf: OptionsResolver<Nod
           await inheritBlobFolders({ clock: systemClock, random: systemRandom }, data.path);
           printResult(flags, { folder, peerId, storeId }, () => [
             `${folder} will resume as ${peerId} at its next start. Never start another copy of this folder.`,
-            `Next: ${getProgramLaunchCommand('galaxy-node')} start ${formatDataFlag(folder)}`,
+            `Next: ${formatStartCommand('galaxy-node', folder)}`,
           ]);
         } finally {
           data.unlock();
@@ -111,7 +109,7 @@ export function addJoinCommands(program: Command, optionsOf: OptionsResolver<Nod
 async function applyPoolingChoice(flags: CommonCliFlags, folder: string, isOn: boolean) {
   try {
     const { result, text } = await switchPooling(flags, folder, isOn);
-    if (!flags.json) process.stderr.write(`${text.join('\n')}\n`);
+    if (!flags.json) printNotice(text.join('\n'));
     return { offload: result.offload, lend: result.lend };
   } catch (cause) {
     const data = { reason: describeError(cause).replace(/\.$/, ''), command: formatPoolCommand(isOn, folder) };

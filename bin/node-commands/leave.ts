@@ -7,6 +7,7 @@ import { type ControlCommandProgressCallback, sendControlCommand } from '../../p
 import { formatBytes } from '../../protocol/runtime/text/amounts.js';
 import { parseDurationFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import { printNotice } from '../cli/printed-commands.js';
 import { createProgressBar, type ProgressOutput } from '../cli/progress.js';
 import { runCommandAndExit } from '../cli/run.js';
 
@@ -53,7 +54,7 @@ export function addNodeShutdownCommands(program: Command, optionsOf: OptionsReso
             // steps are done.
             const isAfterLast = progress.step === 'begin' && step !== '';
             if (progress.step !== step && !isAfterLast && !flags.json)
-              process.stderr.write(`${String(progress.say ?? progress.step)}\n`);
+              printNotice(String(progress.say ?? progress.step));
             step = String(progress.step);
             if (typeof progress.bytesTotal === 'number')
               bar.update(Number(progress.bytesDone ?? 0), progress.bytesTotal, String(progress.bar ?? 'draining'));

@@ -41,6 +41,7 @@ import { formatBytes, formatUtcDateTime } from '../../protocol/runtime/text/amou
 import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { formatColumns } from '../cli/columns.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import { printNotice } from '../cli/printed-commands.js';
 import { runCommandAndExit, runInterruptible } from '../cli/run.js';
 import { ensurePrerequisites, INSTALL_CONDA_FLAG, type PrerequisiteFlags } from './tool-prerequisites.js';
 import { allowToolReports, formatReportConsent, type ReportFlags } from './tool-reports.js';
@@ -392,7 +393,7 @@ export async function reloadToolsIfRunning(folder: string): Promise<boolean> {
 
 /** Progress goes to standard error, so that the result can be piped. */
 function printProgress(line: string): void {
-  process.stderr.write(`${sanitiseForDisplay(line)}\n`);
+  printNotice(sanitiseForDisplay(line));
 }
 
 export function createShedDownloadProgressPrinter(signal: AbortSignal) {

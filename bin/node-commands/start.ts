@@ -11,11 +11,12 @@ import {
   buildNewConfig,
   type CommonCliFlags,
   formatDataFlag,
-  getProgramLaunchCommand,
+  formatStartCommand,
   type OptionsResolver,
   printResult,
   readValidOptions,
 } from '../cli/options.js';
+import { formatCommands } from '../cli/printed-commands.js';
 import { runCommandAndExit, runUntilStopped } from '../cli/run.js';
 import { formatJobCapacity } from '../doctor/job-slots.js';
 import { stopFromTerminal } from './leave.js';
@@ -37,7 +38,7 @@ export function addNodeInitAndStartCommands(program: Command, optionsOf: Options
         printResult(flags, { folder, peerId: created.peerId, config: created.configFile, ...jobs }, () => [
           `Created a node in ${folder}. Its options are in ${created.configFile}.`,
           formatJobCapacity(options),
-          `Next: ${getProgramLaunchCommand('galaxy-node')} start ${formatDataFlag(folder)}`,
+          `Next: ${formatStartCommand('galaxy-node', folder)}`,
         ]);
         return 0;
       }, flags),
@@ -93,6 +94,7 @@ Example:
           const node = await createNode(options, DataFolder.open(folder, 'node'), {
             ...systemRuntime(options),
             sources,
+            formatCommands,
           });
           await node.start();
           if (flags.json)
@@ -101,20 +103,18 @@ Example:
             const info = node.describe();
             const lines = [`Galaxy is at ${info.url}`];
             if (info.network) lines.push(`It belongs to the network "${info.network}" as ${info.name}.`);
-            if (first) {
+            if (first) lines.push(formatJobCapacity(options), `Back up this folder: ${folder}`);
+            if (node.parts.accounts.admins.list().length === 0)
               lines.push(
-                formatJobCapacity(options),
-                `Back up this folder: ${folder}`,
-                `Become admin:        ${getProgramLaunchCommand('galaxy-node')} user create --admin --email YOU@EXAMPLE.ORG ${formatDataFlag(folder)}`,
-                'Stop it:             Ctrl+C',
+                `Become admin:        galaxy-node user create --admin --email YOU@EXAMPLE.ORG ${formatDataFlag(folder)}`,
               );
-            }
+            if (first) lines.push('Stop it:             Ctrl+C');
             if (info.isolationWarning) lines.push(withManualPaths(info.isolationWarning));
             if (info.toolProblems > 0)
               lines.push(
-                `${pluralise(info.toolProblems, 'tool wrapper')} ${info.toolProblems === 1 ? 'was' : 'were'} not loaded; galaxy-node status says why.`,
+                `${pluralise(info.toolProblems, 'tool wrapper')} ${info.toolProblems === 1 ? 'was' : 'were'} not loaded; \`galaxy-node status\` says why.`,
               );
-            process.stdout.write(`${lines.join('\n')}\n`);
+            process.stdout.write(`${formatCommands(lines.join('\n'))}\n`);
           }
           return { ...node, interrupt: () => stopFromTerminal(node, flags) };
         }, flags),

@@ -4,6 +4,7 @@ import type { NodeOptionsAndDataFolder } from '../../node/commands/tool-admin/sh
 import { programErrors } from '../../node/toolbox/requirements/errors.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { sanitiseListForDisplay } from '../../protocol/runtime/errors.js';
+import { printNotice } from '../cli/printed-commands.js';
 import { promptOffer } from '../cli/prompt.js';
 
 export const INSTALL_CONDA_FLAG = [
@@ -27,7 +28,7 @@ export async function ensurePrerequisites(
   const { assessPrerequisites, readMachineFacts } = await import('../../node/commands/tool-admin/prerequisites.js');
   const micromamba = await import('../../node/toolbox/requirements/micromamba.js');
   const { condaFolder } = await import('../../node/toolbox/requirements/programs.js');
-  const say = (line: string) => process.stderr.write(`${sanitiseListForDisplay(line)}\n`);
+  const say = (line: string) => printNotice(sanitiseListForDisplay(line));
   const { installConda } = flags;
   const machine = readMachineFacts(place);
   const build = micromamba.findMicromambaBuild();

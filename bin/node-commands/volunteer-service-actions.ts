@@ -10,6 +10,7 @@ import { systemClock } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError, sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
 import { printResult } from '../cli/options.js';
+import { printNotice } from '../cli/printed-commands.js';
 import { runUntilStopped } from '../cli/run.js';
 import { systemServiceInstallErrors } from '../install/errors.js';
 import {
@@ -45,7 +46,7 @@ export async function installVolunteerService(target: Target, flags: VolunteerSe
   assertCanManageUserService(plan);
   const condaFolder = join(folder, TOOL_PATHS_IN_DATA_FOLDER.conda);
   const warnings = describeMissingPrograms({ folder: condaFolder, path: process.env.PATH ?? '' });
-  for (const warning of warnings) process.stderr.write(`${warning}\n`);
+  for (const warning of warnings) printNotice(warning);
   await whileUserServiceStopped(plan, async () => startOnce(await prepareVolunteerSetup(folder, flags)));
   await installUserService(plan);
   const { username } = userInfo();
@@ -69,7 +70,7 @@ export async function uninstallVolunteerService(target: Target, flags: Volunteer
 /** systemd restarts the program after a failure, so an end that is meant to be final must not look like one. */
 export async function runVolunteerService({ folder }: Target, flags: VolunteerServiceFlags): Promise<void> {
   const explain = (error: unknown) => {
-    process.stderr.write(`${describeError(error)} \`galaxy-node volunteer service uninstall\` removes this service.\n`);
+    printNotice(`${describeError(error)} \`galaxy-node volunteer service uninstall\` removes this service.`);
   };
   const found = findVolunteerFolder(folder);
   const enrolment = found && readVolunteerEnrolment(found);

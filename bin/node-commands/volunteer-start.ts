@@ -26,6 +26,7 @@ import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
 import type { VolunteerInvitation } from '../../protocol/trust/volunteer-invitation.js';
 import { parseSetFlags } from '../cli/options.js';
+import { printNotice } from '../cli/printed-commands.js';
 import { promptConfirmation } from '../cli/prompt.js';
 import type { RunningServerControls } from '../cli/run.js';
 import { readVolunteerInvitation } from './volunteer-invitation.js';
@@ -118,7 +119,7 @@ async function askForConsent(invitation: VolunteerInvitation, options: Volunteer
     `Your limits: ${formatVolunteerLimits({ ...options, ...capacity })}. See --help to change them.`,
     ...formatEnforcementGaps(await probeEnforcement(options, { ...capacity, folder }, systemRandom)),
   ];
-  process.stderr.write(`${lines.map(sanitiseForDisplay).join('\n')}\n`);
+  printNotice(lines.map(sanitiseForDisplay).join('\n'));
   await promptConfirmation('Do you agree?', new AbortController().signal);
 }
 
@@ -127,7 +128,7 @@ function printReadyLine(volunteer: GalaxyVolunteer): () => void {
   void volunteer.connected.then(() =>
     process.stdout.write(`${JSON.stringify({ ready: true, pid: process.pid, ...volunteer.describe() })}\n`),
   );
-  return volunteer.onNotice((text) => process.stderr.write(`${text}\n`));
+  return volunteer.onNotice((text) => printNotice(text));
 }
 
 /** Prints a line for each notice. A terminal also shows the current status below them. Returns the function that ends it. */

@@ -13,6 +13,7 @@ import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { collectRepeatedFlag, parseDurationFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
 import { printResult } from '../cli/options.js';
+import { printNotice } from '../cli/printed-commands.js';
 import { runCommandAndExit, runUntilStopped } from '../cli/run.js';
 import { addVolunteerServiceCommands } from './volunteer-service.js';
 import type { VolunteerStartFlags } from './volunteer-start.js';
@@ -119,9 +120,7 @@ async function send(folder: string, command: string, args: Record<string, unknow
 /** Waits as long as the volunteer's jobs take. Interrupting this command does not affect the volunteer. */
 async function waitUntilStopped(folder: string, jobs: number): Promise<void> {
   if (jobs > 0)
-    process.stderr.write(
-      `Waiting for ${pluralise(jobs, 'job')}. \`galaxy-node volunteer stop --now\` does not wait.\n`,
-    );
+    printNotice(`Waiting for ${pluralise(jobs, 'job')}. \`galaxy-node volunteer stop --now\` does not wait.`);
   const pid = DataFolder.running(folder)?.pid;
   while (pid !== undefined && DataFolder.running(folder)?.pid === pid) await sleep(systemClock, STOP_POLL_MS);
 }

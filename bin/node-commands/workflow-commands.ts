@@ -12,6 +12,7 @@ import { formatBytes, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { collectRepeatedFlag } from '../cli/arguments.js';
 import { formatColumns } from '../cli/columns.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import { printNotice } from '../cli/printed-commands.js';
 import { createProgressBar } from '../cli/progress.js';
 import { runCommandAndExit, runInterruptible } from '../cli/run.js';
 import { TOOL_INSTALL_INTERRUPTED_MESSAGE } from './shed-commands.js';
@@ -74,7 +75,7 @@ Example:
           const definition = await read(file, signal);
           const { planWorkflowInputs } = await import('./workflow/inputs.js');
           const inputs = planWorkflowInputs(definition, flags.input, localInputFileSystem, flags.datatype, flags.dbkey);
-          const print = (line: string) => process.stderr.write(`${sanitiseForDisplay(line)}\n`);
+          const print = (line: string) => printNotice(sanitiseForDisplay(line));
           const { missing, changes } = await queryToolAvailability(folder, definition);
           if (missing.length > 0)
             throw workflowCommandErrors('tools-missing', {
@@ -85,7 +86,7 @@ Example:
           const { queryWorkflowProblems } = await import('./workflow/problems.js');
           const { problems, corrections } = await queryWorkflowProblems(folder, definition, flags, inputs);
           if (problems.length > 0) throw workflowCommandErrors('cannot-run', { reason: problems.join('; ') });
-          for (const line of corrections) process.stderr.write(`${sanitiseListForDisplay(line)}\n`);
+          for (const line of corrections) printNotice(sanitiseListForDisplay(line));
           const { runWorkflow } = await import('./workflow/run.js');
           const { output, user, history, allowToolStateCorrections: isCorrected } = flags;
           const reporter = {

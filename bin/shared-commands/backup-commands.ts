@@ -9,13 +9,8 @@ import { systemClock } from '../../protocol/runtime/clock.js';
 import { DataFolder, type DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
 import { collectRepeatedFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
-import {
-  addCommonFlags,
-  type CommonCliFlags,
-  formatDataFlag,
-  getProgramLaunchCommand,
-  printResult,
-} from '../cli/options.js';
+import { addCommonFlags, type CommonCliFlags, formatStartCommand, printResult } from '../cli/options.js';
+import { findCallerService } from '../cli/printed-commands.js';
 import { createProgressBar } from '../cli/progress.js';
 import { runInterruptible } from '../cli/run.js';
 import { addBackupEncryptCommand, IDENTITY_FLAG, loadIdentityFile } from './backup-encrypt.js';
@@ -220,7 +215,12 @@ export function addBackupCommands<T>(
         );
         print({ ...restored, snapshot: summarizeBackupSnapshot(restored.snapshot) }, () => [
           ...formatRestoreResult(restored, isStandby ? 'standby' : kind),
-          `Next: ${getProgramLaunchCommand(name)} start ${formatDataFlag(restored.folder)}`,
+          ...(findCallerService() === 'system'
+            ? [
+                `If this server has no HTTPS yet, this sets it up and starts the service: sudo ${name} service install --domain DOMAIN`,
+              ]
+            : []),
+          `Next: ${formatStartCommand(name, restored.folder)}`,
         ]);
         return 0;
       }),

@@ -95,6 +95,8 @@ export interface NodeSystemInterfaces {
   openBlobs?: typeof openBlobStore;
   /** Whether to load the bundled tools. If false, the node has only installed tools and those in `tools.folders`. */
   bundledTools?: boolean;
+  /** Completes the commands in a text, so that they work on this machine as printed. */
+  formatCommands?: (text: string) => string;
   /** Replaces the global `fetch` in the check of the network's address. */
   fetch?: typeof fetch;
   /** Whether the node downloads and offers visualisations. */
@@ -125,6 +127,7 @@ const DEFAULT_RUNTIME = {
   visualizations: true,
   followsUsage: false,
   keepsReserve: false,
+  formatCommands: (text) => text,
   createExecutor: (...given) => new JobHandlerProcessPool(...given),
 } satisfies Partial<NodeSystemInterfaces>;
 

@@ -85,8 +85,8 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the AppArmor profile', ()
     await machine.run('mount --bind /run/kernel /proc/sys/kernel');
     const doctor = () => machine.runAs('ada', 'galaxy-node doctor --data own || true');
     await machine.runAs('ada', 'galaxy-node init --data own');
-    const remedies = (await doctor()).match(/galaxy-node service apparmor[^`]*/g) ?? [];
-    expect(remedies).toContain(`galaxy-node service apparmor --user ${uid} | sudo sh`);
+    const remedies = (await doctor()).match(/[^`]* service apparmor[^`]*/g) ?? [];
+    expect(remedies).toContain(`node /run/clone/dist/bin/galaxy-node.js service apparmor --user ${uid} | sudo sh`);
     await machine.run(`umount /proc/sys/kernel; ${remedies[0]?.replace('sudo ', '')}`);
     expect(await doctor()).toContain('Local jobs are isolated');
     await expect(machine.runAs('bob', `${COPIES}/${uid}/bwrap --version`)).rejects.toThrow('Permission denied');

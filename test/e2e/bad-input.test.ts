@@ -93,7 +93,10 @@ describe('invalid command-line input', () => {
     [['config', 'show', '--set', 'listen=8080'], /Option "listen" in the command line: must be HOST:PORT/],
     [['config', 'show', '--config', 'nowhere.yml'], /The configuration file nowhere\.yml cannot be read/],
     [['drain', '--accept-copies', 'few'], /'few' is invalid. It must be a whole number above 0/],
-    [['start', '--data', 'nothing-here'], /There is no node in .*nothing-here yet\. Run `galaxy-node init` first/],
+    [
+      ['start', '--data', 'nothing-here'],
+      /There is no node in .*nothing-here yet\. Run `.*galaxy-node\.js init --data \S+nothing-here` first/,
+    ],
     [['stop', '--data', 'nothing-here'], /No process is running on .*nothing-here/],
     [['init', '--data', 'good'], /good already contains a node/],
   ])('galaxy-node %j', async (args, line) => {
@@ -175,7 +178,10 @@ describe('starting a node', () => {
   it('fails on a data folder in use and names the other process, which keeps running', async () => {
     const folder = copyOfGood();
     const { ready, url } = await startStandaloneTestNode({ folder, listen: ADDRESS });
-    expectRejection(await node(plainStart(folder)), new RegExp(`in use by process ${ready.pid}\\b.*galaxy-node stop`));
+    expectRejection(
+      await node(plainStart(folder)),
+      new RegExp(`in use by process ${ready.pid}\\b.*galaxy-node.js stop --data`),
+    );
     expect((await fetch(`${url}/api/version`)).status).toBe(200);
     // The store has its own lock, in case the lock file is deleted by mistake.
     rmSync(join(folder, 'process.lock'));

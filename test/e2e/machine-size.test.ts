@@ -61,13 +61,13 @@ it('lets a script append its own slots, and leaves an older folder as it is', as
   const { defaults: _, ...earlier } = JSON.parse(readFileSync(at('old/folder.json'), 'utf8'));
   writeFileSync(at('old/folder.json'), JSON.stringify(earlier));
   expect(await readDoctor()).toMatch(
-    /^warning +job slots +Jobs have 2 slots.* get 1\..*\n.*config set jobs.slots 62 && .*jobs.threads 4$/m,
+    /^warning +job slots +Jobs have 2 slots.* get 1\..*\n.*config set --data \S+ jobs.slots 62 && .*jobs.threads 4$/m,
   );
   await command('appended', 'init');
   const { stdout } = await runProgramToExit('galaxy-node', ['doctor', '--data', at('appended')], {
     environment: { NODE_OPTIONS: `--require ${at('small.cjs')}` },
   });
-  expect(stdout).toMatch(/^warning +job slots .*\n.*config set jobs.slots 6$/m);
+  expect(stdout).toMatch(/^warning +job slots .*\n.*config set --data \S+ jobs.slots 6$/m);
   appendFileSync(at('appended/galaxy-node.yml'), '\njobs.slots: 5\n');
   expect((await command('appended', 'doctor')).stdout).toMatch(/^ok +job slots +Jobs have 5 slots.* get 4\./m);
 });

@@ -248,7 +248,9 @@ describe('CLI commands', () => {
     const noUser = await command(folder, ['user', 'passwd', 'nobody', '--password-stdin'], 'some password\n');
     expect([noUser.code, noUser.stderr]).toEqual([
       1,
-      'There is no user "nobody" on this node. Check the e-mail address or name with `galaxy-node user list`.',
+      expect.stringMatching(
+        /^There is no user "nobody" on this node\. Check the e-mail address or name with `.+ user list --data \S+`\.$/,
+      ),
     ]);
   });
 

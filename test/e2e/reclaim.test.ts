@@ -77,8 +77,8 @@ itWithDisk('is named by errors, `doctor` and `status`, and frees a running node 
   rmSync(join(node.folder, DISK_RESERVE_FILE));
   node.fill();
   await expect(node.paste()).rejects.toThrow(/507.*galaxy-node storage reclaim/);
-  expect(await node.print('doctor')).toContain('galaxy-node storage reclaim');
-  expect(await node.print('status')).toMatch(/3 files, 9\.4 MB: purged.*galaxy-node storage reclaim/);
+  expect(await node.print('doctor')).toContain('galaxy-node.js storage reclaim');
+  expect(await node.print('status')).toMatch(/3 files, 9\.4 MB: purged.*galaxy-node\.js storage reclaim/);
   expect(await node.print('status')).toMatch(/Disk: .* free beyond the 1(\.0)? MB of storage\.minFreeBytes/);
   expect(await node.run('storage', 'reclaim', '--dry-run')).toMatchObject({ dryRun: true, freed: PURGED });
   expect(measureFreeBytes(node.folder)).toBeLessThan(MiB);

@@ -65,7 +65,7 @@ describe.each(['storage-folder', 'shared-folder'])('a %s', (kind) => {
     await upload(copy.url, 'bob');
     await runUserEraseCommand(at('copy'), { login: 'ada', yes: true });
     expect((await command('copy', 'storage', 'list')).stdout).toMatch(/copy\/blobs +ok/);
-    expect((await command('copy', 'status')).stdout).toMatch(/read-only.*galaxy-node storage take-over/);
+    expect((await command('copy', 'status')).stdout).toMatch(/read-only.*galaxy-node\.js storage take-over/);
     expect(listDisk()).toEqual(before);
 
     original = await start('data');

@@ -142,8 +142,8 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')('galaxy-node workf
       missingData: [{ table: 'genomes', value: 'hg38' }],
     });
     expect((await command('workflow', 'run', at('workflow.ga'))).stderr).toContain('hg38');
-    expect((await command('workflow', 'check', at('workflow.ga'))).stdout).toContain(
-      'data add genomes --column value=hg38',
+    expect((await command('workflow', 'check', at('workflow.ga'))).stdout).toMatch(
+      /data add --data \S+ genomes --column value=hg38/,
     );
     expect(await anna.api('/api/jobs')).toEqual([]);
   });

@@ -306,7 +306,9 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     for (const disk of ['none', 'new']) {
       renameSync(folder(), at(`lost-${disk}`));
       if (disk === 'new') mkdirSync(folder());
-      await output(node(`restore backups --data ${folder()}`));
+      expect(await output(node(`restore backups --data ${folder()}`))).toMatch(
+        /: sudo galaxy-node service install --domain .*\nNext: sudo systemctl enable --now galaxy-node\n$/,
+      );
       expect(owners(folder())).toEqual([account('galaxy-node')]);
     }
   });

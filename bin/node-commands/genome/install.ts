@@ -32,6 +32,7 @@ import { DataFolder } from '../../../protocol/runtime/data-folder.js';
 import { describeError, isDomainError, sanitiseListForDisplay } from '../../../protocol/runtime/errors.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { formatBytes } from '../../../protocol/runtime/text/amounts.js';
+import { printNotice } from '../../cli/printed-commands.js';
 import { createProgressBar } from '../../cli/progress.js';
 import { promptOffer } from '../../cli/prompt.js';
 import type { GenomeInstallFlags, GenomeSite } from './commands.js';
@@ -43,7 +44,7 @@ import { type ManagerRun, runDataManager } from './work-node.js';
 const UCSC = 'UCSC';
 
 /** Progress goes to standard error, so that the result can be piped. */
-const say = (line: string) => void process.stderr.write(`${sanitiseListForDisplay(line)}\n`);
+const say = (line: string) => printNotice(sanitiseListForDisplay(line));
 
 /** Returns the plan for a dry run, and otherwise the result. A failed step is reported, and does not reject. */
 export async function installGenome(site: GenomeSite, key: string, flags: GenomeInstallFlags, signal: AbortSignal) {

@@ -33,7 +33,7 @@ zcat /usr/share/man/man1/galaxy-coordinator.1.gz | grep -c 'receipt verify'
 bash -c 'source /usr/share/bash-completion/completions/galaxy-node && complete -p galaxy-node'
 
 usermod -aG users galaxy-node
-galaxy-node init --name Uppsala --set storage.minFreeBytes=0 | grep 'Next: galaxy-node start'
+galaxy-node init --name Uppsala --set storage.minFreeBytes=0 | grep 'Next: sudo systemctl enable --now galaxy-node'
 galaxy-coordinator init --network test
 echo 'a long password' | galaxy-node user create --admin --email ada@example.org --password-stdin
 for program in galaxy-node galaxy-coordinator; do
