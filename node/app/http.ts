@@ -10,6 +10,8 @@ import { refuseUpgrade } from '../../protocol/runtime/http/web-sockets.js';
 import { outgoingFetch } from '../../protocol/runtime/outgoing/client.js';
 import { listUserStorageSummaries } from '../accounts/user-summary.js';
 import { type RequestStartListener, trackActiveRequests } from '../api/http/active-requests.js';
+import { isRelayedRequest } from '../api/http/administration.js';
+import { isAnonymousCaller } from '../api/http/auth.js';
 import { HttpRequestSideEffectTracker } from '../api/http/effects.js';
 import { type PeerSocketAcceptor, peerSocketRoute } from '../api/http/upgrades.js';
 import { type ApiServer, createApiServer } from '../api/server.js';
@@ -25,10 +27,10 @@ import { createNetworkUrlDownCheck } from '../network/address-check.js';
 import type { WriteReplicationWaiter } from '../network/replication/second-holder.js';
 import type { NodeStatusReporter } from '../status/node-status.js';
 import type { NodeAdminOverviewService } from '../status/overview.js';
+import { isRequestFromMachine, listSetupAdvice } from '../status/setup-advice.js';
 import type { UserDataLocationDescriber } from '../status/user-copies.js';
-import { listTutorialNotices } from '../toolbox/shed/missing-tools.js';
-import { DEFAULT_WELCOME_LEAD } from '../web/pages.js';
-import { createWebFrontend } from '../web/web.js';
+import { describeMissingTutorialTools } from '../toolbox/shed/missing-tools.js';
+import { createWebFrontend, type WebFrontendDeps } from '../web/web.js';
 import type { NodeCore } from './core.js';
 import { createImportedIdResolver } from './data-services.js';
 import type { NodeFeatureServices } from './services.js';
@@ -70,10 +72,8 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
       options,
       visualizations,
       networkUrl,
-      welcome: async ({ caller }) => [
-        ...((await userCopies?.welcome(caller.view)) ?? [DEFAULT_WELCOME_LEAD]),
-        ...listTutorialNotices(domain.toolbox),
-      ],
+      welcome: ({ caller }) => userCopies?.welcome(caller.view),
+      adviseOnSetup: createSetupAdviser(deps),
       describeHome: async ({ caller, session, clientAddress }) => {
         const account = session?.visitor ? undefined : caller.account;
         if (account === undefined || networkUrl() === undefined) return undefined;
@@ -159,4 +159,17 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
       ],
     },
   );
+}
+
+function createSetupAdviser({ core, domain }: NodeHttpServerDeps): WebFrontendDeps['adviseOnSetup'] {
+  return (request) => {
+    const { caller, headers } = request;
+    const state = {
+      hasAdmin: core.accounts.admins.list().length > 0,
+      missingTools: describeMissingTutorialTools(domain.toolbox),
+    };
+    const isAtMachine = isRequestFromMachine({ headers, isRelayed: isRelayedRequest(request) }, core.options);
+    const reader = { isAdmin: caller.admin, isSignedIn: !isAnonymousCaller(caller), isAtMachine };
+    return listSetupAdvice(state, reader).map((text) => core.runtime.formatCommands(text));
+  };
 }

@@ -8,6 +8,13 @@ import { SUSPECT_TAG } from '../data/provenance/suspect-tag.js';
 import { WEB_CLIENT_PACKAGE } from '../remote/assets/client-asset.js';
 import { type HomeSectionFacts, renderHomeSection } from './home-section.js';
 import type { ScriptBundle } from './script-bundle.js';
+import {
+  renderFirstSteps,
+  renderParagraphs,
+  renderSetupAdvice,
+  WELCOME_STYLE_PATH,
+  type WelcomeViewer,
+} from './welcome-sections.js';
 
 export interface WebClientPageOptions {
   /** The page title, shown until the client sets its own. */
@@ -181,32 +188,31 @@ export const DEFAULT_WELCOME_LEAD = 'This is a Galaxy node.';
 
 /**
  * Renders the welcome page, which the client shows in an iframe in its centre panel. `sitePage` is the path of the
- * institution's own page, which is shown first. Backticks in a paragraph mark a command.
+ * institution's own page, which is shown first. `paragraphs` say where the user's data is.
  */
 export function renderWelcomePage(
   node: { name: string },
   paragraphs: readonly string[] = [],
   sitePage?: string,
   home?: HomeSectionFacts,
+  viewer: WelcomeViewer = { isSignedIn: false, mayRegister: false, setupAdvice: [] },
 ): string {
   const frame =
     sitePage === undefined
       ? ''
       : `<style>body{max-width:none;padding-top:0}</style><iframe src="${escapeHtml(sitePage)}" title="Welcome" style="width:100%;height:75vh;border:0"></iframe>\n`;
-  const [lead = DEFAULT_WELCOME_LEAD, ...more] = paragraphs;
   return plainPage(
     'Welcome',
-    `${frame}<h1>${escapeHtml(node.name)}</h1>
-<p class="lead">${escapeHtml(lead)}</p>${home ? renderHomeSection(node.name, home) : ''}
-${more.map((text) => `<p>${escapeHtml(text).replace(/`([^`]+)`/g, '<code>$1</code>')}</p>`).join('')}
-<ul>
-<li>Upload data with <b>Upload</b> on the left, then choose a tool.</li>
-<li><a href="/tours" target="_top">Take a tour: the parts of the page, or a first analysis</a></li>
-<li><a href="/node" target="_top">Node status and copies of your data</a></li>
-<li><a href="https://training.galaxyproject.org/" target="_blank" rel="noopener">Learn Galaxy: tutorials</a></li>
-</ul>
+    `<main>${frame}<h1>${escapeHtml(node.name)}</h1>
+${renderFirstSteps(viewer)}
+${renderSetupAdvice(viewer)}
+<h2>Where your data is</h2>
+${renderParagraphs(paragraphs.length > 0 ? paragraphs : [DEFAULT_WELCOME_LEAD])}
+${home ? renderHomeSection(node.name, home) : ''}
+<p><a href="/node" target="_top">Node status and copies of your data</a></p>
 <p class="quiet">The interface is the Galaxy web client ${WEB_CLIENT_PACKAGE.version} by the Galaxy community, unmodified.
-This node is independent of, and not endorsed by, the Galaxy Project.</p>`,
+This node is independent of, and not endorsed by, the Galaxy Project.</p></main>`,
+    `<link rel="stylesheet" href="${WELCOME_STYLE_PATH}">`,
   );
 }
 

@@ -25,6 +25,7 @@ import {
   type WebClientInstallerDeps,
   type WebClientInstallState,
 } from './client-installer.js';
+import { simulateExampleCounts } from './example-data.js';
 import { HOME_MOVE_SCRIPT_PATH, type HomeSectionFacts } from './home-section.js';
 import {
   ABSENT_PAGES_SCRIPT_PATH,
@@ -58,13 +59,14 @@ import {
 } from './pages.js';
 import { buildChartFrameCsp, buildNodeStatusPageCsp, buildSiteWelcomeCsp, buildWebClientCsp } from './policies.js';
 import { buildScriptBundle, type ScriptBundle } from './script-bundle.js';
+import { WELCOME_SCRIPT_PATH, WELCOME_STYLE_PATH } from './welcome-sections.js';
 
 export interface WebFrontendDeps {
   clock: Clock;
   log: Logger;
   identity: { name: string; peerId: string };
   options: Pick<NodeOptions, 'client.folder' | 'dataFolder' | 'brand'> &
-    Partial<Pick<NodeOptions, 'interactive.enabled'>>;
+    Partial<Pick<NodeOptions, 'interactive.enabled' | 'allowRegistration'>>;
   /** Returns the folder of a visualisation's static files, by the visualisation's name. */
   visualizations?: { files(name: string): string | undefined };
   /** The network's address, which the /node page queries for the user's home node. */
@@ -73,6 +75,8 @@ export interface WebFrontendDeps {
   welcome?: (request: FastifyRequest) => Promise<string[]> | undefined;
   /** Returns a signed-in user's institution and choices of a home node. Programs written against 0.5.0 omit it. */
   describeHome: ((request: FastifyRequest) => Promise<HomeSectionFacts | undefined>) | undefined;
+  /** Returns the advice on setting the node up that the caller may read. Programs written against 0.5.0 omit it. */
+  adviseOnSetup: ((request: FastifyRequest) => string[]) | undefined;
   /** Replaces the web client download in tests. */
   fetchClient?: WebClientInstallerDeps['fetch'];
 }
@@ -128,6 +132,9 @@ const VERSIONED = {
   [SHARED_RUNS_SCRIPT_PATH]: 'shared-runs.js',
   [ABSENT_PAGES_SCRIPT_PATH]: 'absent-pages.js',
   [MANUAL_LINKS_SCRIPT_PATH]: 'manual-links.js',
+  [WELCOME_SCRIPT_PATH]: 'welcome.js',
+  [WELCOME_STYLE_PATH]: 'welcome.css',
+  '/static/galaxy-node/example-workflow.yml': 'example-workflow.yml',
   '/static/galaxy-node/again.js': 'again.js',
   '/static/galaxy-node/node.js': 'node/node.js',
   '/static/galaxy-node/admin.js': 'node/admin.js',
@@ -231,6 +238,12 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
           reply.header('cache-control', 'public, no-cache').sendFile(name, own),
         );
       }
+      app.get('/static/galaxy-node/example-counts.tsv', asFile, (_request, reply) =>
+        reply
+          .header('cache-control', 'public, no-cache')
+          .type('text/plain; charset=utf-8')
+          .send(simulateExampleCounts()),
+      );
       app.get('/static/galaxy-node/chart', asFile, async (request, reply) => {
         const script = await readFile(join(own, 'chart-frame.js'), 'utf8');
         const { online } = request.query as { online?: unknown };
@@ -260,7 +273,12 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
           const { path: base, page } = SITE_WELCOME;
           const sitePage = existsSync(join(welcomeFolder, page)) ? base + page : undefined;
           const [paragraphs, home] = await Promise.all([deps.welcome?.(request), deps.describeHome?.(request)]);
-          return html(reply, renderWelcomePage(deps.identity, paragraphs, sitePage, home));
+          const viewer = {
+            isSignedIn: request.caller?.via === 'session',
+            mayRegister: deps.options.allowRegistration ?? false,
+            setupAdvice: deps.adviseOnSetup?.(request) ?? [],
+          };
+          return html(reply, renderWelcomePage(deps.identity, paragraphs, sitePage, home, viewer));
         });
       }
       app.get('/', asPage, async (request, reply) => {

@@ -70,8 +70,10 @@ async function runShownCommand(text: string): Promise<void> {
 }
 
 describe('a node without the tools of the tutorials', () => {
-  it('says so on the home page', async () => {
-    expect(await readHomePage('home')).toMatch(/tutorials are not installed.*galaxy-node tool install introduction/);
+  it('says so on the home page, to an administrator only', async () => {
+    expect(await readHomePage('home')).not.toContain('introductory');
+    await runCommand('user', 'create', '--admin', '--email', 'ada@example.org');
+    expect(await readHomePage('home-admin')).toMatch(/tutorials are not installed.* tool install introduction --data /);
   });
 
   it('names the repositories that a workflow needs, in the run form and the editor', async () => {

@@ -129,12 +129,3 @@ export function describeMissingTutorialTools(toolbox: Pick<Toolbox, 'tool' | 'la
     : 'cannot run on this node, because programs are missing';
   return `${subject} for Galaxy's introductory tutorials ${fault}${names}.`;
 }
-
-/** Returns the home page's paragraph on the tutorials' tools, or none if they are installed. */
-export function listTutorialNotices(toolbox: Pick<Toolbox, 'tool' | 'lacks'>): string[] {
-  const missing = describeMissingTutorialTools(toolbox);
-  if (missing === undefined) return [];
-  return [
-    `${missing} Before you follow a tutorial, ask the administrator to run \`${INSTALL_TUTORIAL_TOOLS_COMMAND}\`.`,
-  ];
-}
