@@ -9,7 +9,8 @@ const ENTRY_POINT = 'dist/bundled/program/table-main.cjs';
 
 export function getTabularToolsLaunchCommand(): string {
   const words = [join(packageRoot(), LAUNCHER), process.execPath, join(packageRoot(), ENTRY_POINT)];
-  return `sh ${words.map(quoteForShell).join(' ')}`;
+  // The node may have been started with a PATH that has no shell.
+  return `/bin/sh ${words.map(quoteForShell).join(' ')}`;
 }
 
 /** Returns a text that changes with the program's code: the entry point names a bundle by a hash of all that it loads. */
