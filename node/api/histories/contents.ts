@@ -9,6 +9,7 @@ import { datasetErrors } from '../../data/datasets/errors.js';
 import type { ComputedHistoryItemState } from '../../data/datasets/item-info.js';
 import { parseTimestampToMs } from '../../data/histories/query.js';
 import type { HistoryWithOwner } from '../../data/sharing/owners.js';
+import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { createCollection, newCollectionSchema, updateCollection } from '../datasets/collections.js';
 import { datasetUpdateSchema, updateDataset } from '../datasets/datasets.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
@@ -160,6 +161,9 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
         wanted,
         (isNamed && !isStrict) || needsDetailsForClient(item, recent),
       );
+      // A summary erases the client's other fields. When `file_ext` returns, the dataset's open form is reset.
+      if (page !== undefined && item.kind === 'dataset')
+        return { file_ext: escapeActiveMarkup(item.extension), ...response };
       if (!isStrict || item.kind !== 'dataset' || (query.view ?? 'summary') !== 'summary') return response;
       // Galaxy's summary has the quota source, and names the library original only on request.
       const omitted = query.keys?.includes('copied_from_ldda_id') ? {} : { copied_from_ldda_id: undefined };

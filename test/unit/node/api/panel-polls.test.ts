@@ -1,5 +1,5 @@
 /** Tests what the history panel's polls and a script's time filters return. */
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { closeTestApis, openTestApi, type TestApi } from '../../../fixtures/node/api/data-api.js';
 
@@ -120,4 +120,16 @@ it("a script's filter is exact, and takes seconds since 1970", async () => {
   expect(await count('update_time-ge', new Date(at).toISOString())).toBe(1);
   expect(await count('update_time-gt', new Date(at).toISOString())).toBe(0);
   expect([await count('create_time-gt', 1704067200), await count('create_time-lt', '1704067200.5')]).toEqual([1, 0]);
+});
+
+it("a page's summary of an older dataset keeps the datatype, on which its open form depends", async () => {
+  const { ana, contents, create, list } = await setUp();
+  await create(1);
+  const later = Date.now() + HOUR_MS;
+  const now = vi.spyOn(Date, 'now').mockReturnValue(later);
+  onTestFinished(() => now.mockRestore());
+  const [summary] = (await list('order=hid')).body;
+  expect(summary).toMatchObject({ file_ext: 'txt' });
+  expect(summary).not.toHaveProperty('peek');
+  expect((await ana.get(contents)).body[0]).not.toHaveProperty('file_ext');
 });
