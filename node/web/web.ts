@@ -66,7 +66,7 @@ export interface WebFrontendDeps {
   log: Logger;
   identity: { name: string; peerId: string };
   options: Pick<NodeOptions, 'client.folder' | 'dataFolder' | 'brand'> &
-    Partial<Pick<NodeOptions, 'interactive.enabled' | 'allowRegistration'>>;
+    Partial<Pick<NodeOptions, 'interactive.enabled' | 'allowRegistration' | 'accounts.providerOnly'>>;
   /** Returns the folder of a visualisation's static files, by the visualisation's name. */
   visualizations?: { files(name: string): string | undefined };
   /** The network's address, which the /node page queries for the user's home node. */
@@ -275,7 +275,7 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
           const [paragraphs, home] = await Promise.all([deps.welcome?.(request), deps.describeHome?.(request)]);
           const viewer = {
             isSignedIn: request.caller?.via === 'session',
-            mayRegister: deps.options.allowRegistration ?? false,
+            mayRegister: Boolean(deps.options.allowRegistration) && !deps.options['accounts.providerOnly'],
             setupAdvice: deps.adviseOnSetup?.(request) ?? [],
           };
           return html(reply, renderWelcomePage(deps.identity, paragraphs, sitePage, home, viewer));

@@ -165,6 +165,18 @@ describe('the client’s files', () => {
   });
 });
 
+it.each([
+  [{}, true],
+  [{ allowRegistration: false }, false],
+  [{ 'accounts.providerOnly': true }, false],
+])('offers a visitor to register only if the form would accept her: %j', async (options, isOffered) => {
+  const node = await openAuthFixture({ options });
+  const { body } = await node.inject({ method: 'GET', url: '/welcome' });
+  await node.close();
+  expect(body).toContain('href="/login/start"');
+  expect(body.includes('href="/register/start"')).toBe(isOffered);
+});
+
 it("shows an institution's own welcome page in a frame that runs no scripts", async () => {
   const folder = join(fixture.folder, 'welcome');
   expect((await page('/welcome')).body).not.toContain('<iframe');
