@@ -307,7 +307,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
       renameSync(folder(), at(`lost-${disk}`));
       if (disk === 'new') mkdirSync(folder());
       expect(await output(node(`restore backups --data ${folder()}`))).toMatch(
-        /: sudo galaxy-node service install --domain .*\nNext: sudo systemctl enable --now galaxy-node\n$/,
+        /: sudo .*galaxy-node service install --data \S+ --domain .*\nNext: sudo systemctl enable --now galaxy-node\n$/,
       );
       expect(owners(folder())).toEqual([account('galaxy-node')]);
     }

@@ -17,6 +17,7 @@ import { eventually } from '../../bin/demo/waits.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { PAGE_WAIT_MS, TestBrowser } from './chromium.js';
+import { findHomePage } from './home-page.js';
 import { killAllPrograms, scratchFolder } from './processes.js';
 
 const WINDOW = { width: 1280, height: 760 };
@@ -90,6 +91,7 @@ async function photographGuide(scene: DemoContext, page: Page): Promise<void> {
   await page.goto(visitor.base);
   await waitForFramedText(page, 'All of it was safe');
   await historyItem(page, 3).waitFor();
+  await findHomePage(page).getByText('All of it was safe').scrollIntoViewIfNeeded();
   await savePicture(page, 'guide-home');
   await visitor.api(`/history/set_as_current?id=${scene.history}`);
 }
