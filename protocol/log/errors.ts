@@ -40,7 +40,7 @@ export const accountLogErrors = defineErrors('log', {
   'chain-broken': {
     kind: 'untrusted',
     say: 'Log segment {segment} exists in two versions that differ at or before entry {seq}.',
-    mend: 'Nothing was stored. A data folder was probably copied or restored. Set that node up again with `galaxy-node init`, an empty folder and a new invitation.',
+    mend: 'Nothing was stored. A data folder was probably copied or restored. Set that node up again in an empty folder, with a new invitation.',
   },
   gap: {
     kind: 'conflict',
