@@ -1,6 +1,5 @@
 /** Python's `string`, `shlex` and `textwrap` modules, and a few harmless constants of `sys`. */
 
-import { quoteLikePython } from '../../../protocol/runtime/text/shell.js';
 import { valueError } from './errors.js';
 import { markLike, markText, unmarkText } from './file-text.js';
 import { callPyValue, defineBuiltin, expectPyString } from './functions.js';
@@ -67,7 +66,8 @@ export const PY_STRING_MODULE: readonly [string, PyValue][] = [
 ];
 
 function quoted(text: string): string {
-  return quoteLikePython(text.replaceAll(markText("'"), "'"));
+  if (text === '') return "''";
+  return /[^\w@%+=:,./-]/.test(text) ? `'${text.replaceAll(markText("'"), "'").replaceAll("'", `'"'"'`)}'` : text;
 }
 
 /** Splits text into words like a POSIX shell. */

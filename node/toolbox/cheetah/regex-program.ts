@@ -1,6 +1,4 @@
 /** Compiles a regular expression's syntax tree into instructions for regex-machine.ts. */
-
-import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { interpreterLimitError } from './errors.js';
 import { analyzeRegexStart, type RegexStartHints } from './regex-start.js';
 import { type CodePointTest, createPythonRegexError, parseRegex, type RegexNode } from './regex-syntax.js';
@@ -40,19 +38,26 @@ const PATTERN_CHARS_MAX = 20_000;
 const CACHED_MAX = 300;
 /** Maximum total weight of the cached regex programs. */
 const CACHED_WEIGHT_MAX = 500_000;
-/** A small program counts as this much, which limits their number too. */
-const CACHED_WEIGHT_MIN = Math.ceil(CACHED_WEIGHT_MAX / CACHED_MAX);
 
-const cached = new LruCache<string, RegexProgram>(CACHED_WEIGHT_MAX, ({ weight }) =>
-  Math.max(weight, CACHED_WEIGHT_MIN),
-);
+const cached = new Map<string, RegexProgram>();
+let cachedWeight = 0;
 
 /** Compiles a pattern, with caching: wrappers use the same patterns for every job. */
 export function compileRegexCached(pattern: string, flags: number): RegexProgram {
   if (pattern.length > PATTERN_CHARS_MAX) {
     throw createPythonRegexError(`the pattern is longer than ${PATTERN_CHARS_MAX} characters`);
   }
-  return cached.getOrMake(`${flags}:${pattern}`, () => compileRegex(pattern, flags));
+  const key = `${flags}:${pattern}`;
+  const existing = cached.get(key);
+  if (existing) return existing;
+  const compiled = compileRegex(pattern, flags);
+  if (cached.size >= CACHED_MAX || cachedWeight + compiled.weight > CACHED_WEIGHT_MAX) {
+    cached.clear();
+    cachedWeight = 0;
+  }
+  cached.set(key, compiled);
+  cachedWeight += compiled.weight;
+  return compiled;
 }
 
 export function compileRegex(pattern: string, flags: number): RegexProgram {
