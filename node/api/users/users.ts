@@ -50,6 +50,17 @@ const createBody = z.object({ email: text, username: text, password: text });
 const updateBody = z.object({ username: text.nullish(), active: z.boolean().nullish() });
 const THEME = /^[\w.-]{1,64}$/;
 
+/**
+ * The client's sharing form lets an administrator choose only among the users that this node lists, which lack those of
+ * other institutions. So it also gets the typed address, which is checked when the form is saved, as for other users.
+ */
+function offerTypedAddress(typed: string | undefined, listed: readonly { email: string }[]): { email: string }[] {
+  // The client does not encode its query, so a plus sign arrives as a space.
+  const email = typed?.trim().replaceAll(' ', '+') ?? '';
+  const isListed = listed.some((user) => user.email.toLowerCase() === email.toLowerCase());
+  return /^[^@]+@[^@]+\.[^@.]+$/.test(email) && !isListed ? [{ email }] : [];
+}
+
 export function userRoutes(parent: FastifyInstance, deps: Pick<ApiDeps, 'accounts' | 'histories'>): void {
   const app = withRules(parent, { administration: true });
   const { accounts } = deps;
@@ -77,7 +88,11 @@ export function userRoutes(parent: FastifyInstance, deps: Pick<ApiDeps, 'account
     return found.slice(offset, query.limit === undefined ? undefined : offset + query.limit).map(serializeBasicUser);
   };
 
-  app.get('/api/users', reads(), (request) => list(request, undefined));
+  app.get('/api/users', reads(), async (request) => {
+    const users = await list(request, undefined);
+    if (!request.caller.admin || !isWebClient(request)) return users;
+    return [...users, ...offerTypedAddress(parseRequestInput(listQuery, request.query).f_email, users)];
+  });
   app.get('/api/users/deleted', reads(), (request) => list(request, true));
 
   app.post('/api/users', async (request) => {

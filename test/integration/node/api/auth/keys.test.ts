@@ -192,6 +192,17 @@ describe('authorisation', () => {
     expect((await get('/api/users/current', headers)).json().is_admin).toBe(false);
   });
 
+  it("an administrator's sharing form is offered a typed address that this node does not list", async () => {
+    await fixture.accounts.grantAdmin(adaId);
+    const page = { cookie: `galaxysession=${(await fixture.accounts.openSession(adaId)).token}`, referer: '/' };
+    const search = async (text: string, headers: Record<string, string>) =>
+      (await get(`/api/users?f_email=${text}`, headers)).json().map(({ email }: { email: string }) => email);
+    expect(await search('cy+lab@example.net', page)).toEqual(['cy+lab@example.net']);
+    expect(await search('BOB@example.org', page)).toEqual([bob.email]);
+    expect(await search('cy@exa', page)).toEqual([]);
+    expect(await search('cy@example.net', asMaster)).toEqual([]);
+  });
+
   it('an administrator may set a password without knowing the old one', async () => {
     const url = `/api/users/${bobId}/password/inputs`;
     const response = await fixture.inject({
