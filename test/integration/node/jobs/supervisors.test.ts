@@ -109,14 +109,17 @@ describe.each([
     const { folder, supervisor } = await start('sleep 1000');
     const tool = await pollForValue(() => readJobRunMarkerFiles(folder).group);
     runner.close();
-    if (bash !== undefined) await pollForValue(() => countChildren(supervisor) === 4);
+    if (bash !== undefined) await pollForValue(() => listChildren(supervisor).length === 4);
+    const children = listChildren(supervisor);
     process.kill(supervisor, 'SIGKILL');
     await waitForPidExit(tool);
+    // The watchdog still writes to the run's folder, which is about to be removed.
+    await Promise.all(children.map(waitForPidExit));
   });
 });
 
-const countChildren = (pid: number) =>
-  readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim().split(' ').length;
+const listChildren = (pid: number) =>
+  readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim().split(' ').map(Number);
 
 describe.runIf(findSupervisorBash())('consecutive runs', () => {
   beforeEach(() => {
@@ -171,7 +174,7 @@ describe.runIf(findSupervisorBash())('consecutive runs', () => {
     runner.close();
     runner = new LocalJobRunner({ clock: { ...clock, monotonic: () => 0 } }, { path: PATH });
     const first = await run('true');
-    await pollForValue(() => countChildren(first.supervisor) >= 4);
+    await pollForValue(() => listChildren(first.supervisor).length >= 4);
     const { spec, id, folder, supervisor } = await start('echo $$ >pid; exec sleep 100');
     const pid = join(getJobRunFolderPaths(folder).working, 'pid');
     const tool = await pollForValue(() => (existsSync(pid) && Number(readFileSync(pid, 'utf8'))) || undefined);
