@@ -84,5 +84,5 @@ report:
     where you can edit it and run it again. A real study also needs a statistical test, such as that of DESeq2.
 
     ```galaxy
-    history_dataset_as_table(output="Fold changes")
+    history_dataset_as_table(output="Fold changes", show_column_headers=false)
     ```
