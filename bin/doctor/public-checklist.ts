@@ -139,7 +139,7 @@ export const PUBLIC_NODE_CHECKLIST: Record<string, (input: PublicNodeChecklistIn
       : createDoctorOkResult('No option that assumes trusted users is enabled.');
   },
   backup({ lastBackupAt, now }) {
-    const remedy = 'Run `galaxy-node backup` regularly.';
+    const remedy = 'Run `galaxy-node backup FOLDER` regularly.';
     if (lastBackupAt === null) return createDoctorWarning('This node has never been backed up.', remedy);
     const found = `The last backup is from ${formatUtcDateTime(lastBackupAt)}.`;
     return now - lastBackupAt > BACKUP_AGE_MAX_MS ? createDoctorWarning(found, remedy) : createDoctorOkResult(found);

@@ -15,7 +15,7 @@ export const nodeRegistrationClientErrors = defineErrors('registration', {
   expired: {
     kind: 'untrusted',
     say: "This node's credential for the network expired on {expired}.",
-    mend: "If this machine's clock is right, ask the coordinator's operator for a new invitation under the same name, and run `galaxy-node join`. Until then, this node serves only local-only users.",
+    mend: "If this machine's clock is right, ask the coordinator's operator for a new invitation under the same name, and run `galaxy-node join INVITATION`. Until then, this node serves only local-only users.",
   },
   failed: {
     kind: 'internal',

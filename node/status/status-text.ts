@@ -28,7 +28,9 @@ export function formatNodeStatus(
   const doing = node.state === 'away' ? 'stopping temporarily' : node.state;
   const lines = [`${node.name} (version ${node.version}) is ${doing} at ${node.url}`];
   if (network === null)
-    lines.push('This node is standalone: its data is on this machine only. Join a network with `galaxy-node join`.');
+    lines.push(
+      'This node is standalone: its data is on this machine only. Join a network with `galaxy-node join INVITATION`.',
+    );
   else {
     const connected = peers.filter((peer) => peer.connected).length;
     const unregistered = network.problem

@@ -60,7 +60,7 @@ export const genomeErrors = defineErrors('genome', {
   'no-manager': {
     kind: 'unavailable',
     say: 'The data manager {repository} cannot be used: {reason}',
-    mend: 'Correct the cause, and run the command again.',
+    mend: 'Correct the cause, and run the command again. Without access to a Tool Shed, register your own indexes: see docs/tools/data-tables.md.',
     isList: true,
   },
   'unknown-manager': {

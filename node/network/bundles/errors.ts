@@ -4,7 +4,7 @@ export const toolOrDataBundleErrors = defineErrors('bundle', {
   alone: {
     kind: 'bad-request',
     say: 'Cannot exchange bundles, because this node is not in a network.',
-    mend: 'Join a network with `galaxy-node join`.',
+    mend: 'Join a network with `galaxy-node join INVITATION`.',
   },
   unknown: {
     kind: 'not-found',
