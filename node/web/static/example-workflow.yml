@@ -82,7 +82,3 @@ report:
 
     The table of each step is in your history, on the right. The workflow is among [your workflows](/workflows/list),
     where you can edit it and run it again. A real study also needs a statistical test, such as that of DESeq2.
-
-    ```galaxy
-    history_dataset_as_table(output="Fold changes", show_column_headers=false)
-    ```
