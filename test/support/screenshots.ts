@@ -20,6 +20,7 @@ import { PAGE_WAIT_MS, TestBrowser } from './chromium.js';
 import { findHomePage } from './home-page.js';
 import { killAllPrograms, scratchFolder } from './processes.js';
 
+const ADMIN = { email: 'grace@example.org', username: 'grace', password: DEMO_ACCOUNT.password, admin: true };
 const WINDOW = { width: 1280, height: 760 };
 /** Sets each element's own style, because the Content-Security-Policy of some pages forbids adding a style sheet. */
 const HIDE_TOOLTIPS = `for (const one of document.querySelectorAll('.tooltip, .g-tooltip, .b-toast')) one.style.visibility = 'hidden'`;
@@ -97,9 +98,12 @@ async function photographGuide(scene: DemoContext, page: Page): Promise<void> {
 }
 
 async function photographDashboard({ network }: DemoContext, page: Page): Promise<void> {
-  const { url } = await runJsonCommand('galaxy-coordinator', ['dashboard', '--data', network.folderOf('coordinator')]);
+  const folder = network.folderOf('coordinator');
+  // Otherwise the dashboard begins with a reminder.
+  await runJsonCommand('galaxy-coordinator', ['backup', `${folder}-backups`, '--data', folder]);
+  const { url } = await runJsonCommand('galaxy-coordinator', ['dashboard', '--data', folder]);
   // In a narrower window, the map has one marker for Uppsala and Freiburg.
-  await page.setViewportSize({ width: 1700, height: 1000 });
+  await page.setViewportSize({ width: 1700, height: 1040 });
   await page.goto(String(url));
   await page.getByText('All is well').waitFor();
   await page.locator('[data-figure="At risk"]', { hasText: '0 B' }).waitFor();
@@ -109,11 +113,9 @@ async function photographDashboard({ network }: DemoContext, page: Page): Promis
 
 async function photographNodePage({ network }: DemoContext, browser: TestBrowser): Promise<void> {
   const { page } = browser;
-  const { folder, ready } = network.node('uppsala');
-  const admin = { email: 'grace@example.org', username: 'grace', password: DEMO_ACCOUNT.password, admin: true };
-  await sendControlCommand(folder, 'user-create', admin);
+  const { ready } = network.node('uppsala');
   await browser.context.clearCookies();
-  await browser.signIn(ready.url, admin.username, admin.password);
+  await browser.signIn(ready.url, ADMIN.username, ADMIN.password);
   await page.goto(`${ready.url}/node`);
   await page.getByText('The node is healthy.').waitFor();
   await page.getByText('Everything is safe').waitFor();
@@ -146,6 +148,8 @@ const scene = new DemoContext(network, new DemoReport(narrator), narrator, scrat
 const browser = await TestBrowser.open('manual');
 try {
   await play(scene, joinChapter, uploadAndRunToolsDemoChapter);
+  // Without an administrator, the home page shows a command with the paths of the machine that takes the pictures.
+  await sendControlCommand(network.node('uppsala').folder, 'user-create', ADMIN);
   await browser.page.setViewportSize(WINDOW);
   await browser.signIn(network.networkUrl, DEMO_ACCOUNT.username, DEMO_ACCOUNT.password);
   await photographGuide(scene, browser.page);
