@@ -65,9 +65,13 @@ export const PY_STRING_MODULE: readonly [string, PyValue][] = [
   ),
 ];
 
+/** Spells the word as `shlex.quote` does, so that a wrapper renders the same command as in Galaxy. */
+export function quoteLikePython(text: string): string {
+  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'"'"'`)}'`;
+}
+
 function quoted(text: string): string {
-  if (text === '') return "''";
-  return /[^\w@%+=:,./-]/.test(text) ? `'${text.replaceAll(markText("'"), "'").replaceAll("'", `'"'"'`)}'` : text;
+  return quoteLikePython(text.replaceAll(markText("'"), "'"));
 }
 
 /** Splits text into words like a POSIX shell. */

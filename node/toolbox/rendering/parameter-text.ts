@@ -3,10 +3,10 @@
  */
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
-import { quoteLikePython } from '../../../protocol/runtime/text/shell.js';
 import { attributeError } from '../cheetah/errors.js';
 import { defineBuiltin } from '../cheetah/functions.js';
 import { getBoundMethod } from '../cheetah/methods.js';
+import { quoteLikePython } from '../cheetah/module-text.js';
 import { PYTHON_STRING_METHODS } from '../cheetah/string-methods.js';
 import { str } from '../cheetah/template.js';
 import {

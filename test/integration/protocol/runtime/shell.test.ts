@@ -3,8 +3,9 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { quoteLikePython } from '../../../../node/toolbox/cheetah/module-text.js';
 import { packageRoot } from '../../../../protocol/runtime/package.js';
-import { quoteForShell, quoteIfNeeded, quoteLikePython } from '../../../../protocol/runtime/text/shell.js';
+import { quoteForShell, quoteIfNeeded } from '../../../../protocol/runtime/text/shell.js';
 import { itWithPrograms } from '../../../support/programs.js';
 
 const AWKWARD_WORDS = [
@@ -33,12 +34,15 @@ it('keeps the spellings that are part of job commands', () => {
   expect(words.map(quoteLikePython)).toEqual(["''", 'a.txt', '=@%+:,/-', "'é'", `'it'"'"'s'`]);
 });
 
-it('no other source file escapes a quote for the shell', () => {
+it('one source file has each way to escape a quote for the shell', () => {
   const files = ['bin', 'coordinator', 'node', 'protocol'].flatMap((part) =>
     readdirSync(join(packageRoot(), part), { recursive: true, encoding: 'utf8' })
       .filter((path) => path.endsWith('.ts'))
       .map((path) => join(part, path)),
   );
-  const escaping = files.filter((path) => /'\\\\''|'"'"'/.test(readFileSync(join(packageRoot(), path), 'utf8')));
-  expect(escaping).toEqual(['protocol/runtime/text/shell.ts']);
+  const filesWith = (escaped: RegExp) =>
+    files.filter((path) => escaped.test(readFileSync(join(packageRoot(), path), 'utf8')));
+  expect(filesWith(/'\\\\''/)).toEqual(['protocol/runtime/text/shell.ts']);
+  // Python's spelling is part of the template interpreter, which may import nothing from outside its folder.
+  expect(filesWith(/'"'"'/)).toEqual(['node/toolbox/cheetah/module-text.ts']);
 });
