@@ -51,6 +51,7 @@ export function createRoleGroupQuotaSyncServices(
     isWrittenElsewhere: (id) => follower.isWrittenElsewhere(id),
     hasUpgradedNode: (id) =>
       nodesOf(id).some((peer) => peer === self || isAtLeastVersion030(peers.status(peer)?.version)),
+    isTemporaryHome: (account) => !core.leases.current(account) && core.guests.current(account) !== undefined,
   };
   const custody = new InstitutionLogReplicationTracker({
     institutions,

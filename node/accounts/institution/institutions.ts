@@ -33,6 +33,8 @@ export interface RoleGroupQuotaLogFetcher {
    * groups and quotas.
    */
   hasUpgradedNode(id: string): boolean;
+  /** Whether this node is the account's temporary home, which admits a user even if it cannot fetch the log. */
+  isTemporaryHome?(account: string): boolean;
 }
 
 export interface InstitutionRoleGroupQuotaLogsDeps

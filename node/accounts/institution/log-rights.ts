@@ -59,9 +59,11 @@ export class LogBackedRoleGroupQuotaStore implements RoleGroupQuotaStore {
     const rights = this.snapshot(id);
     if (id === undefined || rights === undefined || ROLE_GROUP_QUOTA_KINDS.some((kind) => rights[kind].size > 0))
       return rights;
-    // An institution that still runs 0.2.0 has written no institution log, so treat its quotas as unknown rather than
-    // absent.
-    return institutions.fetcher?.hasUpgradedNode(id) === false ? undefined : rights;
+    // The quotas are unknown rather than absent if a temporary home could not fetch the log, or if the institution still
+    // runs 0.2.0 and so has written none.
+    const { fetcher } = institutions;
+    const isUnfetched = fetcher?.isTemporaryHome?.(account) && fetcher.isUnanswered?.(id);
+    return isUnfetched || fetcher?.hasUpgradedNode(id) === false ? undefined : rights;
   }
 
   defining(role: string, owner: string): RoleGroupQuotaSnapshot | undefined {

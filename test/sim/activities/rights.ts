@@ -3,6 +3,7 @@
  * administrator, a default quota, and a group with a role, a larger quota and a library, all under the same names.
  */
 
+import { getInstitutionRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
 import { InvariantViolation, requireSingleHomeNode } from '../checks.js';
 import type { NodeMachine } from '../node-machine.js';
 import type { SimRandom } from '../random.js';
@@ -145,7 +146,8 @@ export class PermissionsActivity implements SimUserActivity {
     const granted = [200, ...excused];
     const current = await user.call('GET', '/api/users/current');
     const quota = requireSuccessBody<{ quota_bytes: number | null }>(current).quota_bytes;
-    const expected = isInGroup ? lab.groupBytes : lab.defaultBytes;
+    const usual = isInGroup ? lab.groupBytes : lab.defaultBytes;
+    const expected = quota !== usual && lacksRights(current.node, user) ? this.defaultAt(current.node) : usual;
     if (quota !== expected) {
       const { name } = current.node;
       this.world.watch.report(
@@ -167,6 +169,10 @@ export class PermissionsActivity implements SimUserActivity {
     if (lab.node.isServing) this.expect(ADMIN, user, await user.callAt(lab.node, 'GET', '/api/groups'), granted);
   }
 
+  private defaultAt({ institution }: NodeMachine): number | null {
+    return this.labs.find(({ admin }) => admin.institution === institution)?.defaultBytes ?? null;
+  }
+
   private expect(
     promise: string,
     user: SimResearcher,
@@ -177,4 +183,12 @@ export class PermissionsActivity implements SimUserActivity {
     const what = `${user.name} of ${user.institution} gets ${status} for ${request} at ${node.name}: ${JSON.stringify(body).slice(0, 300)}`;
     this.world.watch.report(new InvariantViolation(promise, what, [node.name]));
   }
+}
+
+/** Whether the node is a temporary home that reached no holder of the user's quota, and must apply its own default. */
+function lacksRights(node: NodeMachine, { account, institution }: SimResearcher): boolean {
+  if (account === undefined || institution === undefined || !node.isRunning) return false;
+  const { leases, institutions } = node.services.core;
+  const isTemporary = leases.current(account) === undefined;
+  return isTemporary && !institutions.isFetched(getInstitutionRoleGroupQuotaLogId(institution));
 }
