@@ -213,6 +213,8 @@ export class FailureDetector {
   /** Records that the connection to a peer has closed. */
   disconnected(peer: string): void {
     this.connections.delete(peer);
+    // An isolated node misses gossip and suspects nobody, so it must learn the membership again when it reconnects.
+    if (this.connections.size === 0) this.compared = 0;
   }
 
   /** Accuses a contact whose connection closed and could not be re-established. */

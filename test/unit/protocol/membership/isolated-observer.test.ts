@@ -27,3 +27,16 @@ it('finds a death that happened during its isolation, although no member remembe
   expect([...accused]).toEqual(['dead']);
   expect(peers.map((peer) => detector.get(peer)?.liveness)).toEqual(['alive', 'alive', 'dead']);
 });
+
+it('fetches the announcements that it missed when it reconnects after its isolation', () => {
+  const peers = ['a', 'b', 'c', 'd'];
+  const detector = new FailureDetector({ self: 'self', random: () => 0 }, 0);
+  detector.watch(peers);
+  for (const peer of peers) detector.announced({ peer, boot: 1, refutation: 0, sequence: 1 });
+  for (const peer of peers) detector.connected(peer);
+  detector.disconnected('d');
+  expect(detector.connected('d')).toEqual([]);
+  for (const peer of peers) detector.disconnected(peer);
+  const actions = peers.flatMap((peer) => detector.connected(peer));
+  expect(actions).toEqual(['a', 'b', 'c'].map((peer) => ({ do: 'compare', peer })));
+});
