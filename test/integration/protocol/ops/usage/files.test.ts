@@ -1,5 +1,5 @@
 /** Tests the `usage/` folder across crashes, restores and the passing of time. */
-import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it, vi } from 'vitest';
 import { ACCOUNT_LOG_DB_NAMESPACES, getAccountLogEntryDbKey } from '../../../../../protocol/log/namespaces.js';
@@ -127,6 +127,8 @@ describe('the files of the usage tables', () => {
     const killed = createUsageFixture(node, { store });
     expect(await killed.usage.refresh()).toEqual({ lacking: 'killed' });
     await killed.usage.stop();
+    // A restarted service takes a batch's age from its file. By the test's clock it would be due for a merge at once.
+    for (const { path } of await listUsageBatches(killed.files)) utimesSync(path, new Date(NOW), new Date(NOW));
     const { rows, usage, files } = createUsageFixture(node);
     expect(await rows(COUNT)).toEqual([[210, 210, 210]]);
     expect((await listUsageBatches(files)).length).toBeGreaterThan(1);
