@@ -51,7 +51,7 @@ export function createRoleGroupQuotaSyncServices(
     isWrittenElsewhere: (id) => follower.isWrittenElsewhere(id),
     hasUpgradedNode: (id) =>
       nodesOf(id).some((peer) => peer === self || isAtLeastVersion030(peers.status(peer)?.version)),
-    isTemporaryHome: (account) => !core.leases.current(account) && core.guests.current(account) !== undefined,
+    isTemporaryHome: (account) => core.guests.isOpen(account),
   };
   const custody = new InstitutionLogReplicationTracker({
     institutions,

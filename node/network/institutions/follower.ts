@@ -66,6 +66,8 @@ interface LogCopyState {
   announced: Map<string, VersionVector>;
   /** Whether any peer has responded to a request for this institution's log since this node started. */
   isAnswered: boolean;
+  /** Whether one of those peers was a holder of the log. */
+  isAnsweredByHolder: boolean;
   /** Monotonic start time of the first refresh round since a peer last responded. */
   silentSince: number | undefined;
 }
@@ -118,7 +120,7 @@ export class InstitutionLogFollower implements LifecycleService {
 
   /** Whether no holder has responded since this node started, with the exceptions of `isUnconfirmed`. */
   isUnanswered(id: string): boolean {
-    return !this.copies.get(id)?.isAnswered && this.isWrittenElsewhere(id);
+    return !this.copies.get(id)?.isAnsweredByHolder && this.isWrittenElsewhere(id);
   }
 
   isWrittenElsewhere(id: string): boolean {
@@ -156,6 +158,7 @@ export class InstitutionLogFollower implements LifecycleService {
       pulls: new Map(),
       announced: new Map(),
       isAnswered: false,
+      isAnsweredByHolder: false,
       silentSince: undefined,
     };
     this.copies.set(id, copy);
@@ -200,17 +203,26 @@ export class InstitutionLogFollower implements LifecycleService {
         courier.pull(peer, id, limit, (theirs) => copy.announced.set(peer, theirs)),
       );
       copy.isAnswered = true;
+      copy.isAnsweredByHolder ||= this.isHolder(id, peer, copy.announced.get(peer));
       copy.silentSince = undefined;
       return true;
     } catch (error) {
       // Count a peer's refusal to send the institution's log as a response, or that institution's users would be locked
       // out. An older repository never serves such logs.
-      if (isDomainError(error) && ['forbidden', 'untrusted'].includes(error.kind)) copy.isAnswered = true;
+      if (isDomainError(error) && ['forbidden', 'untrusted'].includes(error.kind)) {
+        copy.isAnswered = true;
+        copy.isAnsweredByHolder ||= this.isHolder(id, peer);
+      }
       logger.debug({ peer, log: id, reason: describeError(error) }, "failed to pull an institution's log");
       return false;
     } finally {
       copy.announced.delete(peer);
     }
+  }
+
+  /** Whether a peer has the log or is responsible for it. Any other peer's empty response proves nothing. */
+  private isHolder(id: string, peer: string, theirs: VersionVector = {}): boolean {
+    return Object.keys(theirs).length > 0 || peer === this.deps.coordinator || this.deps.nodesOf(id).includes(peer);
   }
 }
 

@@ -369,22 +369,29 @@ it('a temporary home fetches the quota when it admits a user, and keeps it when 
     for (const machine of [world.coordinator, ...holders]) await scene.restart(machine);
   }));
 
-it('a temporary home applies its own default quota until it can fetch that of the user', () =>
+it.each([
+  { when: 'no node responds', hasNeighbours: false },
+  { when: 'only nodes that lack it respond', hasNeighbours: true },
+])('a temporary home applies its own default quota instead of that of the user while $when', ({ hasNeighbours }) =>
   play(async (scene) => {
     const { world } = scene;
     const { uppsala, ada } = await lab(scene);
     const host = await nodeWithoutLog(scene);
     await world.until(host.ask(() => pullAccount(host, uppsala, ada.id)));
     await world.pass(5000);
-    const others = world.machines.filter((machine) => machine !== host);
-    for (const machine of others) machine.kill();
+    const failing = hasNeighbours
+      ? [world.coordinator, ...(await holdersOfLog(scene))]
+      : world.machines.filter((machine) => machine !== host);
+    for (const machine of failing) machine.kill();
+    expect(world.nodes.filter((node) => node !== host && node.isRunning).length > 0).toBe(hasNeighbours);
     await scene.upload(ada.user);
     expect(host.parts.homes.status(ada.id).at).toBe('here');
     expect(await ada.quota({ at: host })).toBe(MB);
-    for (const machine of others) await scene.restart(machine);
+    for (const machine of failing) await scene.restart(machine);
     await world.pass(20_000);
     expect(await ada.quota()).toBe(GB);
-  }));
+  }),
+);
 
 /**
  * Copies the account's log, without the institution's, to the node. A log partner of a former host would be in this
