@@ -168,8 +168,12 @@ export class FinishedJobFinalizer {
     const sources = item.unwanted === 'abandoned' ? [] : listUploadSourcePaths(item.note.fetch);
     const warn = (err: unknown) =>
       this.deps.logger.warn({ job: item.job, err }, "failed to remove a job's uploaded files");
-    await this.discard(item);
-    for (const path of sources) await rm(path, { recursive: true, force: true }).catch(warn);
+    try {
+      await this.discard(item);
+    } finally {
+      // Also when a stop interrupts the removal, because the next start does not look for these files.
+      for (const path of sources) await rm(path, { recursive: true, force: true }).catch(warn);
+    }
   }
 
   /** Removes the current attempt's folder. A failure is only logged, since the next attempt uses another folder. */

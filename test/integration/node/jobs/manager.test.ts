@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { cp, readFile } from 'node:fs/promises';
+import { cp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { alwaysFailingJobReportClient } from '../../../../node/jobs/handover/outbox.js';
@@ -580,7 +580,7 @@ describe('crash recovery', () => {
     await expect(readFile(join(copy.folder, spooled))).rejects.toThrow('ENOENT');
   });
 
-  it("stops although a run's folder is never removed, and keeps the outcome", async () => {
+  it("stops although a run's folder is never removed, keeps the outcome and removes the upload", async () => {
     await fixture.close();
     const removal = createDeferred();
     const remove = () => {
@@ -590,11 +590,20 @@ describe('crash recovery', () => {
     fixture.executor = Object.assign(new FakeExecutor(), { remove });
     fixture.options.stopMs = 1;
     await fixture.open();
-    const { job } = await fixture.submit('true');
+    const path = join(fixture.folder, 'upload');
+    await writeFile(path, 'x');
+    const item = { name: 'a', extension: 'txt', genomeBuild: '?', tags: [] };
+    const flags = { toPosixLines: false, spaceToTab: false, autoDecompress: false };
+    const { job } = await fixture.jobs.submitFetch(ANNA_ACCOUNT_ID, {
+      history: JOB_HISTORY_ID,
+      tool: 'upload1',
+      items: [{ ...item, ...flags, source: { kind: 'file', path } }],
+    });
     await fixture.fake.until(1);
     fixture.fake.finish(job);
     await removal.ended;
     await fixture.close();
+    expect(existsSync(path)).toBe(false);
     await fixture.open();
     expect(await fixture.ended(job)).toMatchObject({ state: 'ok', attempt: 1 });
   });
