@@ -9,6 +9,7 @@ import { DataFolder } from '../../../../../protocol/runtime/data-folder.js';
 import { FAST_CHANNEL_TRANSFER_BYTES_MIN } from '../../../../../protocol/wire/limits.js';
 import { compileEntry } from '../../../../fixtures/compile.js';
 import { startCoordinator, type TestCoordinator } from '../../../../fixtures/coordinator/support.js';
+import { generateTestBytes } from '../../../../fixtures/protocol/blobs/fixture.js';
 import {
   JOBLESS_NODE_RUNTIME,
   newNodeOptions,
@@ -186,7 +187,9 @@ describe('metrics', () => {
   });
 
   it('show that a large file reached the repository over the fast transfer channel', async () => {
-    await paste(`${'a'.repeat(1023)}\n`.repeat(FAST_CHANNEL_TRANSFER_BYTES_MIN / 1024));
+    // A busy machine makes loopback look distant. The file is then compressed, but never below its random bytes.
+    const noise = Buffer.from(generateTestBytes(FAST_CHANNEL_TRANSFER_BYTES_MIN));
+    await paste(noise.toString('base64').replace(/.{1024}/g, '$&\n'));
     await eventually('the repository has received it there', async () => {
       const bytes = parseMetricSeries(await coordinatorText())['galaxy_fast_lane_bytes_total{direction="received"}'];
       return (bytes ?? 0) > FAST_CHANNEL_TRANSFER_BYTES_MIN;
