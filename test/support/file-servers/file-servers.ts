@@ -13,6 +13,11 @@ import { takeOwnPort } from '../own-port.js';
 export const SSHD_PATH = '/usr/sbin/sshd';
 export const FILE_SERVER_LOGIN = { user: 'ada', password: 'p@ss w0rd,"x' };
 const HOST = '127.0.0.1';
+/**
+ * Lets rclone see a test's direct changes to its folder. The time must not be 0, because rclone's clean-up timer then
+ * spins, and can keep a request waiting for minutes.
+ */
+const BRIEF_CACHE = ['--dir-cache-time=250us', '--poll-interval=0'];
 
 export interface FileServer<T extends RemoteConnection['type'] = RemoteConnection['type']> {
   folder: string;
@@ -102,7 +107,7 @@ export async function startFtpServer(
 async function serveWithRclone(protocol: string, folder: string, port: number, flags: string[]) {
   mkdirSync(folder, { recursive: true });
   const { user, password } = FILE_SERVER_LOGIN;
-  const settings = ['--config=', `--addr=${HOST}:${port}`, '--dir-cache-time=0', '--poll-interval=0', ...flags];
+  const settings = ['--config=', `--addr=${HOST}:${port}`, ...BRIEF_CACHE, ...flags];
   const env = { PATH: process.env.PATH, HOME: folder, RCLONE_USER: user, RCLONE_PASS: password };
   const child = spawn('rclone', ['serve', protocol, folder, ...settings], { env });
   return { ...(await awaitPort(child, /(?:started|listening) on \D*127\.0\.0\.1:(\d+)/)), folder };
