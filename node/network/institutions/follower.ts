@@ -3,7 +3,7 @@
  * nodes. This file keeps the local copies of those logs current while they are in use. Requests drive it, so an idle
  * node sends nothing.
  * A refresh round queries the institution's nodes and the repository, then the log partners of each node that did not
- * respond. If no peer responds, the last known rights still apply, because a partitioned node must serve its users.
+ * respond. If no holder responds, the last known rights still apply, because a partitioned node must serve its users.
  * After an hour, another institution's log counts as unconfirmed and no longer grants access to data.
  */
 import type { AccountLog } from '../../../protocol/log/account-log.js';
@@ -68,7 +68,7 @@ interface LogCopyState {
   isAnswered: boolean;
   /** Whether one of those peers was a holder of the log. */
   isAnsweredByHolder: boolean;
-  /** Monotonic start time of the first refresh round since a peer last responded. */
+  /** Monotonic start time of the first refresh round since a holder last responded. */
   silentSince: number | undefined;
 }
 
@@ -203,8 +203,10 @@ export class InstitutionLogFollower implements LifecycleService {
         courier.pull(peer, id, limit, (theirs) => copy.announced.set(peer, theirs)),
       );
       copy.isAnswered = true;
-      copy.isAnsweredByHolder ||= this.isHolder(id, peer, copy.announced.get(peer));
-      copy.silentSince = undefined;
+      if (this.isHolder(id, peer, copy.announced.get(peer))) {
+        copy.isAnsweredByHolder = true;
+        copy.silentSince = undefined;
+      }
       return true;
     } catch (error) {
       // Count a peer's refusal to send the institution's log as a response, or that institution's users would be locked
