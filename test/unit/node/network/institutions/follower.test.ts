@@ -56,3 +56,14 @@ describe.each([
     expect(follower.isUnconfirmed(LOG_ID)).toBe(!isHolder);
   });
 });
+
+it('trusts the roles again as soon as a neighbour has a copy', async () => {
+  const theirs = {};
+  const { follower, clock } = followWithOnePeer('neighbour', theirs);
+  await follower.refresh(LOG_ID);
+  clock.advance(HOUR_MS);
+  expect(follower.isUnconfirmed(LOG_ID)).toBe(true);
+  Object.assign(theirs, VECTOR);
+  await follower.refresh(LOG_ID);
+  expect(follower.isUnconfirmed(LOG_ID)).toBe(false);
+});
