@@ -11,6 +11,7 @@ export const RELEASE_COMMITS = {
   '0.3.0': '8a296cc946c19154dcab71e29e8470fe4f36eeb0',
   '0.4.0': '80f3c12a38ae6e59b80c7a58b2fbfe599614e33b',
   '0.5.0': 'a45cb4a126f58fde524e1fc05cc42130952a97b8',
+  '0.6.0': 'ef8c35fdeb945861fdd781c492a8d08037742df7',
 };
 export type EarlierReleaseVersion = keyof typeof RELEASE_COMMITS;
 
