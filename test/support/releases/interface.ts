@@ -36,6 +36,17 @@ export function findRemovedInterfaceNames(current: PublicInterfaceListing, recor
   });
 }
 
+/** The rows of the table in docs/reference/embedding.md. Each name is exported by one of its row's paths in `dist/`. */
+export function readDocumentedExports(): { paths: string[]; names: string[] }[] {
+  const manual = readFileSync(join(packageRoot(), 'docs/reference/embedding.md'), 'utf8');
+  return Array.from(manual.matchAll(/^\| `dist\/.*/gm), ([row]) => {
+    const [, paths = [], names = []] = row
+      .split('|')
+      .map((cell) => Array.from(cell.matchAll(/`(?:dist\/)?(.+?)`/g), ([, word = '']) => word));
+    return { paths, names };
+  });
+}
+
 export function readReleaseRecord(release: string, aspect: PublicInterfaceKind): PublicInterfaceListing {
   const lines = readFileSync(join(RELEASE_RECORDS_FOLDER, release, `${aspect}.tsv`), 'utf8')
     .trimEnd()

@@ -11,6 +11,7 @@ import {
   PUBLIC_INTERFACE_READERS,
   type PublicInterfaceListing,
   RELEASE_RECORDS_FOLDER,
+  readDocumentedExports,
 } from './interface.js';
 
 const checkout = packageRoot();
@@ -24,18 +25,16 @@ for (const [aspect, describe] of Object.entries(PUBLIC_INTERFACE_READERS)) {
   writeFileSync(join(RELEASE_RECORDS_FOLDER, version, `${aspect}.tsv`), record, { flag: 'wx' });
 }
 
-/**
- * Restricts a listing to the supported interface: the modules in docs/reference/embedding.md, without private members.
- */
+/** Restricts a listing to the exports in the table of docs/reference/embedding.md, with their classes' public members. */
 function supportedPart(modules: PublicInterfaceListing): PublicInterfaceListing {
-  const manual = readFileSync(join(checkout, 'docs/reference/embedding.md'), 'utf8');
-  const supported = Object.entries(modules).filter(([path]) => manual.includes(`\`dist/${path}\``));
-  return Object.fromEntries(
-    supported.map(([path, names]) => {
+  const rows = readDocumentedExports().flatMap(({ paths, names }) =>
+    paths.map((path) => {
       const members = publicMembers(join(checkout, path.replace(/\.js$/, '.ts')));
-      return [path, names.filter((name) => !/[.#]/.test(name) || members.includes(name))];
+      const ownMembers = members.filter((member) => names.includes(member.replace(/[.#].*/, '')));
+      return [path, modules[path]?.filter((name) => names.includes(name) || ownMembers.includes(name)) ?? []];
     }),
   );
+  return Object.fromEntries(rows);
 }
 
 function publicMembers(file: string): string[] {
