@@ -22,6 +22,35 @@ export function waitForStandbyCatchUp(activeFolder: string): Promise<void> {
   });
 }
 
+/** Enrols a standby in `network.folderOf(name)`. `packageFolder` selects the release that creates the folder. */
+export async function enrolStandby(
+  network: DemoNetwork,
+  name: string,
+  active: string,
+  packageFolder?: string,
+): Promise<void> {
+  const add = ['standby', 'add', '--data', network.folderOf(active), '--name', 'Basel', '--out', '-'];
+  const input = JSON.stringify(await runJsonCommand('galaxy-coordinator', add));
+  const listen = ['lobby', 'network'].flatMap((host) => ['--set', `${host}.listen=["/ip4/${ADDRESS}/tcp/0"]`]);
+  const init = ['init', '--data', network.folderOf(name), '--standby', '-', '--listen', `${ADDRESS}:0`, ...listen];
+  const { code, stderr } = await runProgramToExit('galaxy-coordinator', init, { input, packageFolder });
+  if (code !== 0) throw new Error(stderr);
+}
+
+/** Starts the process of an enrolled standby. */
+export function spawnStandby(
+  network: DemoNetwork,
+  name: string,
+  more: string[],
+  packageFolder?: string,
+): SpawnedProgram {
+  return spawnProgram(
+    'galaxy-coordinator',
+    ['start', '--json', '--data', network.folderOf(name), '--set', `metrics.listen=${ADDRESS}:0`, ...more],
+    { logFile: join(network.folderOf('logs'), `${name}.log`), packageFolder },
+  );
+}
+
 /** Enrols and starts a standby in `network.folderOf(name)`, and waits until it has caught up. */
 export async function startStandby(
   network: DemoNetwork,
@@ -29,28 +58,8 @@ export async function startStandby(
   active = 'coordinator',
   more: string[] = [],
 ): Promise<SpawnedProgram> {
-  const data = ['--data', network.folderOf(name)];
-  const enrolment = await runJsonCommand('galaxy-coordinator', [
-    'standby',
-    'add',
-    '--data',
-    network.folderOf(active),
-    '--name',
-    'Basel',
-    '--out',
-    '-',
-  ]);
-  const listen = ['lobby', 'network'].flatMap((host) => ['--set', `${host}.listen=["/ip4/${ADDRESS}/tcp/0"]`]);
-  const init = ['init', ...data, '--standby', '-', '--listen', `${ADDRESS}:0`, ...listen];
-  const { code, stderr } = await runProgramToExit('galaxy-coordinator', init, { input: JSON.stringify(enrolment) });
-  if (code !== 0) throw new Error(stderr);
-  const program = spawnProgram(
-    'galaxy-coordinator',
-    ['start', '--json', ...data, '--set', `metrics.listen=${ADDRESS}:0`, ...more],
-    {
-      logFile: join(network.folderOf('logs'), `${name}.log`),
-    },
-  );
+  await enrolStandby(network, name, active);
+  const program = spawnStandby(network, name, more);
   await program.ready;
   await waitForStandbyCatchUp(network.folderOf(active));
   return program;
