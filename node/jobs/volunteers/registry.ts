@@ -57,6 +57,8 @@ export interface VolunteerRecord {
   name: string;
   group?: string | undefined;
   enrolledAt: number;
+  /** The release in its last report. Absent until it has reported to a sponsor of 0.7.0 or later. */
+  release?: string | undefined;
   standing: VolunteerStanding;
   /** Why it is suspended, as a clause. */
   reason?: string | undefined;
@@ -92,6 +94,21 @@ export function getCheckedToolKey(job: { tool: string; toolVersion: string; tool
 /** Identifies a job's parameters, apart from which data it reads. */
 export function digestJobOptions({ params }: Pick<JobRecord, 'params'>): string {
   return hash('sha256', canonicalJson(mapDataReferences(params, () => 'data')), 'base64url').slice(0, 16);
+}
+
+/**
+ * Lists the volunteers that are not revoked, each with the release that it last reported, from a store of any release.
+ * Sponsors before 0.7.0 did not store that release, so it is then undefined.
+ */
+export async function listVolunteerVersions(
+  store: Pick<KeyValueStore, 'iterate'>,
+): Promise<{ name: string; version: string | undefined }[]> {
+  const volunteers: VolunteerRecord[] = [];
+  for await (const [key, bytes] of store.iterate(JOB_DB_NAMESPACES.volunteers))
+    if (key.startsWith('volunteer/')) volunteers.push(parseStoredJson<VolunteerRecord>(bytes));
+  return volunteers.flatMap(({ name, release, standing }) =>
+    standing === 'revoked' ? [] : { name, version: release },
+  );
 }
 
 function getToolId(key: string): string {
