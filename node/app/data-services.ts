@@ -167,7 +167,6 @@ function createLibraryHost({ institutions, neighbours, accounts, placement }: No
     isLocalOnly: (account) => placement.isLocalOnly(account),
     isUnconfirmed: (institution) => institutions.isUnconfirmed(institution),
     isHome: (account) => accounts.isHome(account),
-    isUpgraded: () => neighbours.now.isUpgraded(),
     linkedLogs: async (libraries, maxAgeMs) => neighbours.now.libraryLinks?.of(libraries, maxAgeMs) ?? [],
     async refresh(logs, maxAgeMs) {
       const limit = new Semaphore(CONCURRENT_LOG_FETCHES_MAX);

@@ -162,7 +162,6 @@ export function createJobServices(
     definition: loadWorkflowDefinition,
   });
   const steps = new WorkflowStepRunner({
-    isUpgraded: () => core.neighbours.now.isUpgraded(),
     needs,
     capabilities,
     log,

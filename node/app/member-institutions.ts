@@ -3,7 +3,6 @@
 import { type AdminActionOnUser, administerUserCall } from '../../protocol/calls/administration.js';
 import { institutionOfAccount, isRoleGroupQuotaLogId } from '../../protocol/trust/institution.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
-import { FIRST_VERSION_THAT_CLEANS_UP, isAtLeastVersion030 } from '../../protocol/wire/versions.js';
 import { handleRemoteAdminActionOnUser } from '../accounts/administration/user-actions.js';
 import type { CleanupNetwork } from '../accounts/cleanup/cleanup.js';
 import type { AccountHomeManager } from '../network/homes/homes.js';
@@ -49,8 +48,7 @@ export function createRoleGroupQuotaSyncServices(
     isUnconfirmed: (id) => follower.isUnconfirmed(id),
     isUnanswered: (id) => follower.isUnanswered(id),
     isWrittenElsewhere: (id) => follower.isWrittenElsewhere(id),
-    hasUpgradedNode: (id) =>
-      nodesOf(id).some((peer) => peer === self || isAtLeastVersion030(peers.status(peer)?.version)),
+    hasRegisteredNode: (id) => nodesOf(id).some((peer) => peer === self || peers.status(peer)?.version !== undefined),
     isTemporaryHome: (account) => core.guests.isOpen(account),
   };
   const custody = new InstitutionLogReplicationTracker({
@@ -168,7 +166,6 @@ export function createCleanupNetwork(
   return {
     isRegistered: () => registration.registered,
     listSilentMembers: () => members.list().filter(({ peerId }) => peerId !== host.peerId && isSilent(peerId)),
-    listOlderMembers: () => peers.listOlderThan(FIRST_VERSION_THAT_CLEANS_UP).map(({ name }) => name),
     hasReachableNode: (log) => institutionNodes.nodesOf(log).some((peer) => peers.status(peer)?.routable),
     confirmRules: (log) => follower.confirm(log),
     confirm: async (account) =>

@@ -166,7 +166,6 @@ async function describeRules(deps: CleanupCommandDeps): Promise<CleanupStatus> {
     });
   }
   if (rules.length === 0) return { rules, warnings: [] };
-  const older = deps.network()?.listOlderMembers().join(', ');
   const silent = (deps.network()?.listSilentMembers() ?? []).map(({ name }) => name).join(', ');
   const lacksMail = rules.some(({ noticeDays }) => noticeDays) && (!mail.isOn || mail.problem !== undefined);
   const warnings = [
@@ -174,7 +173,6 @@ async function describeRules(deps: CleanupCommandDeps): Promise<CleanupStatus> {
       'A suspended rule is from before a restore or before joining. Set it again to apply it.',
     !cleanup.isCounting && 'No time counts at this node while it drains or is not connected to the coordinator.',
     silent && `Nothing more is deleted or purged until these members are back or revoked: ${silent}.`,
-    older && `No rule is applied to users whose home is one of these members, which need an upgrade: ${older}.`,
     lacksMail && 'This node cannot send e-mail, so a notice starts only when its user has seen it in Galaxy.',
   ];
   return { rules, warnings: warnings.flatMap((warning) => warning || []) };

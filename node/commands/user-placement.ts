@@ -9,7 +9,6 @@ import type { DataPlacementPolicy } from '../../protocol/placement/policy.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import type { Signer } from '../../protocol/trust/identity.js';
-import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
 import type { Accounts } from '../accounts/accounts.js';
 import { runAdminActionOnUser } from '../accounts/administration/user-actions.js';
 import type { Notifications } from '../accounts/notifications/notifications.js';
@@ -42,7 +41,6 @@ export interface UserDataPlacementServiceDeps {
   policy: DataPlacementPolicy;
   signer: Signer;
   accounts: Accounts;
-  /** Programs written against 0.3.0 may omit it. */
   log: Pick<AccountLog, 'view'>;
   isOwnUser(account: string): boolean;
   notifications: Pick<Notifications, 'send'>;
@@ -75,7 +73,7 @@ export class UserDataPlacementService {
 
   async report(account: string): Promise<UserDataPlacementReport> {
     const { policy, neighbours } = this.deps;
-    const record = (await this.deps.log?.view(account))?.get('account', account);
+    const record = (await this.deps.log.view(account)).get('account', account);
     const volunteers = record !== undefined && !hasOptedOutOfVolunteers(record);
     await policy.learn(account);
     const { institution = null, isLocalOnly: localOnly, maySendTo } = policy.factsOf(account);
@@ -118,7 +116,7 @@ export class UserDataPlacementService {
   /**
    * Turns local-only on or off. To turn it on, the account first moves to this node, so that its home node obeys the
    * rule as soon as it is signed. Turning it on again repeats the erasure of outside copies.
-   * @throws `command/user-elsewhere`, `placement/not-own-user`, `placement/older-coordinator`, and errors from the move
+   * @throws `command/user-elsewhere`, `placement/not-own-user`, `placement/not-registered`, and errors from the move
    */
   set(account: string, isLocalOnly: boolean, login = account): Promise<UserDataPlacementReport> {
     const { policy, signer, accounts, neighbours, notifications, clock } = this.deps;
@@ -129,7 +127,8 @@ export class UserDataPlacementService {
       const wasLocalOnly = policy.isLocalOnly(account);
       if (isLocalOnly) {
         const network = neighbours.now.facts();
-        if (network && !isAtLeastVersion030(network.coordinatorVersion)) throw dataPlacementErrors('older-coordinator');
+        // Until it has registered, this node may not know all holders from which the account must be erased.
+        if (network && network.coordinatorVersion === undefined) throw dataPlacementErrors('not-registered');
         if (isRemote) await accounts.remote.recall(account);
         await neighbours.now.outsideCopies?.begin(account);
       }

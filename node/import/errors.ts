@@ -57,11 +57,6 @@ export const importRunErrors = defineErrors('import', {
     say: 'This server, or a copy of its database, was imported at another node.',
     mend: 'Continue the import at that node.',
   },
-  'older-peers': {
-    kind: 'conflict',
-    say: 'Imported accounts cannot be served by the version that runs at {peers}.',
-    mend: 'Upgrade and start these, or revoke those that are gone for good.',
-  },
   'not-connected': {
     kind: 'unavailable',
     say: 'An import in a network needs the coordinator, which this node has not reached within {seconds} s.',

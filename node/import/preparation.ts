@@ -148,7 +148,4 @@ async function assertNetworkReady({ network, clock }: GalaxyImportDeps, signal: 
     signal.throwIfAborted();
     throw importRunErrors('not-connected', { seconds: CONNECT_WAIT_MS / 1000 }, { cause });
   });
-  const older = network().listPeersUnableToServeImports?.() ?? [];
-  const peers = older.map(({ name, version }) => `${name} (${version ?? 'unknown version'})`).join(', ');
-  if (older.length > 0) throw importRunErrors('older-peers', { peers });
 }

@@ -83,7 +83,7 @@ interface UnitRow {
 }
 
 export interface UnitWriterDeps {
-  log: Pick<AccountLog, 'append' | 'view' | 'vector' | 'omitsPeeks'>;
+  log: Pick<AccountLog, 'append' | 'view' | 'vector'>;
   store: Pick<KeyValueStore, 'get' | 'iterate' | 'commit'>;
   blobs: Pick<BlobStore, 'has' | 'checkFiles'>;
   isErased(account: string): boolean;
@@ -241,7 +241,7 @@ export class AccountUnitWriter {
     const view = await this.deps.log.view(this.target.account, { inPassing: true });
     const built = await unit.build(view, (finding) => this.findings.push(finding));
     // A draft with its peek would differ from its record in every run.
-    const drafts = this.deps.log.omitsPeeks?.() ? built.map(withoutDraftPeeks) : built;
+    const drafts = built.map(withoutDraftPeeks);
     const records = listRemovableRecords(drafts);
     const isStored = (id: unknown) => records.some((name) => name.endsWith(`/${id}`) && hasRecord(view, name));
     const valid = this.validate(reconcileDrafts(view, drafts, this.context.run), isStored);

@@ -29,10 +29,10 @@ export const dataPlacementErrors = defineErrors('placement', {
     say: "{login} registered at another institution, and only that institution decides where this user's data may be stored; nothing was changed.",
     mend: 'Ask an administrator of that institution.',
   },
-  'older-coordinator': {
+  'not-registered': {
     kind: 'conflict',
-    say: 'Local-only accounts need a coordinator that supports them, and this node has not registered with one; nothing was changed.',
-    mend: '`galaxy-node status` shows whether this node is registered. If it is, upgrade the coordinator to 0.3.0 or later.',
+    say: 'An account can become local-only only after this node has registered with the coordinator; nothing was changed.',
+    mend: 'Try again once `galaxy-node status` shows that this node is registered.',
   },
   'not-arrived': {
     kind: 'unavailable',

@@ -27,8 +27,6 @@ export interface CleanupNetwork {
   isRegistered(): boolean;
   /** Lists the members that are unreachable without having announced it. */
   listSilentMembers(): { peerId: string; name: string }[];
-  /** Lists the names of the members that neither apply rules nor record use. */
-  listOlderMembers(): string[];
   hasReachableNode(institutionLog: string): boolean;
   /** Fetches an institution's log. Returns whether a holder has confirmed the local copy just now. */
   confirmRules(institutionLog: string): Promise<boolean>;
@@ -172,17 +170,16 @@ export class Cleanup implements LifecycleService {
   }
 
   private async sweep(signal: AbortSignal): Promise<void> {
-    const { log, time, network, logger } = this.deps;
+    const { log, time, logger } = this.deps;
     const hasRules = await this.refreshRules();
     await this.tick();
     if (!hasRules) return;
-    const isMixed = (network()?.listOlderMembers().length ?? 0) > 0;
     const errors: unknown[] = [];
     for await (const summary of log.census.all()) {
       signal.throwIfAborted();
       if (time.currentMs - time.savedMs >= TICK_MS) await this.tick();
       // An account that is damaged or has just moved must not hold up the others.
-      await this.visit(summary, isMixed, signal).catch((error: unknown) => {
+      await this.visit(summary, signal).catch((error: unknown) => {
         errors.push(error);
         logger.warn({ account: summary.account, reason: describeError(error) }, 'failed to apply the clean-up rules');
       });
@@ -224,14 +221,14 @@ export class Cleanup implements LifecycleService {
     return id !== institutions.id && state !== 'released' && state !== 'optional' && !network()?.hasReachableNode(id);
   }
 
-  private async visit({ account, changedUntil }: StoredAccountSummary, isMixed: boolean, signal: AbortSignal) {
+  private async visit({ account, changedUntil }: StoredAccountSummary, signal: AbortSignal) {
     const { log, leases, time, identity, use, isSettled } = this.deps;
     const epoch = isRoleGroupQuotaLogId(account) ? undefined : leases.current(account)?.epoch;
     const rules = epoch === undefined ? undefined : this.findRules(account);
     if (epoch === undefined || rules === undefined) return;
     const describeConditions = () => {
       const versions = Object.values(this.findRules(account) ?? {}).map(({ version }) => version);
-      return [...versions, leases.current(account)?.epoch, isMixed, this.isLockedOut(account)].join();
+      return [...versions, leases.current(account)?.epoch, this.isLockedOut(account)].join();
     };
     const conditions = describeConditions();
     // A review that has skipped one write must skip the later ones, which build on it.
@@ -254,7 +251,6 @@ export class Cleanup implements LifecycleService {
       const home = {
         ...identity,
         epoch,
-        isMixed,
         tracksUse: 'expire-unused' in rules,
         isLockedOut: settings.length > 0 && this.isLockedOut(account),
       };

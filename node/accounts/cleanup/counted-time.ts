@@ -66,7 +66,7 @@ export class RunningTime {
 
 export type CleanupHome = Pick<
   CleanupClockReading,
-  'epoch' | 'node' | 'storeId' | 'isMixed' | 'tracksUse' | 'isLockedOut' | 'olderRun'
+  'epoch' | 'node' | 'storeId' | 'tracksUse' | 'isLockedOut' | 'olderRun'
 >;
 
 export function getCountedMs(reading: CleanupClockReading, runningMs: number): number {
@@ -91,15 +91,15 @@ export function takeReading(
   if (last !== undefined && isReadingOf(last, home)) {
     const runningMs = Math.max(last.runningMs, last.isLockedOut ? time.currentMs : time.savedMs);
     const starts = wasDowngraded ? { ...last.starts, 'expire-unused': start } : last.starts;
-    return { ...last, ...home, serial, starts, runningMs, countedMs: getCountedMs(last, runningMs) };
+    return { ...last, ...home, isMixed: false, serial, starts, runningMs, countedMs: getCountedMs(last, runningMs) };
   }
   // A restored folder may lack the change with which the user has kept an item.
   const kept = last?.node === home.node && last.storeId !== home.storeId ? undefined : last?.starts;
-  // An older version may have been the home since the last reading, and has then recorded no use.
-  const isUseKnown = !home.isMixed && !last?.isMixed && !wasDowngraded;
+  // After a reading from a network with nodes before 0.5.0, one of those may have been the home, and recorded no use.
+  const isUseKnown = !last?.isMixed && !wasDowngraded;
   const starts = {
     'purge-deleted': kept?.['purge-deleted'] ?? start,
     'expire-unused': kept && isUseKnown ? kept['expire-unused'] : start,
   };
-  return { ...home, serial, starts, runningMs: time.currentMs, countedMs: last?.countedMs ?? 0 };
+  return { ...home, isMixed: false, serial, starts, runningMs: time.currentMs, countedMs: last?.countedMs ?? 0 };
 }

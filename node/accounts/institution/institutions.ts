@@ -28,11 +28,8 @@ export interface RoleGroupQuotaLogFetcher {
   isUnanswered?(id: string): boolean;
   /** Whether the log is that of another institution which still has a node. */
   isWrittenElsewhere?(id: string): boolean;
-  /**
-   * Whether any node of the institution is known to run a release new enough to write the institution's log of roles,
-   * groups and quotas.
-   */
-  hasUpgradedNode(id: string): boolean;
+  /** Whether any node of the institution is known to have registered with the coordinator. */
+  hasRegisteredNode(id: string): boolean;
   /** Whether this node is the account's temporary home, which admits a user even if it cannot fetch the log. */
   isTemporaryHome?(account: string): boolean;
 }

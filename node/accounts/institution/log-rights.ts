@@ -59,11 +59,11 @@ export class LogBackedRoleGroupQuotaStore implements RoleGroupQuotaStore {
     const rights = this.snapshot(id);
     if (id === undefined || rights === undefined || ROLE_GROUP_QUOTA_KINDS.some((kind) => rights[kind].size > 0))
       return rights;
-    // The quotas are unknown rather than absent if a temporary home could not fetch the log, or if the institution still
-    // runs 0.2.0 and so has written none.
+    // The quotas are unknown rather than absent if a temporary home could not fetch the log, or if no node of the
+    // institution is known to have registered, and so none may have sent them yet.
     const { fetcher } = institutions;
     const isUnfetched = fetcher?.isTemporaryHome?.(account) && fetcher.isUnanswered?.(id);
-    return isUnfetched || fetcher?.hasUpgradedNode(id) === false ? undefined : rights;
+    return isUnfetched || fetcher?.hasRegisteredNode(id) === false ? undefined : rights;
   }
 
   defining(role: string, owner: string): RoleGroupQuotaSnapshot | undefined {

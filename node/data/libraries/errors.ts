@@ -27,10 +27,10 @@ export const dataLibraryErrors = defineErrors('libraries', {
     say: 'The data of a local-only account cannot go into a library that is replicated outside the institution.',
     mend: 'Use a library that a local-only account has created.',
   },
-  'older-members': {
+  'local-only-elsewhere': {
     kind: 'conflict',
-    say: 'The library was not changed, because nodes that run a version before 0.3.0 would not see the change.',
-    mend: "Upgrade all nodes in the network, or make the change on the home node of the library's creator.",
+    say: 'This library belongs to a local-only account, and this change cannot be made on this node.',
+    mend: "Make the change on the home node of the library's creator.",
   },
   'no-name': { kind: 'bad-request', say: 'A {what} needs a name.', mend: 'Enter a name.' },
   deleted: { kind: 'bad-request', say: 'The {what} "{name}" is deleted.', mend: 'Undelete it first.' },

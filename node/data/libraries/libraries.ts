@@ -212,13 +212,9 @@ export class DataLibraryService {
     if (!this.may(reader, view, item, right)) throw dataLibraryErrors('not-allowed', { what });
   }
 
-  /**
-   * Returns the institution log's id, for new libraries when no administrator has this home node. Undefined while some
-   * members run an older version.
-   */
+  /** Returns the institution log's id, for new libraries when no administrator has this home node. */
   institutionLog(): string | undefined {
-    const host = this.deps.libraryHost;
-    return host?.isUpgraded() ? host.ownInstitution() : undefined;
+    return this.deps.libraryHost?.ownInstitution();
   }
 
   /**
@@ -271,7 +267,7 @@ export class DataLibraryService {
 
   /**
    * Changes a library's attributes.
-   * @throws `libraries/not-allowed`, `libraries/no-name`, `libraries/deleted`, `libraries/older-members`
+   * @throws `libraries/not-allowed`, `libraries/no-name`, `libraries/deleted`
    */
   async update(
     reader: UserRequestingDataAccess,
@@ -417,11 +413,6 @@ export class DataLibraryService {
       given,
       getNewLibraryDatasetFields(folder, message),
     );
-  }
-
-  /** @deprecated Kept for programs written against 0.2.0. Use `listReadable`. */
-  readableIn(reader: UserRequestingDataAccess, place: LibraryFolderWithAccountView): DatasetInFolders[] {
-    return [...this.walkFolder(reader, place)].filter((one) => one !== undefined);
   }
 
   /** Returns the readable datasets in a folder and its subfolders, with their paths. Stops at one more than `max`. */

@@ -16,8 +16,6 @@ export interface MultiAccountLibraryServices {
   /** Whether this node's copy of an institution's log is too old for access decisions. */
   isUnconfirmed(institution: string | undefined): boolean;
   isHome(account: string): boolean;
-  /** Whether all member nodes support library edits stored outside the library owner's log. */
-  isUpgraded(): boolean;
   /** Returns the logs that the repository knows to hold parts of these libraries. Empty if it is unreachable. */
   linkedLogs(libraries: readonly string[], maxAgeMs?: number): Promise<string[]>;
   /** Updates this node's copies of the logs from those holders that respond. */

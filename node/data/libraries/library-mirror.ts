@@ -106,9 +106,8 @@ export class InstitutionLibraryMirror implements LifecycleService {
         await appendInBatches(log, part.account, this.purges(view, part), signal);
       }
     }
-    // Skip mirroring libraries on a standalone node, where it adds no redundancy, and while some members run an older
-    // version that would not retain the mirror's files.
-    if (this.deps.isStandalone() || !host.isUpgraded()) return;
+    // On a standalone node, a mirror adds no redundancy.
+    if (this.deps.isStandalone()) return;
     if (view.institution === own && !host.isLocalOnly(view.account)) {
       await appendInBatches(log, own, this.copies(view, await log.view(own)), signal);
     }

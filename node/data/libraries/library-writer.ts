@@ -35,7 +35,7 @@ export class DataLibraryLogWriter {
 
   /**
    * Returns the id of the log that receives a user's changes to the library.
-   * @throws `libraries/other-institution`, `libraries/older-members`
+   * @throws `libraries/other-institution`, `libraries/local-only-elsewhere`
    */
   logFor(view: AccountView, user: string | undefined): string {
     const host = this.deps.libraryHost;
@@ -45,10 +45,10 @@ export class DataLibraryLogWriter {
     if (host.isHome(view.account) && !isDisabled(view)) return view.account;
     const isOwn = view.institution === host.ownInstitution();
     // A local-only library must not use the institution's log, which is replicated outside the institution.
-    if (isOwn && host.isUpgraded() && !host.isLocalOnly(view.account)) return host.ownInstitution();
+    if (isOwn && !host.isLocalOnly(view.account)) return host.ownInstitution();
     if (user !== undefined && host.isHome(user)) return user;
     if (host.isHome(view.account)) return view.account;
-    throw dataLibraryErrors(isOwn ? 'older-members' : 'other-institution');
+    throw dataLibraryErrors(isOwn ? 'local-only-elsewhere' : 'other-institution');
   }
 
   /**
@@ -127,8 +127,6 @@ export class DataLibraryLogWriter {
     const revisions = Array.from(view.editsOf(id).values(), ({ revision }) => revision + 1);
     const isCurators = holder.account === view.account;
     if (isCurators && account === view.account && revisions.length === 0) return draft;
-    // A member on an older version reads only the library owner's log, and would ignore a new restriction.
-    if (isCurators && !this.deps.libraryHost?.isUpgraded()) throw dataLibraryErrors('older-members');
     const payload: JsonObject = { ...draft.payload, revision: Math.max(this.deps.clock?.now() ?? 0, ...revisions) };
     if (draft.type === 'dataset.purged') {
       if (account !== view.account && account !== view.institution) throw dataLibraryErrors('other-institution');

@@ -33,7 +33,7 @@ import { collectionOpElementsToJson } from './selection.js';
 import { buildSkippedStepResult, replaceDatasetsWithNulls, withOutputChanges } from './step-effects.js';
 
 export interface CollectionOperationRunnerDeps {
-  log: Pick<AccountLog, 'append' | 'view' | 'omitsPeeks'>;
+  log: Pick<AccountLog, 'append' | 'view'>;
   leases: Pick<AccountLogWriteLeaseSource, 'current'>;
   blobs: Pick<BlobStore, 'has' | 'path' | 'put' | 'verify'>;
   /** Reads the metadata of a dataset whose datatype a workflow step changes. */
@@ -110,10 +110,7 @@ export class CollectionOperationRunner {
     // The operation's output elements are stored as a blob only to resolve conflicts between home nodes, so a
     // standalone node (epoch 0) skips this.
     const isRecorded = submitted && finish && !submitted.skipped && (leases.current(account)?.epoch ?? 0) > 0;
-    const omitsPeeks = log.omitsPeeks?.();
-    const selection = isRecorded
-      ? collectionOpElementsToJson(before, finish(inputsIn(before, submitted)), omitsPeeks)
-      : undefined;
+    const selection = isRecorded ? collectionOpElementsToJson(before, finish(inputsIn(before, submitted))) : undefined;
     const list = selection && (await blobs.put(Readable.from([Buffer.from(selection)])));
     let isStale = false;
     await log.append(account, (now) => {
@@ -124,7 +121,7 @@ export class CollectionOperationRunner {
       const epoch = getEpochForRankingJobOutcomes(leases.current(account)) ?? 0;
       const by = { epoch, attempt, executor: this.executor, endedAt: clock.now() };
       const result = (finish ?? operation.make)(inputsIn(now, job));
-      isStale = selection !== undefined && selection !== collectionOpElementsToJson(now, result, omitsPeeks);
+      isStale = selection !== undefined && selection !== collectionOpElementsToJson(now, result);
       if (isStale) return [];
       const ending = list ? { ...by, found: { blob: list.blob, size: list.size } } : by;
       return { drafts: buildCollectionOpLogEntries(now, job, result, ending, this.reservedHids), also: [...also] };

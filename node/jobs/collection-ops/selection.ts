@@ -17,11 +17,7 @@ import type { CollectionOpElement, CollectionOpLeafElement, CollectionOpResult }
  * Serialises the result's elements as JSON. Returns undefined if there is no collection, an element is unfinished, or
  * the list would be too large.
  */
-export function collectionOpElementsToJson(
-  view: AccountView,
-  { collections }: CollectionOpResult,
-  omitsPeeks = false,
-): string | undefined {
+export function collectionOpElementsToJson(view: AccountView, { collections }: CollectionOpResult): string | undefined {
   if (collections === undefined) return undefined;
   const list: DiscoveredOutputList = { version: 1, datasets: [], collections: {}, files: {}, said: {} };
   for (const [output, elements] of Object.entries(collections)) {
@@ -40,7 +36,7 @@ export function collectionOpElementsToJson(
       list.collections[output].push({ identifiers, key });
     }
   }
-  const text = JSON.stringify(omitsPeeks ? withoutListedPeeks(list) : list);
+  const text = JSON.stringify(withoutListedPeeks(list));
   return Buffer.byteLength(text) > DISCOVERED_OUTPUT_LIST_BYTES_MAX ? undefined : text;
 }
 

@@ -42,11 +42,10 @@ export interface JobOutcomeRecorder {
 
 export interface FinishedJobFinalizerDeps {
   queue: Pick<JobQueue<TrackedJob>, 'forget'>;
-  log: Pick<AccountLog, 'view' | 'omitsPeeks'>;
+  log: Pick<AccountLog, 'view'>;
   leases: Pick<AccountLogWriteLeaseSource, 'current'>;
   executor: Pick<JobExecutor, 'remove'> | undefined;
   outbox: JobOutcomeRecorder;
-  /** Programs written against 0.2.0 omit this. */
   background: Pick<BackgroundTasks, 'signal'>;
   dataManagers?: Pick<DataManagers, 'fillTables'> | undefined;
   nodeName?: () => string;
@@ -112,7 +111,7 @@ export class FinishedJobFinalizer {
    * a borrowed job, and a check is compared with a volunteer's result, which has them.
    */
   private withoutPeeks(item: TrackedJob, result: JobRunResult): JobRunResult {
-    if (!this.deps.log.omitsPeeks?.() || item.note.loan !== undefined || isJobAt(item, 'check')) return result;
+    if (item.note.loan !== undefined || isJobAt(item, 'check')) return result;
     return { ...result, outputs: result.outputs.map(withoutPeek), found: result.found?.map(withoutPeek) };
   }
 
@@ -182,8 +181,7 @@ export class FinishedJobFinalizer {
     const folder = this.folderOf(item);
     const removal = this.deps.executor?.remove?.(folder);
     // A removal that hangs must not keep the node from stopping. The next start removes what is left.
-    const stopped = this.deps.background?.signal;
-    if (await (removal && stopped ? raceWithAbortSignal(removal, stopped) : removal)) return;
+    if (removal && (await raceWithAbortSignal(removal, this.deps.background.signal))) return;
     await removeJobRunFolders(folder).catch((err: unknown) => {
       this.deps.logger.warn({ job: item.job, err }, 'failed to remove a run folder');
     });

@@ -355,7 +355,7 @@ export class JobOutcomeOutbox implements LifecycleService {
 
   /** A delivered outcome can stay for longer than a purged dataset's files. A volunteer's result still has its peeks. */
   private toRetained(outcome: JobOutcome): JobOutcome {
-    return this.deps.log.omitsPeeks?.() ? mapOutputs(outcome, withoutPeek) : outcome;
+    return mapOutputs(outcome, withoutPeek);
   }
 
   /** Marks an outcome as delivered, and evicts expired and excess outcomes in the same write. */
@@ -384,11 +384,6 @@ export class JobOutcomeOutbox implements LifecycleService {
 
   private getDelayMs(failures: number): number {
     return getExponentialDelayMs(failures, { firstMs: this.options.retryMs, mostMs: this.options.retryMaxMs });
-  }
-
-  /** @deprecated Kept for programs written against 0.1.0. Whether the job's outcome awaits delivery. */
-  holds(job: string): boolean {
-    return [...this.pending.values()].some(({ outcome }) => outcome.id === job);
   }
 }
 

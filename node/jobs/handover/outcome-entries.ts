@@ -22,7 +22,7 @@ export async function recordOutcome(
   also: readonly KeyValueWriteOp[],
   mayBeLoan = true,
 ): Promise<void> {
-  const list = found && log.omitsPeeks?.() ? withoutListedPeeks(found) : found;
+  const list = found && withoutListedPeeks(found);
   if (list === found) return appendOutcome(log, account, outcome, found, also, mayBeLoan);
   const text = JSON.stringify(list);
   const stored = { blob: await storeText(blobs, text), size: Buffer.byteLength(text) };

@@ -237,13 +237,13 @@ export class ResultReuser implements ResultSearches {
   }
 
   private buildTransfer(item: TrackedJob, what: string): TakenResultDeps {
-    const { log, tracker, blobs, clock, background } = this.deps;
+    const { tracker, blobs, clock, background } = this.deps;
     const fetch = (blob: string, size: number | undefined, limit: AbortSignal) => {
       limit.throwIfAborted();
       tracker.move(item, 'waiting', `fetching ${what}`);
       return this.deps.fetch(item.account, blob, size, limit);
     };
-    return { blobs, fetch, omitsPeeks: log.omitsPeeks?.() ?? false, clock, stopped: background.signal };
+    return { blobs, fetch, clock, stopped: background.signal };
   }
 
   private async keepFiles({ blobs }: TakenResult): Promise<boolean> {

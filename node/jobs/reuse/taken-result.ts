@@ -21,7 +21,6 @@ import type { PublishedResult } from './published-results.js';
 export interface TakenResultDeps {
   blobs: Pick<BlobStore, 'has' | 'read' | 'put' | 'verify'>;
   fetch(blob: string, size: number | undefined, signal: AbortSignal): Promise<void>;
-  omitsPeeks: boolean;
   clock: Clock;
   /** Aborts when the node stops. */
   stopped: AbortSignal;
@@ -106,7 +105,7 @@ async function takeFiles(
   const named = getReferencedBlobs(createDraftEntry('job.outcome', { ...outcome, id: original.job.id }));
   await fetchFiles(deps, named, signal);
   const theirs = await readDiscoveredOutputList(deps.blobs, outcome);
-  const list = theirs && relabel(deps.omitsPeeks ? withoutListedPeeks(theirs) : theirs, original, own);
+  const list = theirs && relabel(withoutListedPeeks(theirs), original, own);
   if (theirs && !list) return undefined;
   const discovered = listDiscoveredFiles(list);
   await fetchFiles(deps, discovered, signal);

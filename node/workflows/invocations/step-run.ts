@@ -73,11 +73,6 @@ export interface WorkflowStepRunnerDeps {
    */
   needs: PinnedWorkflowRequirements | undefined;
   capabilities: ToolAndDataRequirementChecker | undefined;
-  /**
-   * Whether all member nodes support forked steps, to which a later home node gives its own job ids. If absent, steps
-   * are never forked.
-   */
-  isUpgraded?: () => boolean;
   /** JavaScript sandbox for evaluating `when` conditions. */
   isolate: JavaScriptIsolate;
   bringBlob: (account: string, blob: string, signal: AbortSignal, onComing?: undefined, size?: number) => Promise<void>;
@@ -195,10 +190,8 @@ export class WorkflowStepRunner {
   }
 
   private baseFor(invocation: ResolvedWorkflowInvocation, planned: WorkflowStepWithJobPlan): string {
-    const { needs, isUpgraded } = this.deps;
-    if (!isUpgraded?.() && !invocation.record.forks) return invocation.record.id;
     return chooseJobIdBase(invocation, planned, {
-      hasMoved: needs?.ofStep(invocation, planned.step).hasMoved ?? false,
+      hasMoved: this.deps.needs?.ofStep(invocation, planned.step).hasMoved ?? false,
       takesValue: this.takesValue(invocation, planned.step),
     });
   }

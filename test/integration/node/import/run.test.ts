@@ -7,7 +7,7 @@ import { deriveImportedId } from '../../../../protocol/account/imported-ids.js';
 import type { DatasetRecord } from '../../../../protocol/account/records.js';
 import { SignedDataPlacementRules } from '../../../../protocol/placement/rules.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
-import { joinPeer, serveAsNode, startCoordinator } from '../../../fixtures/coordinator/support.js';
+import { startCoordinator } from '../../../fixtures/coordinator/support.js';
 import { openScene } from '../../../fixtures/node/import/run-scene.js';
 import { OLD_API_KEYS, PAPER_CONTENT } from '../../../fixtures/node/import/small-server.js';
 import { eventually } from '../../../support/stand-alone.js';
@@ -238,23 +238,6 @@ it('keeps the accounts of a member local-only until they are released', async ()
   expect([await isLocalOnly('ada'), await isLocalOnly('bob')]).toEqual([false, true]);
   await eventually('the repository has the released file', async () => (await countHolders('ada')) === 1);
   expect(await countHolders('bob')).toBe(0);
-});
-
-it('imports nothing while a member runs a version that cannot serve the accounts', async () => {
-  const { path, node, ask, run, accountOf } = await openScene();
-  const coordinator = await startCoordinator(join(path, 'coordinator'));
-  onTestFinished(() => coordinator.stop());
-  await ask('join', { line: (await coordinator.invite({ name: 'Uppsala' })).line });
-  const peer = await joinPeer(coordinator, { name: 'Lund' });
-  onTestFinished(() => peer.host.stop());
-  const older = await serveAsNode(peer, { version: '0.3.0' });
-  onTestFinished(() => older.stop());
-  await eventually('the node knows the version', () =>
-    node.parts.neighbours.now.listPeersUnableToServeImports?.().some(({ version }) => version === '0.3.0'),
-  );
-  const refusal = { code: 'import/older-peers', message: expect.stringMatching(/Lund.*0\.3\.0/) };
-  await expect(run()).rejects.toMatchObject(refusal);
-  expect([await accountOf('ada'), (await ask('import-status')).imports]).toEqual([undefined, []]);
 });
 
 it('leaves an adopted file as it is while a job reads it, it is replicated, and its blob is deleted', async () => {

@@ -166,17 +166,16 @@ it('a change, a use, a copy and a job input restart the period of a history, but
 });
 
 it('a move keeps the periods, unless an older version may have recorded no use; a restore restarts them', () => {
-  const home = { epoch: 1, node: 'a', storeId: 'a', isMixed: false, tracksUse: true, isLockedOut: false };
+  const home = { epoch: 1, node: 'a', storeId: 'a', tracksUse: true, isLockedOut: false };
   const time = { savedMs: 0, currentMs: 0 };
   const listKept = (before: object, after: object) => {
-    const last = takeReading(undefined, { ...home, ...before }, time);
+    const last = { ...takeReading(undefined, home, time), ...before };
     const { starts } = takeReading(last, { ...home, ...after }, time);
     return (['purge-deleted', 'expire-unused'] as const).filter((rule) => starts[rule] === last.starts[rule]);
   };
   expect(listKept({}, { epoch: 2, node: 'b', storeId: 'b' })).toHaveLength(2);
-  expect(listKept({ isMixed: true }, { isMixed: true })).toHaveLength(2);
+  expect(listKept({ isMixed: true }, {})).toHaveLength(2);
   expect(listKept({ isMixed: true }, { epoch: 3 })).toEqual(['purge-deleted']);
-  expect(listKept({}, { epoch: 3, isMixed: true })).toEqual(['purge-deleted']);
   expect(listKept({}, { storeId: 'restored' })).toEqual([]);
   expect(listKept({}, { olderRun: 0 })).toHaveLength(2);
   expect(listKept({ olderRun: 4 }, { olderRun: 4, epoch: 2 })).toHaveLength(2);

@@ -153,7 +153,10 @@ it('the download of a library folder also considers the subfolders beyond 10,000
   const place = await libraries.folder(reader, root.slice(1));
   const items = () => ({ datasets: Array(10_001).fill(first), collections: [] });
   vi.spyOn(libraries, 'viewFor').mockReturnValueOnce({ ...place.view, items });
-  expect(libraries.readableIn(reader, place).at(-1)?.folders).toEqual(['Large', 'Last']);
+  expect((await libraries.listReadable(reader, place, Number.POSITIVE_INFINITY)).at(-1)?.folders).toEqual([
+    'Large',
+    'Last',
+  ]);
   expect(await libraries.listReadable(reader, place, 0)).toHaveLength(1);
 });
 
