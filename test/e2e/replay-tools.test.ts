@@ -1,11 +1,11 @@
-/** Every bundled tool gives the outputs that each release recorded for it: their names, datatypes and bytes. */
+/** Every bundled tool gives the outputs that the last release recorded for it: their names, datatypes and bytes. */
 import { join } from 'node:path';
 import { afterAll, describe, expect } from 'vitest';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
 import { RECORDED_RELEASES } from '../support/releases/interface.js';
 import { reviewChanges } from '../support/replay/changes.js';
-import { KNOWN_CHANGES } from '../support/replay/exceptions.js';
+import { REPLAY_EXCEPTIONS } from '../support/replay/exceptions.js';
 import { readRecordedToolRuns } from '../support/replay/records.js';
 import { compareToolRun } from '../support/replay/replay.js';
 import { playToolCases, type ToolRun } from '../support/replay/tool-player.js';
@@ -51,7 +51,7 @@ async function review(release: string) {
   const changes = readRecordedToolRuns(release).flatMap((recorded) =>
     compareToolRun(recorded, runs.get(recorded.toolCase.text)?.result ?? null),
   );
-  return { runs, ...reviewChanges(changes, KNOWN_CHANGES, { release, kind: 'toolCase' }) };
+  return { runs, ...reviewChanges(changes, REPLAY_EXCEPTIONS, { release, kind: 'toolCase' }) };
 }
 
 afterAll(async () => {

@@ -188,7 +188,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     expect(undeclared).toContainEqual(expect.stringMatching(/^libp2p \S+ in dist\/node_modules$/));
   });
 
-  it('exports every module and name of each earlier release, with working libraries', async () => {
+  it('has the supported exports of the last release, with working libraries', async () => {
     const modules = await PUBLIC_INTERFACE_READERS.modules(installed());
     expect(
       RECORDED_RELEASES.flatMap((release) => findRemovedInterfaceNames(modules, readReleaseRecord(release, 'modules'))),

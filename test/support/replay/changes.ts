@@ -1,7 +1,7 @@
 /** Matches the differences that a replay found to the lists that explain them. */
 
 export interface ReplayChange {
-  /** A request such as `GET /api/jobs/$job`, or the line of a tool case. */
+  /** A request such as `GET /api/jobs/$job`, or the line of a tool case or job case. */
   step: string;
   caller: string;
   /** Starts with the path of the field, or with `status`. */
@@ -9,14 +9,13 @@ export interface ReplayChange {
 }
 
 /** Selects changes by step and field. Text must equal the change, and a pattern must match all of it. */
-export type ChangePattern = ({ request: RegExp } | { toolCase: RegExp }) & {
+export type ChangeSelector = ({ request: RegExp } | { toolCase: RegExp } | { jobCase: RegExp }) & {
+  releases: readonly string[];
   /** All callers, if absent. Required for a change of access. */
   callers?: string[];
   changes: (string | RegExp)[];
   note: string;
 };
-
-export type ChangeSelector = ChangePattern & { releases: readonly string[] };
 
 export interface ChangeReview {
   /** Changes that no selector matches. */
@@ -30,12 +29,13 @@ const ACCESS_CHANGE = /^(denied access is allowed|private text is shown)/;
 export function reviewChanges(
   changes: readonly ReplayChange[],
   selectors: readonly ChangeSelector[],
-  { release, kind }: { release: string; kind: 'request' | 'toolCase' },
+  { release, kind }: { release: string; kind: 'request' | 'toolCase' | 'jobCase' },
 ): ChangeReview {
   const unexplained = new Set(changes);
   const unused: string[] = [];
   for (const selector of selectors.filter((one) => kind in one && one.releases.includes(release))) {
-    const steps = 'request' in selector ? selector.request : selector.toolCase;
+    const steps =
+      'request' in selector ? selector.request : 'toolCase' in selector ? selector.toolCase : selector.jobCase;
     const candidates = changes.filter(
       ({ step, caller, change }) =>
         steps.test(step) && (selector.callers?.includes(caller) ?? !ACCESS_CHANGE.test(change)),

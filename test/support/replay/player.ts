@@ -12,7 +12,7 @@ import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
 import { GalaxyApiClient, type GalaxyApiResponse } from '../../../bin/node-commands/api-client.js';
 import { sendControlCommand } from '../../../protocol/runtime/control.js';
 import { packageRoot } from '../../../protocol/runtime/package.js';
-import { compareVersions } from '../../../protocol/wire/versions.js';
+
 import { runProgramToExit, spawnProgram } from '../processes.js';
 import { readReleaseRecord } from '../releases/interface.js';
 import { writeFolderTemplate } from '../source-templates.js';
@@ -25,8 +25,6 @@ export const COORDINATOR_CALLERS = ['public', 'operator'];
 const VARIABLE = /\$(\w+)/g;
 const HOST = getLoopbackAddress(3, 71);
 const USERS = ['owner', 'other', 'admin', 'curator'];
-/** Earlier releases were recorded with the default Tool Sheds, which responses name. */
-const FIRST_RELEASE_WITH_SHED = '0.4.0';
 export const UNFINISHED_JOB_STATES = ['new', 'upload', 'waiting', 'queued', 'running', 'deleting'];
 
 export interface ReplayedResponse {
@@ -37,7 +35,7 @@ export interface ReplayedResponse {
 
 export interface RequestReplayerOptions {
   folder: string;
-  /** The release whose requests are sent. Only options and commands that it has are used. */
+  /** The release whose requests are sent. Only options that it has are used. */
   release: string;
   /** The built package that runs; this checkout by default. */
   packageFolder?: string;
@@ -55,7 +53,7 @@ export class RequestReplayer {
   async start(): Promise<void> {
     this.site = await startDownloadSite(HOST);
     this.variables.set('site', this.site.url);
-    if (compareVersions(this.options.release, FIRST_RELEASE_WITH_SHED) >= 0) await this.startShed();
+    await this.startShed();
     await Promise.all([this.startNode(), this.startNetwork()]);
   }
 
@@ -163,7 +161,7 @@ export class RequestReplayer {
   }
 
   private async startNetwork(): Promise<void> {
-    const { folder, packageFolder, release } = this.options;
+    const { folder, packageFolder } = this.options;
     const network = new DemoNetwork({ folder, logLevel: 'warn', port: 0, packageOf: () => packageFolder });
     await Promise.all([network.startCoordinator(), network.startNode('member', DEMO_INSTITUTIONS.uppsala)]);
     await network.join('member');
@@ -171,7 +169,6 @@ export class RequestReplayer {
     const operator = new GalaxyApiClient(network.networkUrl);
     this.clients.set('operator', () => operator);
     this.clients.set('public', () => new GalaxyApiClient(network.networkUrl));
-    if (!('galaxy-coordinator dashboard' in readReleaseRecord(release, 'commands'))) return;
     const link = (await sendControlCommand(network.folderOf('coordinator'), 'dashboard-link', {})) as { url: string };
     this.variables.set('secret', link.url.replace(/.*[#=/]/, ''));
   }

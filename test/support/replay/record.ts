@@ -113,9 +113,7 @@ function printCoverage(exchanges: readonly RecordedHttpExchange[]): void {
 try {
   if (!hasRecord(release, 'tools.tsv')) writeRecordedToolRuns(release, await recordTools());
   if (!hasRecord(release, 'jobs.tsv')) writeRecordedJobs(release, await recordJobs());
-  // Earlier volunteers have no features, and serve only a sponsor of their own release.
-  if (isAtLeast('0.5.0') && !hasRecord(release, 'volunteer.tsv'))
-    writeRecordedVolunteer(release, await recordVolunteer());
+  if (!hasRecord(release, 'volunteer.tsv')) writeRecordedVolunteer(release, await recordVolunteer());
   if (!hasRecord(release, 'requests.tsv')) writeRecordedExchanges(release, await recordRequests());
   printCoverage(readRecordedExchanges(release));
 } finally {

@@ -1,8 +1,9 @@
 /** Compares a release's records with what this version does. */
+import { isDeepStrictEqual } from 'node:util';
 import type { ReplayChange } from './changes.js';
 import { ResponseNormaliser } from './normaliser.js';
 import { findBreakingChanges } from './outcomes.js';
-import type { JsonValue } from './paths.js';
+import type { JsonObject, JsonValue } from './paths.js';
 import type { ReplayedResponse, RequestReplayer } from './player.js';
 import type { RecordedHttpExchange, RecordedToolRun } from './records.js';
 import { describeRequest } from './steps.js';
@@ -41,4 +42,12 @@ export async function replayRequests(
 export function compareToolRun({ toolCase, result }: RecordedToolRun, current: JsonValue): ReplayChange[] {
   const changes = new ValueComparer().compare(result, current, { isVariable: () => false, isCatalogue: () => false });
   return changes.map((change) => ({ step: toolCase.text, caller: 'owner', change }));
+}
+
+/** Lists how the end of an unfinished job differs from its record. Unlike in a response, a new field is a change. */
+export function compareJobResult(jobCase: string, recorded: JsonObject, current: JsonObject = {}): ReplayChange[] {
+  return Object.keys({ ...recorded, ...current })
+    .filter((key) => !isDeepStrictEqual(recorded[key], current[key]))
+    .map((key) => `.${key} was ${JSON.stringify(recorded[key])} and is ${JSON.stringify(current[key])}`)
+    .map((change) => ({ step: jobCase, caller: 'owner', change }));
 }

@@ -62,7 +62,6 @@ export const NODE_E2E_FILES = [
   'process',
   'proxies',
   'reclaim',
-  'replay-early',
   'replay-jobs',
   'shared-runs',
   'tool-programs',

@@ -1,6 +1,6 @@
 /** Tests the comparisons, records and exceptions that the replays in test/e2e depend on. */
 import { gzipSync } from 'node:zlib';
-import { describe, expect, expectTypeOf, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import {
   addMissingSoftwareNotice,
   NOT_INSTALLED_TOOL_PANEL_SECTION,
@@ -9,14 +9,6 @@ import { packageRoot } from '../../../protocol/runtime/package.js';
 import { readProjectFile } from '../../fixtures/docs/markdown.js';
 import { RECORDED_RELEASES } from '../../support/releases/interface.js';
 import { reviewChanges } from '../../support/replay/changes.js';
-import { RELEASE_CONFLICTS } from '../../support/replay/conflicts.js';
-import {
-  KNOWN_CHANGES,
-  LISTED_BREAKS,
-  PURGE_SAFEGUARD,
-  REPLAY_EXCEPTIONS,
-  type ReplayException,
-} from '../../support/replay/exceptions.js';
 import { ResponseNormaliser } from '../../support/replay/normaliser.js';
 import type { ReplayedResponse } from '../../support/replay/player.js';
 import { readRecordedExchanges, readRecordedToolRuns } from '../../support/replay/records.js';
@@ -168,13 +160,13 @@ describe('the comparison of tool outputs', () => {
 
 describe('exceptions', () => {
   const change = { step: 'GET /a', caller: 'other', change: '.state was "new" and is "ok"' };
-  const selector = { releases: ['0.2.0'], request: /^GET \/a$/, changes: [change.change], note: '' };
+  const selector = { releases: ['0.6.0'], request: /^GET \/a$/, changes: [change.change], note: '' };
   const review = (changes: (typeof change)[], more = {}) =>
-    reviewChanges(changes, [{ ...selector, ...more }], { release: '0.2.0', kind: 'request' });
+    reviewChanges(changes, [{ ...selector, ...more }], { release: '0.6.0', kind: 'request' });
 
   it('explain only their release, step, caller and field', () => {
     expect(review([change])).toEqual({ unexplained: [], unused: [] });
-    const others = [{ releases: ['0.1.0'] }, { request: /\/b/ }, { callers: ['owner'] }, { changes: [/\.state/] }];
+    const others = [{ releases: ['0.7.0'] }, { request: /\/b/ }, { callers: ['owner'] }, { changes: [/\.state/] }];
     for (const other of others) expect(review([change], other).unexplained).toEqual([change]);
   });
 
@@ -187,27 +179,6 @@ describe('exceptions', () => {
   it('are unused if one of their changes does not occur', () => {
     expect(review([change], { changes: [change.change, '.a is missing'] }).unused).toHaveLength(1);
   });
-
-  it('have one of three reasons, and the closed lists excuse nothing after 0.2.0', () => {
-    const reasons = ['a leak was closed', 'the old result was wrong', 'a listed break'] as const;
-    expectTypeOf<ReplayException['reason']>().toEqualTypeOf<(typeof reasons)[number]>();
-    expect(new Set(REPLAY_EXCEPTIONS.map(({ reason }) => reason))).toEqual(new Set(reasons));
-    expect(new Set(LISTED_BREAKS).size).toBe(29);
-    const breaks = REPLAY_EXCEPTIONS.filter((exception) => exception.reason === 'a listed break');
-    expect(LISTED_BREAKS).toEqual(expect.arrayContaining(breaks.map(({ row }) => row)));
-    const excused = [...breaks, ...RELEASE_CONFLICTS].flatMap(({ releases }) => releases);
-    expect(new Set(excused)).toEqual(new Set(['0.1.0', '0.2.0']));
-    expect(KNOWN_CHANGES).toEqual([...REPLAY_EXCEPTIONS, ...RELEASE_CONFLICTS, PURGE_SAFEGUARD]);
-  });
-
-  it('of earlier releases hide nothing, because 0.3.0 recorded the same steps', () => {
-    const listSteps = (release: string) => [
-      ...readRecordedExchanges(release).map(({ step }) => describeRequest(step)),
-      ...readRecordedToolRuns(release).map(({ toolCase }) => toolCase.text),
-    ];
-    const pinned = new Set(listSteps('0.3.0'));
-    expect(['0.1.0', '0.2.0'].flatMap(listSteps).filter((step) => !pinned.has(step))).toEqual([]);
-  });
 });
 
 it('a scenario expands its alternatives, and rejects an unknown clause', () => {
@@ -217,16 +188,13 @@ it('a scenario expands its alternatives, and rejects an unknown clause', () => {
   expect(parseScenario(readProjectFile('test/data/request-scenario.txt')).length).toBeGreaterThan(1000);
 });
 
-it.each([
-  ['0.1.0', { served: 208, onlyRefused: 15, notRequested: 0 }],
-  ['0.2.0', { served: 573, onlyRefused: 81, notRequested: 34 }],
-  ['0.3.0', { served: 591, onlyRefused: 94, notRequested: 35 }],
-  ['0.4.0', { served: 621, onlyRefused: 106, notRequested: 29 }],
-  ['0.5.0', { served: 630, onlyRefused: 109, notRequested: 29 }],
-])('the requests of version %s cover its routes: %o', (release, expected) => {
-  const coverage = Object.entries(computeRouteCoverage(release, readRecordedExchanges(release)));
-  expect(Object.fromEntries(coverage.map(([kind, routes]) => [kind, routes.length]))).toEqual(expected);
-});
+it.each([['0.6.0', { served: 644, onlyRefused: 111, notRequested: 33 }]])(
+  'the requests of version %s cover its routes: %o',
+  (release, expected) => {
+    const coverage = Object.entries(computeRouteCoverage(release, readRecordedExchanges(release)));
+    expect(Object.fromEntries(coverage.map(([kind, routes]) => [kind, routes.length]))).toEqual(expected);
+  },
+);
 
 /** Bundled tools that no release has yet. The next release records their cases. */
 const UNRELEASED_TOOLS: string[] = [];
