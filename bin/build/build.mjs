@@ -1,5 +1,5 @@
 // This folder holds the build and packaging scripts. This script builds dist/ from the sources. Every build starts from
-// an empty dist/, because the stale output of a moved file would hide its forwarding module.
+// an empty dist/, so that the output of a moved or deleted file does not stay behind.
 // --if-stale: does nothing if dist/ is up to date, and leaves type checking to the tests. If only documents have
 //   changed, it renders only the manual.
 // --watch: rebuilds after each change, while the compiler reports type errors
@@ -38,7 +38,6 @@ function build(...compilerFlags) {
     run(COMPILER, '-p', 'tsconfig.build.json', ...compilerFlags) &&
     run('bin/build/bundle.mjs') &&
     run('bin/build/unbundled.mjs') &&
-    run('bin/build/forward.mjs') &&
     run('bin/build/dashboard.mjs') &&
     run('bin/build/manual.mjs') &&
     run('bin/build/plotly.mjs');

@@ -9,13 +9,13 @@ import { GatewayBrowserSessions } from '../../../coordinator/directory/sessions.
 import { isArgon2idHashWithinCostLimits, SignInPasswordVerifier } from '../../../coordinator/directory/sign-in.js';
 import { SpentSingleUseTokenStore } from '../../../coordinator/directory/spent.js';
 import { HomeNodeAssigner } from '../../../coordinator/homes/homes.js';
-import { Locks } from '../../../coordinator/legacy.js';
 import { hasLeftLongAgo, type OperatorNodeListEntry } from '../../../coordinator/members/peer.js';
 import { MemberNodeRegistry } from '../../../coordinator/members/registry.js';
 import { describePeerChanges } from '../../../coordinator/watch/event-recorder.js';
 import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
+import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import { issueMemberCredential } from '../../../protocol/trust/credential.js';
 import { composeEpochFromCoordinatorTerm } from '../../../protocol/trust/epoch.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
@@ -1074,10 +1074,10 @@ describe('the registry', () => {
 
 describe('locks', () => {
   it('admit one caller at a time per name, in order and without deadlock', async () => {
-    const locks = new Locks();
+    const locks = new KeyedMutex();
     const log: string[] = [];
     const work = (name: string, names: string[]) =>
-      locks.hold(names, async () => {
+      locks.take(names, async () => {
         log.push(`${name}+`);
         await Promise.resolve();
         log.push(`${name}-`);
@@ -1085,7 +1085,7 @@ describe('locks', () => {
     await Promise.all([work('1', ['a', 'b']), work('2', ['b', 'a']), work('3', ['c']), work('4', ['a'])]);
     const order = log.filter((line) => !line.startsWith('3'));
     expect(order).toEqual(['1+', '1-', '2+', '2-', '4+', '4-']);
-    await expect(locks.hold(['a'], () => Promise.reject(new Error('no')))).rejects.toThrow('no');
-    await locks.hold(['a'], async () => {});
+    await expect(locks.take(['a'], () => Promise.reject(new Error('no')))).rejects.toThrow('no');
+    await locks.take(['a'], async () => {});
   });
 });

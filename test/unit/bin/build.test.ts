@@ -1,6 +1,6 @@
-/** Tests the build steps that detect a stale dist/ and that keep released paths importable. */
+/** Tests the build steps that detect a stale dist/ and that keep two builds apart. */
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { beforeEach, expect, it } from 'vitest';
 import { packageRoot } from '../../../protocol/runtime/package.js';
@@ -16,34 +16,13 @@ function write(path: string, text: string): void {
   writeFileSync(join(root, path), text);
 }
 
-function forward(...rows: string[]) {
-  write('bin/build/moved.txt', rows.join('\n'));
-  write('bin/build/forward.mjs', readFileSync(join(packageRoot(), 'bin/build/forward.mjs'), 'utf8'));
-  return node('bin/build/forward.mjs');
-}
-
 beforeEach(() => {
   const scratch = scratchFolder();
   root = scratch.path;
   write('package.json', '{ "type": "module" }');
   write('tsconfig.build.json', '{ "include": ["node"] }');
   write('node/app/new.ts', '');
-  write('dist/node/app/new.js', 'export const a = 1, b = 2;\n// A comment without a line end');
   return scratch.remove;
-});
-
-it('forwards a moved module, moved names and a name that was renamed in place', () => {
-  const rows = ['node/old.ts node/app/new.ts', 'node/x/part.ts node/app/new.ts a oldB=b'];
-  expect(forward('# A comment', ...rows, 'node/app/new.ts node/app/new.ts oldA=a').status).toBe(0);
-  const exported = (path: string) =>
-    JSON.parse(node('--eval', `import('./dist/${path}').then((m) => console.log(JSON.stringify(m)))`).stdout);
-  expect(exported('node/old.js')).toEqual({ a: 1, b: 2, oldA: 1 });
-  expect(exported('node/x/part.js')).toEqual({ a: 1, oldB: 2 });
-});
-
-it('rejects a row whose target does not exist', () => {
-  const row = 'node/old.ts node/gone.ts';
-  expect(forward(row)).toMatchObject({ status: 1, stderr: expect.stringContaining(row) });
 });
 
 it('treats an edited, renamed or deleted source as a change, but not a test or a generated codec', async () => {

@@ -1,7 +1,8 @@
 /** Tests the listing of owners who share items with an account or publish them. */
 import { expect, it } from 'vitest';
-import { listOwnersSharingWith } from '../../../coordinator/legacy.js';
 import type { AccountRecordKind } from '../../../protocol/account/kinds.js';
+import { SHARING_OWNERS_LISTED_MAX } from '../../../protocol/calls/directory.js';
+import { readOwnerPage } from '../../../protocol/log/owner-pages.js';
 
 const hex = (number: number) => number.toString(16).padStart(16, '0');
 
@@ -16,7 +17,11 @@ function createSharedItems(itemCount: number, ownerOf: (item: number) => number)
       }
     },
   };
-  return { seen, owners: () => listOwnersSharingWith(log, hex(1), ['history', 'workflow']) };
+  const sections = [
+    [hex(1), 'history'],
+    [hex(1), 'workflow'],
+  ] as const;
+  return { seen, owners: async () => (await readOwnerPage(log, sections, SHARING_OWNERS_LISTED_MAX)).owners };
 }
 
 it('lists each owner once, and scans a limited number of shared items', async () => {

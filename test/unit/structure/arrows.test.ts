@@ -17,11 +17,10 @@ interface Import {
 
 /**
  * The layers of each top-level folder, highest first. An entry may import only entries on lower lines, types included,
- * so entries on one line do not import each other. Files inside one entry may. `legacy.ts` need not exist.
+ * so entries on one line do not import each other. Files inside one entry may.
  */
 const LAYERS: Record<string, string[][]> = {
   bin: [
-    ['legacy.ts'],
     ['galaxy-node.ts', 'galaxy-coordinator.ts', 'demo.ts'],
     ['build', 'demo'],
     ['node-commands', 'coordinator-commands'],
@@ -29,7 +28,6 @@ const LAYERS: Record<string, string[][]> = {
     ['cli'],
   ],
   node: [
-    ['legacy.ts'],
     ['node.ts'],
     ['app'],
     ['api', 'web', 'peers'],
@@ -48,7 +46,6 @@ const LAYERS: Record<string, string[][]> = {
     ['namespaces.ts', 'version.ts'],
   ],
   coordinator: [
-    ['legacy.ts'],
     ['coordinator.ts'],
     ['app'],
     ['http', 'peers', 'dashboard'],
@@ -59,7 +56,6 @@ const LAYERS: Record<string, string[][]> = {
     ['errors.ts', 'namespaces.ts', 'options.ts'],
   ],
   protocol: [
-    ['legacy.ts'],
     ['placement'],
     ['erasure'],
     ['ops'],
@@ -462,14 +458,13 @@ const imports = allSources.flatMap(importsOf);
 const files = allSources.filter((file) => file.endsWith('.ts') && !file.endsWith('.pb.ts'));
 const top = (path: string) => path.split('/')[0] as string;
 const entryOf = (path: string) => path.split('/')[1] as string;
-const isLegacy = (path: string) => entryOf(path) === 'legacy.ts';
 /** Lists a folder's entries without hidden files, such as an editor's, which are not part of the layout. */
 const entriesIn = (folder: string) => readdirSync(join(root, folder)).filter((name) => !name.startsWith('.'));
 const arrow = ({ from, to }: Import) => `${from} → ${to}`;
 const show = (list: Import[]) => list.map(arrow);
 
 function partOf(path: string): string | undefined {
-  if (top(path) !== 'protocol' || isLegacy(path)) return undefined;
+  if (top(path) !== 'protocol') return undefined;
   if (path.startsWith('protocol/ops/')) return path.split('/')[2];
   if (path === 'protocol/account/entry.ts' || path === 'protocol/account/patch.ts') return 'entry';
   return entryOf(path);
@@ -489,9 +484,8 @@ describe.each(Object.entries({ ...LAYERS, 'node/jobs': JOB_LAYERS }))('the layer
   const depthOf = (entry: string) => layers.findIndex((layer) => layer.includes(entry));
 
   it('list each entry of the folder exactly once', () => {
-    const required = (entries: string[]) => entries.filter((entry) => entry !== 'legacy.ts').sort();
     const hint = `Move a new entry of ${folder}/ into an existing folder, or add it to the layers above everything that it imports`;
-    expect(required(entriesIn(folder)), hint).toEqual(required(layers.flat()));
+    expect(entriesIn(folder).sort(), hint).toEqual(layers.flat().sort());
   });
 
   it('import only lower layers', () => {
@@ -548,19 +542,9 @@ describe('dependency rules', () => {
     expect(new Set(show(found))).toEqual(new Set(BIN_TO_ADAPTER));
   });
 
-  it('no source imports a legacy.ts', () => {
-    expect(show(imports.filter((i) => isLegacy(i.to)))).toEqual([]);
-  });
-
   it('there is no import cycle at run time', () => {
     const targets = new Map<string, string[]>();
-    // The build appends these re-exports, also to modules that are still in use.
-    const forwards = Array.from(
-      textOf('bin/build/moved.txt').matchAll(/^(\w\S+) +(\S+)/gm),
-      ([, from = '', to = '']) => ({ from, to, isType: false }),
-    ).filter(({ from, to }) => from !== to);
-    for (const { from, to, isType } of [...imports, ...forwards])
-      if (!isType) targets.set(from, [...(targets.get(from) ?? []), to]);
+    for (const { from, to, isType } of imports) if (!isType) targets.set(from, [...(targets.get(from) ?? []), to]);
     const done = new Set<string>();
     const cycles: string[] = [];
     const visit = (file: string, chain: readonly string[]) => {

@@ -36,7 +36,6 @@ const EXEMPTIONS: Record<string, string> = {
   'data/libraries/import.ts': 'has no source dataset, and a library has no default roles',
   'data/sharing/copy-control.ts': 'restates fields of an existing dataset, whose roles stay',
   'import/records/dataset-rows.ts': 'requires the roles that the dataset had on the old Galaxy server',
-  'legacy.ts': 'builds entries for programs of earlier releases, and the node never calls it',
   'network/homes/merges.ts': 'only reads entries',
 };
 

@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { createHash, createHmac } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -8,7 +8,6 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { fileSourcesSchema, parseFileSourceUri } from '../../../../../node/data/file-sources/file-sources.js';
 import { encodeS3UriComponent } from '../../../../../node/data/file-sources/source-store.js';
 import { listFileSource, readFromFileSource } from '../../../../../node/data/file-sources/sources.js';
-import { signedHeaders } from '../../../../../node/legacy.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { signS3Request } from '../../../../../protocol/runtime/outgoing/s3-signature.js';
 import { escapeHtml } from '../../../../../protocol/runtime/text/text.js';
@@ -23,6 +22,26 @@ const FILES: Record<string, string> = {
 
 let folder: string;
 let store: Server;
+
+/** Signs a GET request with a sorted query, independently of `signS3Request`. */
+function signedHeaders(url: URL, { id, secret }: typeof KEY, region: string, now: Date): Record<string, string> {
+  const sha256 = (text: string) => createHash('sha256').update(text).digest('hex');
+  const hmac = (key: Buffer, text: string) => createHmac('sha256', key).update(text).digest();
+  const time = now.toISOString().replace(/[-:]|\.\d+/g, '');
+  const added = { 'x-amz-content-sha256': sha256(''), 'x-amz-date': time };
+  const signed = { host: url.host, ...added };
+  const names = Object.keys(signed).join(';');
+  const lines = Object.entries(signed).map(([name, value]) => `${name}:${value}`);
+  const request = ['GET', url.pathname, url.search.slice(1), ...lines, '', names, sha256('')].join('\n');
+  const scope = [time.slice(0, 8), region, 's3', 'aws4_request'];
+  const key = scope.reduce(hmac, Buffer.from(`AWS4${secret}`));
+  const signature = hmac(key, ['AWS4-HMAC-SHA256', time, scope.join('/'), sha256(request)].join('\n')).toString('hex');
+  const credential = [id, ...scope].join('/');
+  return {
+    ...added,
+    authorization: `AWS4-HMAC-SHA256 Credential=${credential}, SignedHeaders=${names}, Signature=${signature}`,
+  };
+}
 
 /** Handles a request to a mock S3 server with one bucket. It verifies signatures and lists two keys per page. */
 function respond(url: URL, headers: NodeJS.Dict<string | string[]>): { status: number; body: string } {
