@@ -21,7 +21,6 @@ export interface ProxyAndFallbackRoutingDeps {
   member: (node: number) => string | undefined;
   logPartners: () => string[];
   isLeaving: () => boolean;
-  /** Programs written against 0.2.0 may omit it. */
   digest: () => { state: string };
 }
 
@@ -76,18 +75,14 @@ export function createProxyAndFallbackRouting(deps: ProxyAndFallbackRoutingDeps)
       const id = core.institutions.idOf(account);
       if (id !== undefined && Object.keys(await log.vector(id)).length === 0) await core.institutions.refresh(id, 0);
     },
-    allReadGuests: () =>
-      peers
-        .statuses()
-        .every(({ state, readsGuests }) => readsGuests || ['joined', 'drained', 'revoked'].includes(state)),
     work: {
       resume: (account) => {
-        deps.domain.archiveExports?.adopt(account);
+        deps.domain.archiveExports.adopt(account);
         return jobs.across.adopt(account);
       },
       release: (account) => {
         scheduler.release(account);
-        void deps.domain.archiveExports?.release(account);
+        void deps.domain.archiveExports.release(account);
         return jobs.across.release(account);
       },
     },
@@ -102,7 +97,7 @@ export function createProxyAndFallbackRouting(deps: ProxyAndFallbackRoutingDeps)
     accountNamed: (login) => core.accounts.heldByLogin(login),
     statusOf: (peer) => peers.status(peer),
     isConnected: (peer) => host.isConnected(peer),
-    isDrained: () => deps.digest?.().state === 'drained',
+    isDrained: () => deps.digest().state === 'drained',
     lastingUrl: () => (deps.network.reachable?.ok && !isLeaving() ? (core.options.publicUrl ?? undefined) : undefined),
     clock,
   });

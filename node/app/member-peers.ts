@@ -28,10 +28,8 @@ export interface JoinedNodeServicesDeps {
   record: JoinedNetworkRecord;
   ledger: ReplicationLedger;
   replication: ReplicationDurabilityTracker;
-  /** Programs written against 0.2.0 may omit it. */
   secondHolder: WriteReplicationWaiter;
   gate: DrainIncomingDataGate;
-  /** Programs written against 0.2.0 may omit it. */
   erasure: AccountErasureServices;
   digest: () => NodeHeartbeatLoadReport;
   acceptTunnel: (stream: P2pByteStream) => Promise<void>;
@@ -46,17 +44,13 @@ export interface PeerNetworkCallbacks {
   readonly written: AccountLogSyncWatermarkTracker['written'];
   readonly delivery: DeliveryReport | undefined;
   readonly takesDetours: boolean;
-  /** Programs written against 0.2.0 may omit it. */
   readonly placement: TransferDataPlacementRules;
-  /** Programs written against 0.2.0 may omit it. */
   readonly blobReplicator: { pace: BandwidthThrottle; paceRefill: BandwidthThrottle };
   logPartners(): string[];
   followers?(): string[];
   onWelcome(welcome: RegistrationWelcome): Promise<void>;
   onAway(): void;
-  /** Programs written against 0.2.0 may omit it. */
   onErasures(news: AccountErasureSyncDigest): void;
-  /** Programs written against 0.5.0 may omit it. */
   onReportsWanted(at: number): void;
   onCommand(command: CoordinatorAccountCommand): Promise<void>;
 }
@@ -93,8 +87,8 @@ export function createNodePeerNetwork(
       accountLog: log,
       blobs,
       published: deps.domain.heldBundles,
-      pacePublished: (bytes) => listener()?.blobReplicator?.pace(bytes),
-      paceRefill: (bytes) => listener()?.blobReplicator?.paceRefill(bytes),
+      pacePublished: (bytes) => listener()?.blobReplicator.pace(bytes),
+      paceRefill: (bytes) => listener()?.blobReplicator.paceRefill(bytes),
       leases,
       originOf: (account) => core.origins.of(account),
       gate: deps.gate,
@@ -116,8 +110,8 @@ export function createNodePeerNetwork(
       onRegistered: (welcome) => self().onWelcome(welcome),
       // Accept HTTP tunnels from all members. Each may proxy for some users, and the API checks that per request.
       takesDetours: () => true,
-      onErasures: (news) => self().onErasures?.(news),
-      onReportsWanted: (at) => self().onReportsWanted?.(at),
+      onErasures: (news) => self().onErasures(news),
+      onReportsWanted: (at) => self().onReportsWanted(at),
       onImports: () => core.importedServers.noteAnnouncement(),
       onAway: () => self().onAway(),
       onCommand: (command) => self().onCommand(command),

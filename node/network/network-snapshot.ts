@@ -54,12 +54,12 @@ export interface PeerConnectionDiagnostics {
 }
 
 export interface ReplicaRepairStatus extends BlobRepairBacklogTotals {
-  /** Number of safe files that are queued only because the repository lacks them. Since 0.6.0. */
-  queuedForRepository?: number;
+  /** Number of safe files that are queued only because the repository lacks them. */
+  queuedForRepository: number;
   /** Holders whose copies are not counted because the holder is not responding. */
   missing: UnreachableReplicaHolder[];
-  /** Time since a holder's confirmed copies were last checked; null if never. Older versions omit the field. */
-  comparedAgoMs?: number | null;
+  /** Time since a holder's confirmed copies were last checked; null if never. */
+  comparedAgoMs: number | null;
 }
 
 export interface UserChangesWaitingOnOtherNode {

@@ -29,9 +29,9 @@ import { defineHomeHandler, type HomeCallClient, type HomeRequestSchema } from '
 import type { HomeNodeOpenIdSignInClient, OpenIdSignIn } from '../accounts/openid/sign-in.js';
 import type { LandingRequestQuery, LandingRequests, RemoteLandingRequestClient } from '../data/landings/landings.js';
 import type { DatasetCopyAccessPropagator } from '../data/sharing/copy-restrictions.js';
-import type { ResultWarning } from '../jobs/volunteers/warnings.js';
 import type { AccountLogTransport } from '../network/homes/log-collector.js';
 import type { WriteReplicationWaiter } from '../network/replication/second-holder.js';
+import { getPreviousReleasePasswordFields } from './previous-release.js';
 
 export class AccountRpcEndpoint
   implements
@@ -49,7 +49,6 @@ export class AccountRpcEndpoint
       visitors: Pick<AnonymousUsers, 'takeIn'>;
       landings: Pick<LandingRequests, 'answer'>;
       copies?: Pick<DatasetCopyAccessPropagator, 'inLibrariesOf'>;
-      /** Programs written against 0.2.0 may omit it. */
       secondHolder: Pick<WriteReplicationWaiter, 'wrap'>;
       administer?: (
         peer: string,
@@ -80,7 +79,7 @@ export class AccountRpcEndpoint
         homeNodeAccountCalls.choosePassword,
         async ({ link, password, revokesKeys = false }) => {
           const signedIn = await passwords.choose(link, password, undefined, revokesKeys);
-          return { ...toSignInResponse(signedIn), areKeysRevoked: revokesKeys };
+          return { ...toSignInResponse(signedIn), ...getPreviousReleasePasswordFields(revokesKeys) };
         },
       ),
       defineHomeHandler(this.deps, homeNodeAccountCalls.enter, async ({ account, ...credentials }) => {
@@ -108,7 +107,7 @@ export class AccountRpcEndpoint
     ];
     // Respond only once a second holder has the log entries that the call wrote, because the calling node cannot itself
     // wait for their replication.
-    const confirmed = calls.map(({ def, handle }) => ({ def, handle: this.deps.secondHolder?.wrap(handle) ?? handle }));
+    const confirmed = calls.map(({ def, handle }) => ({ def, handle: this.deps.secondHolder.wrap(handle) }));
     await serveCalls(this.deps, 'account', confirmed);
   }
 
@@ -123,13 +122,12 @@ export class AccountRpcEndpoint
     revokesKeys = false,
   ): Promise<{ home: string; handOff: string | undefined }> {
     const home = await this.home(account);
-    const { handOff, areKeysRevoked } = await callPeer(this.deps.host, home, homeNodeAccountCalls.choosePassword, {
+    const { handOff } = await callPeer(this.deps.host, home, homeNodeAccountCalls.choosePassword, {
       account,
       link,
       password,
       revokesKeys,
     });
-    if (revokesKeys && !areKeysRevoked) throw accountErrors('keys-kept');
     return { home, handOff };
   }
 
@@ -151,11 +149,6 @@ export class AccountRpcEndpoint
 
   async restrictCopies(account: string, changes: DatasetAccessRolesChange[]): Promise<void> {
     await this.callHome(homeNodeAccountCalls.restrictCopies, { account, changes });
-  }
-
-  /** @deprecated Use `callHome`. */
-  async warnOfResults(warning: ResultWarning): Promise<void> {
-    await this.callHome(homeNodeAccountCalls.warnOfResults, warning);
   }
 
   async callHome<Req extends HomeRequestSchema, Res extends z.ZodType>(

@@ -57,6 +57,7 @@ import { EpochZeroLogWriterValidator } from './origin-check.js';
 import { KnownMemberNodes } from './peer-book.js';
 import { PeerAccessPolicy, type PeerAccessPolicyOptions } from './peer-rights.js';
 import { servePeerProtocols } from './peer-services.js';
+import { PREVIOUS_RELEASE_HELLO_FIELDS } from './previous-release.js';
 import {
   type NodeHeartbeatFields,
   NodeRegistrationClient,
@@ -87,14 +88,12 @@ export interface NodePeerNetworkDeps {
   accountLog: AccountLog;
   blobs: BlobStore;
   published?: ServableExternalBlobs | undefined;
-  /** Programs written against 0.2.0 may omit it. */
   pacePublished: BandwidthThrottle;
-  /** Limits what the repository fetches. Programs written against 0.5.0 omit it. */
-  paceRefill: BandwidthThrottle | undefined;
+  /** Limits what the repository fetches. */
+  paceRefill: BandwidthThrottle;
   leases: HeldAccountLeases;
   /** Returns the node that created an account, according to the leases known to this node. */
   originOf: (account: string) => string | undefined;
-  /** Programs written against 0.2.0 may omit it. */
   placement: () => TransferDataPlacementRules;
   /** Decides which incoming data this node rejects during a drain. */
   gate: Pick<DrainIncomingDataGate, 'refusal'>;
@@ -119,12 +118,10 @@ export interface NodePeerNetworkDeps {
   onRegistered: (welcome: RegistrationWelcome) => Promise<void>;
   /** Called when an attempt to register with the coordinator fails. */
   onAway: () => void;
-  /** Programs written against 0.2.0 may omit it. */
   onErasures: (news: AccountErasureSyncDigest) => void;
   /** Called whenever the coordinator says that the network has an imported Galaxy server. */
   onImports?: () => Promise<void>;
-  /** Programs written against 0.5.0 omit it. */
-  onReportsWanted: ((at: number) => void) | undefined;
+  onReportsWanted: (at: number) => void;
   onCommand: (command: CoordinatorAccountCommand) => Promise<void>;
   onClone: (refusal: DomainError) => void;
   /** Kills the process immediately. Present only if the node allows game days (failure drills). */
@@ -385,7 +382,7 @@ export class NodePeerNetwork implements LifecycleService {
           logPartners: deps.logPartners().slice(0, 8),
           heads: this.heads
             .take(HEARTBEAT_ACCOUNT_LOG_HEADS_MAX)
-            .filter(({ account }) => !deps.placement?.()?.policy.isLocalOnly(account)),
+            .filter(({ account }) => !deps.placement().policy.isLocalOnly(account)),
           mark: lineage.now.mark,
           resumptions: this.resumptions.listUnreported(),
         }),
@@ -502,7 +499,7 @@ export class NodePeerNetwork implements LifecycleService {
       publicUrl: options.publicUrl,
       addresses: host.addresses().slice(0, PEER_ADDRESSES_MAX),
       capacityBytes: options.capacityBytes,
-      readsGuests: true,
+      ...PREVIOUS_RELEASE_HELLO_FIELDS,
       credential: this.credential,
     };
   }
@@ -512,7 +509,7 @@ export class NodePeerNetwork implements LifecycleService {
     const { clock, log, store, info, accountLog, blobs, gate, acceptTunnel, takesDetours } = this.deps;
     const { coordinator } = this.record;
     const isHome = (account: string) => this.deps.leases.current(account) !== undefined;
-    const placement = this.deps.placement?.();
+    const placement = this.deps.placement();
     const rights = new PeerAccessPolicy({ members, peers, gate, clock, coordinator, isHome, placement }, this.options);
     await servePeerProtocols({
       published: this.deps.published,

@@ -21,7 +21,6 @@ import { COORDINATOR_STORAGE_FAILURE_DOMAIN } from '../../protocol/trust/credent
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { TRACKED_PEERS_MAX } from '../../protocol/wire/limits.js';
 import {
-  acceptsIndirectConnections,
   FIRST_VERSION_THAT_COMPUTES_PEEKS,
   isAtLeastVersion030,
   isMemberReadyFor,
@@ -37,16 +36,7 @@ const FILE_BYTES_MAX = 16 * 2 ** 20;
 const peerFile = z.object({ peers: z.array(peerStatusSchema).max(TRACKED_PEERS_MAX) });
 
 /** The fields of a status whose change is worth saving. */
-const STABLE_FIELDS = [
-  'peerId',
-  'state',
-  'addresses',
-  'publicUrl',
-  'signInUrl',
-  'capacityBytes',
-  'readsGuests',
-  'version',
-] as const;
+const STABLE_FIELDS = ['peerId', 'state', 'addresses', 'publicUrl', 'signInUrl', 'capacityBytes', 'version'] as const;
 
 /** The members' own failure detection results, which apply only while the coordinator is unreachable (`counts`). */
 export interface GossipLivenessView {
@@ -243,8 +233,8 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
   /** Returns every address at which a member can be dialled: its own, its verified web address, and the relays. */
   addressesOf(peer: string, status = this.status(peer)): readonly string[] {
     if (status === undefined) return [];
-    const version = status.version ?? this.deps.word?.().get(peer)?.announcement?.version;
-    if (!acceptsIndirectConnections(version)) return status.addresses;
+    // A member that has never registered has no reservation at a relay, and no verified web address.
+    if (status.state === 'joined') return status.addresses;
     return [...status.addresses, ...listPeerSocketAddresses(status.publicUrl, 'member'), ANY_RELAY_ADDRESS];
   }
 

@@ -41,7 +41,7 @@ import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { type MessageChannel, openChannel } from '../../protocol/wire/channel.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
-import { compareVersions, FIRST_RELEASE_VERSION } from '../../protocol/wire/versions.js';
+import { compareVersions } from '../../protocol/wire/versions.js';
 import { EarlyHeartbeats } from './early-heartbeats.js';
 import { nodeRegistrationClientErrors } from './registration-errors.js';
 import { isCopiedFolderRejection, RejectionTracker } from './rejection-tracker.js';
@@ -68,29 +68,23 @@ export interface NodeRegistrationClientDeps {
    */
   hello: (requestedStart?: string) => RegistrationHello | Promise<RegistrationHello>;
   digest: () => NodeHeartbeatFields;
-  /**
-   * Throws if a registration response or heartbeat comes from a coordinator that has been replaced. Programs written
-   * against 0.2.0 may omit it.
-   */
+  /** Throws if a registration response or heartbeat comes from a coordinator that has been replaced. */
   checkTerm: (from: Pick<RegistrationWelcome, 'term' | 'roster'>) => Promise<void>;
-  /** Programs written against 0.5.0 omit it. */
-  hasStandby: (() => boolean) | undefined;
+  hasStandby: () => boolean;
   onWelcome: (welcome: RegistrationWelcome) => Promise<void>;
   /**
    * Called when a registration attempt fails, so that the node falls back on local state. Not called if the data folder
    * was rejected as a copy.
    */
   onAway: () => void;
-  /** Programs written against 0.2.0 may omit it. */
   onErasures: (news: AccountErasureSyncDigest) => void;
   /** Called with each message that says that the network has an imported Galaxy server. */
   onImports?: () => void;
-  /** Programs written against 0.5.0 omit it. */
-  onReportsWanted: ((at: number) => void) | undefined;
+  onReportsWanted: (at: number) => void;
   onPeers: (peers: PeerStatus[]) => void;
   /**
    * Called with the coordinator's signed progress record. The node returns it at its next registration, so that the
-   * coordinator can detect its own restore from backup. Programs written against 0.2.0 may omit it.
+   * coordinator can detect its own restore from backup.
    */
   onWitness: (witness: string) => void;
   /** Called with the result of the coordinator's check of this node's public URL. */
@@ -99,7 +93,7 @@ export interface NodeRegistrationClientDeps {
   onClone: (refusal: DomainError) => void;
   /**
    * Asks the coordinator, at its address for non-members, whether this node has been revoked, and updates `members`.
-   * Returns false if there was no response. Programs written against 0.2.0 may omit it.
+   * Returns false if there was no response.
    */
   askStanding: (signal: AbortSignal) => Promise<boolean>;
   /** Executes a coordinator command. It is acknowledged afterwards, with the error code if this throws. */
@@ -164,7 +158,7 @@ export class NodeRegistrationClient implements LifecycleService {
       self: deps.host.peerId,
       members: deps.members,
       clock: deps.clock,
-      askStanding: async (signal) => (await deps.askStanding?.(signal)) ?? true,
+      askStanding: (signal) => deps.askStanding(signal),
       contact: () => ({ isRegistered: this.isRegistered, wasHeard: this.lastMessageAt !== 0 }),
     });
   }
@@ -300,7 +294,7 @@ export class NodeRegistrationClient implements LifecycleService {
       isConnected = true;
       limit.cancel();
       // A standby may take over, so each of the two machines first gets only the usual time.
-      const isHurried = this.deps.hasStandby?.() === true && this.failures < 2;
+      const isHurried = this.deps.hasStandby() && this.failures < 2;
       limit = startDeadline(withPatience(clock), isHurried ? deadlineMs : BUSY_COORDINATOR_MS, signal);
       const cancelFallback = isHurried ? () => {} : withPatience(clock).after(deadlineMs, () => this.fallBack());
       stop.push(cancelFallback);
@@ -330,8 +324,9 @@ export class NodeRegistrationClient implements LifecycleService {
       if (first?.kind === 'refused') throw this.refusedBy(first);
       if (first?.kind !== 'welcome')
         throw nodeRegistrationClientErrors('lost', { reason: 'the coordinator did not confirm the registration' });
-      await this.deps.checkTerm?.(first);
-      this.checkVersion(first.version ?? FIRST_RELEASE_VERSION, oldest);
+      await this.deps.checkTerm(first);
+      // Only the first release states no version.
+      this.checkVersion(first.version ?? '0.1.0', oldest);
       this.rejections.noteWelcome();
       this.isWelcome = true;
       if (first.hasImports) this.deps.onImports?.();
@@ -392,10 +387,7 @@ export class NodeRegistrationClient implements LifecycleService {
     }
   }
 
-  /**
-   * Throws if the coordinator is too old for this node. The first coordinator version ignores `oldest` and accepts any
-   * node.
-   */
+  /** Throws if the coordinator is too old for this node, in case the coordinator has ignored the hello's `oldest`. */
   private checkVersion(version: string, oldest: string | undefined): void {
     this.remoteVersion = version;
     if (oldest === undefined || compareVersions(version, oldest) >= 0) return;
@@ -474,11 +466,11 @@ export class NodeRegistrationClient implements LifecycleService {
     else if (message.kind === 'beat') {
       this.aheadMs = this.deps.clock.now() - message.time;
       this.noteLag(message.lagMs);
-      if (message.roster !== undefined) await this.deps.checkTerm?.(message);
-      if (message.erasures !== undefined) this.deps.onErasures?.(message.erasures);
-      if (message.reportsWantedAt !== undefined) this.deps.onReportsWanted?.(message.reportsWantedAt);
+      if (message.roster !== undefined) await this.deps.checkTerm(message);
+      if (message.erasures !== undefined) this.deps.onErasures(message.erasures);
+      if (message.reportsWantedAt !== undefined) this.deps.onReportsWanted(message.reportsWantedAt);
       if (message.hasImports) this.deps.onImports?.();
-      if (message.witness !== undefined) this.deps.onWitness?.(message.witness);
+      if (message.witness !== undefined) this.deps.onWitness(message.witness);
     } else if (message.kind === 'reachable') this.deps.onReachable(message.url);
     // A rejection can also arrive after a successful registration, if the node's membership is revoked.
     else if (message.kind === 'refused') throw this.refusedBy(message);

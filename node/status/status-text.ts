@@ -137,7 +137,6 @@ function repairText({ awaited, due, missing, queuedForRepository }: ReplicaRepai
 }
 
 function comparisonText({ comparedAgoMs }: ReplicaRepairStatus): string[] {
-  if (comparedAgoMs === undefined) return [];
   return [
     `Last check of a holder's copies: ${comparedAgoMs === null ? 'none yet' : `${formatDuration(comparedAgoMs)} ago`}`,
   ];

@@ -5,7 +5,6 @@ import {
   RestrictedAccountLogReplicator,
   type RestrictedAccountLogReplicatorDeps,
 } from '../../node/network/placement/separate-logs.js';
-import { BLOB_REPLICATOR_DEFAULTS } from '../../node/network/replication/released-defaults.js';
 import { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
 import { DataPlacementPolicy } from '../../protocol/placement/policy.js';
 import { SignedDataPlacementRules } from '../../protocol/placement/rules.js';
@@ -39,8 +38,20 @@ export async function openPlacementGuards(store: KeyValueStore = new MemoryStore
 /** The guards of a `BlobReplicator` on a node without requests from users, whose blobs are in no log. */
 export async function openBlobGuards() {
   const { blobRules } = await openPlacementGuards();
-  const { fileWorth, speedTo } = BLOB_REPLICATOR_DEFAULTS;
-  return { blobRules, fileWorth, speedTo, isAsked: () => false };
+  const fileWorth = {
+    of: async (blobs: readonly string[]) => blobs.map(() => ({ worth: 'unknown' as const, accounts: [] })),
+    isServed: () => false,
+    hasMoved: () => false,
+    isNeeded: async () => true,
+    onChange: () => () => {},
+  };
+  return { blobRules, fileWorth, speedTo: () => undefined, isAsked: () => false };
+}
+
+/** The guard of a `ReplicationTransport`, whose peers need not be told of any rule. */
+export async function openTransferGuards(store?: KeyValueStore, self?: string) {
+  const { policy, blobRules } = await openPlacementGuards(store, self);
+  return { placement: () => ({ policy, blobRules, exchange: { tell: async () => {} } }) };
 }
 
 /** The guards of a `ReplicationDurabilityTracker` on a node without a shared folder, pending uploads or lost files. */

@@ -47,11 +47,6 @@ export interface AccountProxyTargetNode {
 
 export interface OutageServingNodeDecisionInput {
   livenessOf(peer: string): Liveness | undefined;
-  /**
-   * Whether all members accept log segments written by a temporary home. An older version would reject them, and all
-   * later entries of their writer.
-   */
-  allReadGuests: boolean;
 }
 
 /** Returns the home with the highest epoch in the members' reports. */
@@ -88,12 +83,6 @@ export function chooseServingNodeDuringOutage(
   const hasNoLease = words.some(({ peer }) => peer === last.home);
   if (liveness !== 'dead' && liveness !== 'left' && !hasNoLease) {
     return { to: 'wait', reason: 'its home node is not responding, but has not been confirmed as down' };
-  }
-  if (!inputs.allReadGuests) {
-    return {
-      to: 'nobody',
-      reason: 'its home node is down, and failover is disabled while some nodes run an older version',
-    };
   }
   const ready = pickMember(words, 'ready');
   if (ready === undefined)

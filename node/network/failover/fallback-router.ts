@@ -74,11 +74,7 @@ export interface CoordinatorOutageUserRouterDeps extends AccountLocationSearchDe
   /** Asks the coordinator for the account's home node. The coordinator assigns a new one if necessary. */
   locate(account: string): Promise<{ home: string; serves: boolean }>;
   livenessOf: OutageServingNodeDecisionInput['livenessOf'];
-  allReadGuests(): boolean;
-  /**
-   * Returns the reason why placement rules forbid this node to serve the account, if they do. Programs written against
-   * 0.2.0 may omit it.
-   */
+  /** Returns the reason why placement rules forbid this node to serve the account, if they do. */
   whyNotHosted(account: string): Promise<string | undefined>;
 }
 
@@ -220,7 +216,7 @@ export class CoordinatorOutageUserRouter
       if (!this.isNeeded || (await this.isServedHere(target))) return undefined;
       const route = await this.find(target, client);
       if (route.to === 'network' || 'peer' in route) return route.destination;
-      const rule = route.to === 'nobody' && 'account' in target && (await this.deps.whyNotHosted?.(target.account));
+      const rule = route.to === 'nobody' && 'account' in target && (await this.deps.whyNotHosted(target.account));
       if (rule)
         throw fallbackUserRoutingErrors('no-way', {
           reason: `no node that may host the account is responding, and ${rule}`,
@@ -251,7 +247,7 @@ export class CoordinatorOutageUserRouter
     if (held !== undefined) return { hearsCoordinator, known: { role: 'home', lease: held.token } };
     const lease = await findNewestLeaseToken(log, account, coordinator);
     if (lease === undefined) return { hearsCoordinator };
-    const mayHost = (await this.deps.whyNotHosted?.(account)) === undefined;
+    const mayHost = (await this.deps.whyNotHosted(account)) === undefined;
     const idle = mayHost && this.isNeeded && !this.deps.isLeaving() ? 'ready' : 'holder';
     const role = guests.isOpen(account) ? 'stand-in' : idle;
     return { hearsCoordinator, known: { role, lease, movedTo: leases.movedTo(account) } };
@@ -301,8 +297,8 @@ export class CoordinatorOutageUserRouter
 
   /** Chooses a route from the search result, and becomes the temporary home if this node is chosen. */
   private async follow(result: AccountLocationSearchResult): Promise<ResolvedRoute> {
-    const { livenessOf, allReadGuests, self } = this.deps;
-    const route = chooseServingNodeDuringOutage(result, { livenessOf, allReadGuests: allReadGuests() });
+    const { livenessOf, self } = this.deps;
+    const route = chooseServingNodeDuringOutage(result, { livenessOf });
     const account = result.words[0]?.lease.account;
     if (route.to === 'stand-in' && route.peer === self && account !== undefined) {
       await this.standIn.open(account, result.words, this.background.signal).finally(() => this.wakeup.wake());

@@ -8,6 +8,7 @@ import { NodePeerNetwork } from '../../../../node/peers/network.js';
 import type { BlobStore } from '../../../../protocol/blobs/blob.js';
 import { openBlobStore } from '../../../../protocol/blobs/blob-store.js';
 import { accountDirectoryCalls } from '../../../../protocol/calls/directory.js';
+import { nodeRegistrationChannel } from '../../../../protocol/calls/register.js';
 import type { AccountLog } from '../../../../protocol/log/account-log.js';
 import { createLogSegmentAuthenticator } from '../../../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../../../protocol/log/store-account-log.js';
@@ -18,13 +19,14 @@ import { systemRandom as random, randomHex } from '../../../../protocol/runtime/
 import { DataFolderStartHistory } from '../../../../protocol/runtime/store/lineage.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
 import { issueLease } from '../../../../protocol/trust/lease.js';
+import { serveChannel } from '../../../../protocol/wire/channel.js';
 import { defineRpcHandler, serveCalls } from '../../../../protocol/wire/rpc.js';
 import { createPeerStatus, TEST_NETWORK_NAME, TestCredentialIssuer } from '../../../fixtures/node/peers/fixture.js';
 import { TestHostPool } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
 import { HANG_MS } from '../../../support/deadlines.js';
 import { MemoryStore } from '../../../support/memory-store.js';
-import { omitGuards } from '../../../support/omitted-guards.js';
 import { isNeverErased } from '../../../support/open-guards.js';
+import { openTransferGuards } from '../../../support/placement-guards.js';
 
 const folders: string[] = [];
 const networks: NodePeerNetwork[] = [];
@@ -94,9 +96,11 @@ async function startMember(
   };
   const network = await NodePeerNetwork.create(
     {
-      paceRefill: undefined,
-      onReportsWanted: undefined,
-      ...omitGuards('placement', 'pacePublished', 'onErasures'),
+      ...(await openTransferGuards(store, key.peerId)),
+      pacePublished: () => undefined,
+      paceRefill: () => undefined,
+      onErasures: () => {},
+      onReportsWanted: () => {},
       key,
       store,
       clock,
@@ -244,6 +248,20 @@ describe('a node in its network', () => {
     await Promise.all([a, b].map((one) => waitForLiveness(one, c, 'dead')));
     expect(a.network.peers.status(c.key.peerId)?.routable).toBe(false);
     expect(a.network.peers.liveness(b.key.peerId)).toBe('alive');
+  });
+
+  it('says in its hello that it accepts temporary segments, without which members of 0.6.0 do not fail over', async () => {
+    const issuer = await TestCredentialIssuer.create();
+    const coordinator = await hosts.start({ key: issuer.coordinator });
+    let onHello = (_hello: unknown) => {};
+    const hello = new Promise((resolve) => {
+      onHello = resolve;
+    });
+    await serveChannel({ host: coordinator, clock }, nodeRegistrationChannel, async (channel) => {
+      onHello(await channel.receive());
+    });
+    await startMember(issuer, 'Uppsala', coordinator.addresses());
+    expect(await hello).toMatchObject({ kind: 'hello', readsGuests: true });
   });
 
   it('rejects a lease that was issued for another account or node', async () => {

@@ -6,9 +6,9 @@ import type { LandingRequestContent } from '../../../../protocol/account/kinds/l
 import { homeNodeAccountCalls } from '../../../../protocol/calls/account.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
+import { callPeer } from '../../../../protocol/wire/rpc.js';
 import { TestHostPool } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
 import { HANG_MS } from '../../../support/deadlines.js';
-import { omitGuards } from '../../../support/omitted-guards.js';
 
 const ANNA = '00000000000000a1';
 const LANDING_UUID = '5b0e4c1c-7f0e-4c8e-9d0a-0a4b5c60001c';
@@ -24,7 +24,15 @@ it('password resets and registered calls run at the home node, and a landing req
   let isHome = true;
   const calls = (host: typeof home) =>
     new AccountRpcEndpoint({
-      ...omitGuards('secondHolder'),
+      secondHolder: {
+        wrap:
+          (handler) =>
+          async (...args) => {
+            const response = await handler(...args);
+            actions.push(['replicated']);
+            return response;
+          },
+      },
       host,
       passwords: {
         mailTo: async (account) => void actions.push(['mail', account]),
@@ -63,6 +71,19 @@ it('password resets and registered calls run at the home node, and a landing req
   await client.sendLink(ANNA);
   expect(await client.choose(ANNA, 'good', 'a new one')).toEqual({ home: home.peerId, handOff: 'a.b.c' });
   await expect(client.choose(ANNA, 'used', 'a new one')).rejects.toMatchObject({ code: 'accounts/bad-link' });
+  // A node of 0.6.0 tells the user that the keys remain, unless the response says otherwise.
+  const request = { account: ANNA, link: 'good', password: 'a third one', revokesKeys: true };
+  const response = await callPeer(other, home.peerId, homeNodeAccountCalls.choosePassword, request);
+  expect(response).toMatchObject({ areKeysRevoked: true });
+  expect(actions.splice(0)).toEqual([
+    ['replicated'],
+    ['mail', ANNA],
+    ['replicated'],
+    ['choose', 'a new one'],
+    ['replicated'],
+    ['choose', 'a third one'],
+    ['replicated'],
+  ]);
   const query = { uuid: LANDING_UUID, runs: 'tool', account: ANNA, claim: { secret: 'ours' } } as const;
   expect(await client.landing(7, query)).toEqual(LANDING);
   expect(await client.landing(7, { ...query, claim: undefined })).toBeUndefined();
@@ -71,8 +92,5 @@ it('password resets and registered calls run at the home node, and a landing req
   await expect(atOther.warn()).rejects.toMatchObject({ code: 'accounts/elsewhere' });
   expect(warnedAt).toEqual(['home', 'home']);
   await expect(client.choose(ANNA, 'good', 'a new one')).rejects.toMatchObject({ code: 'accounts/elsewhere' });
-  expect(actions).toEqual([
-    ['mail', ANNA],
-    ['choose', 'a new one'],
-  ]);
+  expect(actions.flat()).not.toContain('choose');
 });

@@ -184,7 +184,9 @@ describe('the peer book', () => {
     const attempts = host.dialled.length;
     book.update([createPeerStatus(peer(0), { addresses: ['/ip4/127.0.0.1/tcp/5001'] })]);
     await advanceClockUntil(clock, () => host.connected.size === 1, 1);
-    expect(host.dialled.slice(attempts)).toEqual([{ peer: peer(0), addresses: ['/ip4/127.0.0.1/tcp/5001'] }]);
+    expect(host.dialled.slice(attempts)).toEqual([
+      { peer: peer(0), addresses: ['/ip4/127.0.0.1/tcp/5001', '/p2p-circuit'] },
+    ]);
   });
 
   it('connects again after a connection was lost', async () => {

@@ -24,7 +24,6 @@ import { createPeerStatus, TEST_NETWORK_NAME, TestCredentialIssuer } from '../..
 import { ManualClock } from '../../../support/manual-clock.js';
 import { MemoryStore } from '../../../support/memory-store.js';
 import { MemoryNetwork } from '../../../support/memory-streams.js';
-import { omitGuards } from '../../../support/omitted-guards.js';
 
 type Channel = MessageChannel<typeof nodeRegistrationChannel.down, typeof nodeRegistrationChannel.up>;
 
@@ -117,8 +116,11 @@ async function createFixture(change: Partial<NodeRegistrationClientDeps> = {}) {
   const events: string[] = [];
   const registration = new NodeRegistrationClient(
     {
-      ...omitGuards('checkTerm', 'onErasures', 'onWitness', 'askStanding'),
-      onReportsWanted: undefined,
+      checkTerm: async () => {},
+      askStanding: async () => true,
+      onErasures: () => events.push('erasures'),
+      onWitness: () => events.push('witness'),
+      onReportsWanted: () => events.push('reports wanted'),
       host: network.host(key.peerId),
       members,
       clock,

@@ -25,11 +25,8 @@ describe('the route to an account while the coordinator is unreachable', () => {
     ...{ peer, role },
     lease: { account, epoch: 5, home: 'home', token: '', ...lease },
   });
-  const route = (reports: AccountLocationReport[], liveness: Liveness = 'dead', allReadGuests = true) =>
-    chooseServingNodeDuringOutage(
-      { words: reports, isCoordinatorHeard: false },
-      { livenessOf: () => liveness, allReadGuests },
-    );
+  const route = (reports: AccountLocationReport[], liveness: Liveness = 'dead') =>
+    chooseServingNodeDuringOutage({ words: reports, isCoordinatorHeard: false }, { livenessOf: () => liveness });
 
   it('leads to a home node that responds, even if it is considered dead', () => {
     expect(route([report('a', 'ready'), report('home', 'home')])).toMatchObject({ to: 'home', peer: 'home' });
@@ -57,11 +54,8 @@ describe('the route to an account while the coordinator is unreachable', () => {
     expect(new Set(chosen).size).toBe(3);
   });
 
-  it("does not exist if only leaving nodes have a copy, or a member cannot read a temporary home's segments", () => {
+  it('does not exist if only leaving nodes have a copy', () => {
     expect(route([report('a', 'holder')]).to).toBe('nobody');
-    expect(route([report('a', 'ready')], 'dead', false)).toMatchObject({
-      reason: expect.stringContaining('older version'),
-    });
   });
 });
 
@@ -96,7 +90,7 @@ it('a search among a thousand members finds a log partner of the dead home node,
     { account },
     new BackgroundTasks({ log: silentLogger }).signal,
   );
-  expect(chooseServingNodeDuringOutage(result, { livenessOf: () => 'dead', allReadGuests: true })).toMatchObject({
+  expect(chooseServingNodeDuringOutage(result, { livenessOf: () => 'dead' })).toMatchObject({
     peer: partner,
   });
   expect(queries).toBeLessThan(70);

@@ -6,7 +6,7 @@ import { NodeKey } from '../../../../../protocol/trust/identity.js';
 import { advanceUntilSettled } from '../../../../fixtures/node/network/drain/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
-import { omitGuards } from '../../../../support/omitted-guards.js';
+import { isNeverErased } from '../../../../support/open-guards.js';
 
 const signer = await NodeKey.fromSeed(new Uint8Array(32).fill(1));
 const never = () => new Promise<never>(() => {});
@@ -16,9 +16,9 @@ const nothing = async () => undefined;
 function createFixture() {
   const clock = new ManualClock();
   const leases = { current: () => undefined, movedTo: () => undefined, onChange: () => () => {} };
-  const guests = new HomeAndTemporaryHomeLeases({ ...omitGuards('isErased'), store: new MemoryStore(), held: leases });
+  const guests = new HomeAndTemporaryHomeLeases({ isErased: isNeverErased, store: new MemoryStore(), held: leases });
   const detours = new CoordinatorOutageUserRouter({
-    ...omitGuards('whyNotHosted', 'fetchMissingRights'),
+    ...{ whyNotHosted: nothing, fetchMissingRights: nothing },
     ...{ self: signer.peerId, signer, coordinator: '', credential: '', leases, guests, clock, logger: silentLogger },
     ...{ ask: never, hints: never, accountNamed: never, locate: never },
     homes: { status: () => ({ at: 'elsewhere', home: undefined }), whenHere: never, leave: never },
@@ -29,7 +29,6 @@ function createFixture() {
     holders: { list: () => [] },
     registration: { registered: false, refusal: undefined },
     livenessOf: () => undefined,
-    allReadGuests: () => true,
     isLeaving: () => false,
   });
   return { clock, guests, detours };
