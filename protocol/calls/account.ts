@@ -40,7 +40,7 @@ export const homeNodeAccountCalls = {
       password: z.string().min(1).max(1024),
       revokesKeys: z.boolean().optional(),
     }),
-    // An older node ignores `revokesKeys`, and does not confirm it.
+    // `areKeysRevoked` confirms `revokesKeys`. Without it, a caller of 0.6.0 tells the user that the keys remain.
     response: signInResponse.extend({ areKeysRevoked: z.boolean().optional() }),
   }),
   /**
@@ -95,18 +95,18 @@ export const homeNodeAccountCalls = {
     request: z.object({ account: entityId, changes: z.array(restrictionChange).max(DATASET_ACCESS_CHANGES_PER_CALL) }),
     response: z.object({}),
   }),
-  /** Leaves a controlled copy to its holder, for an administrator at the calling node. Since 0.5.0. */
+  /** Leaves a controlled copy to its holder, for an administrator at the calling node. */
   releaseCopy: defineCall({
     protocol: 'account',
     name: 'release-copy',
     request: z.object({ account: entityId, dataset: entityId }),
     response: z.object({ released: z.number().int().nonnegative() }),
   }),
-  /** Tells the home of `account` that a history was used at the calling node, so that it does not expire. Since 0.5.0. */
+  /** Tells the home of `account` that a history was used at the calling node, so that it does not expire. */
   recordUse: defineCall({
     protocol: 'account',
     name: 'record-use',
-    // `isByOwner` also restores an expired history. Absent up to 0.5.0.
+    // `isByOwner` also restores an expired history.
     request: z.object({ account: entityId, history: entityId, isByOwner: z.literal(true).optional() }),
     response: z.object({}),
   }),
@@ -125,7 +125,7 @@ export const homeNodeAccountCalls = {
 
 export const SUSPECT_MARKS_PER_CALL_MAX = 1000;
 
-/** Tells any member the marks by which it recognises copies of results that may be wrong. Since 0.5.0. */
+/** Tells any member the marks by which it recognises copies of results that may be wrong. */
 export const suspectMarksCall = defineCall({
   protocol: 'account',
   name: 'suspect-marks',

@@ -31,9 +31,9 @@ const userAction = z.discriminatedUnion('type', [
   /** Signs out one session, or all of them if `session` is omitted. */
   z.object({ type: z.literal('sign-out'), session: entityId.optional() }),
   z.object({ type: z.literal('notify'), notification }),
-  /** Sets whether volunteers may see the user's data. Since 0.4.0. */
+  /** Sets whether volunteers may see the user's data. */
   z.object({ type: z.literal('volunteers'), allowed: z.boolean() }),
-  /** Signs in a user whom the institution's directory or proxy has authenticated. Since 0.4.0. */
+  /** Signs in a user whom the institution's directory or proxy has authenticated. */
   z.object({ type: z.literal('sign-in') }),
 ]);
 export type AdminActionOnUser = z.output<typeof userAction>;

@@ -32,9 +32,9 @@ const demandReport = z.object({
   next: fingerprints(ACCOUNT_TOOL_AND_DATA_NEEDS_MAX),
   /** Requirements of the work submitted since the last report. */
   used: fingerprints(ACCOUNT_TOOL_AND_DATA_NEEDS_MAX),
-  /** Whether unfinished work has pinned versions or digests that a 0.2.0 node would ignore. */
+  /** Whether unfinished work has pinned tool versions or digests. */
   isPinned: z.boolean(),
-  /** Whether unfinished work reads reference data, for which a 0.2.0 node would use any data with the same key. */
+  /** Whether unfinished work reads reference data. */
   readsReferences: z.boolean(),
 });
 export type AccountToolAndDataNeedsReport = z.output<typeof demandReport>;
@@ -87,7 +87,7 @@ export const toolAndReferenceCatalogCalls = {
   }),
   /**
    * Returns the accounts that should move because the caller lacks a requirement: `now`, or possibly `later`. `queued`
-   * names those whose jobs wait for a slot, which also move if their preferred node has idle volunteers (since 0.5.0).
+   * names those whose jobs wait for a slot, which also move if their preferred node has idle volunteers.
    */
   moves: defineCall({
     protocol,
@@ -97,7 +97,7 @@ export const toolAndReferenceCatalogCalls = {
   }),
   /**
    * Returns the account's preferred node, and a node that is clearly nearer to the user's IP address, if there is one.
-   * `needs` are the requirements of the account's open and recent work that only that node lacks. Since 0.6.0.
+   * `needs` are the requirements of the account's open and recent work that only that node lacks.
    */
   nearer: defineCall({
     protocol,
@@ -108,7 +108,7 @@ export const toolAndReferenceCatalogCalls = {
       nearer: z.object({ node: peerId, km: z.number(), homeKm: z.number(), needs }).optional(),
     }),
   }),
-  /** Lists other institutions that admit an address at this domain, those that name it first. Since 0.6.0. */
+  /** Lists other institutions that admit an address at this domain, those that name it first. */
   admitting: defineCall({
     protocol,
     name: 'admitting',
@@ -117,7 +117,7 @@ export const toolAndReferenceCatalogCalls = {
       institutions: z.array(z.object({ name: z.string().max(255), node: peerId })).max(ADMITTING_INSTITUTIONS_MAX),
     }),
   }),
-  /** Returns the members' free slots as of their last heartbeats, which broadcasts do not keep current. Since 0.6.0. */
+  /** Returns the members' free slots as of their last heartbeats, which broadcasts do not keep current. */
   freeSlots: defineCall({
     protocol,
     name: 'free-slots',

@@ -21,7 +21,7 @@ export const checkBlobDeletionCall = defineCall({
     busySince: unixMillisSchema.optional(),
     /**
      * Present if an operator wants to delete purged blobs early. The verdicts then ignore the grace period, and the
-     * response has `uses`. A coordinator of 0.5.0 ignores it.
+     * response has `uses`.
      */
     early: z.object({ wantsReports: z.boolean() }).optional(),
     blobs: z.array(z.object({ blob: z.string().max(128), keptAt: unixMillisSchema })).max(DELETION_CHECK_BLOBS_MAX),

@@ -20,11 +20,11 @@ export const SHARING_OWNERS_LISTED_MAX = 200;
 
 /** A part of the sharing index, and the last id that was read in it. */
 const ownerCursor = z.string().regex(/^\d{1,3}\/[0-9a-f]{16}$/);
-/** Continues a search for owners. Peers before 0.5.0 ignore it. */
+/** Continues a search for owners. */
 const after = ownerCursor.optional();
-/** The `after` of the next page, or null on the last one. Peers before 0.5.0 omit it. */
+/** The `after` of the next page, or null on the last one. */
 const next = ownerCursor.nullable().optional();
-/** `kind` narrows a search to one kind of record. Peers before 0.5.0 ignore it. */
+/** `kind` narrows a search to one kind of record. */
 export const ownerSearchFields = { after, kind: z.string().max(64).optional() };
 export const ownerPageSchema = z.object({ owners: z.array(entityId).max(SHARING_OWNERS_LISTED_MAX), next });
 
@@ -71,7 +71,7 @@ export const accountDirectoryCalls = {
     protocol,
     name: 'byKeyHash',
     request: z.object({ hash: sha256HexSchema }),
-    /** `revoked` is true if the key existed and was revoked. Older coordinators omit it. */
+    /** `revoked` is true if the key existed and was revoked. */
     response: found.extend({ revoked: z.boolean().optional() }),
   }),
   /**
@@ -126,9 +126,7 @@ export const accountDirectoryCalls = {
         username: username.optional(),
         passwordHash: passwordHash.min(1).optional(),
       }),
-      /**
-       * Whether to also sign out all network sessions. Coordinators before 0.3.0 ignore this and omit `sessionsEnded`.
-       */
+      /** Whether to also sign out all network sessions. The response confirms it with `sessionsEnded`. */
       endSessions: z.boolean().optional(),
     }),
     response: z.object({ account: accountDirectoryWireRecordSchema, sessionsEnded: z.boolean().optional() }),
@@ -244,14 +242,14 @@ export const accountDirectoryCalls = {
     request: z.object(ownerSearchFields),
     response: ownerPageSchema,
   }),
-  /** Returns the home of each account, in the same order. Since 0.5.0. */
+  /** Returns the home of each account, in the same order. */
   homes: defineCall({
     protocol,
     name: 'homes',
     request: z.object({ accounts: z.array(entityId).max(DIRECTORY_ACCOUNTS_PER_CALL_MAX) }),
     response: z.object({ homes: z.array(peerId.nullable()).max(DIRECTORY_ACCOUNTS_PER_CALL_MAX) }),
   }),
-  /** Lists the institutions' logs that record an imported Galaxy server. Since 0.4.0. */
+  /** Lists the institutions' logs that record an imported Galaxy server. */
   importLogs: defineCall({
     protocol,
     name: 'importLogs',

@@ -43,7 +43,7 @@ export const drainInventoryItemSchema = z.object({
   bytes: z.number().int().nonnegative(),
   /** For an account, the version vector of all entries that the node accepted: segment key → last seq. */
   vector: z.record(z.string().max(80), z.number().int().nonnegative()).optional(),
-  /** Segment key → the start of the chain hash at that seq. Not in the Merkle root, because older versions omit it. */
+  /** Segment key → the start of the chain hash at that seq. It is not part of the Merkle root. */
   hashes: z.record(z.string().max(80), z.string().max(64)).optional(),
   /** The institution that a local-only item must not leave. One copy at another of its nodes is required. */
   localTo: z.string().max(200).optional(),
@@ -127,7 +127,7 @@ export const nodeDrainCalls = {
     request: z.object({ forMs: z.number().int().positive().max(NODE_ABSENCE_MS_MAX) }),
     response: z.object({ until: unixMillisSchema }),
   }),
-  /** Reports that the caller's process ends in order, and what exists only on its disk. Since 0.6.0. */
+  /** Reports that the caller's process ends in order, and what exists only on its disk. */
   stopped: defineCall({
     protocol,
     name: 'stopped',

@@ -66,7 +66,7 @@ export const lentJobAccountDataSchema = z.object({
   collections: z
     .array(collectionFields.extend({ elements: z.array(collectionElementSchema).max(10_000) }))
     .max(DATA_ITEMS_PER_LENT_JOB_MAX),
-  /** The sites' own datatypes that the job may use. Nodes up to 0.4.0 drop them, and so are not offered such a job. */
+  /** The sites' own datatypes that the job may use. */
   datatypes: z.array(siteDatatypeSchema).max(SITE_DATATYPES_MAX).optional(),
 });
 export type LentJobAccountData = z.output<typeof lentJobAccountDataSchema>;
@@ -78,15 +78,15 @@ export type LentJobAccountData = z.output<typeof lentJobAccountDataSchema>;
 export const lendingRejectionSchema = z.object({
   of: z.enum(['busy', 'tool', 'job', 'node']),
   reason: shortTextSchema,
-  /** Set if the job's own records are the cause, so that every lender would reject it. Nodes up to 0.3.0 omit it. */
+  /** Set if the job's own records are the cause, so that every lender would reject it. */
   isFinal: z.boolean().optional(),
 });
 export type LendingRejection = z.output<typeof lendingRejectionSchema>;
 
-/** What the home node's routing rules give a job. Null means no limit. Nodes up to 0.3.0 neither send nor read it. */
+/** What the home node's routing rules give a job. Null means no limit. */
 export const jobResourcesSchema = z.object({
   cores: z.number().positive().max(100_000),
-  /** Whether `cores` is only a number of threads, which a smaller machine may run on fewer. Nodes up to 0.5.0 ignore it. */
+  /** Whether `cores` is only a number of threads, which a smaller machine may run on fewer. */
   mayShareCores: z.boolean().optional(),
   memoryMb: z.number().positive().nullable(),
   gpus: z.number().nonnegative().max(10_000),
@@ -100,10 +100,10 @@ export function getOccupiedCores({ cores, mayShareCores }: JobResources, machine
   return mayShareCores ? Math.min(Math.ceil(cores), machineCores) : Math.ceil(cores);
 }
 
-/** Identifies the release and the tool's files. Nodes before 0.3.0 neither send nor compare it. */
+/** Identifies the release and the tool's files. */
 const toolDigest = z.string().max(64).optional();
 
-/** Set if the rules of the job's owners allow the callee's volunteers to run it. Nodes up to 0.3.0 never set it. */
+/** Set if the rules of the job's owners allow the callee's volunteers to run it. */
 const mayUseVolunteers = z.boolean().optional();
 
 export const slotRequestSchema = z.object({
@@ -126,9 +126,9 @@ const slotResponse = z.union([
   z.object({
     lackingBytes: z.number().nonnegative(),
     toolDigest,
-    /** Confirms that the lender accepts a job only with its `resources`. Nodes up to 0.3.0 omit it. */
+    /** Confirms that the lender accepts a job only with its `resources`. */
     hasResources: z.boolean().optional(),
-    /** Confirms that the lender reads the `datatypes` of a job that `needsDatatypes`. Nodes up to 0.4.0 omit it. */
+    /** Confirms that the lender reads the `datatypes` of a job that `needsDatatypes`. */
     readsDatatypes: z.boolean().optional(),
     /** The expected wait in the queue of the lender's cluster. Absent if the job would start at once. */
     waitMs: z.number().nonnegative().optional(),
@@ -194,7 +194,7 @@ export type LentJobConsoleRequest = z.output<typeof consoleRequest>;
 
 /**
  * Asks the lender for a part of a running job's console output. `text` is absent if the attempt is not running there,
- * or if the caller is neither the account's home nor the node that offered the job. Nodes up to 0.3.0 lack this call.
+ * or if the caller is neither the account's home nor the node that offered the job.
  */
 export const readLentJobConsoleCall = defineCall({
   protocol: 'lending',
@@ -205,7 +205,7 @@ export const readLentJobConsoleCall = defineCall({
 
 const renewalResponse = z.object({
   isOver: z.boolean(),
-  /** The owners' current consent, if asked for. Absent if the callee does not know it, and from nodes up to 0.3.0. */
+  /** The owners' current consent, if asked for. Absent if the callee does not know it. */
   mayUseVolunteers: z.boolean().optional(),
 });
 export type LentJobRenewal = z.output<typeof renewalResponse>;

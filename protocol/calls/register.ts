@@ -36,7 +36,7 @@ const mark = z.number().int().nonnegative();
  */
 export const NODE_REGISTRATION_PAST_BOOTS_MAX = 20;
 
-/** How late the sender's process has recently run, so that the receiver waits longer for it. Since 0.6.0. */
+/** How late the sender's process has recently run, so that the receiver waits longer for it. */
 const lagMs = z.number().int().nonnegative().optional();
 
 /** Returns a message's `lagMs` field, which a punctual process omits. */
@@ -52,24 +52,24 @@ export const peerLoadSchema = z.object({
   slots: z.number().int().nonnegative(),
   queued: z.number().int().nonnegative(),
   running: z.number().int().nonnegative(),
-  /** The slots that the running jobs take, if they exceed their number. Absent in versions up to 0.5.0. */
+  /** The slots that the running jobs take, if they exceed their number. */
   slotsUsed: z.number().int().nonnegative().optional(),
-  /** Cores that the node can lend besides its `slots`. Absent if there are none, and in versions up to 0.3.0. */
+  /** Cores that the node can lend besides its `slots`. Absent if there are none. */
   spareCores: z.number().int().nonnegative().optional(),
   freeBytes: z.number().int().nonnegative(),
-  /** Free space for the node's own users; `freeBytes` is the space for replicas. Older nodes omit it. */
+  /** Free space for the node's own users; `freeBytes` is the space for replicas. */
   roomBytes: z.number().int().nonnegative().optional(),
   /** Bytes that the node has accepted but not yet fully replicated. */
   atRiskBytes: z.number().int().nonnegative(),
-  /** Set while replication is paused and data is at risk: the age of the oldest such data. Since 0.6.0. */
+  /** Set while replication is paused and data is at risk: the age of the oldest such data. */
   withheldAgeMs: z.number().nonnegative().optional(),
   /** Local-only bytes that lack copies because their institution has too few nodes. Not part of `atRiskBytes`. */
   localOnlyBytes: z.number().int().nonnegative().optional(),
-  /** The node's connected volunteers, their cores and their running jobs. Absent if there are none, and up to 0.3.0. */
+  /** The node's connected volunteers, their cores and their running jobs. Absent if there are none. */
   volunteers: z.object({ connected: volunteerCount, cores: volunteerCount, running: volunteerCount }).optional(),
-  /** Set while one of them would take a job. Since 0.5.0. */
+  /** Set while one of them would take a job. */
   hasFreeVolunteer: z.boolean().optional(),
-  /** What the node closes to readers without an account: its pages, or its API too. Since 0.5.0. */
+  /** What the node closes to readers without an account: its pages, or its API too. */
   refusesReaders: z.enum(['pages', 'all']).optional(),
   lagMs,
   /** Increases by one with each heartbeat of a process. */
@@ -85,7 +85,7 @@ export const nodeRegistrationHelloSchema = z.object({
   storeId,
   /**
    * Earlier process starts on this data folder with their write counters, from which the coordinator detects a restored
-   * or copied folder. Older versions omit it. See protocol/runtime/store/lineage.ts.
+   * or copied folder. See protocol/runtime/store/lineage.ts.
    */
   starts: z.array(z.object({ nonce, mark })).max(NODE_REGISTRATION_PAST_BOOTS_MAX).optional(),
   /**
@@ -106,7 +106,7 @@ export const nodeRegistrationHelloSchema = z.object({
   addresses: multiaddrs,
   /** Storage that the node offers for other nodes' replicas. */
   capacityBytes: z.number().int().nonnegative(),
-  /** Whether the node accepts log segments written by temporary homes. Older versions reject them. */
+  /** Always true. Version 0.6.0 turns failover off unless every member states that it reads temporary homes' segments. */
   readsGuests: z.boolean().optional(),
   credential: signedTokenSchema,
   members: memberListDigestSchema,
@@ -164,9 +164,9 @@ export type AnnouncedSignUpRules = z.output<typeof announcedSignUpRulesSchema>;
 export const nodeToCoordinatorHeartbeatSchema = peerLoadSchema.extend({
   kind: z.literal('digest'),
   publicUrl: httpBaseUrlSchema.nullable(),
-  /** The node's own address, if it signs its institution's users in by a directory or proxy. Since 0.4.0. */
+  /** The node's own address, if it signs its institution's users in by a directory or proxy. */
   signInUrl: httpBaseUrlSchema.optional(),
-  /** Sent in a stream's first heartbeat, and after each change. Since 0.6.0. */
+  /** Sent in a stream's first heartbeat, and after each change. */
   signUp: announcedSignUpRulesSchema.optional(),
   /** Peers that follow this node's journal. */
   logPartners: z.array(peerId).max(8),
@@ -178,17 +178,16 @@ export const nodeToCoordinatorHeartbeatSchema = peerLoadSchema.extend({
   /**
    * The node's watermark for blob deletion. Up to the time `until`, the repository (`storeId`) has all log entries that
    * this node wrote or that belong to its accounts. The node also no longer relies on copies of blobs that its accounts
-   * did not reference at that time. Absent at first, and in older versions.
+   * did not reference at that time. Absent at first.
    */
   written: z.object({ until: unixMillisSchema, storeId }).optional(),
-  /** Since 0.6.0. */
   delivery: deliveryReportSchema.optional(),
   /**
    * The names of the background tasks that keep failing, worst first. The errors stay on the node, because they may
-   * name its files and users. Absent if there are none, and in older versions.
+   * name its files and users. Absent if there are none.
    */
   failingTasks: z.array(shortTextSchema).max(HEARTBEAT_FAILING_TASKS_MAX).optional(),
-  /** Announcements of nodes that have started since the departure in their credentials. Since 0.6.0. */
+  /** Announcements of nodes that have started since the departure in their credentials. */
   resumptions: z.array(signedTokenSchema).max(HEARTBEAT_RESUMPTIONS_MAX).optional(),
 });
 
@@ -207,16 +206,13 @@ export const nodeToCoordinatorSchema = z.discriminatedUnion('kind', [
 ]);
 export type NodeToCoordinatorMessage = z.output<typeof nodeToCoordinatorSchema>;
 
-/**
- * The coordinator's erasure state: `digest` hashes its tombstones, and `progress` changes with each confirmation. Older
- * versions omit it.
- */
+/** The coordinator's erasure state: `digest` hashes its tombstones, and `progress` changes with each confirmation. */
 const erasureState = z.object({ digest: z.string().max(64), progress: mark });
 export type AccountErasureSyncDigest = z.output<typeof erasureState>;
 
 export const nodeRegistrationWelcomeSchema = z.object({
   kind: z.literal('welcome'),
-  /** The coordinator's version. Version 0.1.0 omits it. */
+  /** The coordinator's version. */
   version: version.optional(),
   /** The node's new membership credential, if the old one was due for renewal. */
   credential: signedTokenSchema.optional(),
@@ -268,9 +264,9 @@ export const peerStatusSchema = z.object({
   publicUrl: z.string().max(512).nullable(),
   /** Where the peer signs its institution's users in, if it does. It is not verified, and may be on a private network. */
   signInUrl: httpBaseUrlSchema.optional(),
-  /** Whether the peer accepts log segments written by temporary homes. */
+  /** As in the hello. Only members of 0.6.0 read it. */
   readsGuests: z.boolean().optional(),
-  /** The version that the peer last registered with. Coordinators before 0.3.0 omit it. */
+  /** The version that the peer last registered with. Absent if it has never registered. */
   version: version.optional(),
   capacityBytes: z.number().int().nonnegative(),
   freeBytes: z.number().int().nonnegative(),
@@ -326,7 +322,7 @@ export const coordinatorToNodeSchema = z.discriminatedUnion('kind', [
     witness: signedTokenSchema.optional(),
     roster: coordinatorListTokenSchema.optional(),
     erasures: erasureState.optional(),
-    /** When a holder last asked for current write reports. Nodes of 0.5.0 ignore it. */
+    /** When a holder last asked for current write reports. */
     reportsWantedAt: unixMillisSchema.optional(),
     hasImports: z.boolean().optional(),
     lagMs,

@@ -16,7 +16,7 @@ const ownerQuery = z.discriminatedUnion('of', [
   z.object({ of: z.literal('item'), id: entityId }),
   z.object({ of: z.literal('shared'), with: entityId, ...ownerSearchFields }),
   z.object({ of: z.literal('published'), ...ownerSearchFields }),
-  /** Since 0.4.0. */
+  /** The logs of institutions that record an imported Galaxy server. */
   z.object({ of: z.literal('imported'), after: ownerSearchFields.after }),
 ]);
 export type SharedItemOwnerQuery = z.output<typeof ownerQuery>;
@@ -46,7 +46,7 @@ export const sharedItemFailoverCalls = {
     request: ownerQuery,
     response: ownerPageSchema,
   }),
-  /** Returns those of the accounts that the called node serves, and whose log has the given digest. Since 0.5.0. */
+  /** Returns those of the accounts that the called node serves, and whose log has the given digest. */
   unchanged: defineCall({
     protocol,
     name: 'unchanged',
@@ -55,7 +55,7 @@ export const sharedItemFailoverCalls = {
     }),
     response: z.object({ accounts: z.array(entityId).max(COMPARED_LOGS_PER_CALL_MAX) }),
   }),
-  /** Returns each file's first lines, or null. A busy node ends the list early. Since 0.5.0. */
+  /** Returns each file's first lines, or null. A busy node ends the list early. */
   peeks: defineCall({
     protocol,
     name: 'peeks',

@@ -23,7 +23,7 @@ const nodeRule = z.object({
   maySendTo: institutions,
   mayHoldFrom: institutions,
   hosts: institutions,
-  /** The other institutions whose volunteers may see the data. Release 0.3.0 ignores it, but passes the token on. */
+  /** The other institutions whose volunteers may see the data. */
   volunteersOf: institutions.optional(),
   serial: unixMillisSchema,
 });

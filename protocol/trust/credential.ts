@@ -49,12 +49,9 @@ export const memberCredentialSchema = z.object({
   name: nodeOrInstitutionNameSchema,
   nodeNumber: z.number().int().min(0).max(ASSIGNED_NODE_NUMBER_MAX),
   location: geoCoordinatesSchema.nullable(),
-  /**
-   * Set if the operator has approved the node as an entrance, which may proxy any user's requests. Versions before
-   * 0.3.0 ignore the field.
-   */
+  /** Set if the operator has approved the node as an entrance, which may proxy any user's requests. */
   entrance: z.literal(true).optional(),
-  /** The node's latest completed drain. Versions before 0.6.0 ignore the field, but store and pass on the token. */
+  /** The node's latest completed drain. */
   departure: memberDepartureSchema.optional(),
   /** Issue time in Unix milliseconds. */
   issuedAt: timestampMsSchema,

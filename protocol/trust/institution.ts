@@ -2,9 +2,7 @@
  * Identifies an institution's log, and decides who may write it.
  *
  * The log is stored and exchanged as an account's, under an id that is derived from the institution's name. Each node
- * of the institution writes its own segments, under a lease of epoch 0 that encloses the node's credential. An older
- * peer ignores the credential and stores such a segment as one of an account that is not in the directory, so it can
- * hold copies.
+ * of the institution writes its own segments, under a lease of epoch 0 that encloses the node's credential.
  */
 import { hash } from 'node:crypto';
 import { getNodeNumberFromId } from '../wire/ids.js';

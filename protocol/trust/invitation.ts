@@ -26,7 +26,7 @@ export const networkInvitationSchema = z.object({
   coordinator: peerIdSchema,
   /** Multiaddrs of the coordinator's endpoint for joining nodes, which accepts non-members. */
   lobby: z.array(z.string().startsWith('/').max(300)).min(1).max(16),
-  /** The network's web address, at which the lobby accepts WebSockets. Releases before 0.4.0 omit and ignore it. */
+  /** The network's web address, at which the lobby accepts WebSockets. Invitations made before 0.4.0 lack it. */
   networkUrl: z.string().max(512).optional(),
   /** The single-use secret: 16 to 64 random bytes in hex. */
   secret: z.string().regex(/^[0-9a-f]{32,128}$/),

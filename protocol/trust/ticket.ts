@@ -22,7 +22,7 @@ export const signInTicketSchema = z.object({
   node: peerIdSchema,
   /** SHA-256 of the nonce cookie that the browser has at the target; null on a first visit, where it has none yet. */
   nonceHash: hex(64).nullable(),
-  /** The user signed in with a password. Coordinators before 0.3.0 omit it. */
+  /** The user signed in with a password. */
   byPassword: z.boolean().optional(),
   issuedAt: timestampMsSchema,
   expiresAt: timestampMsSchema,

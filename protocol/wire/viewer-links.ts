@@ -13,7 +13,7 @@ export function getViewerLinkAccount(url: string): string | undefined {
 
 /**
  * The URLs of a report's files. `reader` is an account, or else the PeerId of the node that serves a reader who is not
- * signed in. Proxies of 0.5.0 route the first form as a viewer link, and redact the token by its shape.
+ * signed in. Proxies route the first form as a viewer link, and redact the token by its shape.
  */
 export const REPORT_LINK_ROUTE = '/display_data/:reader/:dataset/:token/*';
 
