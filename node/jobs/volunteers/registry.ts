@@ -105,7 +105,7 @@ export async function listVolunteerVersions(
 ): Promise<{ name: string; version: string | undefined }[]> {
   const volunteers: VolunteerRecord[] = [];
   for await (const [key, bytes] of store.iterate(JOB_DB_NAMESPACES.volunteers))
-    if (key.startsWith('volunteer/')) volunteers.push(parseStoredJson<VolunteerRecord>(bytes));
+    if (key.startsWith('volunteer/')) volunteers.push(parseStoredJson<unknown>(bytes) as VolunteerRecord);
   return volunteers.flatMap(({ name, release, standing }) =>
     standing === 'revoked' ? [] : { name, version: release },
   );
