@@ -45,8 +45,7 @@ import type { DashboardSignInControl } from './app/operator-page.js';
 import type { ActiveOrStandbyServices, CoordinatorListenAddresses } from './app/role.js';
 import { createCoordinatorRole } from './app/role.js';
 import { addStandbyToCoordinatorList, removeStandby } from './app/standby-services.js';
-import { buildPeerListing, type CoordinatorStatus } from './app/status.js';
-import type { PublicPeersPageData } from './dashboard/pages.js';
+import { buildOperatorPeerListing, type CoordinatorStatus, type OperatorPeerListing } from './app/status.js';
 import type { CoordinatorAccountDirectory } from './directory/directory.js';
 import type { NodeInvitationSummary } from './directory/invitations.js';
 import { CoordinatorRoleAndListTracker } from './directory/seat.js';
@@ -118,7 +117,7 @@ export interface Coordinator {
   /** Manages sign-in to the operator dashboard. */
   readonly dashboard: DashboardSignInControl;
   /** Lists the nodes. Nodes that left long ago are included only if `all` is set. */
-  peers(all?: boolean): PublicPeersPageData;
+  peers(all?: boolean): OperatorPeerListing;
   /**
    * Permanently revokes a node, given its PeerId or name.
    * @throws `coordinator/no-such-peer`, `coordinator/peer-ambiguous`
@@ -152,7 +151,7 @@ export interface Coordinator {
   status(): CoordinatorStatus;
   /**
    * Adds a standby and returns the signed coordinator list for its data folder.
-   * @throws `standby/exists`, `standby/older-members`
+   * @throws `standby/exists`
    */
   addStandby(institution: string): Promise<{ roster: string }>;
   /**
@@ -162,7 +161,7 @@ export interface Coordinator {
   removeStandby(): Promise<void>;
   /**
    * Promotes this standby to active coordinator.
-   * @throws `standby/not-enrolled`, `standby/no-copy`, `standby/older-members`
+   * @throws `standby/not-enrolled`, `standby/no-copy`
    */
   promote(): Promise<StandbyPromotionResult>;
   /** Resolves when no switch between the active and standby roles is in progress. */
@@ -207,8 +206,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
         election,
       });
     const roles = lifecycle.add('role', new CoordinatorRoleSwitcher({ ...commonDeps, store: opened, build }));
-    // Programs written for an earlier release do not pass the etcd options.
-    const hasEtcd = options['etcd.endpoints']?.length > 0;
+    const hasEtcd = options['etcd.endpoints'].length > 0;
     const leaderKey =
       deps.leaderKey ?? (hasEtcd ? new EtcdLeaderKey({ coordinator: key.peerId, clock }, options) : undefined);
     const election: CoordinatorElection | undefined =
@@ -243,7 +241,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
       get dashboard() {
         return active().doors.page;
       },
-      peers: (all) => buildPeerListing(active().core, active().doors, 'operator', all),
+      peers: (all) => buildOperatorPeerListing(active().core, active().doors, all),
       revoke: async (who, reason) => revokeNode(active().core, who, reason),
       previewRevocation: (who) => previewRevocation(active().core, who),
       setEntrance: async (who, isApproved) => setEntranceApproval(active().core, who, isApproved),

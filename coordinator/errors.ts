@@ -55,7 +55,7 @@ export const coordinatorErrors = defineErrors('coordinator', {
   'no-entrance': {
     kind: 'conflict',
     say: '{name} cannot be an entrance: {reason}.',
-    mend: 'Choose a serving node that runs 0.3.0 or later.',
+    mend: 'Choose a serving node.',
   },
   'takes-nobody': {
     kind: 'conflict',

@@ -1,15 +1,14 @@
 /** Formats the output of `galaxy-coordinator peers` as an aligned table, with names sanitised for a terminal. */
-import type { PublicPeersPageData } from '../../coordinator/dashboard/pages.js';
+import type { OperatorPeerListing } from '../../coordinator/app/status.js';
 import { formatDeletionStatus } from '../../protocol/deletion/deletion-text.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { formatBytes, formatDuration, pluralise } from '../../protocol/runtime/text/amounts.js';
-import { FIRST_RELEASE_VERSION } from '../../protocol/wire/versions.js';
 import { formatColumns } from '../cli/columns.js';
 import { formatPeerVersionSkew } from '../shared-commands/peers-behind.js';
 import { formatConditions } from './condition-text.js';
 import { formatCoordinatorStorageRebuild, formatCoordinatorStorageUsage } from './repository-text.js';
 
-export function formatPeerTable(listing: PublicPeersPageData): string[] {
+export function formatPeerTable(listing: OperatorPeerListing): string[] {
   const header = ['NAME', 'STATE', 'PRESENCE', 'LOCATION', 'JOBS', 'ACCOUNTS', 'AT RISK', 'FREE', 'SEEN', 'VERSION'];
   const hasSharedNames = new Set(listing.peers.map(({ name }) => name)).size < listing.peers.length;
   if (hasSharedNames) header.push('PEER ID');
@@ -36,25 +35,19 @@ export function formatPeerTable(listing: PublicPeersPageData): string[] {
           `${pluralise(listing.leftBefore, 'node')} left over a month ago. To list all nodes: galaxy-coordinator peers --all`,
         ]
       : [];
-  // A running 0.1.0 coordinator omits `notice` and `awayUntilMs`.
   const notices = listing.notice ? ['', sanitiseForDisplay(listing.notice)] : [];
   if (listing.repository.problem)
     notices.push('', sanitiseForDisplay(formatCoordinatorStorageUsage(listing.repository)));
   if (listing.rebuild)
     notices.push('', sanitiseForDisplay(formatCoordinatorStorageRebuild(listing.rebuild, listing.now)));
-  if (listing.deletion) notices.push(...formatDeletionStatus(listing.deletion).map(sanitiseForDisplay));
+  notices.push(...formatDeletionStatus(listing.deletion).map(sanitiseForDisplay));
   if (rows.length === 0 && more.length > 0) return [summary, ...notices, ...more];
   if (rows.length === 0)
     return [summary, ...notices, 'No node has joined yet. Invite one: galaxy-coordinator invite --name "…"'];
-  // A running coordinator of an earlier release has no list of conditions.
-  const problems = listing.conditions
-    ? formatConditions(
-        listing.conditions.filter(({ node }) => node !== null),
-        listing.now,
-      )
-    : listing.peers.flatMap(({ name, problem }) =>
-        problem ? sanitiseForDisplay(`Problem at ${name}: ${problem}`) : [],
-      );
+  const problems = formatConditions(
+    listing.conditions.filter(({ node }) => node !== null),
+    listing.now,
+  );
   const localOnly = listing.peers.flatMap(({ name, localOnlyBytes }) =>
     localOnlyBytes
       ? [
@@ -62,7 +55,7 @@ export function formatPeerTable(listing: PublicPeersPageData): string[] {
         ]
       : [],
   );
-  const behind = formatPeerVersionSkew(listing.version ?? FIRST_RELEASE_VERSION, listing.peers);
+  const behind = formatPeerVersionSkew(listing.version, listing.peers);
   return [
     summary,
     ...notices,
@@ -75,14 +68,13 @@ export function formatPeerTable(listing: PublicPeersPageData): string[] {
   ];
 }
 
-type PeerRow = PublicPeersPageData['peers'][number];
+type PeerRow = OperatorPeerListing['peers'][number];
 
-/** A running coordinator of an earlier release omits `isLoadKnown`. */
-function hasLoad({ presence, isLoadKnown = true }: PeerRow): boolean {
+function hasLoad({ presence, isLoadKnown }: PeerRow): boolean {
   return presence === 'alive' && isLoadKnown;
 }
 
-function formatAtRisk({ atRiskBytes, isAtRiskKnown = true }: PeerRow): string {
+function formatAtRisk({ atRiskBytes, isAtRiskKnown }: PeerRow): string {
   if (atRiskBytes === 0) return isAtRiskKnown ? '-' : 'unknown';
   return formatBytes(atRiskBytes) + (isAtRiskKnown ? '' : '?');
 }

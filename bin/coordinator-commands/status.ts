@@ -75,7 +75,7 @@ function statusText(status: CoordinatorStatus): string[] {
     ...(more.completeness ? [`Missing from the repository: ${describeCompleteness(more.completeness)}`] : []),
     ...(more.rebuild === null ? [] : [formatCoordinatorStorageRebuild(more.rebuild, more.now)]),
     ...(more.accountRebuilds ? [formatAccountRebuilds(more.accountRebuilds)] : []),
-    ...(more.scrub === undefined ? [] : formatCoordinatorStorageDamage(more.scrub)),
+    ...formatCoordinatorStorageDamage(more.scrub),
     ...formatDeletionStatus(more.deletion),
     ...formatBackupStatus({ lastBackupAt: more.lastBackupAt ?? null, restoredFrom: more.restoredFrom ?? null }),
     ...(more.notice === null ? [] : [more.notice]),
@@ -83,11 +83,10 @@ function statusText(status: CoordinatorStatus): string[] {
   ].map(sanitiseListForDisplay);
 }
 
-/** A standby has no list of conditions, nor has a running coordinator of an earlier release. */
-function listProblems({ standby, failingTasks = [], problems }: CoordinatorStatus): string[] {
+/** A standby has no list of conditions. */
+function listProblems({ standby, failingTasks = [] }: CoordinatorStatus): string[] {
   return [
     ...(standby ? getStandbyWarnings(standby) : []).map(({ problem, remedy }) => `${problem} ${remedy}`),
     ...failingTasks.map(formatFailingTask),
-    ...problems.map(({ name, problem }) => `Problem at ${name}: ${problem}`),
   ];
 }

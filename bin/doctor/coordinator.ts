@@ -112,8 +112,6 @@ function assessConditions(conditions: readonly NetworkCondition[], now: number):
 }
 
 function assessNodes(members: PeerListing['peers'], { conditions, now }: PeerListing): DoctorCheckResult {
-  if (conditions === undefined)
-    return createDoctorUnknownResult('The running coordinator has an earlier version.', 'Restart the coordinator.');
   // The public URLs have a check of their own.
   const ofNodes = conditions.filter(
     ({ node, code }) => node !== null && code !== 'node-away' && !code.startsWith('url-'),

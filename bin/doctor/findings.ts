@@ -138,7 +138,7 @@ export function assessPeerConnections(peers: NodeStatusReport['peers']): DoctorC
     return createDoctorOkResult(`${pluralise(expected.length, 'other node')} can be reached${slower}.`);
   return createDoctorWarning(
     `There is no connection to ${formatNames(disconnected)}.`,
-    'Give network.listen a fixed port and open it in the firewall; behind a NAT set network.announce. A relay also works if both nodes run 0.4.0 or later, and the coordinator or a reachable member has network.relay.',
+    'Give network.listen a fixed port and open it in the firewall; behind a NAT set network.announce. A relay also works if the coordinator or a reachable member has network.relay.',
   );
 }
 
@@ -155,7 +155,7 @@ export function assessFastChannel({
   if (missed === 0) return undefined;
   return createDoctorWarning(
     'No peer was reachable on the fast transfer channel, so large files go through libp2p, which is slower.',
-    'Search the log for "fast transfer channel unavailable". Allow TLS to the network.listen port, and upgrade older peers.',
+    'Search the log for "fast transfer channel unavailable". Allow TLS to the network.listen port.',
   );
 }
 
@@ -186,8 +186,7 @@ export function assessCredentialExpiry(
   const invite = "Ask the coordinator's operator for a new invitation.";
   if (credential === null) return createDoctorFailure('The member list has no credential for this node.', invite);
   const { expiresAt } = credential;
-  const renew =
-    'Make sure that the node is registered, so that the coordinator renews the credential. With an older coordinator, restart the node.';
+  const renew = 'Make sure that the node is registered, so that the coordinator renews the credential.';
   if (now > expiresAt + MEMBER_CREDENTIAL_GRACE_MS)
     return createDoctorFailure(`The credential expired on ${formatUtcDateTime(expiresAt)}.`, invite);
   if (now > expiresAt) return createDoctorFailure(`The credential expired on ${formatUtcDateTime(expiresAt)}.`, renew);

@@ -17,17 +17,15 @@ import {
 import { createDoctorOkResult, createDoctorWarning, type DoctorCheckResult } from './findings.js';
 import { tryRunProgramOnSearchPath } from './machine.js';
 
-/** Part of a running node's `status` response. Versions before 0.3.0 lack `isolationProblem`. */
-type Status = { node: unknown; isolationProblem?: JobIsolationProblem | null };
-
-const OLD_VERSION: JobIsolationProblem = { cause: 'an older version is still running', remedy: 'Restart the node.' };
+/** Part of a running node's `status` response. */
+export type IsolationStatus = { isolationProblem: JobIsolationProblem | null };
 
 export async function checkJobIsolation(
   options: Pick<NodeOptions, 'jobs.isolation'>,
-  status: Status | undefined,
+  status: IsolationStatus | undefined,
 ): Promise<DoctorCheckResult> {
   const problem = await findProblem(options['jobs.isolation'], status);
-  if (problem) return createDoctorWarning(formatIsolationWarning(problem), problem.remedy);
+  if (problem !== null) return createDoctorWarning(formatIsolationWarning(problem), problem.remedy);
   return (
     checkBubblewrapCopy() ??
     createDoctorOkResult('Local jobs are isolated by bubblewrap. Cluster jobs are too, on machines where it works.')
@@ -40,9 +38,9 @@ export async function checkJobIsolation(
  */
 async function findProblem(
   mode: NodeOptions['jobs.isolation'],
-  status: Status | undefined,
+  status: IsolationStatus | undefined,
 ): Promise<JobIsolationProblem | null> {
-  if (status) return status.isolationProblem === undefined ? OLD_VERSION : status.isolationProblem;
+  if (status) return status.isolationProblem;
   const support = mode === 'off' ? ISOLATION_DISABLED_REASON : await probeBubblewrap(getJobSearchPath());
   return 'cause' in support ? support : null;
 }

@@ -33,7 +33,7 @@ import {
   type DoctorCheckResult,
 } from './findings.js';
 import { assessImports } from './imports.js';
-import { checkJobIsolation, checkSandbox } from './isolation.js';
+import { checkJobIsolation, checkSandbox, type IsolationStatus } from './isolation.js';
 import { assessJobSlots } from './job-slots.js';
 import { checkLostFiles } from './lost-files.js';
 import {
@@ -62,7 +62,7 @@ const FREE_SPACE_HINT =
 export async function createNodeDoctorChecks(options: NodeOptions, folder: DataFolder): Promise<DoctorChecks> {
   const probe = new DoctorServerProbe(folder.path);
   const { isRunning } = probe;
-  const report = await probe.ask<NodeStatusReport & { imports?: ImportedServerState[] }>('status');
+  const report = await probe.ask<NodeStatusReport & IsolationStatus & { imports?: ImportedServerState[] }>('status');
   const network = report?.network ?? undefined;
   const diagnosis = network && (await probe.ask<PeerConnectionDiagnostics>('diagnosis'));
   const effective = await getEffectiveOptions(options, probe);

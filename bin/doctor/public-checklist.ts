@@ -6,7 +6,6 @@ import type { NodeOptions } from '../../node/options.js';
 import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
 import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
 import { formatGalaxySize, formatUtcDateTime } from '../../protocol/runtime/text/amounts.js';
-import { compareVersions } from '../../protocol/wire/versions.js';
 import {
   createDoctorOkResult,
   createDoctorUnknownResult,
@@ -25,11 +24,10 @@ export interface PublicNodeChecklistInput {
   lastBackupAt: number | null;
   now: number;
   /** The network that the node belongs to, or undefined if the node is standalone or stopped. */
-  network: { url: string; coordinatorVersion?: string } | undefined;
+  network: { url: string } | undefined;
 }
 
 const BACKUP_AGE_MAX_MS = 7 * 86_400_000;
-const PRIVATE_SINCE = '0.3.0';
 
 export const PUBLIC_NODE_CHECKLIST: Record<string, (input: PublicNodeChecklistInput) => DoctorCheckResult> = {
   HTTPS({ options: { publicUrl, listen, trustedProxies }, network }) {
@@ -58,22 +56,14 @@ export const PUBLIC_NODE_CHECKLIST: Record<string, (input: PublicNodeChecklistIn
     isRoot
       ? createDoctorWarning("The node runs as root, so jobs can read root's files.", 'Give the node a user of its own.')
       : createDoctorOkResult('The node does not run as root.'),
-  privacy({ options, network }) {
+  privacy({ options }) {
     if (options['sharing.readById']) {
       return createDoctorWarning(
-        "sharing.readById restores the rule of 0.2.0: users here can read your users' unshared datasets and jobs by guessing ids.",
+        "sharing.readById is on, so users here can read your users' unshared datasets and jobs by guessing ids.",
         'Share the histories that your scripts need, and turn the option off.',
       );
     }
-    if (compareVersions(network?.coordinatorVersion ?? PRIVATE_SINCE, PRIVATE_SINCE) < 0) {
-      return createDoctorWarning(
-        `The coordinator runs a version before ${PRIVATE_SINCE}, so other nodes may too. Users of a 0.2.0 node can read unshared datasets by guessing ids.`,
-        'Ask all members to upgrade. `galaxy-coordinator peers` shows their versions.',
-      );
-    }
-    return createDoctorOkResult(
-      'Data is private unless shared. sharing.readById, which restores the rule of 0.2.0, is off.',
-    );
+    return createDoctorOkResult('Data is private unless shared. sharing.readById is off.');
   },
   'sign-up'({ options }) {
     if (options.requireLogin === false) {

@@ -2,7 +2,6 @@
  * Approves and withdraws entrances. The approval is a field of the node's credential, so it is distributed with the
  * member list.
  */
-import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
 import { coordinatorErrors } from '../errors.js';
 import type { CoordinatorPeerView } from '../members/peer.js';
 import type { CoordinatorCore } from './core.js';
@@ -30,16 +29,10 @@ export async function setEntranceApproval(
   isApproved: boolean,
 ): Promise<EntranceNodeListEntry> {
   const peer = core.registry.find(nameOrPeerId);
-  const { peerId, name } = peer.record;
-  const reason = isApproved ? getIneligibleReason(peer) : undefined;
-  if (reason !== undefined) throw coordinatorErrors('no-entrance', { name, reason });
+  const { peerId, name, state } = peer.record;
+  if (isApproved && state !== 'serving') throw coordinatorErrors('no-entrance', { name, reason: `it is ${state}` });
   await changeMemberCredential(core, peerId, 'entrance', isApproved || undefined);
   return toEntranceRow(peer);
-}
-
-function getIneligibleReason({ record }: CoordinatorPeerView): string | undefined {
-  if (record.state !== 'serving') return `it is ${record.state}`;
-  return isAtLeastVersion030(record.version) ? undefined : `it runs version ${record.version}`;
 }
 
 function toEntranceRow({ record, routable }: CoordinatorPeerView): EntranceNodeListEntry {

@@ -31,7 +31,7 @@ import { listNetworkConditions, previewRevocation } from './conditions.js';
 import type { CoordinatorCore } from './core.js';
 import { inviteNode, revokeNode } from './operator.js';
 import { getStandbyStatusSeenByActive } from './standby-services.js';
-import { buildPlainListing, type NetworkUrlAndPeerProblemSource } from './status.js';
+import { buildPeerListing, type NetworkUrlAndPeerProblemSource } from './status.js';
 
 /** Extra time that each game day check allows on top of the configured thresholds. */
 const SLACK_MS = { notice: 1000, rehome: 10_000, catchUp: 60_000, repair: 5 * 60_000 };
@@ -160,7 +160,7 @@ function getDashboardSnapshot(
   facts: NetworkUrlAndPeerProblemSource,
   events: NetworkEventLog,
 ): ReturnType<DashboardFeedDeps['look']> {
-  const { network, peers, repository, notice, rebuild } = buildPlainListing(core, facts, 'operator');
+  const { network, peers, repository, notice, rebuild } = buildPeerListing(core, facts, 'operator');
   const standby = getStandbyStatusSeenByActive(core);
   const completeness = core.gapFiller.status();
   const { missing } = completeness;

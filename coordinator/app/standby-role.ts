@@ -262,7 +262,6 @@ function getOwnStatus(
     repositoryLagMs: heard?.repositoryLag ? heard.repositoryLag.ms + lagMs : null,
     hasAuthority: isConnected && heard.hasAuthority,
     etcd: election?.status() ?? null,
-    olderMembers: [],
     withheldBy: [],
     problem,
   };

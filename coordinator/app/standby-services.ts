@@ -2,9 +2,7 @@
 import type { Cancel } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { SOLE_COORDINATOR_MACHINE_NUMBER } from '../../protocol/trust/coordinator-list.js';
-import { isAtLeastVersion030, isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
 import type { NodeRegistrationServerDeps } from '../peers/registration.js';
-import { assertNodeVersionsSupportStandby } from '../standby/authority.js';
 import type { StandbyStatus } from '../standby/status.js';
 import { pollCoordinatorLists } from '../standby/survey.js';
 import type { CoordinatorCore } from './core.js';
@@ -48,17 +46,17 @@ export function createFailoverRegistrationHooks({
   terms,
   host,
   secondMachine,
-}: CoordinatorCore): NonNullable<NodeRegistrationServerDeps['rosters']> {
+}: CoordinatorCore): NodeRegistrationServerDeps['rosters'] {
   return {
     current: () => (seat.isActive ? seat.roster?.token : undefined),
-    async hear(peer, name, { roster: token, witness, version }, signal) {
+    async hear(peer, name, { roster: token, witness }, signal) {
       const roster = token === undefined ? undefined : seat.check(token);
       if (token !== undefined) await seat.hear(token);
       seat.requireActive();
       if (witness !== undefined) await terms.hear(witness, name, roster);
       const mayHoldDeposits =
         !seat.isSole || (roster !== undefined && roster.active !== SOLE_COORDINATOR_MACHINE_NUMBER);
-      if (mayHoldDeposits && isAtLeastVersion030(version)) await secondMachine.collect(host, peer, signal);
+      if (mayHoldDeposits) await secondMachine.collect(host, peer, signal);
     },
   };
 }
@@ -85,7 +83,6 @@ export function getStandbyStatusSeenByActive({
     repositoryLagMs: feeds.repository.lag?.ms ?? null,
     hasAuthority: authority.isHeld,
     etcd: election?.status() ?? null,
-    olderMembers: voters.filter((record) => !isMemberReadyForVersion030(record)).map(({ name }) => name),
     withheldBy: [...new Set(voters.map(({ name }) => name))].filter(withholds),
     problem: null,
   };
@@ -93,11 +90,10 @@ export function getStandbyStatusSeenByActive({
 
 /** Adds a standby and returns the signed coordinator list that includes it. */
 export async function addStandbyToCoordinatorList(
-  { seat, counters, store, authority }: CoordinatorCore,
+  { seat, counters, store }: CoordinatorCore,
   institution: string,
 ): Promise<string> {
   counters.assertHeard();
-  assertNodeVersionsSupportStandby(authority.voters().map(({ record }) => record));
   // Save the counters for epochs and node numbers now. If none was issued yet, there is no stored row for the standby
   // to copy.
   await store.commit([counters.sameTerm()]);

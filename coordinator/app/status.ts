@@ -38,8 +38,8 @@ export interface CoordinatorStatus extends Partial<BackupStatus> {
   rebuild: CoordinatorStorageRebuildStatus | null;
   /** What the repository lacks. Included only for the operator, and not by a standby. */
   completeness?: RepositoryCompleteness;
-  /** Results of the repository's integrity checks. Older coordinators omit this field. */
-  scrub?: BlobScrubStatus;
+  /** Results of the repository's integrity checks. */
+  scrub: BlobScrubStatus;
   deletion: BlobGarbageCollectionStatus;
   notice: string | null;
   /** The standby's status, or null if there is no standby. Included only for the operator. */
@@ -101,19 +101,21 @@ export function getCoordinatorStatus(
   };
 }
 
-/** Builds the list of nodes. Nodes that left long ago are included only if `all` is set. */
-export function buildPeerListing(
-  core: CoordinatorCore,
-  adapters: NetworkUrlAndPeerProblemSource,
-  audience: StatusAudience,
-  all = false,
-): PublicPeersPageData {
-  const listing = buildPlainListing(core, adapters, audience, all);
-  return audience === 'operator' ? { ...listing, conditions: listNetworkConditions(core, adapters) } : listing;
+export interface OperatorPeerListing extends PublicPeersPageData {
+  /** Everything that is wrong, the worst first. */
+  conditions: NetworkCondition[];
 }
 
-/** The list of nodes without the network's conditions. */
-export function buildPlainListing(
+export function buildOperatorPeerListing(
+  core: CoordinatorCore,
+  adapters: NetworkUrlAndPeerProblemSource,
+  all = false,
+): OperatorPeerListing {
+  return { ...buildPeerListing(core, adapters, 'operator', all), conditions: listNetworkConditions(core, adapters) };
+}
+
+/** Builds the list of nodes. Nodes that left long ago are included only if `all` is set. */
+export function buildPeerListing(
   core: CoordinatorCore,
   adapters: NetworkUrlAndPeerProblemSource,
   audience: StatusAudience,

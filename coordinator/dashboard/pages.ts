@@ -9,7 +9,6 @@ import type { BlobGarbageCollectionStatus } from '../../protocol/deletion/deleti
 import { buildContentSecurityPolicy } from '../../protocol/runtime/http/content-policy.js';
 import { createManualHandler, MANUAL_PATH } from '../../protocol/runtime/http/manual.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
-import type { NetworkCondition } from '../members/conditions.js';
 import type { OperatorNodeListEntry } from '../members/peer.js';
 import type { CoordinatorStorageRebuildStatus } from '../repository/rebuild.js';
 
@@ -19,20 +18,18 @@ export interface PublicPeersPageData {
   /** The repository's usage. `problem` is the reason why it is not accepting new data. */
   repository: { blobs: number; bytes: number; freeBytes: number; problem?: string | null; ownerProblem?: string };
   /** Progress of recovering lost repository data, or null if no rebuild is running. */
-  rebuild?: CoordinatorStorageRebuildStatus | null;
+  rebuild: CoordinatorStorageRebuildStatus | null;
   /** How much unreferenced data is still in the repository, and which nodes are blocking its deletion. */
-  deletion?: BlobGarbageCollectionStatus;
+  deletion: BlobGarbageCollectionStatus;
   copies: number;
-  /** The coordinator's version. Version 0.1.0 omits this field. */
-  version?: string;
+  /** The coordinator's version. */
+  version: string;
   /** A notice about the coordinator itself, such as a recent restore or takeover. */
   notice: string | null;
   /** The nodes. `problem` describes a command that the node failed to carry out; the public page omits account ids. */
   peers: (OperatorNodeListEntry & { accounts: number; problem: string | null })[];
   /** Number of nodes omitted from `peers` because they left long ago. */
   leftBefore: number;
-  /** Everything that is wrong, the worst first. Included only for the operator, and since 0.6.0. */
-  conditions?: NetworkCondition[];
 }
 
 const FILES = {

@@ -116,7 +116,7 @@ export class CoordinatorDrainManager implements LifecycleService {
 
   /** Returns the required number of copies and the number of failure domains available if the node drained now. */
   terms(peer: string): DrainTerms {
-    return { copies: this.options.copies, domains: this.domains(peer).size, itemsMax: DRAIN_INVENTORY_ITEMS_MAX };
+    return { copies: this.options.copies, domains: this.domains(peer).size };
   }
 
   /**

@@ -13,7 +13,7 @@ import { z } from 'zod';
 import { announcedSignUpRulesSchema } from '../../protocol/calls/register.js';
 import { describeUnreplicatedWork, type StopReport, stopReportSchema } from '../../protocol/calls/stop-report.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
-import { compareVersions, offersInstitutionChoice } from '../../protocol/wire/versions.js';
+import { compareVersions } from '../../protocol/wire/versions.js';
 import { type LastNodeReport, lastNodeReportSchema } from './last-report.js';
 import type { LatLon } from './location.js';
 import type { PeerPresence } from './presence.js';
@@ -39,7 +39,7 @@ export interface PeerLoad {
   slotsUsed?: number | undefined;
   spareCores?: number | undefined;
   freeBytes: number;
-  /** Free space for the node's own users. Older nodes omit it. */
+  /** Free space for the node's own users. */
   roomBytes?: number | undefined;
   /** Bytes that the node has accepted but not yet fully replicated. */
   atRiskBytes: number;
@@ -86,6 +86,7 @@ export const peerRecordSchema = z.object({
   /** The oldest peer version that the node supports. */
   oldest: z.string().optional(),
   capacityBytes: z.number(),
+  /** Read only by the previous release; see peers/previous-release.ts. */
   readsGuests: z.boolean().optional(),
   receipt: z.string().optional(),
   /** The latest receipt that was withheld, or whose drain was reopened. It is stored, but proves no departure. */
@@ -233,7 +234,6 @@ export function applyRegistrationToRecord(
     publicUrl,
     capacityBytes,
     readsGuests: hello.readsGuests,
-    signUp: offersInstitutionChoice(version) ? before.signUp : undefined,
     addresses: [...hello.addresses],
   };
 }

@@ -13,7 +13,6 @@ import { getLagMs } from '../../protocol/runtime/waiting/loop-lag.js';
 import { startSupervisedTimer } from '../../protocol/runtime/waiting/supervised-loop.js';
 import type { MemberDeparture } from '../../protocol/trust/credential.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
-import { isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
 import { coordinatorErrors } from '../errors.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { RegisteringNodeKnownStatus } from './admission.js';
@@ -410,11 +409,6 @@ export class MemberNodeRegistry {
   routingNodes(partnersOf?: string): UserRoutingCandidateNode[] {
     const partners = partnersOf === undefined ? undefined : this.peers.get(partnersOf)?.logPartners;
     return this.list().map((peer) => toUserRoutingCandidateNode(peer, partners));
-  }
-
-  /** Whether every member runs 0.3.0 or later. It becomes false again if an older node joins. */
-  get isUpgraded(): boolean {
-    return [...this.peers.values()].every(({ record }) => isMemberReadyForVersion030(record));
   }
 
   /** This process's current event loop lag. */

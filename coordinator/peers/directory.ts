@@ -35,6 +35,7 @@ import type { AccountDirectoryRecovery } from '../repository/directory-recovery.
 import type { UnreplicatedAccountChangeCounts } from '../repository/heads.js';
 import type { CoordinatorWriteQuorumGuard } from '../standby/authority.js';
 import type { AccountDirectoryChangeReplicator } from '../standby/second-machine.js';
+import { FIELDS_FOR_PREVIOUS_RELEASE } from './previous-release.js';
 
 const ACCOUNTS_SCANNED_MAX = 10_000;
 
@@ -42,9 +43,8 @@ export interface AccountDirectoryRpcDeps {
   host: Pick<P2pHost, 'handle'>;
   directory: CoordinatorAccountDirectory;
   registry: Pick<MemberNodeRegistry, 'get'>;
-  members?: Pick<NodeMembershipList, 'byNumber' | 'institutionOf'>;
+  members: Pick<NodeMembershipList, 'byNumber' | 'institutionOf'>;
   homes: HomeNodeAssigner;
-  // Programs written against 0.2.0 omit `authority`, `secondMachine` and `mayAnswer`, so their absence is tolerated.
   authority: Pick<CoordinatorWriteQuorumGuard, 'require'>;
   secondMachine: Pick<AccountDirectoryChangeReplicator, 'secure'>;
   /**
@@ -86,14 +86,14 @@ export async function serveAccountDirectoryRpc(deps: AccountDirectoryRpcDeps): P
   });
 
   const secure = (ns: string, key: string, isNewName = false) =>
-    mapStandbyErrors(deps.secondMachine?.secure([{ ns, key }], isNewName ? 'exclusive' : 'mergeable'));
+    mapStandbyErrors(deps.secondMachine.secure([{ ns, key }], isNewName ? 'exclusive' : 'mergeable'));
   const calls = [
     defineRpcHandler(accountDirectoryCalls.claim, async (claim, { peer }) => {
       assertHash(claim.passwordHash);
       // A draining node must not create accounts that it would then have to hand over.
       const state = deps.registry.get(peer)?.record.state;
       if (state === 'draining' || state === 'drained') throw accountDirectoryErrors('away');
-      await mapStandbyErrors(deps.authority?.require('name'));
+      await mapStandbyErrors(deps.authority.require('name'));
       const account = await directory.claim(claim, peer);
       await secure(COORDINATOR_STORE_NAMESPACES.accounts, account.account, true);
       return {
@@ -142,10 +142,10 @@ export async function serveAccountDirectoryRpc(deps: AccountDirectoryRpcDeps): P
       await requireHome(account, peer);
       if (change.passwordHash !== undefined) assertHash(change.passwordHash);
       const isNewName = change.email !== undefined || change.username !== undefined;
-      if (isNewName) await mapStandbyErrors(deps.authority?.require('name'));
+      if (isNewName) await mapStandbyErrors(deps.authority.require('name'));
       const updated = await directory.update(account, change, { endSessions });
       await secure(COORDINATOR_STORE_NAMESPACES.accounts, account, isNewName);
-      return { account: message(updated, peer), ...(endSessions ? { sessionsEnded: true } : {}) };
+      return { account: message(updated, peer), ...(endSessions && FIELDS_FOR_PREVIOUS_RELEASE.endedSessions) };
     }),
     defineRpcHandler(accountDirectoryCalls.prefer, async ({ account, node }, { peer }) => {
       const before = await requireHome(account, peer);
@@ -200,8 +200,8 @@ export async function serveAccountDirectoryRpc(deps: AccountDirectoryRpcDeps): P
     }),
     defineRpcHandler(accountDirectoryCalls.remoteUsers, async ({ after }, { peer }) => {
       const { members } = deps;
-      const institution = members?.institutionOf(peer);
-      if (members === undefined || institution === undefined) throw accountDirectoryErrors('away');
+      const institution = members.institutionOf(peer);
+      if (institution === undefined) throw accountDirectoryErrors('away');
       const accounts: string[] = [];
       let scanned = 0;
       for await (const one of directory.accounts(after)) {
@@ -241,13 +241,13 @@ export async function serveAccountDirectoryRpc(deps: AccountDirectoryRpcDeps): P
     }),
   ];
   const checkCaller = (peer: string) => {
-    if (deps.mayAnswer?.(peer) === false) throw accountDirectoryErrors('away');
+    if (!deps.mayAnswer(peer)) throw accountDirectoryErrors('away');
   };
   await serveCalls(deps, 'directory', withCallerCheck(calls, checkCaller));
 }
 
 /** Converts standby errors to `directory/away`, which nodes of every version handle. */
-async function mapStandbyErrors(work: Promise<void> | undefined): Promise<void> {
+async function mapStandbyErrors(work: Promise<void>): Promise<void> {
   try {
     await work;
   } catch (cause) {
@@ -260,8 +260,8 @@ async function mapStandbyErrors(work: Promise<void> | undefined): Promise<void> 
 async function recall({ directory, members, registry, homes }: AccountDirectoryRpcDeps, id: string, peer: string) {
   const account = await directory.byId(id);
   if (account === undefined) throw accountDirectoryErrors('not-found');
-  const institution = members && institutionOfAccount(account, members);
-  if (institution === undefined || institution !== members?.institutionOf(peer)) {
+  const institution = institutionOfAccount(account, members);
+  if (institution === undefined || institution !== members.institutionOf(peer)) {
     throw dataPlacementErrors('not-own-user', { login: account.username });
   }
   if (account.home === peer) return;

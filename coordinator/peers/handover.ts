@@ -18,6 +18,7 @@ import type { MemberNodeRegistry } from '../members/registry.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { CoordinatorWriteQuorumGuard } from '../standby/authority.js';
 import type { AccountDirectoryChangeReplicator } from '../standby/second-machine.js';
+import { FIELDS_FOR_PREVIOUS_RELEASE } from './previous-release.js';
 
 /** The reason returned when a node repeats a handover request whose response was lost. */
 const ALREADY_HANDED_OVER = ['the account has already been handed over'];
@@ -27,11 +28,9 @@ const PREPARE_WAIT_MS = 2000;
 export interface CoordinatorNodeDrainRpcDeps {
   host: Pick<P2pHost, 'handle'>;
   drains: CoordinatorDrainManager;
-  // Programs written against 0.2.0 omit `authority`, `secondMachine` and `moves`, so their absence is tolerated.
   authority: Pick<CoordinatorWriteQuorumGuard, 'require'>;
   secondMachine: Pick<AccountDirectoryChangeReplicator, 'secure'>;
-  /** Programs written against 0.5.0 omit it. */
-  departures: Pick<DepartureTracker, 'publish'> | undefined;
+  departures: Pick<DepartureTracker, 'publish'>;
   homes: HomeNodeAssigner;
   /** Checks tool requirements before failback. */
   moves: Pick<AccountMoveDecider, 'decide' | 'carryOut'>;
@@ -54,7 +53,10 @@ export async function serveCoordinatorNodeDrainRpc(deps: CoordinatorNodeDrainRpc
     };
   };
   await serveCalls(deps, 'handover', [
-    defineRpcHandler(nodeDrainCalls.terms, async (_request, { peer }) => drains.terms(peer)),
+    defineRpcHandler(nodeDrainCalls.terms, async (_request, { peer }) => ({
+      ...drains.terms(peer),
+      ...FIELDS_FOR_PREVIOUS_RELEASE.drainTerms,
+    })),
     defineRpcHandler(nodeDrainCalls.announce, async ({ acceptCopies }, { peer }) =>
       drains.announce(peer, acceptCopies),
     ),
@@ -85,7 +87,7 @@ export async function serveCoordinatorNodeDrainRpc(deps: CoordinatorNodeDrainRpc
       const going: string[] = [];
       for (const one of known) {
         if (one?.home !== peer || !deps.homes.homecoming(one).go) continue;
-        const move = (await deps.moves?.decide(one)) ?? deps.homes.homecoming(one);
+        const move = await deps.moves.decide(one);
         if (move.go && (await deps.homes.prepareMove(one, move.to, { isIdle: true }))) going.push(one.account);
       }
       return { accounts: going };
@@ -94,7 +96,7 @@ export async function serveCoordinatorNodeDrainRpc(deps: CoordinatorNodeDrainRpc
       const account = await directory.byId(id);
       if (account === undefined) throw accountDirectoryErrors('not-found');
       if (account.home !== peer) return newHome(account, ALREADY_HANDED_OVER);
-      const { account: now, reasons } = await (deps.moves?.carryOut(account) ?? deps.homes.goHome(account));
+      const { account: now, reasons } = await deps.moves.carryOut(account);
       return newHome(now, reasons);
     }),
     defineRpcHandler(nodeDrainCalls.inventory, async ({ page, items, last }, { peer }) => ({
@@ -104,11 +106,11 @@ export async function serveCoordinatorNodeDrainRpc(deps: CoordinatorNodeDrainRpc
     defineRpcHandler(nodeDrainCalls.receipt, async ({ root }, { peer }) => {
       // Skip the quorum check on a retry: the drained node no longer counts towards the majority, but must still get
       // its receipt.
-      if (registry.get(peer)?.record.state !== 'drained') await deps.authority?.require();
+      if (registry.get(peer)?.record.state !== 'drained') await deps.authority.require();
       const receipt = await drains.receipt(peer, root);
       const key = registry.get(peer)?.record.receipt ?? '';
-      await deps.departures?.publish(peer);
-      await deps.secondMachine?.secure([{ ns: COORDINATOR_STORE_NAMESPACES.receipts, key }], 'mergeable');
+      await deps.departures.publish(peer);
+      await deps.secondMachine.secure([{ ns: COORDINATOR_STORE_NAMESPACES.receipts, key }], 'mergeable');
       return { receipt };
     }),
     defineRpcHandler(nodeDrainCalls.cancel, async (_request, { peer }) => {

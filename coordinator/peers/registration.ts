@@ -41,6 +41,7 @@ import type { NodeAccountLogPositionTracker } from '../repository/heads.js';
 import type { NodeToCoordinatorLogWatermarks } from '../repository/reports.js';
 import { CoordinatorToNodeCommandSender, describeFailedCommands, type StatusAudience } from './commands.js';
 import { CredentialRenewer, type RenewableRegistration } from './credential-renewer.js';
+import { FIELDS_FOR_PREVIOUS_RELEASE } from './previous-release.js';
 import type { NodeReachabilityChecker } from './reachability.js';
 import { NodeRedialler } from './redialler.js';
 import { PeerStatusBroadcaster, toPeerStatus } from './status-broadcaster.js';
@@ -68,31 +69,27 @@ interface Session extends RenewableRegistration {
 
 export interface NodeRegistrationServerDeps {
   host: Pick<P2pHost, 'handle' | 'connect' | 'disconnect' | 'isConnected' | 'onPeer' | 'openStream' | 'peerId'>;
-  terms: Pick<CoordinatorRestoreDetector, 'announce' | 'hear' | 'news' | 'term' | 'storeId' | 'witness'>;
-  // Programs written against 0.2.0 omit `rosters` and `erasures`, so their absence is tolerated.
+  terms: Pick<CoordinatorRestoreDetector, 'announce' | 'news' | 'term' | 'storeId' | 'witness'>;
   rosters: {
     current(): string | undefined;
     /**
-     * Checks the coordinator terms in a node's registration request, in place of `terms.hear`. Rejects if another
-     * coordinator has taken over.
+     * Checks the coordinator terms in a node's registration request. Rejects if another coordinator has taken over.
      */
     hear(peer: string, name: string, hello: NodeRegistrationHelloMessage, signal: AbortSignal): Promise<void>;
   };
   registry: MemberNodeRegistry;
   members: NodeMembershipList;
-  /** Programs written against 0.5.0 omit it. */
-  departures: Pick<DepartureTracker, 'publish' | 'hear'> | undefined;
-  /** Programs written against 0.5.0 omit it. */
-  ruleExchange: Pick<DataPlacementRuleExchange, 'tellAgain'> | undefined;
+  departures: Pick<DepartureTracker, 'publish' | 'hear'>;
+  ruleExchange: Pick<DataPlacementRuleExchange, 'tellAgain'>;
   directory: CoordinatorAccountDirectory;
   reachability: NodeReachabilityChecker;
   heads: Pick<NodeAccountLogPositionTracker, 'observe'>;
-  reports?: Pick<NodeToCoordinatorLogWatermarks, 'observe' | 'wantedAt'>;
+  reports: Pick<NodeToCoordinatorLogWatermarks, 'observe' | 'wantedAt'>;
   erasures: Pick<CoordinatorAccountErasureService, 'news'>;
   /** Returns the oldest version that a member may run, which an import raises. It replaces `versionMin`. */
   findOldestVersion?(): Promise<string>;
   /** Whether the repository records an imported Galaxy server. */
-  hasImports?(): boolean;
+  hasImports(): boolean;
   signer: Signer;
   clock: Clock;
   log: Logger;
@@ -242,7 +239,7 @@ export class NodeRegistrationServer {
     if (session === undefined) return;
     if (!hasList) session.listDueAtMs = this.deps.clock.monotonic();
     try {
-      await this.deps.departures?.publish(session.peer);
+      await this.deps.departures.publish(session.peer);
       await this.welcome(session, hello);
       this.urls.check(session.peer);
       await this.listen(session);
@@ -263,18 +260,15 @@ export class NodeRegistrationServer {
    * admission. Returns whether the node's member list was merged.
    */
   private async recoverState(peer: string, hello: NodeRegistrationHelloMessage): Promise<boolean> {
-    const { terms, registry, rosters, clock } = this.deps;
-    const { witness, members } = hello;
+    const { registry, rosters, members, clock } = this.deps;
     const name = registry.get(peer)?.record.name ?? peer;
-    if (rosters !== undefined) {
-      await runWithTimeout(
-        withPatience(clock),
-        LIBP2P_PROTOCOL_LIMITS.register.deadlineMs,
-        this.background.signal,
-        (limit) => rosters.hear(peer, name, hello, limit),
-      );
-    } else if (witness !== undefined) await terms.hear(witness, name);
-    return members.digest === this.deps.members.version().digest || this.fetchList(peer);
+    await runWithTimeout(
+      withPatience(clock),
+      LIBP2P_PROTOCOL_LIMITS.register.deadlineMs,
+      this.background.signal,
+      (limit) => rosters.hear(peer, name, hello, limit),
+    );
+    return hello.members.digest === members.version().digest || this.fetchList(peer);
   }
 
   private fetchList(peer: string): Promise<boolean> {
@@ -299,7 +293,11 @@ export class NodeRegistrationServer {
       dateOffsetMs: this.deps.clock.now() - this.deps.clock.monotonic(),
     };
     if (admission.isNewStore) await this.deps.directory.renewHomes(channel.peer);
-    await this.deps.registry.admitted(channel.peer, hello, admission.resumed);
+    await this.deps.registry.admitted(
+      channel.peer,
+      { ...hello, ...FIELDS_FOR_PREVIOUS_RELEASE.peerRecord },
+      admission.resumed,
+    );
     this.sessions.get(channel.peer)?.channel.abort(new Error('replaced by a newer registration'));
     this.commands.lost(channel.peer);
     this.sessions.set(channel.peer, session);
@@ -370,7 +368,7 @@ export class NodeRegistrationServer {
   /** A node must know the placement rules before it gets accounts, whose data it would otherwise copy anywhere. */
   private async sendRules(peer: string): Promise<void> {
     try {
-      await this.deps.ruleExchange?.tellAgain(peer, this.background.signal);
+      await this.deps.ruleExchange.tellAgain(peer, this.background.signal);
     } catch (error) {
       // A full node takes no data either, and must register so that its users can delete some.
       if (!isDomainError(error, 'store/full')) throw error;
@@ -393,8 +391,8 @@ export class NodeRegistrationServer {
       term: terms.term,
       witness: terms.witness(),
       roster: this.takeRosterUpdate(session),
-      erasures: this.deps.erasures?.news(),
-      ...(this.deps.hasImports?.() && { hasImports: true }),
+      erasures: this.deps.erasures.news(),
+      ...(this.deps.hasImports() && { hasImports: true }),
       time: clock.now(),
       members: version,
       ...reportLag(clock),
@@ -415,7 +413,7 @@ export class NodeRegistrationServer {
         this.deps.registry.heard(session.peer, message, message);
         this.deps.heads.observe(session.peer, message.heads);
         this.hearResumptions(session, message.resumptions ?? []);
-        this.deps.reports?.observe(session.peer, message.written, message.delivery);
+        this.deps.reports.observe(session.peer, message.written, message.delivery);
         session.failingTasks = message.failingTasks;
         const hasProblem = this.problemOf(session.peer, 'operator') !== null;
         session.problemSince = hasProblem ? (session.problemSince ?? this.deps.clock.now()) : undefined;
@@ -428,7 +426,7 @@ export class NodeRegistrationServer {
   /** Passes on what a node knows of resumptions. Its member list is part of that, so a failed fetch is repeated. */
   private hearResumptions(session: Session, resumptions: readonly string[]): void {
     const { departures, clock } = this.deps;
-    if (session.listDueAtMs === undefined) departures?.hear(session.peer, resumptions);
+    if (session.listDueAtMs === undefined) departures.hear(session.peer, resumptions);
     else if (clock.monotonic() >= session.listDueAtMs) {
       session.listDueAtMs = clock.monotonic() + MEMBERS_RETRY_MS;
       this.background.run("fetch a node's member list", async () => {
@@ -480,14 +478,14 @@ export class NodeRegistrationServer {
     const { clock } = this.deps;
     const [time, monotonic] = [clock.now(), clock.monotonic()];
     const witness = this.deps.terms.news();
-    const erasures = this.deps.erasures?.news();
+    const erasures = this.deps.erasures.news();
     for (const session of this.welcomed()) {
       this.send(session, {
         kind: 'beat',
         time,
         erasures,
-        reportsWantedAt: this.deps.reports?.wantedAt,
-        ...(this.deps.hasImports?.() && { hasImports: true }),
+        reportsWantedAt: this.deps.reports.wantedAt,
+        ...(this.deps.hasImports() && { hasImports: true }),
         roster: this.takeRosterUpdate(session),
         ...(witness === undefined ? {} : { witness }),
         ...reportLag(clock),
@@ -499,7 +497,7 @@ export class NodeRegistrationServer {
 
   private takeRosterUpdate(session: Session): string | undefined {
     const sent = session.roster;
-    session.roster = this.deps.rosters?.current();
+    session.roster = this.deps.rosters.current();
     return session.roster === sent ? undefined : session.roster;
   }
 

@@ -7,6 +7,7 @@ import type { PeerStatus } from '../../protocol/calls/register.js';
 import { isSignificantFreeSpaceChange } from '../../protocol/membership/announcement.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { CoordinatorPeerView } from '../members/peer.js';
+import { FIELDS_FOR_PREVIOUS_RELEASE } from './previous-release.js';
 
 /**
  * Above this many connected nodes, broadcasts that follow each other closely are batched. All statuses change together
@@ -78,7 +79,7 @@ export function toPeerStatus(peer: CoordinatorPeerView): PeerStatus {
     addresses: record.addresses.slice(0, 32),
     publicUrl: peer.url.verified ? record.publicUrl : null,
     ...(record.signInUrl ? { signInUrl: record.signInUrl } : {}),
-    ...(record.readsGuests ? { readsGuests: true } : {}),
+    ...FIELDS_FOR_PREVIOUS_RELEASE.peerStatus,
     ...(record.last ? { version: record.version } : {}),
     capacityBytes: record.capacityBytes,
     freeBytes: load?.freeBytes ?? 0,

@@ -6,7 +6,6 @@
 import { standbyErrors } from '../../protocol/calls/standby.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { sleep } from '../../protocol/runtime/clock.js';
-import { isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
 import type { CoordinatorRoleAndListTracker } from '../directory/seat.js';
 import type { CoordinatorPeerView, PeerRecord } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
@@ -89,13 +88,4 @@ export class CoordinatorWriteQuorumGuard {
     const heard = voters.filter(({ presence, lastHeardAt = 0 }) => presence === 'alive' && lastHeardAt > since);
     return { heard: heard.length, members: voters.length };
   }
-}
-
-/**
- * Checks that all members are new enough to store terms and hold changes for the standby.
- * @throws `standby/older-members`
- */
-export function assertNodeVersionsSupportStandby(members: readonly PeerRecord[]): void {
-  const older = members.filter((record) => !isMemberReadyForVersion030(record)).map(({ name }) => name);
-  if (older.length > 0) throw standbyErrors('older-members', { names: older.join(', ') });
 }

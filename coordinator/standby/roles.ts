@@ -14,10 +14,8 @@ import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { CoordinatorSerialNumberCounters } from '../directory/counters.js';
-import type { PeerRecord } from '../members/peer.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import { FORWARD_ACCOUNT_LOGS_ON_START_DB_OP } from '../repository/forwarding.js';
-import { assertNodeVersionsSupportStandby } from './authority.js';
 import type { StandbyStatus } from './status.js';
 import type { CoordinatorListPollDeps } from './survey.js';
 import { pollCoordinatorLists, readVotingMembers } from './survey.js';
@@ -90,15 +88,15 @@ export class CoordinatorRoleSwitcher<R extends RunningCoordinatorRole> implement
 
   /**
    * Promotes this machine to active coordinator.
-   * @throws `standby/not-enrolled`, `standby/no-copy`, `standby/older-members`, `standby/superseded`
+   * @throws `standby/not-enrolled`, `standby/no-copy`, `standby/superseded`
    */
   async promote(): Promise<StandbyPromotionResult> {
     const { seat } = this.deps;
     // Query the members even if this machine considers itself the active coordinator, because the standby may have
     // taken over without its knowledge.
-    const survey = seat.isActive && seat.partner === undefined ? undefined : await this.survey(this.background.signal);
+    if (!seat.isActive || seat.partner !== undefined) await this.survey(this.background.signal);
     const promoted = !seat.isActive;
-    if (promoted) this.requirePromotable(survey?.silent ?? []);
+    if (promoted) this.requirePromotable();
     await this.takeOver();
     seat.requireActive();
     return { promoted, term: seat.term };
@@ -117,10 +115,10 @@ export class CoordinatorRoleSwitcher<R extends RunningCoordinatorRole> implement
     this.noTakeoverUntilMs = clock.monotonic() + TAKEOVER_DELAY_MS;
     const { hasAuthority, isConnected } = status();
     if (hasAuthority) return false;
-    this.requirePromotable(silent);
+    this.requirePromotable();
     // Replace a running coordinator only if it reports having no quorum and this machine reaches at least half of the
     // members.
-    return hasPartner ? isConnected && 2 * silent.length <= members : true;
+    return hasPartner ? isConnected && 2 * silent <= members : true;
   }
 
   async takeOver(): Promise<void> {
@@ -154,18 +152,13 @@ export class CoordinatorRoleSwitcher<R extends RunningCoordinatorRole> implement
   private async survey(signal: AbortSignal) {
     const voters = await readVotingMembers(this.deps.store);
     const answered = await pollCoordinatorLists(this.deps, voters, signal);
-    const silent = voters.filter(({ peerId }) => !answered.has(peerId));
+    const silent = voters.filter(({ peerId }) => !answered.has(peerId)).length;
     return { members: voters.length, silent, hasPartner: answered.has(this.deps.key.peerId) };
   }
 
-  /**
-   * Checks that this standby can be promoted. Only `silent` members need a version check, since any that responded are
-   * new enough.
-   */
-  private requirePromotable(silent: readonly PeerRecord[]): void {
+  private requirePromotable(): void {
     if (this.deps.seat.own === undefined) throw standbyErrors('not-enrolled');
     if (!this.deps.seat.hasCopy) throw standbyErrors('no-copy');
-    assertNodeVersionsSupportStandby(silent);
   }
 
   private get isInRole(): boolean {

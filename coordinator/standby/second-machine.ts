@@ -22,7 +22,6 @@ import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { getNodeCredentialDbKey } from '../../protocol/trust/members.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
-import { isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
 import { decryptWithSignerDerivedKey, encryptWithSignerDerivedKey } from '../directory/sealing.js';
 import type { CoordinatorRoleAndListTracker } from '../directory/seat.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
@@ -100,9 +99,7 @@ export class AccountDirectoryChangeReplicator implements LifecycleService {
     const waitMs = STANDBY_MS - (feeds.directory.lag?.ms ?? STANDBY_MS);
     if (waitMs > 0 && (await feeds.directory.isConfirmedWithin(waitMs, this.background.signal))) return;
     seat.requireActive();
-    // Skip members with an older version: they cannot store changes for the standby, and promotion is blocked while any
-    // exist.
-    const voters = authority.voters().filter(({ record }) => isMemberReadyForVersion030(record));
+    const voters = authority.voters();
     const majority = Math.max(1, getMajoritySize(voters.length));
     const peers = voters.filter(({ presence }) => presence === 'alive').map(({ record }) => record.peerId);
     const holding = await this.deposit(await this.seal(names), peers, majority);

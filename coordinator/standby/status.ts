@@ -20,8 +20,6 @@ export interface StandbyStatus {
   hasAuthority: boolean;
   /** The leader election status, or null if etcd is not configured. */
   etcd: CoordinatorElectionStatus | null;
-  /** Members whose software is too old to allow promoting the standby. Only the active coordinator lists them. */
-  olderMembers: string[];
   /**
    * Institutions whose `replication.maySendTo` excludes the standby's institution. Only the active coordinator lists
    * them.
@@ -53,8 +51,7 @@ export function formatStandbyStatus(status: StandbyStatus): string {
 
 /** Returns the warnings for a standby status, most urgent first. */
 export function getStandbyWarnings(status: StandbyStatus): { problem: string; remedy: string }[] {
-  const { role, isConnected, hasAuthority, directoryLagMs, repositoryLagMs, etcd, olderMembers, withheldBy, problem } =
-    status;
+  const { role, isConnected, hasAuthority, directoryLagMs, repositoryLagMs, etcd, withheldBy, problem } = status;
   const isActive = role === 'active';
   const isBehind = (directoryLagMs ?? 0) > LAG_MS_MAX.directory || (repositoryLagMs ?? 0) > LAG_MS_MAX.repository;
   const warnings: [applies: boolean, problem: string, remedy: string][] = [
@@ -82,11 +79,6 @@ export function getStandbyWarnings(status: StandbyStatus): { problem: string; re
       Boolean(etcd?.problem),
       `Automatic failover is not available: ${etcd?.problem}`,
       'The coordinator retries automatically.',
-    ],
-    [
-      olderMembers.length > 0,
-      `The standby cannot be promoted while these members run an older version: ${olderMembers.join(', ')}.`,
-      'Upgrade or revoke these members.',
     ],
     [isConnected && isBehind, 'The standby is far behind.', "Check the standby's disk and network connection."],
     [

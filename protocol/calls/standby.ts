@@ -59,11 +59,6 @@ export const standbyErrors = defineErrors('standby', {
     say: 'This standby has not copied the directory yet; nothing was changed.',
     mend: 'Let the standby connect to the active coordinator. If the active coordinator is lost, restore it from a backup.',
   },
-  'older-members': {
-    kind: 'conflict',
-    say: 'A standby needs version 0.3.0 on every member, and these run an older one: {names}. Nothing was changed.',
-    mend: 'Upgrade and start these nodes.',
-  },
   'bad-file': {
     kind: 'bad-request',
     say: 'The enrolment file {file} cannot be used: {reason}.',

@@ -295,8 +295,8 @@ describe('a standby', () => {
   );
 
   it(
-    'cannot be promoted without a copy, with an outdated member, from a used enrolment file or after its removal',
-    withStandbyFixture(async ({ world, scene, pair, first, nodes: [uppsala] }) => {
+    'cannot be promoted without a copy, from a used enrolment file or after its removal',
+    withStandbyFixture(async ({ world, scene, pair, first }) => {
       const { roster } = await world.until(first.running.addStandby('Basel'));
       await expect(world.until(first.running.addStandby('Graz'))).rejects.toMatchObject({ code: 'standby/exists' });
       const [second, twin] = [pair.machineFor(roster), pair.machineFor(roster)];
@@ -311,14 +311,6 @@ describe('a standby', () => {
       await scene.restart(twin);
       await expectRejection(twin, 'standby/not-enrolled');
       twin.kill();
-      uppsala.kill();
-      const { record } = first.parts.registry.find('Uppsala');
-      const hello = { ...record, boot: 1, bootNonce: '', storeId: '', ...record.last, version: '0.2.0' };
-      await world.pass(1000);
-      await world.until(first.parts.registry.admitted(record.peerId, hello, true));
-      await pair.untilFollowing();
-      expect(statusOf(first)?.olderMembers).toEqual(['Uppsala']);
-      await expectRejection(second, 'standby/older-members');
       await world.until(first.running.removeStandby());
       await world.pass(2000);
       await expectRejection(second, 'standby/not-enrolled');

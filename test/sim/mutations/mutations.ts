@@ -108,7 +108,7 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
     breaks: 'everybody has a home',
     edits: [
       [
-        'coordinator/peers/registration.ts',
+        'coordinator/app/standby-services.ts',
         'if (witness !== undefined) await terms.hear(',
         'if (false) await terms.hear(',
       ],

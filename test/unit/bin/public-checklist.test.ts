@@ -25,7 +25,7 @@ function unmet(flags: object, change: Partial<PublicNodeChecklistInput> = {}): s
 
 it('a prepared node passes every check, even if users reach it only through its coordinator', () => {
   expect(unmet({})).toEqual([]);
-  const network = { url: 'https://network.example', coordinatorVersion: '0.3.0' };
+  const network = { url: 'https://network.example' };
   expect(unmet({ publicUrl: null, trustedProxies: [] }, { network })).toEqual([]);
 });
 
@@ -41,7 +41,6 @@ it.each<[string, object, Partial<PublicNodeChecklistInput>?]>([
   ['HTTPS', { trustedProxies: [] }],
   ['system user', {}, { isRoot: true }],
   ['privacy', { 'sharing.readById': true }],
-  ['privacy', {}, { network: { url: 'https://network.example', coordinatorVersion: '0.2.0' } }],
   ['sign-up', { allowRegistration: true, 'accounts.emailDomains': ['uni.example'] }],
   ['sign-up', { requireLogin: false }],
   ['terms', { 'accounts.termsUrl': null }],
