@@ -74,7 +74,7 @@ function currentHandlers(coordinator: Coordinator, finish: () => void): Record<s
       const { losses } = coordinator.previewRevocation(who);
       return { ...(await coordinator.revoke(who, reason)), losses };
     },
-    // A command of its own, because a running coordinator of an earlier release would ignore a flag and revoke.
+    // A command of its own, so that a coordinator which ignores an argument cannot revoke instead.
     'revoke-preview': async (args) => coordinator.previewRevocation(parse(revokeArgs.pick({ who: true }), args).who),
     rehome: async (args) => coordinator.rehome(...parseRehomeArguments(args)),
     'rehome-preview': async (args) => coordinator.previewRehome(...parseRehomeArguments(args)),

@@ -11,14 +11,13 @@ import { sendCoordinatorCommand } from './source.js';
 
 type RehomeFlags = CommonCliFlags & { from?: string; domain?: string; to: string; dryRun?: boolean };
 
-/** A running coordinator of an earlier release omits `losses`. */
 interface Revocation {
   peerId: string;
   name: string;
-  losses?: string[];
+  losses: string[];
 }
 
-function formatRevocation({ name, peerId, losses = [] }: Revocation, isDryRun = false): string[] {
+function formatRevocation({ name, peerId, losses }: Revocation, isDryRun = false): string[] {
   const lines = losses.map((loss) => `  ${loss}`);
   if (!isDryRun) {
     const advice = losses.length > 0 ? ['Ask its administrator to keep the data folder:', ...lines] : [];

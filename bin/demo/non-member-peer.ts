@@ -5,6 +5,7 @@ import { systemClock as clock, createTimeoutSignal } from '../../protocol/runtim
 import { silentLogger as log } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { createLibp2pHost } from '../../protocol/runtime/p2p/libp2p-host.js';
+import { packageVersion } from '../../protocol/runtime/package.js';
 import { allowAllPeersGate } from '../../protocol/trust/gater.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
@@ -35,7 +36,7 @@ export class DemoNonMemberPeer {
   async present(coordinator: string, lobby: readonly string[], network: string, secret: string): Promise<unknown> {
     await this.host.connect(coordinator, lobby, createTimeoutSignal(WAIT_MS));
     try {
-      const request = { network, secret, version: '0.1.0', addresses: [], publicUrl: null };
+      const request = { network, secret, version: packageVersion(), addresses: [], publicUrl: null };
       return await callPeer(this.host, coordinator, joinCall, request, createTimeoutSignal(WAIT_MS));
     } finally {
       await this.host.disconnect(coordinator);

@@ -53,17 +53,10 @@ export function addUserAdminCommands(user: Command, send: SendCommand): void {
     .option('--identities', "also disconnect the user's identities at sign-in providers")
     .addHelpText('after', '\nExample:\n  $ galaxy-node user revoke ada@example.org\n')
     .action((login: string, flags: CommonCliFlags & { identities?: boolean }) =>
-      run(
-        flags,
-        'user-revoke',
-        { login, ...(flags.identities ? { identities: true } : {}) },
-        ({ email, keys, networkSessionsEnded }) => [
-          `Revoked ${pluralise(keys, 'API key')} and the sessions of ${sanitiseForDisplay(email)}.`,
-          networkSessionsEnded
-            ? 'The password still works. If it may be stolen, run `galaxy-node user passwd` and then this command again.'
-            : "Sessions at the network's address remain, because the coordinator is older than 0.3.0. `galaxy-node user passwd` ends them.",
-        ],
-      ),
+      run(flags, 'user-revoke', { login, ...(flags.identities ? { identities: true } : {}) }, ({ email, keys }) => [
+        `Revoked ${pluralise(keys, 'API key')} and the sessions of ${sanitiseForDisplay(email)}.`,
+        'The password still works. If it may be stolen, run `galaxy-node user passwd` and then this command again.',
+      ]),
     );
 
   addCommonFlags(user.command('assign-folders'))

@@ -78,7 +78,7 @@ export function addUserCommands(program: Command, optionsOf: OptionsResolver<Nod
         const password = await promptPassword({ fromStdin: flags.passwordStdin ?? false, confirm: true });
         const args = { login, password, revokeKeys: flags.revokeKeys ?? false };
         const result = (await runCommandOnLiveOrStoppedNode(optionsOf(flags), 'user-passwd', args)) as {
-          validKeys?: number;
+          validKeys: number;
         };
         printResult(flags, result, () => [
           `The password of ${login} was changed, and existing sessions were signed out.`,
@@ -96,11 +96,11 @@ export function addUserCommands(program: Command, optionsOf: OptionsResolver<Nod
   addUserEraseCommand(user, (flags, args) => sendControlCommand(optionsOf(flags).folder, 'user-erase', args));
 }
 
-/** `count` is undefined if the running node is older than this command, and has ignored `--revoke-keys`. */
-function describeValidKeys(login: string, count: number | undefined, isRevoking: boolean): string[] {
+function describeValidKeys(login: string, count: number, isRevoking: boolean): string[] {
   if (count === 0) return isRevoking ? ['All API keys were revoked.'] : [];
-  const keys = count === undefined ? 'API keys' : pluralise(count, 'API key');
-  return [`The user can still use ${keys}. If someone else may have one, run \`galaxy-node user revoke ${login}\`.`];
+  return [
+    `The user can still use ${pluralise(count, 'API key')}. If someone else may have one, run \`galaxy-node user revoke ${login}\`.`,
+  ];
 }
 
 async function isExistingUser(node: { options: NodeOptions; folder: string }, login: string): Promise<boolean> {

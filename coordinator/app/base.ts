@@ -22,13 +22,13 @@ import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
 import { isSerialNumberCounterWrite } from '../directory/counters.js';
 import { SharedNetworkEncryptionKey } from '../directory/network-key.js';
-import { CoordinatorRoleAndListTracker } from '../directory/seat.js';
+import type { CoordinatorRoleAndListTracker } from '../directory/seat.js';
 import { DefaultGeoDatabase, type GeoDatabaseStatus, type GeoIpDatabaseFileProvider } from '../members/default-geo.js';
 import { openIpLocator } from '../members/location.js';
 import type { CoordinatorOptions, LiveCoordinatorOptions } from '../options.js';
 import { openBucket } from '../repository/bucket.js';
 import type { CoordinatorElection } from '../standby/election.js';
-import { StandbyChangeFeeds } from '../standby/feed.js';
+import type { StandbyChangeFeeds } from '../standby/feed.js';
 import { ensureCoordinatorIdentity } from './identity.js';
 
 export interface CoordinatorCoreDeps {
@@ -49,12 +49,9 @@ export interface CoordinatorCoreDeps {
   followsUsage?: boolean;
   runDuckDb?: DuckDbRunner;
   geoSource?: GeoIpDatabaseFileProvider;
-  /**
-   * This machine's entry in the coordinator list. Programs that build the core directly omit `seat` and `feeds`, and
-   * have no standby.
-   */
-  seat?: CoordinatorRoleAndListTracker;
-  feeds?: StandbyChangeFeeds;
+  /** This machine's entry in the coordinator list. */
+  seat: CoordinatorRoleAndListTracker;
+  feeds: StandbyChangeFeeds;
   /** The leader election, or undefined if etcd is not configured. */
   election?: Pick<CoordinatorElection, 'status'> | undefined;
   /** Called when every node must register again; never before the coordinator has started. */
@@ -101,10 +98,6 @@ export async function openCoordinatorSharedResources(options: CoordinatorOptions
   });
   return {
     ...deps,
-    seat:
-      deps.seat ??
-      (await CoordinatorRoleAndListTracker.open({ store: opened, signer: key, clock, random }, folder.info)),
-    feeds: deps.feeds ?? new StandbyChangeFeeds(deps),
     options,
     network,
     lineage,

@@ -17,8 +17,8 @@ import { getStandbyStatusSeenByActive } from './standby-services.js';
 /** What fails at each node, which only the adapters know. */
 export interface NodeFailureSource {
   problemOf(peer: string, audience: StatusAudience): string | null;
-  /** When that failure began, if it is known. Programs written against 0.5.0 omit it. */
-  problemSince: ((peer: string) => number | undefined) | undefined;
+  /** When that failure began, if it is known. */
+  problemSince(peer: string): number | undefined;
 }
 
 /** The same age as in the supplied alert rules. */
@@ -62,7 +62,7 @@ function listPeerConditions(peer: CoordinatorPeerView, failures: NodeFailureSour
     fullSince: peer.fullSince,
     withheldSince: withheldAgeMs === undefined ? undefined : (peer.lastHeardAt ?? 0) - withheldAgeMs,
     urlFailure: failedAt === undefined ? undefined : { since: failedAt, hasStopped },
-    failure: text === null ? undefined : { text, since: failures.problemSince?.(peerId) },
+    failure: text === null ? undefined : { text, since: failures.problemSince(peerId) },
   });
 }
 

@@ -185,7 +185,7 @@ export async function createCoordinatorCore(
     tombstones: base.tombstones,
     placement: base.placement,
     blobRules: base.blobRules,
-    eviction: createLocalOnlyAccountEviction(base, storage, usage, { ...services, sources }),
+    eviction: createLocalOnlyAccountEviction(base, storage, usage),
     erasures,
     evicted: base.evicted,
     createHost: base.createHost,

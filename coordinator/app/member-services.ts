@@ -150,10 +150,7 @@ export function createHomeAssignmentServices(
       directory,
       registry,
       witnesses,
-      async fit(account) {
-        const demand = await demands.of(account);
-        return { demand, gapOf: createUnmetRequirementCounter(demand, catalogs) };
-      },
+      fit: async (account) => createUnmetRequirementCounter(await demands.of(account), catalogs),
       placement: base.placement,
       // The repository has no log of a local-only account, so the missing entries are unknown.
       missing: async (account) =>

@@ -42,8 +42,7 @@ export async function revokeNode(
     await store.commit([op]);
     await members.merge([issueRevocation(key, { network, number, peerId, name, reason }, clock.now())]);
   }
-  // Programs written against 0.2.0 omit `secondMachine`.
-  await core.secondMachine?.secure(
+  await core.secondMachine.secure(
     [{ ns: COORDINATOR_STORE_NAMESPACES.members, key: getNodeRevocationDbKey(peerId) }],
     'mergeable',
   );
@@ -121,7 +120,7 @@ async function selectAccounts({ registry, directory, homes }: RehomeCore, select
   const skipped: SkippedAccount[] = [];
   for await (const account of listSelected()) {
     try {
-      await homes.requireSafe(account, to);
+      homes.requireAllowed(account, to);
       allowed.push(account);
     } catch (error) {
       if (!('domain' in selector) || !isDomainError(error, 'placement/forbidden')) throw error;
@@ -161,9 +160,9 @@ export async function rehomeUsers(core: RehomeCore, selector: RehomeSelector, to
         await homes.prepareMove(before, peerId, { waitMs: LOG_COPY_TIMEOUT_MS, isWanted });
       }
       const isApplied = await choice.apply(account, async () => {
-        // The node's state, the rules and the user's work may have changed during this copy or an earlier one.
+        // The node's state and the rules may have changed during this copy or an earlier one.
         requireServingNode(registry, peerId);
-        await homes.requireSafe(before, peerId);
+        homes.requireAllowed(before, peerId);
         let current = await directory.prefer(account, peerId);
         if (current.home !== peerId) result.moved += 1;
         // A move does nothing if a failover has just changed the home, and is then repeated from there.

@@ -23,7 +23,7 @@ import { CoordinatorAccountErasureService } from '../repository/erasures.js';
 import { AccountLogToHomeForwarder } from '../repository/forwarding.js';
 import { RepositoryGapFiller } from '../repository/gap-filler.js';
 import { RepositoryGapIndex } from '../repository/gap-index.js';
-import { findUnfetchedBlobs, LocalOnlyNeedSurvey } from '../repository/local-needs.js';
+import { LocalOnlyNeedSurvey } from '../repository/local-needs.js';
 import { CoordinatorStorageRebuilder } from '../repository/rebuild.js';
 import { NodeToCoordinatorLogWatermarks } from '../repository/reports.js';
 import type { CoordinatorDataRepositoryOptions } from '../repository/repository.js';
@@ -386,17 +386,9 @@ export function createLocalOnlyAccountEviction(
   { lifecycle, blobRules, evicted, store, seat, feeds }: CoordinatorSharedResources,
   { repository }: Storage,
   usage: UsageStatisticsService,
-  { registry, sources }: Pick<MemberServices, 'registry'> & { sources: NodeAccountLogAndBlobFetcher },
 ): LocalOnlyDataEvictor {
   const deps = { blobRules, evicted, store, usage, log: () => repository.accounts, blobs: () => repository.blobs };
   const isErasedAtStandby = async () =>
     seat.partner?.machine === undefined || feeds.repository.isConfirmedWithin(STANDBY_EVICTION_MS);
-  const findUnfetched = (peer: string, blobs: string[]) =>
-    findUnfetchedBlobs(registry.get(peer)?.record, blobs, () =>
-      sources.held(peer, blobs, new AbortController().signal),
-    );
-  return lifecycle.add(
-    'eviction',
-    new LocalOnlyDataEvictor({ ...deps, isErasedAtStandby, findUnfetched, node: undefined }),
-  );
+  return lifecycle.add('eviction', new LocalOnlyDataEvictor({ ...deps, isErasedAtStandby, node: undefined }));
 }

@@ -6,7 +6,6 @@ import type { ConfigSources } from '../../protocol/runtime/config/config.js';
 import { ReloadableConfig } from '../../protocol/runtime/config/live-options.js';
 import type { EventLoopCpuTimeProbeFactory } from '../../protocol/runtime/event-loop.js';
 import { ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
-import type { CoordinatorRoleAndListTracker } from '../directory/seat.js';
 import type { CoordinatorOptions, LiveCoordinatorOptions } from '../options.js';
 import { COORDINATOR_OPTIONS } from '../options.js';
 import type { CoordinatorDataRepository } from '../repository/repository.js';
@@ -48,7 +47,6 @@ export interface ActiveOrStandbyServices extends RunningCoordinatorRole {
 
 export interface ActiveOrStandbyServicesDeps
   extends Omit<CoordinatorCoreDeps, 'live' | 'lifecycle' | 'feeds' | 'onRenewed'> {
-  seat: CoordinatorRoleAndListTracker;
   sources?: ConfigSources | undefined;
   eventLoop?: EventLoopCpuTimeProbeFactory | undefined;
   createDoor?: CreateCoordinatorHttpServer | undefined;

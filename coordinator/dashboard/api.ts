@@ -47,8 +47,8 @@ export interface DashboardApiDeps {
   invitations: Pick<NodeInvitationService, 'list' | 'withdraw'>;
   invite: (invitation: { name: string; at?: string; days?: number }) => Promise<{ line: string; expiresAt: number }>;
   revoke: (who: string, reason: string) => Promise<object>;
-  /** Describes what revoking a node would lose. Programs written against 0.5.0 omit it. */
-  listLosses: ((who: string) => string[]) | undefined;
+  /** Describes what revoking a node would lose. */
+  listLosses: (who: string) => string[];
   explain: (address: string) => UserRoutingExplanation;
   clock: Clock;
   isSecure: () => boolean;
@@ -141,7 +141,7 @@ function addMonitoringRoutes(app: FastifyInstance, deps: DashboardApiDeps): void
     return {
       load: loads.of(peerId, span, clock.now()),
       drain: drains.of(peerId),
-      losses: deps.listLosses?.(peerId) ?? [],
+      losses: deps.listLosses(peerId),
     };
   });
   // Uses POST so that the user's IP address does not appear in proxy access logs.

@@ -7,7 +7,7 @@
 import type { Writable } from 'node:stream';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
-import { type Logger, silentLogger } from '../../protocol/runtime/logging/logger.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { startSupervisedTimer } from '../../protocol/runtime/waiting/supervised-loop.js';
 import { dashboardErrors } from '../watch/errors.js';
 import { humaniseDurationInText } from '../watch/event-recorder.js';
@@ -28,7 +28,6 @@ export interface DashboardFeedDeps {
   look: () => { nodes: readonly DashboardNodeRow[]; summary: DashboardNetworkSummary };
   ways: () => DashboardMapUserFlow[];
   clock: Clock;
-  /** Programs written against 0.2.0 omit this. */
   logger: Logger;
 }
 
@@ -67,7 +66,7 @@ export class DashboardFeed implements LifecycleService {
     const page: FeedClient = { line, isAllowed, missed: 1 };
     this.pages.add(page);
     line.once('close', () => this.drop(page));
-    const { clock, logger = silentLogger } = this.deps;
+    const { clock, logger } = this.deps;
     const timer = { clock, logger, intervalMs: DASHBOARD_UPDATE_INTERVAL_MS };
     this.cancel ??= startSupervisedTimer('update the dashboard', timer, () => this.update());
     this.update();

@@ -60,7 +60,6 @@ export interface CoordinatorAccountDirectoryDeps {
   clock: Clock;
   signer: Signer;
   counters: CoordinatorSerialNumberCounters;
-  // Programs written against 0.2.0 omit `isErased` and `withNewLease`, so their absence is tolerated.
   /** Whether an account is erased. Erased accounts cannot be found, claimed or restored. */
   isErased: (account: string) => boolean;
   /** Returns extra operations for the batch that gives an existing account a new lease. */
@@ -272,7 +271,7 @@ export class CoordinatorAccountDirectory {
    */
   async merge(other: AccountDirectoryEntry, isInUse = false): Promise<void> {
     const { account: id } = other;
-    if (this.deps.isErased?.(id)) return;
+    if (this.deps.isErased(id)) return;
     const locked = new Set([id]);
     for (const field of ACCOUNT_NAME_FIELDS) locked.add((await this.names.findHolder(field, other[field])) ?? id);
     await this.locks.take([...listNameLocks(other), ...[...locked].map((one) => `account/${one}`)], async () => {
@@ -406,7 +405,7 @@ export class CoordinatorAccountDirectory {
   /** Iterates over all accounts in id order, starting after the id `after`. */
   async *accounts(after = ''): AsyncIterable<AccountDirectoryEntry> {
     for await (const [id, bytes] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.accounts, { gt: after })) {
-      const account = this.deps.isErased?.(id) ? undefined : parseAccountDirectoryEntry(bytes);
+      const account = this.deps.isErased(id) ? undefined : parseAccountDirectoryEntry(bytes);
       if (account !== undefined) yield account;
     }
   }
@@ -437,12 +436,12 @@ export class CoordinatorAccountDirectory {
     ops: readonly KeyValueWriteOp[],
     what?: 'new lease',
   ): Promise<void> {
-    if (this.deps.isErased?.(account.account)) throw accountErasureErrors('erased', { account: account.account });
+    if (this.deps.isErased(account.account)) throw accountErasureErrors('erased', { account: account.account });
     // Limit the number of uncertain accounts, which would otherwise grow with every claim while the disk is full.
     const [oldest] = this.uncertain.keys();
     if (this.uncertain.size >= UNCERTAIN_MAX && oldest !== undefined) await this.resolveUncertain(oldest);
     try {
-      const also = what && this.deps.withNewLease?.(account.account);
+      const also = what && this.deps.withNewLease(account.account);
       // Other writes may have saved higher counters during the wait above.
       const current = ops.map((op) => (isSerialNumberCounterWrite(op) ? this.deps.counters.sameTerm() : op));
       await this.deps.store.commit([...current, ...(also ?? [])]);
@@ -475,7 +474,7 @@ export class CoordinatorAccountDirectory {
   }
 
   private async read(account: string): Promise<AccountDirectoryEntry | undefined> {
-    if (this.deps.isErased?.(account)) return undefined;
+    if (this.deps.isErased(account)) return undefined;
     return parseAccountDirectoryEntry(
       await readDirectoryRow(this.deps.store, COORDINATOR_STORE_NAMESPACES.accounts, account),
     );

@@ -10,7 +10,7 @@ import { z } from 'zod';
 import { networkJoinErrors } from '../../protocol/calls/join-errors.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
-import { type Logger, silentLogger } from '../../protocol/runtime/logging/logger.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
@@ -73,7 +73,6 @@ export interface NodeInvitationServiceDeps {
   signer: Signer;
   counters: CoordinatorSerialNumberCounters;
   members: Pick<NodeMembershipList, 'merge' | 'get' | 'revocationOf'>;
-  // Programs written against 0.2.0 omit `requireAuthority`, so its absence is tolerated.
   /** Rejects if another coordinator may be active. */
   requireAuthority: () => Promise<void>;
   /** Returns extra operations for the batch that makes a peer a member. */
@@ -89,8 +88,7 @@ export class NodeInvitationService implements LifecycleService {
     private readonly deps: NodeInvitationServiceDeps,
     private readonly options: { network: string },
   ) {
-    // Programs written against 0.2.0 pass no logger.
-    this.background = new BackgroundTasks({ log: deps.log ?? silentLogger });
+    this.background = new BackgroundTasks({ log: deps.log });
   }
 
   async start(): Promise<void> {
@@ -119,7 +117,7 @@ export class NodeInvitationService implements LifecycleService {
     // A coordinator recreated from its key withdraws all invitations when the first member registers, so create none
     // before then.
     this.deps.counters.assertHeard();
-    await this.deps.requireAuthority?.();
+    await this.deps.requireAuthority();
     if (normaliseLoginName(invitation.name) === normaliseLoginName(COORDINATOR_STORAGE_FAILURE_DOMAIN)) {
       throw coordinatorErrors('reserved-name', { name: COORDINATOR_STORAGE_FAILURE_DOMAIN });
     }
@@ -173,7 +171,7 @@ export class NodeInvitationService implements LifecycleService {
       if (member !== undefined && now < member.expiresAt + MEMBER_CREDENTIAL_GRACE_MS) {
         throw networkJoinErrors('already-member', { name: member.name });
       }
-      await this.deps.requireAuthority?.();
+      await this.deps.requireAuthority();
       const { number: nodeNumber, op } = this.deps.counters.nextNodeNumber();
       const { token } = issueMemberCredential(
         this.deps.signer,

@@ -76,7 +76,7 @@ export interface CoordinatorRestoreDetectorDeps {
   lineage: Pick<DataFolderStartHistory, 'announce' | 'starts' | 'now' | 'weightyMark'>;
   counters: CoordinatorSerialNumberCounters;
   invitations: Pick<NodeInvitationService, 'withdrawAll'>;
-  networkKey?: SharedNetworkEncryptionKey;
+  networkKey: SharedNetworkEncryptionKey;
   seat: Pick<CoordinatorRoleAndListTracker, 'term' | 'isActive' | 'publish'> | undefined;
   signer: Signer;
   clock: Clock;
@@ -102,7 +102,7 @@ export class CoordinatorRestoreDetector {
 
   constructor(
     private readonly deps: CoordinatorRestoreDetectorDeps,
-    private readonly options: { network: string; storeId: string; isRestored?: boolean },
+    private readonly options: { network: string; storeId: string; isRestored: boolean },
   ) {}
 
   async start(): Promise<void> {
@@ -220,7 +220,7 @@ export class CoordinatorRestoreDetector {
       // It needs another term if a member reports a higher one.
       const isBehind = this.options.isRestored === true && reported.nodeNumber > counters.nodeNumber;
       if (!isBehind && !hasLostCoordinatorState(reported, { term: this.term, starts: lineage.starts })) return;
-      this.deps.networkKey?.recall(reported.networkKey);
+      this.deps.networkKey.recall(reported.networkKey);
       await this.begin(
         Math.max(this.term, reported.term) + 1,
         Math.max(counters.nodeNumber, reported.nodeNumber),
@@ -290,7 +290,7 @@ export class CoordinatorRestoreDetector {
         key: KEY,
         value: JSON.stringify(restored),
       };
-      await store.commit([numbers, ...withdrawals, notice, ...(this.deps.networkKey?.ops() ?? [])]);
+      await store.commit([numbers, ...withdrawals, notice, ...this.deps.networkKey.ops()]);
       this.restored = restored;
       if (isTakeover) log.warn(restored, 'taking over as the active coordinator in a new term');
       else log.warn(restored, 'coordinator was restored from a backup; starting a new term');

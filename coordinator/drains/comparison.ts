@@ -25,7 +25,7 @@ export interface DrainInventoryVerifierDeps {
   /** Returns the holders that can be queried now, the repository first. */
   holders: () => ReplicaHolderIdentity[];
   /** Returns an institution's serving nodes, which are the only valid holders of its local-only items. */
-  localHolders?: (institution: string) => ReplicaHolderIdentity[];
+  localHolders: (institution: string) => ReplicaHolderIdentity[];
   /**
    * Whether a holder's confirmation is still valid: it is serving (even if briefly unreachable) with the same store.
    */
@@ -36,7 +36,6 @@ export interface DrainInventoryVerifierDeps {
   settled: (signal: AbortSignal) => Promise<void>;
   /** Limits how many pages of draining nodes' inventories are checked for copies concurrently, across all drains. */
   pages: Semaphore;
-  // Programs written against 0.2.0 omit `isErased`, so its absence is tolerated.
   /** Whether an account is erased. Erased accounts need no copies, although a node may still list them. */
   isErased: (account: string) => boolean;
   background: BackgroundTasks;
@@ -170,11 +169,11 @@ export class DrainInventoryVerifier {
     const { record, peer } = this;
     const { round, copies } = record;
     const items = await inventories.page(peer, page);
-    const needed = items.filter(({ kind, id }) => kind !== 'account' || !this.deps.isErased?.(id));
+    const needed = items.filter(({ kind, id }) => kind !== 'account' || !this.deps.isErased(id));
     const inside = (institution: string | undefined) => needed.filter(({ localTo }) => localTo === institution);
     const replies = await questions.ask(inside(undefined), copies, await this.getTrustedHolders(signal), signal);
     for (const institution of new Set(needed.flatMap(({ localTo }) => localTo ?? []))) {
-      const holders = (this.deps.localHolders?.(institution) ?? []).filter(({ peerId }) => !record.wrong[peerId]);
+      const holders = this.deps.localHolders(institution).filter(({ peerId }) => !record.wrong[peerId]);
       const local = await questions.ask(inside(institution), 1, holders, signal);
       replies.found = new Map([...replies.found, ...local.found]);
       replies.holders.push(...local.holders);

@@ -53,7 +53,6 @@ export interface CoordinatorDrainManagerDeps {
   counters: CoordinatorSerialNumberCounters;
   store: KeyValueStore;
   queries: HolderContentQueries;
-  // Programs written against 0.2.0 omit `isErased`, so its absence is tolerated.
   isErased: (account: string) => boolean;
   signer: Signer;
   clock: Clock;
@@ -251,8 +250,7 @@ export class CoordinatorDrainManager implements LifecycleService {
     const drained = registry.drainedOp(peer, String(number));
     const receiptOp = { ns: COORDINATOR_STORE_NAMESPACES.receipts, key: String(number), value: text };
     await store.commit([op, receiptOp, drained.op]).catch((error: unknown) => {
-      // A registry written against 0.3.0 has no `abandon`.
-      drained.abandon?.();
+      drained.abandon();
       throw error;
     });
     const isDrained = drained.done();

@@ -26,7 +26,6 @@ export interface AccountToolAndReferenceNeeds {
    */
   recent: ToolOrReferenceFingerprint[];
   isPinned: boolean;
-  readsReferences: boolean;
 }
 
 const DAY_MS = 24 * 3600 * 1000;
@@ -38,7 +37,6 @@ const storedDemand = z.object({
   /** Each tool or reference data requirement with the day of its last use, oldest first. */
   used: z.array(z.tuple([z.string(), z.number()])),
   isPinned: z.boolean(),
-  readsReferences: z.boolean().default(false),
 });
 type Row = z.output<typeof storedDemand>;
 
@@ -65,6 +63,7 @@ export class AccountToolAndReferenceNeedsStore {
   record({
     account,
     used,
+    readsReferences: _unused,
     ...replaced
   }: Pick<AccountToolAndDataNeedsReport, 'account' | 'used'> & Partial<AccountToolAndDataNeedsReport>): Promise<void> {
     return this.locks.take(account, async () => {
@@ -86,7 +85,7 @@ export class AccountToolAndReferenceNeedsStore {
 
   private async row(account: string): Promise<Row> {
     const bytes = await this.deps.store.get(COORDINATOR_STORE_NAMESPACES.demands, account);
-    if (bytes === undefined) return { open: [], next: [], used: [], isPinned: false, readsReferences: false };
+    if (bytes === undefined) return { open: [], next: [], used: [], isPinned: false };
     const row = storedDemand.parse(parseStoredJson(bytes));
     return { ...row, used: row.used.filter(([, day]) => this.today() - day <= RECENT_DAYS) };
   }

@@ -4,7 +4,7 @@ import type { ToolAndReferenceCatalogsByNode } from '../members/catalogs.js';
 import type { MissingToolAndReferenceDataCounts } from '../members/routing.js';
 import type { AccountToolAndReferenceNeeds } from './demands.js';
 
-export type NodeToolCatalogLookup = Pick<ToolAndReferenceCatalogsByNode, 'of' | 'isOld'>;
+export type NodeToolCatalogLookup = Pick<ToolAndReferenceCatalogsByNode, 'of'>;
 
 /** Returns a function that counts the requirements that a node lacks. A node without a catalog lacks all of them. */
 export function createUnmetRequirementCounter(
@@ -15,26 +15,15 @@ export function createUnmetRequirementCounter(
   const recent = AdvertisedToolsAndReferenceData.lacking(demand.recent);
   return (peer) => {
     const catalog = catalogs.of(peer);
-    return { isOld: catalogs.isOld(peer), open: open(catalog).length, recent: recent(catalog).length };
+    return { open: open(catalog).length, recent: recent(catalog).length };
   };
-}
-
-/**
- * Whether the account's unfinished work must avoid nodes older than 0.3.0, which could silently use different reference
- * data. Work accepted by an earlier release may return to the preferred node, where it most likely started.
- */
-export function needsNodeThatChecksReferenceData(
-  { readsReferences, isPinned }: AccountToolAndReferenceNeeds,
-  isPreferred: boolean,
-): boolean {
-  return readsReferences && (isPinned || !isPreferred);
 }
 
 export type FailbackTiming = 'at once' | 'when idle' | 'after open work';
 
 /** When an account should return from `home` to the node that its user prefers. */
 export function decideFailbackTiming(
-  { open, next, recent, isPinned }: Omit<AccountToolAndReferenceNeeds, 'readsReferences'>,
+  { open, next, recent, isPinned }: AccountToolAndReferenceNeeds,
   { home, preferred }: { home: string; preferred: string },
   catalogs: NodeToolCatalogLookup,
 ): FailbackTiming {
@@ -42,10 +31,7 @@ export function decideFailbackTiming(
   const preferredCatalog = catalogs.of(preferred);
   if (homeCatalog === undefined) return 'when idle';
   if (preferredCatalog === undefined && isPinned) return 'after open work';
-  // A node of an older version publishes no catalog of its tools and reference data. If the preferred node is one,
-  // assume that it has what the work needs, since the work probably started there.
-  const isGained = (need: string) =>
-    !homeCatalog.has(need) && (preferredCatalog?.has(need) ?? catalogs.isOld(preferred));
+  const isGained = (need: string) => !homeCatalog.has(need) && preferredCatalog?.has(need) === true;
   const wouldStrandWork = open.some((need) => homeCatalog.has(need) && !preferredCatalog?.has(need));
   // Unfinished work needs a tool or reference data that the current home has and the preferred node lacks. Move after
   // that work, unless the next work needs something that only the preferred node has.

@@ -30,9 +30,7 @@ import {
 } from '../members/routing.js';
 import type { IndirectNodeProber } from '../members/witnesses.js';
 import { HomeNodeChoices } from './choices.js';
-import type { AccountToolAndReferenceNeeds } from './demands.js';
 import { type AccountFailbackDecision, decideAccountFailback } from './failback.js';
-import { needsNodeThatChecksReferenceData } from './fit.js';
 import { chooseInterimHome } from './interim.js';
 import type { AccountLogCopier, LogCopyRequest } from './log-copies.js';
 import { RecentAnonymousUsersPerNode } from './recent-visitors.js';
@@ -53,14 +51,8 @@ export interface ResolvedHomeNode {
 /** Retry delay for a caller whose request to move the account was rate-limited. */
 const MOVE_RETRY_MS = 2000;
 
-const UNCHECKED_REFERENCES_REASON =
-  'the account has unfinished work that reads reference data, and a node older than version 0.3.0 could use different data (upgrade a node, wait for that work to finish, or cancel it)';
-
-/** The tools and reference data that an account needs, and how many of them each node lacks. */
-interface Fit {
-  gapOf(peer: string): MissingToolAndReferenceDataCounts;
-  demand: AccountToolAndReferenceNeeds;
-}
+/** Returns how many of the tools and reference data that an account needs a node lacks. */
+type Fit = (peer: string) => MissingToolAndReferenceDataCounts;
 
 export interface HomeNodeAssignerOptions {
   /** How long a node must have been serving before accounts fail back to it. */
@@ -77,16 +69,12 @@ export class HomeNodeAssigner {
       directory: CoordinatorAccountDirectory;
       registry: MemberNodeRegistry;
       witnesses: Pick<IndirectNodeProber, 'about'>;
-      // Programs written against 0.2.0 omit `placement` and `fit`, so their absence is tolerated.
       placement: Pick<DataPlacementPolicy, 'whyNotHome'>;
       /** Returns the number of the account's changes that exist only on unreachable nodes, or undefined if unknown. */
       missing: (account: AccountDirectoryEntry) => Promise<number | undefined>;
       /** Returns the number of entries in the repository's copy of the account log. */
       logEntries: (account: string) => Promise<number>;
-      /**
-       * Compares the tools and reference data that the account needs with those of each node. If omitted, all nodes are
-       * equally suitable.
-       */
+      /** Compares the tools and reference data that the account needs with those of each node. */
       fit: (account: string) => Promise<Fit>;
       /** Copies long logs before planned moves. If omitted, the new home fetches the log after the move. */
       copier?: Pick<AccountLogCopier, 'prepare' | 'latest' | 'cancel'>;
@@ -120,7 +108,7 @@ export class HomeNodeAssigner {
     }
     const missing = await this.deps.missing(account);
     const logEntries = await this.deps.logEntries(account.account);
-    const nodes = this.nodesFor(account, await this.deps.fit?.(account.account));
+    const nodes = this.nodesFor(account, await this.deps.fit(account.account));
     const decision = decideAccountFailover({
       nowMs: this.deps.clock.monotonic(),
       ...(client ? { client } : {}),
@@ -167,7 +155,7 @@ export class HomeNodeAssigner {
 
   /** Returns the reason why the placement rules forbid the account's current home, for example after a rule change. */
   whyMisplaced(account: AccountDirectoryEntry): string | undefined {
-    return this.deps.placement?.whyNotHome(account, account.home);
+    return this.deps.placement.whyNotHome(account, account.home);
   }
 
   /**
@@ -175,17 +163,8 @@ export class HomeNodeAssigner {
    * @throws `placement/forbidden`
    */
   requireAllowed(account: AccountDirectoryEntry, peer: string): void {
-    const reason = this.deps.placement?.whyNotHome(account, peer);
+    const reason = this.deps.placement.whyNotHome(account, peer);
     if (reason !== undefined) throw dataPlacementErrors('forbidden', { reason: `for ${account.username}, ${reason}` });
-  }
-
-  /** Like `requireAllowed`, but also rejects a node that would not verify the reference data of unfinished work. */
-  async requireSafe(account: AccountDirectoryEntry, peer: string): Promise<void> {
-    this.requireAllowed(account, peer);
-    const fit = peer === account.home ? undefined : await this.deps.fit?.(account.account);
-    if (fit?.gapOf(peer).isOld && needsNodeThatChecksReferenceData(fit.demand, peer === getPreferredHome(account))) {
-      throw dataPlacementErrors('forbidden', { reason: `for ${account.username}, ${UNCHECKED_REFERENCES_REASON}` });
-    }
   }
 
   private async leaveForbiddenHome(account: AccountDirectoryEntry, rule: string): Promise<ResolvedHomeNode> {
@@ -200,7 +179,7 @@ export class HomeNodeAssigner {
   /** Decides whether an idle user's account can fail back to its preferred node. */
   homecoming(account: AccountDirectoryEntry, wellMs = this.options.wellMs): AccountFailbackDecision {
     const preferred = this.deps.registry.get(getPreferredHome(account) ?? '');
-    const rule = preferred && this.deps.placement?.whyNotHome(account, preferred.record.peerId);
+    const rule = preferred && this.deps.placement.whyNotHome(account, preferred.record.peerId);
     if (rule !== undefined) return { go: false, reason: rule };
     const input = { home: account.home, preferred, nowMs: this.deps.clock.monotonic() };
     return decideAccountFailback(input, { wellMs });
@@ -236,7 +215,7 @@ export class HomeNodeAssigner {
     account: AccountDirectoryEntry,
   ): Promise<{ account: AccountDirectoryEntry; route: UserRoutingResult }> {
     const logEntries = await this.deps.logEntries(account.account);
-    const { to, route, nodes } = this.chooseSuccessor(account, logEntries, await this.deps.fit?.(account.account));
+    const { to, route, nodes } = this.chooseSuccessor(account, logEntries, await this.deps.fit(account.account));
     return { account: await this.assignHome(account, to, nodes, logEntries), route };
   }
 
@@ -254,14 +233,14 @@ export class HomeNodeAssigner {
     // Finish a copy before choosing again, so that changes in load do not start one at every node.
     if (copy?.state === 'copying') return this.prepareMove(account, copy.to, { waitMs });
     const logEntries = await this.deps.logEntries(account.account);
-    const { to } = this.chooseSuccessor(account, logEntries, await this.deps.fit?.(account.account));
+    const { to } = this.chooseSuccessor(account, logEntries, await this.deps.fit(account.account));
     return this.prepareMove(account, to, { waitMs });
   }
 
-  private chooseSuccessor(account: AccountDirectoryEntry, logEntries: number, fit: Fit | undefined) {
+  private chooseSuccessor(account: AccountDirectoryEntry, logEntries: number, gapOf: Fit) {
     const home = this.deps.registry.get(account.home);
     const location = home?.location;
-    const nodes = this.nodesFor(account, fit);
+    const nodes = this.nodesFor(account, gapOf);
     const route = chooseBestNodeForUser(
       {
         ...(location ? { client: location } : {}),
@@ -279,7 +258,7 @@ export class HomeNodeAssigner {
 
   /** Returns all nodes, annotated with this account's placement rules and missing requirements. */
   async candidates(account: AccountDirectoryEntry): Promise<UserRoutingCandidateNode[]> {
-    return this.nodesFor(account, await this.deps.fit?.(account.account));
+    return this.nodesFor(account, await this.deps.fit(account.account));
   }
 
   /** Chooses the best node for an anonymous user. */
@@ -334,16 +313,13 @@ export class HomeNodeAssigner {
     return moved;
   }
 
-  private nodesFor(account: AccountDirectoryEntry, fit: Fit | undefined): UserRoutingCandidateNode[] {
+  private nodesFor(account: AccountDirectoryEntry, gapOf: Fit): UserRoutingCandidateNode[] {
     const nodes = this.nodes(account.home);
     const copy = this.deps.copier?.latest(account);
     for (const node of nodes) {
       if (copy?.state === 'copied' && copy.to === node.peerId) node.hasLog = true;
-      node.forbidden = this.deps.placement?.whyNotHome(account, node.peerId);
-      if (fit === undefined) continue;
-      node.gap = fit.gapOf(node.peerId);
-      if (node.gap.isOld && needsNodeThatChecksReferenceData(fit.demand, node.peerId === getPreferredHome(account)))
-        node.forbidden ??= UNCHECKED_REFERENCES_REASON;
+      node.forbidden = this.deps.placement.whyNotHome(account, node.peerId);
+      node.gap = gapOf(node.peerId);
     }
     return nodes;
   }

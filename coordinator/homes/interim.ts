@@ -13,8 +13,7 @@ export function chooseInterimHome(
 ): string | undefined {
   if (logEntries < LONG_ACCOUNT_LOG_ENTRIES_MIN) return undefined;
   if (nodes.find(({ peerId }) => peerId === to)?.hasLog !== false) return undefined;
-  // A node older than 0.3.0 would never hand the account on.
-  const partners = nodes.filter((node) => node.hasLog && !node.gap?.isOld && hasCapacity(node));
+  const partners = nodes.filter((node) => node.hasLog && hasCapacity(node));
   return chooseBestNodeForUser({ exclude: [home] }, partners).node;
 }
 

@@ -32,7 +32,7 @@ export interface AccountMoveDeciderDeps {
   homes: Pick<HomeNodeAssigner, 'homecoming' | 'candidates' | 'move'>;
   registry: Pick<MemberNodeRegistry, 'get'>;
   demands: Pick<AccountToolAndReferenceNeedsStore, 'of' | 'record'>;
-  catalogs: Pick<ToolAndReferenceCatalogsByNode, 'of' | 'isOld' | 'uniqueTo'>;
+  catalogs: Pick<ToolAndReferenceCatalogsByNode, 'of' | 'uniqueTo'>;
   clock: Clock;
 }
 

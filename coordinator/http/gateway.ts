@@ -77,8 +77,8 @@ export interface CoordinatorHttpGatewayDeps extends HttpProxyDeps {
   directory: CoordinatorAccountDirectory;
   homes: HomeNodeAssigner;
   registry: MemberNodeRegistry;
-  /** Rules for which nodes may relay requests. If omitted, none may. */
-  proxies?: AccountProxyNodePolicy;
+  /** Rules for which nodes may relay requests. */
+  proxies: AccountProxyNodePolicy;
   /** Returns the geographic location of a client's IP address. */
   locate: (address: string) => LatLon | undefined;
   /** Provides the latency measurement page. If omitted, browsers do not measure the nodes. */
@@ -86,7 +86,7 @@ export interface CoordinatorHttpGatewayDeps extends HttpProxyDeps {
   /** Records traffic flows from users to nodes, for the dashboard's map. */
   ways?: Pick<GeoTrafficFlowCounter, 'add'>;
   /** Lists the Galaxy servers that members have imported. Their host names may lead to this gateway. */
-  importedServers?: () => Promise<ImportedServerAddresses[]>;
+  importedServers: () => Promise<ImportedServerAddresses[]>;
   clock: Clock;
   log: Logger;
 }
@@ -134,7 +134,7 @@ export class CoordinatorHttpGateway {
   /** Handles every path that the coordinator does not serve itself. */
   async serve(request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
     const target = mayHaveImportedPrefix(request.url)
-      ? removeImportedPrefix((await this.deps.importedServers?.()) ?? [], request.raw)
+      ? removeImportedPrefix(await this.deps.importedServers(), request.raw)
       : undefined;
     if (target?.isRedirect) {
       redirect(reply, target.url);
@@ -188,7 +188,7 @@ export class CoordinatorHttpGateway {
   /** Moves the host name of an imported server into the link, because a redirect to a node would lose it. */
   private async keepImportedHost(request: FastifyRequest, facts: GatewayRequestInfo): Promise<void> {
     const host = request.headers.host ?? '';
-    if (selectServersAtHost((await this.deps.importedServers?.()) ?? [], host).length === 0) return;
+    if (selectServersAtHost(await this.deps.importedServers(), host).length === 0) return;
     facts.url = addImportedServerToLink(facts.url, host);
     request.raw.url = facts.url;
   }

@@ -10,7 +10,7 @@ import type { AccountDirectoryEntry } from '../directory/directory.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 
 export interface RelayedRequestCheckDeps {
-  proxies?: AccountProxyNodePolicy | undefined;
+  proxies: AccountProxyNodePolicy;
   registry: Pick<MemberNodeRegistry, 'get'>;
 }
 
@@ -25,7 +25,7 @@ export function getRelayedClientAddress(
   const peer = getTunnelPeer(request);
   if (peer === undefined) return undefined;
   const stated = String(request.headers['x-forwarded-for']);
-  return proxies?.isEntrance(peer) && parseIpAddress(stated) !== undefined ? stated : peer;
+  return proxies.isEntrance(peer) && parseIpAddress(stated) !== undefined ? stated : peer;
 }
 
 /**
@@ -38,12 +38,12 @@ export function requireApprovedProxy(
   account?: AccountDirectoryEntry,
 ): void {
   const peer = getTunnelPeer(request);
-  if (peer === undefined || proxies?.isProxyFor(account, peer)) return;
+  if (peer === undefined || proxies.isProxyFor(account, peer)) return;
   throw proxyPermissionErrors('not-approved', { node: registry.get(peer)?.record.name ?? peer });
 }
 
 /**
- * Enforces the entrance restrictions before a request is proxied, because older home nodes do not check them.
+ * Enforces the entrance restrictions before a request is proxied.
  * @throws `entrance/interactive-tool`, `entrance/forbidden`
  */
 export function enforceEntranceRestrictions(
@@ -51,7 +51,6 @@ export function enforceEntranceRestrictions(
   request: IncomingMessage,
   account?: AccountDirectoryEntry,
 ) {
-  if (proxies === undefined) return;
   if (request.url?.startsWith('/interactivetool/') && proxies.hasEntrances)
     throw proxyPermissionErrors('interactive-tool');
   const peer = getTunnelPeer(request);

@@ -48,7 +48,7 @@ export interface CoordinatorHttpServerDeps {
   monitor?: HealthAndMetricsHttpHooks | undefined;
   sessions: GatewayBrowserSessions;
   registry: MemberNodeRegistry;
-  proxies?: RelayedRequestCheckDeps['proxies'];
+  proxies: RelayedRequestCheckDeps['proxies'];
   random: Random;
   clock: Clock;
   /** Returns the body of `/api/network/status`. */
@@ -58,7 +58,7 @@ export interface CoordinatorHttpServerDeps {
   /** The libp2p hosts that accept WebSockets at this address. */
   hosts?: Record<'coordinator' | 'lobby', Pick<P2pHost, 'acceptWebSocket'>>;
   /** Adds the listener that checks the reverse proxy's secret, ahead of all others. */
-  screenRequests: ((server: FastifyInstance['server']) => void) | undefined;
+  screenRequests: (server: FastifyInstance['server']) => void;
 }
 
 export interface CoordinatorHttpServerOptions {
@@ -130,7 +130,7 @@ export function buildCoordinatorHttpApp(
     });
   }
   applyGatewayConnectionLimits(app.server, limits, options.trustedProxies, deps.clock);
-  deps.screenRequests?.(app.server);
+  deps.screenRequests(app.server);
   app.removeAllContentTypeParsers();
   app.addContentTypeParser('*', (_request, _payload, done) => done(null));
   app.addHook('onSend', addDefaultCspHeader);

@@ -2,7 +2,6 @@
 import type { FastifyRequest } from 'fastify';
 import { type BrowserToNodeLatencies, isBrowserNavigation } from '../../protocol/runtime/http/timing-page.js';
 import { NETWORK_VISIT_PATH } from '../../protocol/wire/network-visit.js';
-import { offersInstitutionChoice } from '../../protocol/wire/versions.js';
 import { getReportLinkNode } from '../../protocol/wire/viewer-links.js';
 import { gatewayErrors } from '../errors.js';
 import type { HomeNodeAssigner } from '../homes/homes.js';
@@ -66,10 +65,9 @@ export class VisitorRouting {
 
   /** Returns where to send a visitor. A person passes through `NETWORK_VISIT_PATH` if there is a choice to offer. */
   getVisitUrl(node: CoordinatorPeerView, { headers }: Pick<GatewayRequestInfo, 'headers'>, to: string): string {
-    const { name, version } = node.record;
+    const { name } = node.record;
     const hasChoice =
       isBrowserNavigation(headers) &&
-      offersInstitutionChoice(version) &&
       validateRedirectTarget(to) !== undefined &&
       this.deps.registry.list().some(({ record }) => record.name !== name);
     return getDirectBaseUrl(node) + (hasChoice ? `${NETWORK_VISIT_PATH}?to=${encodeURIComponent(to)}` : to);

@@ -2,26 +2,20 @@
  * Each member's catalog of tools and reference data. Held only in memory, because nodes resend it at each registration.
  */
 import { AdvertisedToolsAndReferenceData, type ToolOrReferenceFingerprint } from '../../protocol/account/catalog.js';
-import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
 import type { MemberNodeRegistry } from './registry.js';
 
 export class ToolAndReferenceCatalogsByNode {
   private readonly byPeer = new Map<string, AdvertisedToolsAndReferenceData>();
 
-  constructor(private readonly deps: { registry: Pick<MemberNodeRegistry, 'get' | 'list'> }) {}
+  constructor(private readonly deps: { registry: Pick<MemberNodeRegistry, 'list'> }) {}
 
   set(peer: string, catalog: AdvertisedToolsAndReferenceData): void {
     this.byPeer.set(peer, catalog);
   }
 
-  /** Returns a node's catalog. Undefined if the node has not advertised one or has been downgraded. */
+  /** Returns a node's catalog. Undefined if the node has not advertised one since the coordinator started. */
   of(peer: string): AdvertisedToolsAndReferenceData | undefined {
-    return this.isOld(peer) ? undefined : this.byPeer.get(peer);
-  }
-
-  /** Whether the node runs a version before 0.3.0. */
-  isOld(peer: string): boolean {
-    return !isAtLeastVersion030(this.deps.registry.get(peer)?.record.version);
+    return this.byPeer.get(peer);
   }
 
   nodesWith(needs: readonly ToolOrReferenceFingerprint[], except: string): string[] {

@@ -64,7 +64,7 @@ function toOffer({ record, routable, awayUntil }: CoordinatorPeerView, domain: s
 }
 
 function getAdmission(record: PeerRecord, domain: string | undefined): Admission {
-  // A node of an earlier release announces no rules, and rejects a newcomer itself if it has any.
+  // The rules are unknown until the node's first heartbeat. The node rejects a newcomer itself if they forbid it.
   const { takesPasswords = true, hasOwnSignIn, domains } = record.signUp ?? {};
   if (!takesPasswords && !hasOwnSignIn) return 'closed';
   if (domains && domain !== undefined && !namesEmailDomain(record, domain)) return 'other-domains';

@@ -15,8 +15,6 @@ import type { CoordinatorPeerView, PeerLoad, PeerState } from './peer.js';
 
 /** How many of an account's required tools and reference data a node lacks. */
 export interface MissingToolAndReferenceDataCounts {
-  /** Whether the node predates 0.3.0, and so ignores the pinned tool versions and reference data of submitted work. */
-  isOld: boolean;
   open: number;
   recent: number;
 }
@@ -130,7 +128,7 @@ const ENTRIES_PER_PENALTY_MS = 100;
  * outweigh users who may be idle.
  */
 const PENALTY_USERS_MS = 30;
-/** A node with less free space than this counts as full. Older nodes do not report it and never count as full. */
+/** A node with less free space than this counts as full. */
 const FREE_BYTES_MIN = 2 ** 20;
 /** Number of queued jobs per slot above which a node counts as overloaded. */
 export const OVERLOAD_QUEUED_JOBS_PER_SLOT = 50;
@@ -205,8 +203,7 @@ export function chooseBestNodeForUser(
   const withSpace = usable.filter((node) => !node.isFull);
   // Prefer nodes with free space, even overloaded ones, but use a full node rather than none.
   const eligible = withSpace.length > 0 ? withSpace : usable;
-  const current = bestFitting(eligible, 'isOld', reasons);
-  const able = bestFitting(current, 'open', reasons);
+  const able = bestFitting(eligible, 'open', reasons);
   for (const node of usable) if (node.isFull) reasons.push(`${node.name}: its disk is full`);
   const free = able.filter((node) => !isOverloaded(node));
   if (request.home !== undefined && home !== undefined && !isOverloaded(home)) {
@@ -261,7 +258,6 @@ export function chooseNodeForNewcomer(
 }
 
 const GAP_REASONS: Record<keyof MissingToolAndReferenceDataCounts, string> = {
-  isOld: 'it runs an older version',
   open: 'it lacks tools or reference data that unfinished work needs',
   recent: 'it lacks tools or reference data that recent work needed',
 };
@@ -272,7 +268,7 @@ function bestFitting(
   respect: keyof MissingToolAndReferenceDataCounts,
   reasons: string[],
 ): UserRoutingCandidateNode[] {
-  const gapOf = (node: UserRoutingCandidateNode) => Number(node.gap?.[respect] ?? 0);
+  const gapOf = (node: UserRoutingCandidateNode) => node.gap?.[respect] ?? 0;
   const smallest = Math.min(...nodes.map(gapOf));
   for (const node of nodes) if (gapOf(node) > smallest) reasons.push(`${node.name}: ${GAP_REASONS[respect]}`);
   return nodes.filter((node) => gapOf(node) === smallest);

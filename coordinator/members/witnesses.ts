@@ -45,9 +45,7 @@ const REPEAT_MS = 5000;
 const RECENT_MS = 60_000;
 const POLL_INTERVAL_MS = 1000;
 
-/**
- * A probe's result. `late`: no response in time. `unable`: the node does not support the call, as in older versions.
- */
+/** A probe's result. `late`: no response in time. `unable`: an unexpected failure, which is not waited out. */
 type ProbeResult = 'reach' | 'lack' | 'late' | 'unable';
 
 interface ProbeRound {
@@ -165,8 +163,7 @@ export class IndirectNodeProber implements LifecycleService {
       return (await this.deps.ask(witness, about, limit.signal)) ? 'reach' : 'lack';
     } catch (error) {
       this.deps.log.debug({ peer: witness, reason: describeError(error) }, 'indirect probe failed');
-      const isTransient = isDomainError(error) && !['wire/unknown-method', 'host/not-supported'].includes(error.code);
-      return limit.signal.aborted || isTransient ? 'late' : 'unable';
+      return limit.signal.aborted || isDomainError(error) ? 'late' : 'unable';
     } finally {
       limit.cancel();
     }

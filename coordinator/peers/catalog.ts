@@ -28,10 +28,9 @@ export interface ToolCatalogRpcHandlerDeps {
   demands: AccountToolAndReferenceNeedsStore;
   moves: AccountMoveDecider;
   homes: Pick<HomeNodeAssigner, 'prepareMove'>;
-  /** Locates a user's IP address. Programs written against 0.5.0 omit it. */
-  locationOf: ((address: string) => LatLon | undefined) | undefined;
-  /** Programs written against 0.5.0 may omit it. */
-  registry: Pick<MemberNodeRegistry, 'get' | 'list'> | undefined;
+  /** Locates a user's IP address. */
+  locationOf: (address: string) => LatLon | undefined;
+  registry: Pick<MemberNodeRegistry, 'get' | 'list'>;
   clock: Clock;
   log: Logger;
 }
@@ -51,9 +50,11 @@ export async function serveToolCatalogRpc(deps: ToolCatalogRpcHandlerDeps): Prom
       nodes: catalogs.nodesWith(needs, peer),
     })),
     defineRpcHandler(toolAndReferenceCatalogCalls.freeSlots, async () => ({
-      nodes: (deps.registry?.list() ?? []).flatMap(({ record, load }) =>
-        load ? { node: record.peerId, free: Math.max(0, load.slots - (load.slotsUsed ?? load.running)) } : [],
-      ),
+      nodes: deps.registry
+        .list()
+        .flatMap(({ record, load }) =>
+          load ? { node: record.peerId, free: Math.max(0, load.slots - (load.slotsUsed ?? load.running)) } : [],
+        ),
     })),
     defineRpcHandler(toolAndReferenceCatalogCalls.unique, async ({ needs }, { peer }) =>
       catalogs.uniqueTo(peer, needs),
@@ -82,12 +83,12 @@ export async function serveToolCatalogRpc(deps: ToolCatalogRpcHandlerDeps): Prom
     defineRpcHandler(toolAndReferenceCatalogCalls.nearer, async ({ account: id, address }, { peer }) => {
       const [account] = await homedAt(peer, [id]);
       if (account === undefined) return {};
-      const nearer = await moves.findNearerHome(account, deps.locationOf?.(address));
+      const nearer = await moves.findNearerHome(account, deps.locationOf(address));
       return { ...getFailbackTarget(account), nearer };
     }),
     defineRpcHandler(toolAndReferenceCatalogCalls.admitting, async ({ domain }, { peer }) => {
-      const own = deps.registry?.get(peer)?.record.name;
-      const offers = listInstitutionOffers(deps.registry?.list() ?? [], [], domain).filter(
+      const own = deps.registry.get(peer)?.record.name;
+      const offers = listInstitutionOffers(deps.registry.list(), [], domain).filter(
         ({ name, admission }) => name !== own && (admission === 'password' || admission === 'own-sign-in'),
       );
       return { institutions: offers.slice(0, ADMITTING_INSTITUTIONS_MAX).map(({ name, node }) => ({ name, node })) };

@@ -22,20 +22,18 @@ interface EarlyDeletionDeps {
 export async function serveBlobDeletionRpc(deps: {
   host: Pick<P2pHost, 'handle'>;
   judges: Pick<UnreferencedBlobChecker, 'judgeFor'>;
-  /** Programs written against 0.5.0 omit it, and then apply the grace period to every request. */
-  earlyDeletion: EarlyDeletionDeps | undefined;
+  earlyDeletion: EarlyDeletionDeps;
   /** Handlers for the deletion protocol's calls other than `checkBlobDeletionCall`. */
-  calls?: readonly RpcHandler[];
+  calls: readonly RpcHandler[];
   clock: Clock;
   log: Logger;
 }): Promise<void> {
   const mayDelete = defineRpcHandler(checkBlobDeletionCall, async ({ blobs, graceMs, busySince, early }) => {
     const { earlyDeletion } = deps;
-    if (early?.wantsReports && earlyDeletion) earlyDeletion.reports.wantedAt = deps.clock.now();
-    const { verdicts, ...more } =
-      early && earlyDeletion
-        ? await judgeEarly(earlyDeletion, blobs)
-        : { verdicts: await deps.judges.judgeFor(blobs, { graceMs, busySince }) };
+    if (early?.wantsReports) earlyDeletion.reports.wantedAt = deps.clock.now();
+    const { verdicts, ...more } = early
+      ? await judgeEarly(earlyDeletion, blobs)
+      : { verdicts: await deps.judges.judgeFor(blobs, { graceMs, busySince }) };
     // Nodes whose reports are overdue can block deletion. Each blob's blocking nodes are a prefix of one common list,
     // so send that list once and only a count per blob.
     const late = verdicts.reduce<string[]>((longest, verdict) => {
@@ -50,7 +48,7 @@ export async function serveBlobDeletionRpc(deps: {
       ...more,
     };
   });
-  await serveCalls(deps, 'deletion', [mayDelete, ...(deps.calls ?? [])]);
+  await serveCalls(deps, 'deletion', [mayDelete, ...deps.calls]);
 }
 
 async function judgeEarly({ judges, uses: reader }: EarlyDeletionDeps, blobs: { blob: string; keptAt: number }[]) {

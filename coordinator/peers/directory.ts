@@ -246,7 +246,7 @@ export async function serveAccountDirectoryRpc(deps: AccountDirectoryRpcDeps): P
   await serveCalls(deps, 'directory', withCallerCheck(calls, checkCaller));
 }
 
-/** Converts standby errors to `directory/away`, which nodes of every version handle. */
+/** Converts standby errors to `directory/away`, which nodes handle like an outage. */
 async function mapStandbyErrors(work: Promise<void>): Promise<void> {
   try {
     await work;

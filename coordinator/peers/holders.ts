@@ -9,7 +9,6 @@ import type { DrainInventoryItem } from '../../protocol/calls/handover.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { accountLogRpcCalls } from '../../protocol/log/exchange-calls.js';
 import { getVectorUpTo } from '../../protocol/log/forks.js';
-import { parseSegmentKey } from '../../protocol/log/namespaces.js';
 import type { VersionVector } from '../../protocol/log/segment.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
@@ -89,26 +88,14 @@ export class DrainHolderQueryClient implements HolderContentQueries {
     const held = this.isLocal(peer)
       ? await getVectorUpTo(this.deps.repository.accounts, account, upTo)
       : (await callPeer(this.deps.host, peer, accountLogRpcCalls.vector, request, signal)).vector;
-    const unforked: [string, number][] = [];
-    for (const [segment, tip] of Object.entries(held)) {
-      const [seq, hash] = [known.vector?.[segment], known.hashes?.[segment]];
-      if (seq === undefined || hash === undefined || !(await this.isForked(segment, tip, { seq, hash })))
-        unforked.push([segment, tip.seq]);
-    }
-    return Object.fromEntries(unforked);
-  }
-
-  /**
-   * Compares a holder's copy of a segment with the draining node's, whose hash is shortened. A 0.3.0 holder reports only
-   * the end of a longer copy, so both copies are then compared with the repository's, if that is long enough.
-   */
-  private async isForked(segment: string, held: VersionVector[string], known: VersionVector[string]): Promise<boolean> {
-    if (held.seq <= known.seq) return held.seq === known.seq && !held.hash.startsWith(known.hash);
-    const { accounts } = this.deps.repository;
-    const key = parseSegmentKey(segment);
-    const stored = key && (await accounts.hashAt?.(key, held.seq));
-    if (key === undefined || stored === undefined) return false;
-    return stored !== held.hash || !(await accounts.hashAt?.(key, known.seq))?.startsWith(known.hash);
+    // The holder reports its copy only up to the draining node's end, so a copy that reaches it must have the same hash.
+    const isForked = (segment: string, tip: VersionVector[string]) => {
+      const [seq, shortHash] = [known.vector?.[segment], known.hashes?.[segment]];
+      return seq !== undefined && shortHash !== undefined && tip.seq >= seq && !tip.hash.startsWith(shortHash);
+    };
+    return Object.fromEntries(
+      Object.entries(held).flatMap(([segment, tip]) => (isForked(segment, tip) ? [] : [[segment, tip.seq]])),
+    );
   }
 
   private async checkLocal(id: string, chunk: number): Promise<void> {

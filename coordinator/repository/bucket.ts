@@ -21,8 +21,8 @@ type BucketOptions = Pick<
   | 'repository.s3.prefix'
   | 'repository.s3.region'
   | 'repository.s3.credentialsFile'
-> &
-  Partial<Pick<CoordinatorOptions, 'repository.s3.profile'>>;
+  | 'repository.s3.profile'
+>;
 
 /** Files larger than this use multipart upload. S3 allows at most 10,000 parts. */
 const PART_BYTES = 16 * 2 ** 20;

@@ -20,12 +20,7 @@ export interface RepositoryCompleteness {
 export interface MemberDeliveryInputs {
   /** Its last report about the repository's current store. */
   delivery: DeliveryReport | undefined;
-  /** Whether it has delivered its logs to that store at least once. Versions up to 0.5.0 report only this. */
-  hasDelivered: boolean;
-  atRiskBytes: number | undefined;
   isAlive: boolean;
-  /** How long it has been serving without interruption. */
-  servingMs: number;
   /** Whether it has accounts, or had some when it became unreachable. */
   isHome: boolean;
 }
@@ -38,20 +33,14 @@ export interface MemberDelivery {
 }
 
 const ARRIVING_MS_MAX = 10_000;
-/** The time that a member of an earlier release gets to send the logs that it wrote while it was disconnected. */
-const CATCH_UP_MS = 60_000;
 const NAMED_MAX = 5;
 const UNREPORTED: MemberDelivery = { logs: 'unreported', isDone: false };
-const DELIVERED: MemberDelivery = { logs: 'delivered', isDone: true };
 
 export function judgeDelivery(member: MemberDeliveryInputs): MemberDelivery {
   const { delivery, isAlive } = member;
   // A home that is cut off from the coordinator still accepts uploads.
   if (!isAlive && member.isHome) return UNREPORTED;
-  if (delivery === undefined) {
-    const isSettled = member.hasDelivered && member.atRiskBytes === 0 && member.servingMs >= CATCH_UP_MS;
-    return isSettled ? DELIVERED : UNREPORTED;
-  }
+  if (delivery === undefined) return UNREPORTED;
   const { lagMs, isSending } = delivery;
   if (lagMs === null || lagMs > (isAlive ? ARRIVING_MS_MAX : 0)) return UNREPORTED;
   return { logs: lagMs === 0 ? 'delivered' : 'arriving', isDone: !isSending };

@@ -21,7 +21,6 @@ import type { NodeToCoordinatorLogWatermarks } from './reports.js';
 export interface UnreferencedBlobCheckerDeps {
   accounts: () => Pick<AccountLog, 'needs'>;
   reports: Pick<NodeToCoordinatorLogWatermarks, 'list'>;
-  /** Programs written against 0.3.0 may omit it. */
   localNeeds: Pick<LocalOnlyNeedSurvey, 'of'>;
   clock: FutureTimestampClampingClock;
 }
@@ -91,7 +90,7 @@ export class UnreferencedBlobChecker implements BlobDeletionPolicy {
     decisions: readonly BlobDeletionDecision[],
   ): Promise<BlobDeletionDecision[]> {
     const free = blobs.filter((_, index) => decisions[index]?.may === 'go').map(({ blob }) => blob);
-    const { awaited, silent } = (await this.deps.localNeeds?.of(free)) ?? { awaited: new Set(), silent: [] };
+    const { awaited, silent } = await this.deps.localNeeds.of(free);
     return decisions.map((decision, index): BlobDeletionDecision => {
       if (awaited.has(blobs[index]?.blob ?? '')) return { may: 'stay', because: 'needed' };
       if (silent.length === 0 || (decision.may === 'stay' && decision.because !== 'reports')) return decision;

@@ -20,9 +20,8 @@ import type { CoordinatorDataRepository } from './repository.js';
 
 export interface AccountDirectoryRecoveryDeps {
   directory: CoordinatorAccountDirectory;
-  terms: Pick<CoordinatorRestoreDetector, 'term' | 'hearEpoch'> &
-    Partial<Pick<CoordinatorRestoreDetector, 'isTakeover'>>;
-  clock?: Pick<Clock, 'now'>;
+  terms: Pick<CoordinatorRestoreDetector, 'term' | 'hearEpoch' | 'isTakeover'>;
+  clock: Pick<Clock, 'now'>;
   members: Pick<NodeMembershipList, 'get'>;
   registry: Pick<MemberNodeRegistry, 'get'>;
   repository: Pick<CoordinatorDataRepository, 'accounts' | 'newestLease'>;
@@ -52,7 +51,7 @@ export class AccountDirectoryRecovery {
     if (!terms.isTakeover || known?.isFromLog) return directory.restore(reported);
     // Omit revision numbers from the merged entry, because the e-mail address, username and password that the home node
     // reports may be older than the directory's.
-    const createdAt = known?.createdAt ?? this.deps.clock?.now() ?? 0;
+    const createdAt = known?.createdAt ?? this.deps.clock.now();
     await directory.merge({ ...reported, createdAt, sessionsAfter: 0 }, true);
     const merged = await directory.byId(claim.account);
     if (merged === undefined) throw accountErasureErrors('erased', { account: claim.account });

@@ -3,24 +3,15 @@
  * member.
  */
 import type { HolderAccountErasureStatus } from '../../protocol/calls/erasure.js';
-import { compareVersions } from '../../protocol/wire/versions.js';
 import type { PeerState } from '../members/peer.js';
-
-const FIRST_VERSION_THAT_ERASES = '0.3.0';
 
 interface Member {
   name: string;
   state: PeerState;
-  version: string;
 }
 
 export function hasMemberLeft({ state }: Pick<Member, 'state'>): boolean {
   return state === 'drained' || state === 'revoked';
-}
-
-/** Whether a member's version predates erasure. False if it has never registered, since its version is unknown. */
-export function isVersionTooOldForErasure({ state, version }: Member): boolean {
-  return state !== 'joined' && compareVersions(version, FIRST_VERSION_THAT_ERASES) < 0;
 }
 
 /**
@@ -42,6 +33,5 @@ export function getHolderErasureState(
 ): HolderAccountErasureStatus['state'] {
   if (confirmed === 'erased') return confirmed;
   if (hasMemberLeft(member)) return 'left';
-  if (isVersionTooOldForErasure(member)) return 'older-version';
   return isReachable ? (confirmed ?? 'pending') : 'unreachable';
 }

@@ -31,12 +31,7 @@ import { getNodeNumberFromId } from '../../protocol/wire/ids.js';
 import type { CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import {
-  getHolderErasureState,
-  getInstitutionAllowedToErase,
-  hasMemberLeft,
-  isVersionTooOldForErasure,
-} from './erasure-rules.js';
+import { getHolderErasureState, getInstitutionAllowedToErase } from './erasure-rules.js';
 import type { LocalOnlyNeedSurvey } from './local-needs.js';
 import { countLogEntriesAtCoordinator } from './log-gaps.js';
 import type { NodeToCoordinatorLogWatermarks } from './reports.js';
@@ -61,8 +56,7 @@ export interface CoordinatorAccountErasureDeps {
   registry: Pick<MemberNodeRegistry, 'get' | 'list'>;
   repository: Pick<CoordinatorDataRepository, 'accounts' | 'blobs' | 'newestLease'>;
   reports: Pick<NodeToCoordinatorLogWatermarks, 'list'>;
-  /** Programs written against 0.3.0 may omit it. */
-  localNeeds: Pick<LocalOnlyNeedSurvey, 'of' | 'listOlderMembers'>;
+  localNeeds: Pick<LocalOnlyNeedSurvey, 'of'>;
   signer: Signer;
   untouched: () => BackupsSurvivingErasure;
   onProgress: () => void;
@@ -149,7 +143,7 @@ export class CoordinatorAccountErasureService {
   /**
    * Lists the erased account's files that no other account uses. Returns null while a member may have another user's
    * copy that the repository does not know of. A member that has confirmed the erasure can create no more copies; for
-   * older members, the regular replication report is used.
+   * the others, the regular replication report is used.
    */
   async unsharedFiles(account: string, after: string | undefined): Promise<string[] | null> {
     const { stage, orderedAt } = this.requireErasure(account);
@@ -164,9 +158,9 @@ export class CoordinatorAccountErasureService {
     // An empty page ends the list, so skip the pages of which local-only accounts await every file.
     for (let cursor = after; ; ) {
       const page = await this.deps.files.unshared(account, cursor);
-      const needs = await this.deps.localNeeds?.of(page);
-      if (needs?.silent.length) return null;
-      const free = page.filter((blob) => !needs?.awaited.has(blob));
+      const needs = await this.deps.localNeeds.of(page);
+      if (needs.silent.length > 0) return null;
+      const free = page.filter((blob) => !needs.awaited.has(blob));
       if (free.length > 0 || page.length === 0) return free;
       cursor = page.at(-1);
     }
@@ -181,7 +175,7 @@ export class CoordinatorAccountErasureService {
     for (let page = await files.unshared(account); page.length > 0; page = await files.unshared(account, page.at(-1))) {
       signal.throwIfAborted();
       // Each further survey would wait for the silent node again.
-      const needs = silent.length > 0 ? undefined : await localNeeds?.of(page);
+      const needs = silent.length > 0 ? undefined : await localNeeds.of(page);
       silent = needs?.silent ?? silent;
       for (const blob of page) {
         if (needs?.awaited.has(blob)) kept.awaited += 1;
@@ -198,12 +192,11 @@ export class CoordinatorAccountErasureService {
     const { registry, signer, untouched } = this.deps;
     const { stage, round } = this.requireErasure(account);
     const confirmations = await this.confirmations(account);
-    const older = stage === 'erased' ? undefined : this.deps.localNeeds?.listOlderMembers();
     const nodes = registry.list().map(({ record, presence }): HolderAccountErasureStatus => {
       const { peerId, name, last } = record;
       const confirmed = confirmations.get(peerId);
       const current = confirmed?.round === round && confirmed.nodeStore === last?.storeId ? confirmed.stage : undefined;
-      const state = older?.has(peerId) ? 'older-version' : getHolderErasureState(record, current, presence === 'alive');
+      const state = getHolderErasureState(record, current, presence === 'alive');
       return { peerId, name, state, untouched: confirmed?.untouched ?? null };
     });
     const standby = this.deps.standby();
@@ -235,7 +228,7 @@ export class CoordinatorAccountErasureService {
 
   /**
    * Checks that the peer may order the account's erasure.
-   * @throws `erasure/unknown-account`, `erasure/other-institution`, `erasure/older-home`
+   * @throws `erasure/unknown-account`, `erasure/other-institution`
    */
   private async authorize(peer: string, account: string): Promise<void> {
     const { directory, registry, members } = this.deps;
@@ -246,9 +239,6 @@ export class CoordinatorAccountErasureService {
     const records = registry.list().map(({ record }) => record);
     const institution = getInstitutionAllowedToErase(own, home?.name, records);
     if (members.institutionOf(peer) !== institution) throw accountErasureErrors('other-institution', { institution });
-    if (home !== undefined && !hasMemberLeft(home) && isVersionTooOldForErasure(home)) {
-      throw accountErasureErrors('older-home', { home: home.name, version: home.version });
-    }
   }
 
   private async ownInstitution(account: string): Promise<string | undefined> {

@@ -85,21 +85,12 @@ export class RepositoryGapFiller implements LifecycleService {
   }
 
   private listMembers(): (MemberDelivery & { peerId: string; name: string })[] {
-    const { reports, registry, directory, clock } = this.deps;
-    const now = clock.monotonic();
-    return reports.listDeliveries().map(({ peerId, name, delivery, hasDelivered }) => {
-      const peer = registry.get(peerId);
-      const isAlive = peer?.presence === 'alive';
+    const { reports, registry, directory } = this.deps;
+    return reports.listDeliveries().map(({ peerId, name, delivery }) => {
+      const isAlive = registry.get(peerId)?.presence === 'alive';
       if (directory.homes(peerId) > 0) this.homes.add(peerId);
       else if (isAlive) this.homes.delete(peerId);
-      const { logs, isDone } = judgeDelivery({
-        delivery,
-        hasDelivered,
-        isAlive,
-        isHome: this.homes.has(peerId),
-        servingMs: now - (peer?.wellSinceMs ?? now),
-        atRiskBytes: peer?.load?.atRiskBytes,
-      });
+      const { logs, isDone } = judgeDelivery({ delivery, isAlive, isHome: this.homes.has(peerId) });
       return { peerId, name, logs, isDone };
     });
   }

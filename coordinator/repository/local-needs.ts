@@ -9,11 +9,9 @@ import type { DataPlacementPolicy } from '../../protocol/placement/policy.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
-import { compareVersions } from '../../protocol/wire/versions.js';
 import type { PeerState } from '../members/peer.js';
-import { hasMemberLeft, isVersionTooOldForErasure } from './erasure-rules.js';
+import { hasMemberLeft } from './erasure-rules.js';
 
-const FIRST_VERSION_THAT_ANSWERS = '0.4.0';
 const CONCURRENT_QUERIES_MAX = 32;
 /** Number of an institution's nodes that must have a blob before the copies outside may go, if any node lacks it. */
 const INSIDE_COPIES_MIN = 2;
@@ -23,7 +21,6 @@ interface Member {
   /** The member's institution. */
   name: string;
   state: PeerState;
-  version: string;
 }
 
 export interface LocalOnlyNeedSurveyDeps {
@@ -47,8 +44,7 @@ export class LocalOnlyNeedSurvey {
     const awaited = new Set<string>();
     if (blobs.length === 0) return { awaited, silent: [] };
     const members = this.listKeepers();
-    const silent = new Set(members.filter(isTooOldToAnswer).map(({ name }) => name));
-    if (silent.size > 0) return { awaited, silent: [...silent].sort() };
+    const silent = new Set<string>();
     const wanted: [institution: string, blob: string][] = [];
     const copies = new Map<string, number>();
     const askMember = async ({ peerId, name }: Member) => {
@@ -72,15 +68,6 @@ export class LocalOnlyNeedSurvey {
     return { awaited, silent: [...silent].sort() };
   }
 
-  /** Returns the PeerIds of the members that block all deletion until they are upgraded. */
-  listOlderMembers(): Set<string> {
-    return new Set(
-      this.listKeepers()
-        .filter(isTooOldToAnswer)
-        .map(({ peerId }) => peerId),
-    );
-  }
-
   /**
    * Lists the members that may have a log which the repository lacks. That includes the log of an account which has
    * just stopped being local-only.
@@ -88,28 +75,8 @@ export class LocalOnlyNeedSurvey {
   private listKeepers(): Member[] {
     const institutions = this.deps.policy.listLocalOnlyInstitutions();
     if (institutions.size === 0) return [];
-    return [...this.deps.members()].filter((member) => {
-      // A version without erasure has no placement rules either, and is never given a local-only account.
-      if (hasMemberLeft(member) || member.state === 'joined' || isVersionTooOldForErasure(member)) return false;
-      return isTooOldToAnswer(member) ? institutions.get(member.name) === true : institutions.has(member.name);
-    });
+    return [...this.deps.members()].filter(
+      (member) => !hasMemberLeft(member) && member.state !== 'joined' && institutions.has(member.name),
+    );
   }
-}
-
-/**
- * Returns the blobs that a node of 0.3.0 wants erased although it lacks them. Such a node does not fetch purged files,
- * which an import may need, so they are left to the cleanup and its survey.
- */
-export async function findUnfetchedBlobs(
-  member: Pick<Member, 'version'> | undefined,
-  blobs: string[],
-  queryHeld: () => Promise<ReadonlySet<string>>,
-): Promise<string[]> {
-  if (blobs.length === 0 || (member !== undefined && !isTooOldToAnswer(member))) return [];
-  const held = await queryHeld();
-  return blobs.filter((blob) => !held.has(blob));
-}
-
-function isTooOldToAnswer({ version }: Pick<Member, 'version'>): boolean {
-  return compareVersions(version, FIRST_VERSION_THAT_ANSWERS) < 0;
 }

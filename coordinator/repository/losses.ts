@@ -15,7 +15,7 @@ export interface RepositoryLostBlobTrackerDeps {
   repository: { blobs: Pick<BlobStore, 'has' | 'damaged' | 'countDamaged' | 'comparison'> };
   terms: Pick<CoordinatorRestoreDetector, 'renewStore'>;
   /** Called after the store id changes, so that connected members can be notified. */
-  onRenewed?: () => void;
+  onRenewed: () => void;
   log: Logger;
 }
 
@@ -72,7 +72,7 @@ export class RepositoryLostBlobTracker {
     );
     // Change the repository's store id before recording the lost files, so that a crash at worst changes the id twice.
     await terms.renewStore();
-    onRenewed?.();
+    onRenewed();
     await this.write(lost.map(({ id }) => ({ ns: COORDINATOR_STORE_NAMESPACES.lost, key: id, value: '' })));
     for (const { id } of lost) this.known.add(id);
     return true;

@@ -39,8 +39,7 @@ export interface CoordinatorStorageRebuilderDeps extends Pick<RepositoryLostBlob
     blobs: Pick<BlobStore, 'has' | 'remove' | 'damaged' | 'listDamaged' | 'comparison'>;
     accounts: Pick<AccountLog, 'needs'>;
   };
-  terms: Pick<CoordinatorRestoreDetector, 'storeId' | 'renewStore'> &
-    Partial<Pick<CoordinatorRestoreDetector, 'notice'>>;
+  terms: Pick<CoordinatorRestoreDetector, 'storeId' | 'renewStore' | 'notice'>;
   directory: Pick<CoordinatorAccountDirectory, 'homeOf'>;
   registry: Pick<MemberNodeRegistry, 'list' | 'get' | 'startedAtMs'>;
   reminders: Pick<AccountDirectoryRecovery, 'fromLog'>;
@@ -169,7 +168,7 @@ export class CoordinatorStorageRebuilder implements LifecycleService {
   /** Returns the rebuild's progress, or null if there is nothing to recover. */
   status(): CoordinatorStorageRebuildStatus | null {
     if (this.state === undefined || this.state.isOver) return null;
-    const cause = this.deps.terms.notice?.()?.isTakeover ? ({ isTakeover: true } as const) : {};
+    const cause = this.deps.terms.notice()?.isTakeover ? ({ isTakeover: true } as const) : {};
     return { since: this.state.since, ...cause, ...this.recovered, filesLeft: this.left, filesNowhere: this.nowhere };
   }
 
@@ -243,8 +242,8 @@ export class CoordinatorStorageRebuilder implements LifecycleService {
       } catch (error) {
         signal.throwIfAborted();
         log.warn({ peer, reason: describeError(error) }, 'failed to fetch account logs from a member');
-        // Do not retry members that do not support the call or that reject it.
-        if (!isDomainError(error, 'wire/unknown-method') && !isDomainError(error, 'exchange/not-allowed')) {
+        // Do not retry members that reject the call.
+        if (!isDomainError(error, 'exchange/not-allowed')) {
           this.failed.set(peer, clock.monotonic() + RETRY_MS);
           continue;
         }

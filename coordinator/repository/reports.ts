@@ -21,8 +21,8 @@ export class NodeToCoordinatorLogWatermarks {
        * this id.
        */
       storeId: () => string;
-      /** Checks for gaps in the coordinator's knowledge after data loss. If omitted, no loss is assumed. */
-      doubts?: {
+      /** Checks for gaps in the coordinator's knowledge after data loss. */
+      doubts: {
         /**
          * Whether the coordinator may not know all members: it was recreated from its key, or its standby may have
          * taken over.
@@ -49,34 +49,30 @@ export class NodeToCoordinatorLogWatermarks {
   list(instead?: (peer: string) => { until: number; storeId: string } | undefined): MemberWritesKnownUntil[] {
     const storeId = this.deps.storeId();
     const { doubts } = this.deps;
-    const reports: MemberWritesKnownUntil[] = doubts?.isUnheard()
-      ? [{ name: 'the coordinator', until: undefined }]
-      : [];
+    const reports: MemberWritesKnownUntil[] = doubts.isUnheard() ? [{ name: 'the coordinator', until: undefined }] : [];
     for (const { peerId, name } of this.listExpected()) {
       const written = instead?.(peerId) ?? this.written.get(peerId);
-      const counts = written?.storeId === storeId && !doubts?.awaitsLogsOf(peerId);
+      const counts = written?.storeId === storeId && !doubts.awaitsLogsOf(peerId);
       reports.push({ name, until: counts ? written.until : undefined });
     }
     return sortByWritesKnownUntil(reports);
   }
 
   /** Lists the same members with their last reports, as far as these count. */
-  listDeliveries(): { peerId: string; name: string; delivery: DeliveryReport | undefined; hasDelivered: boolean }[] {
+  listDeliveries(): { peerId: string; name: string; delivery: DeliveryReport | undefined }[] {
     const { doubts, storeId } = this.deps;
-    const strangers = doubts?.isUnheard() ? [{ peerId: '', name: 'the rest of the network' }] : [];
+    const strangers = doubts.isUnheard() ? [{ peerId: '', name: 'the rest of the network' }] : [];
     return [...this.listExpected(), ...strangers].map(({ peerId, name }) => {
-      const counts = (report: { storeId: string } | undefined) =>
-        report?.storeId === storeId() && !doubts?.awaitsLogsOf(peerId);
       const delivery = this.deliveries.get(peerId);
-      const hasDelivered = counts(this.written.get(peerId));
-      return { peerId, name, delivery: counts(delivery) ? delivery : undefined, hasDelivered };
+      const counts = delivery?.storeId === storeId() && !doubts.awaitsLogsOf(peerId);
+      return { peerId, name, delivery: counts ? delivery : undefined };
     });
   }
 
   private listExpected(): { peerId: string; name: string }[] {
     return this.deps.registry.rows().filter(({ peerId, state }) => {
       if (state === 'revoked' || state === 'drained') return false;
-      return state !== 'joined' || this.deps.doubts?.isFromBefore(peerId);
+      return state !== 'joined' || this.deps.doubts.isFromBefore(peerId);
     });
   }
 }

@@ -57,7 +57,6 @@ export interface CoordinatorDataRepositoryDeps {
   forwarding: Pick<AccountLogToHomeForwarder, 'mark'> | undefined;
   heads: Pick<NodeAccountLogPositionTracker, 'isToldBy'> | undefined;
   registry: Pick<MemberNodeRegistry, 'get'>;
-  // Programs written against 0.2.0 omit `blobRules` and `isErased`, so their absence is tolerated.
   blobRules: BlobPlacementRules;
   isStandby?(peer: string): boolean;
   isErased: (account: string) => boolean;
@@ -114,8 +113,8 @@ export class CoordinatorDataRepository implements LifecycleService {
         // The repository holds no leases, because it never writes entries itself.
         leases: { current: () => undefined },
         secrets: undefined,
-        // Also drop standalone logs: only a node downgraded to 0.2.0 sends one, and no other node needs it.
-        isErased: (account) => isStandaloneRoleGroupQuotaLogId(account) || this.deps.isErased?.(account) === true,
+        // Also drop standalone logs: no other node needs one.
+        isErased: (account) => isStandaloneRoleGroupQuotaLogId(account) || this.deps.isErased(account),
         trust: createLogSegmentAuthenticator({ signer, coordinator: () => signer.peerId, origin: undefined }),
         withReceived: (key, node) => {
           // A clone of the home's data folder writes under the same lease, so check that the registered process wrote
@@ -199,7 +198,7 @@ export class CoordinatorDataRepository implements LifecycleService {
   private logPolicy(): AccountLogExchangePermissions {
     const { directory, registry } = this.deps;
     return {
-      requirePlace: async (peer, account) => this.deps.blobRules?.policy.require(account, peer),
+      requirePlace: async (peer, account) => this.deps.blobRules.policy.require(account, peer),
       mayList: (peer) => (this.deps.isStandby?.(peer) ? undefined : 'only the standby may list accounts'),
       mayRead: (peer, account) => {
         if (this.deps.isStandby?.(peer)) return undefined;
@@ -207,8 +206,8 @@ export class CoordinatorDataRepository implements LifecycleService {
         if (isRoleGroupQuotaLogId(account)) return this.getRejection(peer);
         // Any node of a local-only account's institution may have to fetch the account's log before the repository
         // erases its copy.
-        const policy = this.deps.blobRules?.policy;
-        if (policy?.isLocalOnly(account) && policy.mayPlace(account, peer)) return undefined;
+        const { policy } = this.deps.blobRules;
+        if (policy.isLocalOnly(account) && policy.mayPlace(account, peer)) return undefined;
         const home = directory.homeOf(account);
         if (home === peer) return undefined;
         // Members normally read shared items from the account's home node. While that node is down, any member may read
@@ -226,7 +225,7 @@ export class CoordinatorDataRepository implements LifecycleService {
       mayPush: (peer) => this.getRejection(peer),
       // Skip the origin check for an erased account, whose entries the log drops anyway.
       mayStore: async (peer, { account, node }) =>
-        this.deps.isErased?.(account)
+        this.deps.isErased(account)
           ? undefined
           : findSelfSignedLeaseProblem({ node, pusher: peer }, await directory.byId(account)),
     };
@@ -241,7 +240,7 @@ export class CoordinatorDataRepository implements LifecycleService {
     return {
       mayServe: decide,
       mayHold: decide,
-      whyNotGiven: async (peer, id) => this.deps.blobRules?.whyNotGiven(id, peer),
+      whyNotGiven: async (peer, id) => this.deps.blobRules.whyNotGiven(id, peer),
     };
   }
 

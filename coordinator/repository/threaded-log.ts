@@ -101,7 +101,7 @@ export class ThreadedAccountLog extends StoreAccountLog {
     });
 
   private withErasure(account: string): AccountWithErasure {
-    return [account, this.writable.isErased?.(account) ?? false];
+    return [account, this.writable.isErased(account)];
   }
 
   /** Commits the worker's operations with those of `withReceived`, which must be queued without an await in between. */

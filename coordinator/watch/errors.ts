@@ -86,6 +86,6 @@ export const dashboardErrors = defineErrors('dashboard', {
   'fault-refused': {
     kind: 'conflict',
     say: '{name} does not take part in game days.',
-    mend: 'On a test network, set the option network.gameDay of that node to true. An older node needs an upgrade first.',
+    mend: 'On a test network, set the option network.gameDay of that node to true.',
   },
 });

@@ -6,7 +6,6 @@
 
 import { FAULT_INJECTION_DELAY_MS, type InjectedFault } from '../../protocol/calls/fault.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { isDomainError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
@@ -95,10 +94,7 @@ export class GameDayDrillRunner implements LifecycleService {
     try {
       const isAgreed = await runWithTimeout(clock, AUDIT_MS, this.background.signal, async (signal) => {
         await audit.note(signal);
-        return this.deps.inflict(node, fault, signal).catch((error: unknown) => {
-          if (isDomainError(error, 'wire/unknown-method')) return false;
-          throw error;
-        });
+        return this.deps.inflict(node, fault, signal);
       });
       if (!isAgreed) throw dashboardErrors('fault-refused', { name });
     } finally {

@@ -18,11 +18,6 @@ export const accountErasureErrors = defineErrors('erasure', {
     say: 'The coordinator does not know where the account {account} was created; nothing was changed.',
     mend: 'Check the id. If this node has just joined or the coordinator is being rebuilt, try again later.',
   },
-  'older-home': {
-    kind: 'conflict',
-    say: "The user's home node, {home}, runs version {version}, which would continue to serve the account; nothing was changed.",
-    mend: 'Upgrade that node, or move the user with `galaxy-coordinator rehome`.',
-  },
   'no-coordinator': {
     kind: 'unavailable',
     say: 'Erasing an account requires the coordinator, but {reason}.',

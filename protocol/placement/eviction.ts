@@ -68,8 +68,6 @@ export interface LocalOnlyDataEvictorDeps {
   usage: { refresh(): Promise<unknown> };
   /** Whether the coordinator's standby has erased its copy too. The call may wait briefly for the standby. */
   isErasedAtStandby: (() => Promise<boolean>) | undefined;
-  /** Returns the blobs that the requesting node has not fetched, and whose last copy may therefore be this one. */
-  findUnfetched?: (peer: string, blobs: string[]) => Promise<string[]>;
   /** Hooks that only a node supplies; undefined on the coordinator. */
   node:
     | {
@@ -100,10 +98,7 @@ export class LocalOnlyDataEvictor {
       defineRpcHandler(dataPlacementCalls.evictFiles, ({ account, blobs }, { peer }) =>
         this.ifAllowed(account, peer, async () => {
           await this.deps.blobs().checkFiles?.(blobs);
-          const held = blobs.filter((blob) => this.deps.blobs().has(blob));
-          const kept = new Set(await this.deps.findUnfetched?.(peer, held));
-          const erasable = blobs.filter((blob) => !kept.has(blob));
-          return { shared: kept.size + (await this.evictFiles(account, erasable)) };
+          return { shared: await this.evictFiles(account, blobs) };
         }),
       ),
       defineRpcHandler(dataPlacementCalls.evictLog, async ({ account, vector }, { peer }) => {

@@ -41,7 +41,7 @@ export function benchCatalog({
       return catalog;
     });
     add('at the coordinator', catalogs.reduce((sum, { bytes }) => sum + bytes.length, 0) / 1e6, 'MB');
-    const known = { of: (peer: string) => catalogs[Number(peer)], isOld: () => false };
+    const known = { of: (peer: string) => catalogs[Number(peer)] };
     for (let run = 0; run < runs; run++) {
       const open = toolsFrom(Math.floor(count / 2) + run, OPEN_NEEDS).map(fingerprintToolOrReference);
       const recent = toolsFrom(tools + run, RECENT_NEEDS).map(fingerprintToolOrReference);

@@ -59,7 +59,7 @@ export async function checkDatasetsReadable(world: SimCluster, user: SimUser): P
       throw isDomainError(error) ? broken(error.message) : error;
     });
     if (computeTextBlobId(text ?? '') !== blob) throw broken('its content differs');
-    if (withoutPeek(content) !== content && !world.watch.hadOlderMember) throw broken('its first lines are in the log');
+    if (withoutPeek(content) !== content) throw broken('its first lines are in the log');
     const peek = shown?.content?.peek;
     if (content.peek === '' && peek !== getTextPeek(text ?? '')) throw broken(`its peek is "${peek}"`);
   }

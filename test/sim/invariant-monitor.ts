@@ -35,8 +35,6 @@ export class InvariantMonitor {
   lost: Pick<SimMachine, 'hasRow' | 'hasBlob'>[] = [];
   /** Deliberately corrupted blobs, by id. Each blob is corrupted at most once. */
   readonly damaged = new Map<string, Damage>();
-  /** Whether a scenario has presented a member as older than 0.5.0, for which the others must log peeks. */
-  hadOlderMember = false;
   /** Store key of the last acknowledged entry of each segment. */
   private readonly entries = new Map<string, TrackedItem & { row: string }>();
   /** Blobs that users have seen, with the datasets that need them. */

@@ -55,7 +55,7 @@ export class SimNetwork {
   readonly providers = new Map<string, Map<string, string[]>>();
   /** Describes the first time that a host exceeded a protocol's stream limit. */
   excess: string | undefined;
-  /** Whether hosts use relays. If not, as with an older coordinator, a cut link separates two nodes entirely. */
+  /** Whether hosts use relays. If not, a cut link separates two nodes entirely. */
   hasRelays = false;
   /** The machines that drop incoming dials, as behind NAT. */
   readonly dialsOutOnly = new Set<string>();

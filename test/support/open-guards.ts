@@ -16,3 +16,10 @@ export const OPEN_BLOB_ACCESS = Object.freeze({
 });
 
 export const OPEN_DIRECTORY_GUARDS = Object.freeze({ isErased: isNeverErased, withNewLease: () => [] });
+
+/** The doubts of a coordinator that has lost no data. */
+export const NO_DOUBTS = Object.freeze({
+  isUnheard: (): boolean => false,
+  isFromBefore: (): boolean => false,
+  awaitsLogsOf: (): boolean => false,
+});

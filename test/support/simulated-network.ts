@@ -2,11 +2,14 @@
  * A real in-process coordinator with fake nodes, which exist only as member records and load digests. The dashboard
  * shows them like real nodes, and a thousand of them are cheap.
  */
+
 import { join } from 'node:path';
 import { type CoordinatorServers, createCoordinatorServers } from '../../coordinator/app/adapters.js';
 import { type CoordinatorCore, createCoordinatorCore } from '../../coordinator/app/core.js';
+import { CoordinatorRoleAndListTracker } from '../../coordinator/directory/seat.js';
 import type { PeerLoad } from '../../coordinator/members/peer.js';
 import { COORDINATOR_OPTIONS, type CoordinatorOptions } from '../../coordinator/options.js';
+import { StandbyChangeFeeds } from '../../coordinator/standby/feed.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import type { UsageReportRunner } from '../../protocol/ops/usage/report.js';
 import { type Clock, systemClock } from '../../protocol/runtime/clock.js';
@@ -58,9 +61,12 @@ export class SimulatedNetwork {
     const opened = await levelStoreFactory.open(storeFolder);
     const lifecycle = new ServiceLifecycleManager({ log });
     lifecycle.add('store', { stop: () => opened.close() });
+    const { clock = systemClock } = given;
     const core = await createCoordinatorCore(options, {
-      ...{ folder, key, log, clock: given.clock ?? systemClock, random, fetch, opened, storeFolder, lifecycle },
+      ...{ folder, key, log, clock, random, fetch, opened, storeFolder, lifecycle },
       ...{ createHost: createDefaultLibp2pHost, openBlobs: openBlobStore, onRenewed: () => {} },
+      seat: await CoordinatorRoleAndListTracker.open({ store: opened, signer: key, clock, random }, folder.info),
+      feeds: new StandbyChangeFeeds({ clock, random }),
       live: new ReloadableConfig({ log, clock: systemClock }, COORDINATOR_OPTIONS, options),
     });
     const adapters = createCoordinatorServers({ core, lifecycle, reports: given.reports });

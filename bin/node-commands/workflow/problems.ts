@@ -5,7 +5,6 @@ import type { WorkflowCheckRequest } from '../../../node/commands/workflow-check
 import type { WorkflowDefinition } from '../../../node/workflows/definition.js';
 import { serializeGaWorkflow } from '../../../node/workflows/ga.js';
 import { sendControlCommand } from '../../../protocol/runtime/control.js';
-import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { PlannedWorkflowInput } from './inputs.js';
 
 export interface WorkflowCheckFlags {
@@ -46,10 +45,6 @@ async function queryObstacles(
     writeFileSync(join(folder, file), JSON.stringify(request), { flag: 'wx' });
     chmodSync(join(folder, file), 0o644);
     return ((await sendControlCommand(folder, 'workflow-check', { file })) as { problems: string[] }).problems;
-  } catch (error) {
-    // A node of an earlier version checks the workflow only when it is run.
-    if (isDomainError(error, 'control/unknown-command')) return [];
-    throw error;
   } finally {
     rmSync(join(folder, file), { force: true });
   }

@@ -4,8 +4,8 @@ import { coordinatorAccountErasureCalls } from '../../../protocol/calls/erasure.
 import { countersignErasure, signErasureOrder } from '../../../protocol/trust/erasure.js';
 import { callPeer } from '../../../protocol/wire/rpc.js';
 import {
+  createHelloMessage,
   joinPeer,
-  serveAsNode,
   startCoordinator,
   type TestCoordinator,
   type TestPeer,
@@ -84,16 +84,24 @@ it("lets the user's home node order the erasure only after the user's institutio
   await order(beta, account);
 });
 
-it('rejects an order while the home node runs an older version, and lists such a node as not erased', async () => {
+it('lists a home that last registered with an unsupported version as unreachable, and keeps the files', async () => {
   const old = await join('Delta');
-  const registration = await serveAsNode(old, { version: '0.2.0' });
-  await expectCode(order(alpha, (await signUp(alpha, old)).account), 'erasure/older-home');
-  const { account } = await signUp(alpha);
+  const { registry } = coordinator.parts;
+  await registry.admitted(old.key.peerId, createHelloMessage(old, { version: '0.2.0' }), false);
+  registry.closed(old.key.peerId);
+  const { account } = await signUp(alpha, old);
   await order(alpha, account);
-  const { holders } = await callPeer(alpha.host, coordinator.key.peerId, coordinatorAccountErasureCalls.holders, {
-    account,
-    offset: 0,
-  });
-  expect(holders.find(({ name }) => name === 'Delta')?.state).toBe('older-version');
-  await registration.stop();
+  const listStates = async () => {
+    const request = { account, offset: 0 };
+    const { holders } = await callPeer(
+      alpha.host,
+      coordinator.key.peerId,
+      coordinatorAccountErasureCalls.holders,
+      request,
+    );
+    return holders
+      .filter(({ peerId }) => [coordinator.key.peerId, old.key.peerId].includes(peerId))
+      .map(({ state }) => state);
+  };
+  await expect.poll(listStates).toEqual(['records-erased', 'unreachable']);
 });

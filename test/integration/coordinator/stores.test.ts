@@ -628,10 +628,7 @@ describe('the registry', () => {
         clock,
         log: silentLogger,
         placement: { whyNotHome: () => undefined },
-        fit: async () => ({
-          demand: { open: [], next: [], recent: [], isPinned: false, readsReferences: false },
-          gapOf: () => ({ isOld: false, open: 0, recent: 0 }),
-        }),
+        fit: async () => () => ({ open: 0, recent: 0 }),
       },
       { thresholds, wellMs: 60_000 },
     );
@@ -893,8 +890,11 @@ describe('the registry', () => {
     const { peers, ...core } = await withHomes(['Uppsala', 'Freiburg', 'Oslo']);
     for (const peer of peers) core.registry.heard(peer, load(1), more);
     for (const number of [1, 2]) await core.directory.claim(claim(number), peers[0] as string);
-    vi.spyOn(core.homes, 'requireSafe').mockImplementationOnce(async ({ username }) => {
-      await rehomeUsers(core, { login: username }, 'Freiburg');
+    const byId = core.directory.byId.bind(core.directory);
+    vi.spyOn(core.directory, 'byId').mockImplementationOnce(async (id) => {
+      const account = await byId(id);
+      await rehomeUsers(core, { login: account?.username ?? '' }, 'Freiburg');
+      return account;
     });
     expect(await rehomeUsers(core, { from: 'Uppsala' }, 'Oslo')).toEqual({ moved: 1, superseded: 1, to: 'Oslo' });
     expect(peers.map((peer) => core.directory.homes(peer))).toEqual([0, 1, 1]);

@@ -6,8 +6,10 @@ import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
 import { type CoordinatorServers, createCoordinatorServers } from '../../../coordinator/app/adapters.js';
 import { type CoordinatorCore, createCoordinatorCore } from '../../../coordinator/app/core.js';
 import { inviteNode } from '../../../coordinator/app/operator.js';
+import { CoordinatorRoleAndListTracker } from '../../../coordinator/directory/seat.js';
 import { CoordinatorHttpServer } from '../../../coordinator/http/server.js';
 import { COORDINATOR_OPTIONS, type CoordinatorOptions } from '../../../coordinator/options.js';
+import { StandbyChangeFeeds } from '../../../coordinator/standby/feed.js';
 import { openBlobStore } from '../../../protocol/blobs/blob-store.js';
 import { systemClock as clock } from '../../../protocol/runtime/clock.js';
 import { ReloadableConfig } from '../../../protocol/runtime/config/live-options.js';
@@ -42,6 +44,7 @@ beforeAll(async () => {
     createdAt: '2025-01-01T00:00:00Z',
   } as const;
   const folder = DataFolder.create(scratch.path, info);
+  const opened = new MemoryStore(new MemoryStoreRows());
   core = await createCoordinatorCore(options, {
     ...{
       live,
@@ -53,7 +56,12 @@ beforeAll(async () => {
       createHost: createDefaultLibp2pHost,
       openBlobs: openBlobStore,
     },
-    ...{ opened: new MemoryStore(new MemoryStoreRows()), storeFolder: scratch.path, lifecycle, onRenewed: () => {} },
+    ...{ opened, storeFolder: scratch.path, lifecycle, onRenewed: () => {} },
+    seat: await CoordinatorRoleAndListTracker.open(
+      { store: opened, signer: key, clock, random: systemRandom },
+      folder.info,
+    ),
+    feeds: new StandbyChangeFeeds({ clock, random: systemRandom }),
     fetch: () => Promise.reject(new Error('it was tried')),
   });
   adapters = createCoordinatorServers({

@@ -27,12 +27,6 @@ async function installCode(scene: SimScenarioDriver, node: NodeMachine, text: st
   await scene.world.until(node.command('reload-tools'));
 }
 
-/** Overrides the version that the coordinator has recorded for the node. */
-function setRelease(scene: SimScenarioDriver, node: NodeMachine, version: string): void {
-  scene.world.watch.hadOlderMember = true;
-  Object.assign(scene.world.coordinator.parts.registry.get(node.key.peerId)?.record ?? {}, { version });
-}
-
 it.each(['wrapper', 'script'])('a job and a step wait at a node whose %s differs under the same version', (part) =>
   runWithDifferingNodes(
     { Uppsala: BARE, Freiburg: BARE },
@@ -148,28 +142,6 @@ it.each(['is down', 'has only one of the tools'])(
       },
     ),
 );
-
-it('an account whose unfinished work reads a genome is not moved to a 0.2.0 node', () =>
-  runWithDifferingNodes(
-    { Uppsala: COMPLETE_NODE_SETUP, Freiburg: MISMATCHED_NODE_SETUP, Lyon: COMPLETE_NODE_SETUP },
-    async ({ scene, anna, uppsala, freiburg, hold, run, api, output }) => {
-      const lyon = scene.node('Lyon');
-      hold();
-      const job = await run('mapper', 'hg38');
-      await scene.world.pass(3000);
-      for (const node of [freiburg, lyon]) setRelease(scene, node, '0.2.0');
-      await expect(scene.rehome(anna, freiburg)).rejects.toThrow('could use different data');
-      uppsala.kill();
-      await scene.world.pass(15_000);
-      expect(await api('GET', '/api/histories', undefined, 503)).toMatchObject({
-        err_msg: expect.stringContaining('a node older than version 0.3.0 could use different data'),
-      });
-      setRelease(scene, lyon, '0.3.0');
-      await api('GET', '/api/histories');
-      expect(await output(job)).toMatchObject({ genome: 'ACGT' });
-      setRelease(scene, freiburg, '0.3.0');
-    },
-  ));
 
 it('the rerun form names a missing tool or version, and the nodes that have it', () =>
   runWithDifferingNodes(

@@ -13,6 +13,7 @@ import { CoordinatorHttpServer } from '../../../coordinator/http/server.js';
 import { type Cidr, getClientIpOrSubnet, parseCidr } from '../../../protocol/runtime/addresses.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
+import { openProxyPolicy } from '../../fixtures/coordinator/proxies.js';
 
 describe('connections to the network address', () => {
   const sockets: Socket[] = [];
@@ -167,7 +168,8 @@ describe('connections to the network address', () => {
       clock: systemClock,
       status: () => ({ network: 'testnet' }),
       pages: () => {},
-      screenRequests: undefined,
+      screenRequests: () => {},
+      proxies: await openProxyPolicy(),
     };
     const httpServer = new CoordinatorHttpServer(deps, {
       listen,

@@ -20,13 +20,12 @@ it('a catalog uses 8 bytes per tool, and distinguishes tool versions', () => {
   expect(catalog.has(fingerprintToolOrReference(tool('other', '')))).toBe(false);
 });
 
-it('a home is chosen by version, then open work, then recent work, then distance', () => {
+it('a home is chosen by open work, then recent work, then distance', () => {
   const load = { state: 'serving', routable: true, slots: 1, queued: 0, running: 0, assigned: 0 } as const;
   const bestFirst = [
-    { isOld: false, open: 0, recent: 0 },
-    { isOld: false, open: 0, recent: 9 },
-    { isOld: false, open: 1, recent: 0 },
-    { isOld: true, open: 0, recent: 0 },
+    { open: 0, recent: 0 },
+    { open: 0, recent: 9 },
+    { open: 1, recent: 0 },
   ].map(
     (gap, rank): UserRoutingCandidateNode => ({
       ...load,
@@ -36,12 +35,7 @@ it('a home is chosen by version, then open work, then recent work, then distance
       measuredRttMs: 400 - 100 * rank,
     }),
   );
-  expect(bestFirst.map((_, rank) => chooseBestNodeForUser({}, bestFirst.slice(rank)).node)).toEqual([
-    '0',
-    '1',
-    '2',
-    '3',
-  ]);
+  expect(bestFirst.map((_, rank) => chooseBestNodeForUser({}, bestFirst.slice(rank)).node)).toEqual(['0', '1', '2']);
 });
 
 // Each letter is a tool. The home node has h and b, the preferred node has p and b, and no node has n.
@@ -52,15 +46,15 @@ it.each([
   { open: 'h', recent: 'p', time: 'after open work' },
   { open: 'hp', next: 'h', time: 'after open work' },
   { open: 'hp', next: 'p', time: 'at once' },
-  { open: 'p', isOld: true, time: 'at once' },
-  { open: 'p', isOld: true, isPinned: true, time: 'after open work' },
+  { open: 'p', isUnknown: true, time: 'when idle' },
+  { open: 'p', isUnknown: true, isPinned: true, time: 'after open work' },
 ])(
   'decides when an account fails back: %j',
-  ({ open, recent = '', next = '', isOld = false, isPinned = false, time }) => {
+  ({ open, recent = '', next = '', isUnknown = false, isPinned = false, time }) => {
     const of = (peer: string) =>
-      isOld && peer === 'p' ? undefined : AdvertisedToolsAndReferenceData.of([tool(peer), tool('b')]);
+      isUnknown && peer === 'p' ? undefined : AdvertisedToolsAndReferenceData.of([tool(peer), tool('b')]);
     const demand = { open: needs(open), recent: needs(recent), next: needs(next), isPinned };
-    expect(decideFailbackTiming(demand, { home: 'h', preferred: 'p' }, { of, isOld: () => isOld })).toBe(time);
+    expect(decideFailbackTiming(demand, { home: 'h', preferred: 'p' }, { of })).toBe(time);
   },
 );
 

@@ -1,22 +1,21 @@
 import { describe, expect, it } from 'vitest';
 import type { PeerState } from '../../../coordinator/members/peer.js';
 import { UnreferencedBlobChecker } from '../../../coordinator/repository/deletion-checker.js';
-import { findUnfetchedBlobs, LocalOnlyNeedSurvey } from '../../../coordinator/repository/local-needs.js';
+import { LocalOnlyNeedSurvey } from '../../../coordinator/repository/local-needs.js';
 import type { LocalOnlyBlobNeeds } from '../../../protocol/calls/placement.js';
 import { DAY_MS } from '../../../protocol/deletion/decision.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import { LocalOnlyDataEvictor } from '../../../protocol/placement/eviction.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 
 /** A member without `needs` does not respond. */
-type Member = { name: string; needs?: Partial<LocalOnlyBlobNeeds>; state?: PeerState; version?: string };
+type Member = { name: string; needs?: Partial<LocalOnlyBlobNeeds>; state?: PeerState };
 
 /** Melbourne and Perth have local-only accounts, and Lyon once had one. */
 function createSurvey(...members: Member[]): LocalOnlyNeedSurvey {
   const institutions = new Map(Object.entries({ Melbourne: true, Perth: true, Lyon: false }));
   return new LocalOnlyNeedSurvey({
     policy: { listLocalOnlyInstitutions: () => institutions },
-    members: () => members.map((one, index) => ({ peerId: String(index), state: 'serving', version: '0.4.0', ...one })),
+    members: () => members.map((one, index) => ({ peerId: String(index), state: 'serving', ...one })),
     ask: async (peer, blobs) => {
       const { needs } = members[Number(peer)] as Member;
       if (needs === undefined) throw new Error('no response');
@@ -45,9 +44,7 @@ describe('the survey of local-only needs', () => {
   it.each<[string, Member, string[]]>([
     ['a silent node', { name: 'Melbourne' }, ['Melbourne']],
     ['a silent node whose account is no longer local-only', { name: 'Lyon' }, ['Lyon']],
-    ['a node of 0.3.0', { name: 'Melbourne', version: '0.3.0', needs: {} }, ['Melbourne']],
-    ['no node of 0.3.0 without a local-only account', { name: 'Lyon', version: '0.3.0' }, []],
-    ['no node of 0.2.0, which cannot hold one', { name: 'Melbourne', version: '0.2.0' }, []],
+    ['no node that never registered', { name: 'Melbourne', state: 'joined' }, []],
     ['no revoked node', { name: 'Melbourne', state: 'revoked' }, []],
     ['no node of another institution', { name: 'Uppsala' }, []],
   ])('waits for %s', async (_what, member, silent) => {
@@ -79,24 +76,5 @@ describe('the cleanup of purged files', () => {
   it('names the silent node first among those that hold it up', async () => {
     const held = (...of: string[]) => ({ may: 'stay', because: 'reports', of });
     expect(await judge({ name: 'Perth' })).toEqual([held('Perth'), held('Perth'), held('Perth', 'Uppsala')]);
-  });
-});
-
-describe("the repository's eviction of a local-only account", () => {
-  it.each([
-    ['0.3.0', ['purged']],
-    ['0.4.0', []],
-  ])('for a node of %s keeps %j', async (version, kept) => {
-    const stored = new Set(['fetched', 'purged']);
-    const policy = { require: async () => {}, ruleOf: () => ({ isLocalOnly: true }), mayPlace: () => false };
-    const [evictFiles] = new LocalOnlyDataEvictor({
-      blobRules: { policy, allOwners: async () => [], localOwners: async () => [] },
-      blobs: () => ({ has: (blob: string) => stored.has(blob), remove: async (blob: string) => stored.delete(blob) }),
-      findUnfetched: (_peer: string, blobs: string[]) =>
-        findUnfetchedBlobs({ version }, blobs, async () => new Set(['fetched'])),
-    } as never).answers();
-    const request = { account: 'ada', blobs: ['fetched', 'purged', 'absent'] };
-    expect(await evictFiles?.handle(request, { peer: 'home' } as never)).toEqual({ shared: kept.length });
-    expect([...stored]).toEqual(kept);
   });
 });

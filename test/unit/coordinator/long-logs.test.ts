@@ -130,7 +130,6 @@ it.each([
       demands: new AccountToolAndReferenceNeedsStore({ store: new MemoryStore(), isErased: () => false, clock }),
       catalogs: {
         of: (peer) => AdvertisedToolsAndReferenceData.of([tool(peer)]),
-        isOld: () => false,
         uniqueTo: () => expect.unreachable(),
       },
       clock,

@@ -6,6 +6,7 @@ import { CoordinatorHttpGateway, type CoordinatorHttpGatewayDeps } from '../../.
 import { buildCoordinatorHttpApp } from '../../../coordinator/http/server.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
+import { openProxyPolicy } from '../../fixtures/coordinator/proxies.js';
 import { ManualClock } from '../../fixtures/coordinator/support.js';
 
 const id = (n: number) => n.toString(16).padStart(16, '0');
@@ -19,7 +20,7 @@ describe('an unauthenticated client that names accounts', () => {
   let resolutions: [account: string, mayMove: boolean][];
   let app: ReturnType<typeof buildCoordinatorHttpApp>;
 
-  beforeEach(() => {
+  beforeEach(async () => {
     clock = new ManualClock();
     resolutions = [];
     const hash = createHash('sha256').update(KNOWN_KEY).digest('hex');
@@ -27,6 +28,8 @@ describe('an unauthenticated client that names accounts', () => {
       clock,
       log: silentLogger,
       locate: () => undefined,
+      proxies: await openProxyPolicy(),
+      importedServers: async () => [],
       sessions: { account: async (cookie?: string) => (cookie === 'signed' ? account(id(0xc1)) : undefined) },
       directory: {
         byKeyHash: async (given: string) => (given === hash ? account(id(0xa1)) : undefined),
@@ -46,7 +49,8 @@ describe('an unauthenticated client that names accounts', () => {
     app = buildCoordinatorHttpApp(
       {
         gateway: new CoordinatorHttpGateway(deps, options),
-        screenRequests: undefined,
+        screenRequests: () => {},
+        proxies: deps.proxies,
         sessions: deps.sessions,
         registry: deps.registry,
         random: systemRandom,

@@ -36,8 +36,8 @@ describe('measured latencies', () => {
 
   it.each<Partial<UserRoutingCandidateNode>>([
     { forbidden: 'a placement rule' },
-    { gap: { isOld: false, open: 1, recent: 0 } },
-    { gap: { isOld: false, open: 0, recent: 1 } },
+    { gap: { open: 1, recent: 0 } },
+    { gap: { open: 0, recent: 1 } },
     { isFull: true },
     { queued: 101 },
     { state: 'draining' },

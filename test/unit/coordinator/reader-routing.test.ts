@@ -3,10 +3,9 @@ import { rankNodesForReader } from '../../../coordinator/http/reader-routing.js'
 import type { CoordinatorPeerView } from '../../../coordinator/members/peer.js';
 
 const NODES = [
-  { record: { name: 'closed', version: '0.5.0' }, load: { refusesReaders: 'all' } },
-  { record: { name: 'sign-in page', version: '0.5.0' }, load: { refusesReaders: 'pages' } },
-  { record: { name: 'older', version: '0.4.0' }, load: {} },
-  { record: { name: 'open', version: '0.5.0' }, load: {} },
+  { record: { name: 'closed' }, load: { refusesReaders: 'all' } },
+  { record: { name: 'sign-in page' }, load: { refusesReaders: 'pages' } },
+  { record: { name: 'open' }, load: {} },
 ] as CoordinatorPeerView[];
 
 it.each([

@@ -1,10 +1,12 @@
 /** Tests what a repository that has lost data requests from members, and when its rebuild finishes. */
+
 import { beforeEach, describe, expect, it } from 'vitest';
 import {
   CoordinatorStorageRebuilder,
   type CoordinatorStorageRebuilderDeps,
   type CoordinatorStorageRebuildSources,
 } from '../../../coordinator/repository/rebuild.js';
+import { accountLogExchangeErrors } from '../../../protocol/log/exchange-calls.js';
 import type { DomainError } from '../../../protocol/runtime/errors.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { wireErrors } from '../../../protocol/wire/errors.js';
@@ -95,6 +97,7 @@ async function start(overrides: Partial<CoordinatorStorageRebuildSources> = {}):
       get storeId() {
         return storeId;
       },
+      notice: () => undefined,
       renewStore: async () => {
         storeId += ' again';
       },
@@ -112,6 +115,7 @@ async function start(overrides: Partial<CoordinatorStorageRebuildSources> = {}):
       },
     },
     sources,
+    onRenewed: () => {},
     clock,
     log: silentLogger,
   } as unknown as CoordinatorStorageRebuilderDeps;
@@ -155,14 +159,19 @@ describe('the repository', () => {
 
   it('recovers the logs, unknown accounts and files that no serving home node will send', async () => {
     members.set('a', { alive: true, logs: ['athome', 'orphan', 'unknown'], files: ['f1', 'f2', 'f3'] });
-    members.set('old', { alive: true, logs: [], files: [], error: wireErrors('unknown-method', {}) as DomainError });
+    members.set('refusing', {
+      alive: true,
+      logs: [],
+      files: [],
+      error: accountLogExchangeErrors('not-allowed', { reason: 'no' }) as DomainError,
+    });
     members.set('gone', { alive: false, logs: [], files: ['f4'] });
     homes.set('athome', 'a').set('orphan', 'gone');
     needed.set('f1', ['athome']).set('f2', ['orphan']).set('f3', ['unknown', 'orphan']).set('f4', ['orphan']);
     const first = await start();
     storeId = 'second';
     await until(() => first.status()?.filesNowhere === 1);
-    expect(requests).toEqual(['a', 'orphan of a', 'unknown of a', 'old']);
+    expect(requests).toEqual(['a', 'orphan of a', 'unknown of a', 'refusing']);
     expect([...storedBlobs]).toEqual(['f2', 'f3']);
     expect(first.status()).toMatchObject({ logs: 2, files: 2, bytes: 2 * SIZE, filesLeft: 1 });
     await first.stop();

@@ -2,13 +2,10 @@
 import { expect, it } from 'vitest';
 import { toOperatorNodeListEntry } from '../../../coordinator/members/peer.js';
 import { NodeToCoordinatorLogWatermarks } from '../../../coordinator/repository/reports.js';
+import { NO_DOUBTS } from '../../support/open-guards.js';
 import { createRegistryPeer } from './registry-peer.js';
 
-const NO_DOUBTS = { isUnheard: () => false, isFromBefore: () => false, awaitsLogsOf: () => false };
-
-function listMissingReports(
-  doubts: Partial<NonNullable<ConstructorParameters<typeof NodeToCoordinatorLogWatermarks>[0]['doubts']>>,
-): string[] {
+function listMissingReports(doubts: Partial<typeof NO_DOUBTS>): string[] {
   const rows = () =>
     [createRegistryPeer('holder'), createRegistryPeer('unseen', { state: 'joined' })].map(toOperatorNodeListEntry);
   const reports = new NodeToCoordinatorLogWatermarks({

@@ -24,6 +24,7 @@ import {
 import { computeTextBlobId } from '../../sim/executor.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from '../../support/memory-store.js';
+import { NO_DOUBTS } from '../../support/open-guards.js';
 
 const SIZE = 1000;
 const running: { stop(): Promise<void> }[] = [];
@@ -57,9 +58,7 @@ async function createFixture(count = 1, listedMax = 100) {
   };
   const createPeer = () => ({
     presence: 'alive',
-    wellSinceMs: -60_000,
     record: { state: 'serving' },
-    load: { atRiskBytes: 0 },
   });
   const peers = { Uppsala: createPeer(), Lyon: createPeer() };
   const registry = {
@@ -67,7 +66,7 @@ async function createFixture(count = 1, listedMax = 100) {
     rows: () => Object.keys(peers).map((name) => ({ peerId: name, name, state: 'serving' })) as never,
     get: (name: string) => peers[name as keyof typeof peers] as CoordinatorPeerView,
   };
-  const reports = new NodeToCoordinatorLogWatermarks({ registry, storeId: () => state.storeId });
+  const reports = new NodeToCoordinatorLogWatermarks({ registry, storeId: () => state.storeId, doubts: NO_DOUBTS });
   const report = (delivery: Partial<DeliveryReport>, peer = 'Uppsala') =>
     reports.observe(peer, undefined, { storeId: state.storeId, lagMs: 0, isSending: false, ...delivery });
   report({ isSending: true });
@@ -136,6 +135,7 @@ describe('the amount that the repository lacks', () => {
 
   it.each<[string, (fixture: Fixture) => unknown]>([
     ['has not reported', ({ reports }) => reports.observe('Uppsala', undefined)],
+    ['has reported only its watermark', ({ reports }) => reports.observe('Uppsala', { until: 1, storeId: 'first' })],
     ['reports about an earlier store', ({ report }) => report({ storeId: 'lost' })],
     ['is still sending old logs', ({ report }) => report({ lagMs: null })],
     ['has stopped sending its logs', ({ report }) => report({ lagMs: 60_000 })],
@@ -145,13 +145,6 @@ describe('the amount that the repository lacks', () => {
       ({ peers, state }) => {
         peers.Uppsala.presence = 'dead';
         state.home = 'Lyon';
-      },
-    ],
-    [
-      'of an earlier release has just reconnected',
-      ({ peers, reports, clock }) => {
-        peers.Uppsala.wellSinceMs = clock.monotonic();
-        reports.observe('Uppsala', { until: 1, storeId: 'first' });
       },
     ],
   ])('is unknown while a home %s', async (_case, cause) => {
@@ -165,7 +158,6 @@ describe('the amount that the repository lacks', () => {
 describe('the repository', () => {
   it.each<[string, (fixture: Fixture) => unknown]>([
     ['has sent all that it stores', ({ report }) => report({})],
-    ['runs an earlier release', ({ reports }) => reports.observe('Uppsala', { until: 1, storeId: 'first' })],
     ['is down', ({ peers }) => Object.assign(peers.Uppsala, { presence: 'dead' })],
   ])('fetches a file once its home %s', async (_case, cause) => {
     const fixture = await createFixture();

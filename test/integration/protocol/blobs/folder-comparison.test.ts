@@ -223,6 +223,7 @@ describe('one folder', () => {
       store: store(),
       repository: fixture,
       terms: { renewStore },
+      onRenewed: () => {},
       log: silentLogger,
     });
     await losses.start();

@@ -418,24 +418,6 @@ describe('offering an account to a holder with another version of a segment', ()
       expect(Object.values(await client.vector(peer, ACCOUNT, timeout(), item ?? {}))).toEqual(seqs);
   });
 
-  it.each([
-    ['axc', 'axc', []],
-    ['axc', 'abcd', []],
-    ['abc', 'abcd', [3]],
-    ['abc', 'ab', [3]],
-  ])("compares a 0.3.0 holder's longer %s with the repository's %s", async (theirs, stored, seqs) => {
-    // Such a holder ignores `upTo`, as a log without `hashAt` does.
-    const { host, here, there } = await pair({ serve: (log) => Object.create(log, { hashAt: { value: undefined } }) });
-    const { log: accounts } = await openTestLog({ node: 'repository' });
-    await here.log.receive(forge('ab'));
-    await there.log.receive(forge(theirs));
-    await accounts.receive(forge(stored));
-    const blobs = { damaged: () => [], async *list() {} };
-    const { value: item } = await listDrainInventory({ log: here.log, blobs }).next();
-    const client = new DrainHolderQueryClient({ host, repository: { accounts }, clock: systemClock } as never);
-    expect(Object.values(await client.vector('there', ACCOUNT, timeout(), item ?? {}))).toEqual(seqs);
-  });
-
   it("is no copy in the coordinator's check of a drain either", async () => {
     const [{ log: ours }, { log: theirs }] = [await openTestLog({ node: 'a' }), await openTestLog({ node: 'b' })];
     await ours.receive(forge('ab'));

@@ -2,6 +2,7 @@
  * Tests deletion across several holders during a partition, with real logs, blob stores and coordinator checks on a
  * manual clock. A partitioned member exchanges no messages, and may reference blobs that others purge.
  */
+
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { UnreferencedBlobChecker } from '../../../../coordinator/repository/deletion-checker.js';
 import { NodeToCoordinatorLogWatermarks } from '../../../../coordinator/repository/reports.js';
@@ -25,9 +26,12 @@ import {
   toHexEntityId,
 } from '../../../fixtures/protocol/log/fixture.js';
 import { omitGuards } from '../../../support/omitted-guards.js';
+import { NO_DOUBTS } from '../../../support/open-guards.js';
 
 const graceMs = 30 * DAY_MS;
 const STORE = 'a'.repeat(32);
+/** No institution has a local-only account. */
+const localNeeds = { of: async () => ({ awaited: new Set<string>(), silent: [] }) };
 const COORDINATOR = 'coordinator';
 
 let clock: ManualClock;
@@ -43,7 +47,7 @@ beforeEach(async () => {
   states = new Map();
   stores = [];
   const rows = () => [...states].map(([peerId, state]) => ({ peerId, name: peerId, state })) as never;
-  reports = new NodeToCoordinatorLogWatermarks({ registry: { rows }, storeId: () => STORE });
+  reports = new NodeToCoordinatorLogWatermarks({ registry: { rows }, storeId: () => STORE, doubts: NO_DOUBTS });
 });
 
 afterEach(async () => {
@@ -65,7 +69,7 @@ async function member(name: string, account: string) {
   let busySince: number | undefined;
   let lookUps = 0;
   const coordinator = new UnreferencedBlobChecker(
-    { ...omitGuards('localNeeds'), accounts: () => repository.log, reports, clock },
+    { localNeeds, accounts: () => repository.log, reports, clock },
     { graceMs },
   );
   const judges = new NodeBlobDeletionPolicy(
@@ -165,7 +169,6 @@ describe('blobs in a network', () => {
     stores.push(fixture);
     fixture.clock = clock;
     const blobs = await fixture.open();
-    const localNeeds = { of: async () => ({ awaited: new Set<string>(), silent: [] }) };
     const judges = new UnreferencedBlobChecker(
       { localNeeds, accounts: () => repository.log, reports, clock },
       { graceMs },
