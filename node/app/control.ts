@@ -62,7 +62,6 @@ export interface NodeControlCommandDeps {
 export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<string, ControlCommandHandler> {
   const { core, domain, drain, status } = deps;
   const { options, folder, store, blobs, accounts, membership, neighbours } = core;
-  // Programs written against 0.3.0 have no `imports`.
   const { toolbox, jobs, passwords, histories, imports } = domain;
   const { clock, logger } = core.runtime;
   const drainCommand = createDrainCommandHandler({
@@ -77,7 +76,7 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
     return (await resolver.forRequest({ host: '', view: undefined, isAnonymous: false }).translate(id, kind)) ?? id;
   };
   return {
-    ...imports?.handlers,
+    ...imports.handlers,
     export: createUserExportCommand(core, domain),
     ...createNodeStorageCommands(core),
     ...(domain.reclaim && { 'storage-reclaim': domain.reclaim.command }),
@@ -140,7 +139,7 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
     ...createBundleControlCommands(() => neighbours.now.bundles),
     ...createConfigControlHandlers(core.live),
     drain: async (args, ...rest) => {
-      if (membership.record && drain.state !== 'draining' && !args.cancel) await imports?.assertFinished('drain');
+      if (membership.record && drain.state !== 'draining' && !args.cancel) await imports.assertFinished('drain');
       return drainCommand(args, ...rest);
     },
     away: createTemporaryShutdownCommand(
@@ -156,7 +155,7 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
     ),
     'can-stop': deps.canStop,
     join: async (...given) => {
-      if (membership.record === undefined) await imports?.assertFinished('join a network');
+      if (membership.record === undefined) await imports.assertFinished('join a network');
       return joinCommand(...given);
     },
     stop: async () => {

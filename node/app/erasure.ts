@@ -93,7 +93,7 @@ export function createNodeAccountErasureServices(core: NodeCore, domain: NodeFea
 
 async function eraseMemberships({ accounts }: NodeCore, { courses }: NodeFeatureServices, account: string) {
   await accounts.administration.erase(account);
-  await courses?.erase(account);
+  await courses.erase(account);
 }
 
 async function eraseLocalState(
@@ -128,7 +128,7 @@ async function eraseLocalState(
   await domain.suspects.erase(account);
   const address = await readEmailFromLog(store, account);
   if (address) await domain.mail.erase(address);
-  await domain.imports?.erase(account, address);
+  await domain.imports.erase(account, address);
   await deleteRows(store, NODE_DATABASE_NAMESPACES.changes, keyRangeForId(account));
   await deleteRows(store, NODE_DATABASE_NAMESPACES.unmerged, keyRangeForId(account));
   await deleteRows(store, NODE_DATABASE_NAMESPACES.jobNotices, {}, (_notice, owner) => owner === account);

@@ -44,7 +44,6 @@ export interface NodeHttpServerDeps {
   overview: NodeAdminOverviewService;
   userCopies?: UserDataLocationDescriber;
   canStop: ControlCommandHandler;
-  /** Programs written against 0.2.0 may omit it. */
   secondHolder: WriteReplicationWaiter;
   siteUrl: () => string;
   /** Resolves when the node has started. Incoming requests wait until then. */

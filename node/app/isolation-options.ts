@@ -13,7 +13,7 @@ interface IsolationSources {
   options: NodeCore['options'];
   folder: Pick<NodeCore['folder'], 'path' | 'file'>;
   runtime: Pick<NodeCore['runtime'], 'sources'>;
-  /** Programs written against earlier releases omit it. */
+  /** Absent in a command that runs jobs without opening the node's database. */
   fileSourceCatalog?: Pick<NodeCore['fileSourceCatalog'], 'exposedFolders'>;
 }
 

@@ -23,8 +23,7 @@ interface ReconfigurableServices {
   jobs: Pick<JobManager, 'reconfigure'>;
   mail: Pick<OutgoingMailQueue, 'use'>;
   openId: Pick<OpenIdClient, 'use'>;
-  /** Programs written against earlier releases omit it. */
-  tables?: Pick<DataTables, 'untilCurrent'>;
+  tables: Pick<DataTables, 'untilCurrent'>;
   toolbox: Pick<Toolbox, 'reload'>;
   tours: Pick<Tours, 'load'>;
 }
@@ -62,6 +61,6 @@ export function registerOptionChangeHandlers(
   }
   // An invalid wrapper or tour does not reject the option change. It is only logged, as at startup.
   live.prepare(['tools.folders'], async () => () => parts.toolbox.reload());
-  live.prepare(['tools.dataTables'], async () => () => parts.tables?.untilCurrent?.());
+  live.prepare(['tools.dataTables'], async () => () => parts.tables.untilCurrent?.());
   live.prepare(['tours.folder'], async () => () => parts.tours.load());
 }

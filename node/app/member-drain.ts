@@ -99,7 +99,7 @@ function listDrainWarnings(
 ): string[] {
   const warnings: string[] = [];
   const siblings = listHoldersWithinInstitution(record.name, holders.list());
-  if (domain.institutionKeys?.isInUse && !siblings.some(({ serving }) => serving)) warnings.push(LAST_KEYS_WARNING);
+  if (domain.institutionKeys.isInUse && !siblings.some(({ serving }) => serving)) warnings.push(LAST_KEYS_WARNING);
   const older = network.peers.listOlderThan(packageVersion()).find(({ version }) => version !== undefined);
   if (older !== undefined)
     warnings.push(`accounts may move to a node with an older version, such as ${older.name} (${older.version})`);

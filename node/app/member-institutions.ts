@@ -59,7 +59,6 @@ export function createRoleGroupQuotaSyncServices(
     holders,
     nodesOf,
     isGone: (peer) => peer !== self && (hasLeft(peer) || holders.get(peer)?.absence === 'gone'),
-    isUpgraded: () => core.neighbours.now.isUpgraded(),
     fetch: (id) => follower.require(id),
     answerFor,
     clock,

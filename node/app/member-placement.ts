@@ -6,7 +6,6 @@ import { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
 import { LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
 import { DataPlacementRuleExchange } from '../../protocol/placement/exchange.js';
 import { createLocalOnlyNeedsQuery } from '../../protocol/placement/needs-query.js';
-import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { deleteRows, keyRangeForId } from '../../protocol/runtime/store/delete-rows.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
@@ -136,13 +135,7 @@ export function createDataPlacementServices(
 async function queryBlobOwners({ host, members }: NodePeerNetwork, blobs: string[]): Promise<BlobOwnerAccount[][]> {
   const ask = (signal: AbortSignal) =>
     callPeer(host, members.coordinator, dataPlacementCalls.owners, { blobs }, signal);
-  try {
-    return (await runWithTimeout(host.clock, OWNERS_QUERY_TIMEOUT_MS, undefined, ask)).owners;
-  } catch (error) {
-    // An older coordinator does not support this call, so return no owners rather than block a drain.
-    if (isDomainError(error, 'host/not-supported')) return [];
-    throw error;
-  }
+  return (await runWithTimeout(host.clock, OWNERS_QUERY_TIMEOUT_MS, undefined, ask)).owners;
 }
 
 function createEviction({ core, domain }: JoinedNodeServicesDeps, blobRules: BlobPlacementRules): LocalOnlyDataEvictor {

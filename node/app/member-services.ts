@@ -20,7 +20,6 @@ import { AccountHomeManager } from '../network/homes/homes.js';
 import type { RemoteAccountReader } from '../network/homes/other-homes.js';
 import { StrandedAccountChangesTracker } from '../network/homes/stranded-changes.js';
 import { UnreachableNodeItemDetector } from '../network/homes/waiting-ids.js';
-import type { FlushOptions } from '../network/replication/replicators.js';
 import { AccountRpcEndpoint } from '../peers/account-calls.js';
 import type { ServedToolCatalog } from '../peers/catalog-calls.js';
 import { AccountErasureSyncClient } from '../peers/erasure-client.js';
@@ -334,7 +333,7 @@ function listInStartOrder(
     ["follower of institutions' logs", institutions.follower],
     [
       "institution's keys",
-      domain.institutionKeys?.createSharer({ institution: record.name, members: services.network.members }),
+      domain.institutionKeys.createSharer({ institution: record.name, members: services.network.members }),
     ],
     ['prefetch', services.prefetch],
     ['inventories', services.inventories],
@@ -417,11 +416,6 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
     return this.lifecycle.stop();
   }
 
-  /** @deprecated Use `stopHandover.send`. */
-  bring(options: FlushOptions): Promise<boolean> {
-    return this.services.replicators.flush(options);
-  }
-
   isPaused(): boolean {
     return this.services.replicators.isPaused();
   }
@@ -467,6 +461,6 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
   }
 
   onErasures(news: AccountErasureSyncDigest): void {
-    this.erasures?.onNews(news);
+    this.erasures.onNews(news);
   }
 }

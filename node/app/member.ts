@@ -233,10 +233,6 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
     return this.network.host.addresses();
   }
 
-  isUpgraded(): boolean {
-    return this.network.peers.isUpgraded(this.network.registration.coordinatorVersion);
-  }
-
   needsLoggedPeeks(): boolean {
     return this.network.peers.needsLoggedPeeks();
   }
@@ -260,8 +256,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
   }
 
   async findImportLogs(): Promise<string[]> {
-    const { coordinatorVersion: version } = this.network.registration;
-    return version === undefined || canServeImports(version) ? this.services.owners.importLogs() : [];
+    return this.services.owners.importLogs();
   }
 
   get fetched(): BlobFetchCountsByLookupMethod {

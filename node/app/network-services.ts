@@ -73,8 +73,7 @@ export function openNodeDrainService(
   core: NodeCore,
   ledger: ReplicationLedger,
   site: Pick<NodeHttpUrlsAndActivity, 'lastPolledAt'>,
-  /** Programs written against 0.4.0 omit it. */
-  volunteerHost?: NodeFeatureServices['volunteerHost'],
+  volunteerHost: NodeFeatureServices['volunteerHost'],
 ): Promise<NodeDrainService> {
   const { options, live, folder, store, neighbours } = core;
   const { clock, random, logger } = core.runtime;
@@ -85,7 +84,7 @@ export function openNodeDrainService(
       receipts: new DrainReceiptFile(folder),
       onReturn: () => ledger.forgetCopies(),
       quiet: async (signal) => {
-        await volunteerHost?.untilDrainAnnounced(signal);
+        await volunteerHost.untilDrainAnnounced(signal);
         const lastProxiedAt = () => core.neighbours.now.detour?.routes?.lastProxiedAt ?? -Infinity;
         return waitUntilPagesStopPolling(
           { clock, lastPolledAt: () => Math.max(site.lastPolledAt ?? -Infinity, lastProxiedAt()) },

@@ -78,7 +78,7 @@ export function createStatusReports(
       unloadedTools: toolbox.problems().length,
       areJobsLocked: jobs.isLocked,
       isolationProblem: jobs.isolationProblem,
-      ldapProblems: domain.ldap?.problems,
+      ldapProblems: domain.ldap.problems,
       mailProblem: domain.mail.problem,
       lagMs: replication.lagMs(),
       excludedSites: neighbours.now

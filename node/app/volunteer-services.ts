@@ -70,8 +70,6 @@ export async function createVolunteerServices(
       groupsOf: (account) => accounts.membershipsOf(account).groups,
       warn: async (warning) => {
         await warn(warning);
-        // A home at 0.4.0 only notifies the user, and forgets the warning.
-        await suspects.record(warning);
       },
       nodeName: () => membership.record?.name ?? options.name,
       isDraining: () => core.gate.refusal('accounts') !== undefined,

@@ -15,7 +15,7 @@ export interface CoordinatorSyncDeps {
   repository: Pick<RepositoryStore, 'update'>;
   ruleExchange: { resend(peer: string): void };
   separate: Pick<RestrictedAccountLogReplicator, 'reviewAll'>;
-  erasures: { onWelcome(news: AccountErasureSyncDigest | undefined): Promise<void> } | undefined;
+  erasures: { onWelcome(news: AccountErasureSyncDigest | undefined): Promise<void> };
   assignments: Pick<HomeAssignmentSync, 'compare' | 'carryOut'>;
   adoption: { note(command: CoordinatorAccountCommand): void };
   homes: Pick<AccountHomeManager, 'endCheck'>;
@@ -33,7 +33,7 @@ export class CoordinatorSync {
     ruleExchange.resend(welcome.repository);
     separate.reviewAll();
     // Tombstones come before the assignments, so that no erased account is revived.
-    await erasures?.onWelcome(welcome.erasures);
+    await erasures.onWelcome(welcome.erasures);
     await assignments.compare(welcome.term);
     router.ownLeases.confirmed();
     jobs.backInNetwork();

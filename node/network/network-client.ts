@@ -191,8 +191,6 @@ export interface UserRequestIngressSettings {
 export interface PeerNetworkStatusReader {
   /** Returns the addresses at which peers can reach this node. */
   addresses(): string[];
-  /** Whether all members and the coordinator run 0.3.0 or later. It becomes false again if an older node joins. */
-  isUpgraded(): boolean;
   /** Whether a member is too old to compute peeks from files. Absent on a standalone node. */
   needsLoggedPeeks?(): boolean;
   /**
@@ -302,7 +300,6 @@ export const standaloneNetworkClient: NetworkClient = {
   admits: () => false,
   networkUrl: undefined,
   addresses: () => [],
-  isUpgraded: () => true,
   facts: () => undefined,
   figures: () => undefined,
   fetched: { asked: 0, dht: 0 },

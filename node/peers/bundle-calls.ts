@@ -10,7 +10,6 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { SignedToolOrDataBundle } from '../../protocol/trust/bundle.js';
 import { callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
-import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
 import type {
   BundleDiscoveryPeerInfo,
   ToolAndDataBundleDiscovery,
@@ -45,11 +44,9 @@ export class ToolAndDataBundleRpcEndpoint implements ToolAndDataBundlePeerClient
 
   list(): BundleDiscoveryPeerInfo[] {
     const { peers } = this.deps;
-    return peers.statuses().flatMap(({ peerId: peer, routable, addresses, version }) => {
+    return peers.statuses().flatMap(({ peerId: peer, routable, addresses }) => {
       const member = peers.get(peer);
-      // An older coordinator reports no member versions, in which case every member is queried.
-      const isOlder = version !== undefined && !isAtLeastVersion030(version);
-      if (member === undefined || isOlder || !(routable || member.connected)) return [];
+      if (member === undefined || !(routable || member.connected)) return [];
       return [
         { peer, addresses, institution: member.domain, isServing: member.serving, isConnected: member.connected },
       ];

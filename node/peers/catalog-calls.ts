@@ -17,7 +17,6 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { callPeer, defineRpcHandler, type RpcMethodDefinition, serveCalls } from '../../protocol/wire/rpc.js';
-import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
 import type { DrainToolCoverageQueries } from '../network/drain/unserved.js';
 import { isHolderReachable, listConnectedNodeIds, type ReplicaHolderList } from '../network/replication/holders.js';
 import type { NodeRegistrationClient } from './registration.js';
@@ -25,7 +24,7 @@ import type { NodeRegistrationClient } from './registration.js';
 export interface ToolCatalogRpcEndpointDeps {
   host: Pick<P2pHost, 'peerId' | 'handle' | 'openStream'>;
   coordinator: string;
-  registration: Pick<NodeRegistrationClient, 'registered' | 'coordinatorVersion'>;
+  registration: Pick<NodeRegistrationClient, 'registered'>;
   peers: Pick<ReplicaHolderList, 'list'>;
   clock: Clock;
   log: Logger;
@@ -55,10 +54,9 @@ export class ToolCatalogRpcEndpoint implements DrainToolCoverageQueries {
     ]);
   }
 
-  /** Whether the coordinator is connected and supports the catalogue protocol. */
+  /** Whether the coordinator is connected. */
   isAvailable(): boolean {
-    const { registered, coordinatorVersion } = this.deps.registration;
-    return registered && isAtLeastVersion030(coordinatorVersion);
+    return this.deps.registration.registered;
   }
 
   /**
@@ -113,7 +111,7 @@ export class ToolCatalogRpcEndpoint implements DrainToolCoverageQueries {
     return this.callCoordinator(toolAndReferenceCatalogCalls.nearer, { account, address }, signal);
   }
 
-  /** Returns none if the coordinator is down, slow or of an earlier release, because the list is only a hint. */
+  /** Returns none if the coordinator is down or slow, because the list is only a hint. */
   async listAdmitting(domain: string): Promise<{ name: string; node: string }[]> {
     const ask = (limit: AbortSignal) => this.callCoordinator(toolAndReferenceCatalogCalls.admitting, { domain }, limit);
     try {

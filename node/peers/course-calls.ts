@@ -51,7 +51,7 @@ export class CourseRpcEndpoint implements RemoteEnrolmentClient, RemoteTallyClie
       return {};
     });
     await serveCalls(this.deps, 'course', [
-      { def, handle: secondHolder?.wrap(handle) ?? handle },
+      { def, handle: secondHolder.wrap(handle) },
       defineRpcHandler(courseCalls.tally, (request, { peer }) => this.tallyFor(peer, request)),
     ]);
   }

@@ -209,9 +209,7 @@ export class AccountErasureSyncClient implements AccountErasureAuthority, Lifecy
     if (!host.isConnected(coordinator))
       throw accountErasureErrors('no-coordinator', { reason: 'it cannot be reached' });
     if (this.news === undefined) {
-      throw accountErasureErrors('no-coordinator', {
-        reason: 'it runs an older version or has not admitted this node',
-      });
+      throw accountErasureErrors('no-coordinator', { reason: 'it has not admitted this node yet' });
     }
     return callPeer(host, coordinator, def, request, this.background.signal);
   }

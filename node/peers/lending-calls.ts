@@ -28,8 +28,8 @@ export class JobLendingRpcEndpoint implements JobSlotLenderClient {
       host: Pick<P2pHost, 'handle' | 'openStream'>;
       /** Returns the PeerId of the account's home node. Rejects or returns undefined if it is unknown. */
       homeOf: (account: string) => Promise<string | undefined>;
-      /** Reads a borrowed job's console output for a peer. Programs written against 0.3.0 omit it. */
-      readConsole?: (peer: string, request: LentJobConsoleRequest) => Promise<string | undefined>;
+      /** Reads a borrowed job's console output for a peer. */
+      readConsole: (peer: string, request: LentJobConsoleRequest) => Promise<string | undefined>;
       clock: Clock;
       log: Logger;
     },
@@ -54,7 +54,7 @@ export class JobLendingRpcEndpoint implements JobSlotLenderClient {
           : { isOver: await lender.isOver(attempt) },
       ),
       defineRpcHandler(readLentJobConsoleCall, async (request, { peer }) => ({
-        text: await this.deps.readConsole?.(peer, request),
+        text: await this.deps.readConsole(peer, request),
       })),
     ]);
   }

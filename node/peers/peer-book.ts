@@ -20,12 +20,7 @@ import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { COORDINATOR_STORAGE_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { TRACKED_PEERS_MAX } from '../../protocol/wire/limits.js';
-import {
-  FIRST_VERSION_THAT_COMPUTES_PEEKS,
-  isAtLeastVersion030,
-  isMemberReadyFor,
-  isMemberReadyForVersion030,
-} from '../../protocol/wire/versions.js';
+import { FIRST_VERSION_THAT_COMPUTES_PEEKS, isMemberReadyFor } from '../../protocol/wire/versions.js';
 import type { ReplicaHolder, ReplicaHolderList } from '../network/replication/holders.js';
 import { PeerConnectionManager } from './contacts.js';
 import type { FailureDetectionService } from './detection.js';
@@ -70,8 +65,6 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
   private isUpdated = false;
   /** False while the statuses are only those of the file, which lack the registrations since this node stopped. */
   private hasHeardCoordinator = false;
-  /** Whether all members run 0.3.0 or later. Cached, because computing it scans all members. */
-  private areAllUpgraded: boolean | undefined;
   private cachedNeedsLoggedPeeks: boolean | undefined;
   private readonly review: NodeListScanThrottle;
   /** The repository's PeerId. The repository does not report its free space, and rejects data when it is full. */
@@ -191,20 +184,6 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
   }
 
   /**
-   * Whether all members and the coordinator run 0.3.0 or later. Before the first registration, any cached member
-   * version implies an upgraded coordinator, since older ones report none.
-   */
-  isUpgraded(coordinatorVersion: string | undefined): boolean {
-    const { members, host } = this.deps;
-    this.areAllUpgraded ??= members
-      .list()
-      .every(({ peerId }) => peerId === host.peerId || isMemberReadyForVersion030(this.known.get(peerId)));
-    if (!this.areAllUpgraded) return false;
-    if (coordinatorVersion !== undefined) return isAtLeastVersion030(coordinatorVersion);
-    return [...this.known.values()].some(({ version }) => version !== undefined);
-  }
-
-  /**
    * Whether a member is known to show only the peeks that are in the log. One without a status does not count, because
    * a logged peek cannot be taken back.
    */
@@ -217,7 +196,6 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
   }
 
   private forgetVersions(): void {
-    this.areAllUpgraded = undefined;
     this.cachedNeedsLoggedPeeks = undefined;
   }
 

@@ -18,7 +18,6 @@ export interface PeerAccessPolicyDeps {
   gate: Pick<DrainIncomingDataGate, 'refusal'>;
   clock: Pick<Clock, 'now'>;
   isHome?: (account: string) => boolean;
-  /** Programs written against 0.2.0 may omit it. */
   placement: Pick<TransferDataPlacementRules, 'policy' | 'blobRules'>;
   /** The coordinator's PeerId. */
   coordinator: string;
@@ -27,8 +26,6 @@ export interface PeerAccessPolicyDeps {
 /** The options that restrict peers' access. Read at each check, because they can change while the node runs. */
 export interface PeerAccessPolicyOptions {
   mayHoldFrom: readonly string[] | null;
-  /** @deprecated Ignored: the coordinator's repository may read regardless of `replication.maySendTo`. */
-  maySendTo?: readonly string[] | null;
 }
 
 export class PeerAccessPolicy {
@@ -71,7 +68,7 @@ export class PeerAccessPolicy {
         const { gate, placement } = this.deps;
         const leaving = gate.refusal('replicas') ?? gate.refusal('entries');
         const reason = leaving ?? this.mayPush(peer);
-        if (leaving !== undefined || reason === undefined || placement === undefined) return toDecision(reason);
+        if (leaving !== undefined || reason === undefined) return toDecision(reason);
         // Check again that this node accepts data, because a drain may have started during the query to the repository.
         return this.hasAllowedOwner(placement.blobRules, ref.blob).then((isAllowed) =>
           toDecision(isAllowed ? gate.refusal('replicas') : reason),
@@ -85,8 +82,7 @@ export class PeerAccessPolicy {
    * sending node's institution, since a node also sends data of other institutions' users.
    */
   private holdsDataOf(owner: AccountWithOptionalOriginNode): boolean {
-    const policy = this.deps.placement?.policy;
-    if (policy === undefined) return false;
+    const { policy } = this.deps.placement;
     const { institution } = policy.factsOf(owner);
     return institution !== undefined && this.mayHold(institution) === undefined && policy.mayPlace(owner, policy.self);
   }

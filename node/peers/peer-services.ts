@@ -36,7 +36,6 @@ export interface PeerProtocolServersDeps {
   members: NodeMembershipList;
   peers: Pick<KnownMemberNodes, 'status'>;
   rights: PeerAccessPolicy;
-  /** Programs written against 0.2.0 may omit it. */
   placement: TransferDataPlacementRules;
   origins: Pick<EpochZeroLogWriterValidator, 'whyNot'>;
   detection: Pick<FailureDetectionService, 'call'>;
@@ -45,14 +44,13 @@ export interface PeerProtocolServersDeps {
   blobs: BlobStore;
   /** The files of bundles, which every member may fetch. */
   published?: ServableExternalBlobs | undefined;
-  /** Programs written against 0.2.0 may omit it. */
   pacePublished: BandwidthThrottle;
   store: KeyValueStore;
   storeId: string;
   /** Serves the HTTP requests that arrive on a tunnel stream from the coordinator or a member. */
   acceptTunnel: (stream: P2pByteStream) => Promise<void>;
-  /** Limits what the repository fetches. Programs written against 0.5.0 omit it. */
-  paceRefill: BandwidthThrottle | undefined;
+  /** Limits what the repository fetches. */
+  paceRefill: BandwidthThrottle;
   /** Whether HTTP tunnels are accepted from members as well as from the coordinator. */
   takesDetours?: (() => boolean) | undefined;
   clock: Clock;
@@ -89,11 +87,11 @@ export async function servePeerProtocols(deps: PeerProtocolServersDeps): Promise
       mayRead: (peer) => rights.mayRead(peer),
       mayPush: (peer, offered) => rights.mayPush(peer, offered),
       mayList: (peer) => rights.mayList(peer),
-      isUnlisted: (account) => placement?.policy.isLocalOnly(account) ?? false,
+      isUnlisted: (account) => placement.policy.isLocalOnly(account),
       requirePlace: async (peer, account, signal) => {
-        await placement?.policy.require(account, peer);
+        await placement.policy.require(account, peer);
         // The reader may pass the log on, so it must know the rules first.
-        await placement?.exchange.tell(peer, signal);
+        await placement.exchange.tell(peer, signal);
       },
       mayStore: (peer, segment) => deps.origins.whyNot(peer, segment),
     },
@@ -103,7 +101,7 @@ export async function servePeerProtocols(deps: PeerProtocolServersDeps): Promise
     pace: deps.pacePublished,
     mayServe: (peer: string) => members.admits(peer, clock.now()),
   };
-  const whyNotGiven = async (peer: string, blob: string) => placement?.blobRules.whyNotGiven(blob, peer);
+  const whyNotGiven = async (peer: string, blob: string) => placement.blobRules.whyNotGiven(blob, peer);
   const access = { ...rights.toBlobs(), whyNotGiven };
   const paceTo = (peer: string) => (peer === deps.coordinator ? deps.paceRefill : undefined);
   await serveBlobs({ host, fastLane, blobs, published, access, clock, log }, { storeId }, paceTo);

@@ -64,8 +64,8 @@ export interface DhtProviderPublisherDeps {
    * Whether the connection to a peer is permanent. Short-lived connections do not trigger republishing of DHT records.
    */
   isLasting?: (peer: string) => boolean;
-  /** Whether this node is still pacing the dials to its contacts. Programs written against 0.5.0 omit it. */
-  isConnecting: (() => boolean) | undefined;
+  /** Whether this node is still pacing the dials to its contacts. */
+  isConnecting: () => boolean;
   clock: Clock;
   log: Logger;
 }
@@ -165,7 +165,7 @@ export class DhtProviderPublisher implements LifecycleService {
     const { clock } = this.deps;
     await sleep(clock, SETTLE_MS, signal);
     const now = clock.monotonic();
-    this.connectingSince = this.deps.isConnecting?.() ? (this.connectingSince ?? now) : undefined;
+    this.connectingSince = this.deps.isConnecting() ? (this.connectingSince ?? now) : undefined;
     return this.connectingSince === undefined || now - this.connectingSince >= CONNECTING_MS_MAX;
   }
 

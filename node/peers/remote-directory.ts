@@ -58,8 +58,7 @@ export class AccountDirectoryClient implements UserDirectory {
 
   async byKeyHash(hash: string): Promise<UserDirectoryAccount | 'revoked' | undefined> {
     const { account, revoked } = await this.callDirectory(accountDirectoryCalls.byKeyHash, { hash });
-    // An older coordinator does not distinguish unknown keys from revoked ones.
-    return account ?? (revoked === false ? undefined : 'revoked');
+    return account ?? (revoked ? 'revoked' : undefined);
   }
 
   async putKey(key: { account: string; hash: string; revoked: boolean; isReminder?: boolean }): Promise<void> {
@@ -138,16 +137,6 @@ export class AccountDirectoryClient implements UserDirectory {
     return audience === PUBLISHED_RECORDS_INDEX_KEY
       ? this.callDirectory(accountDirectoryCalls.published, search)
       : this.callDirectory(accountDirectoryCalls.sharedWith, { account: audience, ...search });
-  }
-
-  /** @deprecated Kept for programs written against 0.2.0. Use `ownerPage`. */
-  async sharedWith(account: string): Promise<string[]> {
-    return (await this.callDirectory(accountDirectoryCalls.sharedWith, { account })).owners;
-  }
-
-  /** @deprecated Kept for programs written against 0.2.0. Use `ownerPage`. */
-  async published(): Promise<string[]> {
-    return (await this.callDirectory(accountDirectoryCalls.published, {})).owners;
   }
 
   async homes(accounts: string[]): Promise<(string | null)[]> {

@@ -94,9 +94,8 @@ export class ReplicationTransport
       accountLog: AccountLog;
       blobs: BlobStore;
       likelyHolders: LikelyHolderLookup;
-      /** The repository's PeerId. Programs written against 0.4.0 omit it. */
-      repository: string | undefined;
-      /** Programs written against 0.2.0 may omit it. */
+      /** The repository's PeerId. */
+      repository: string;
       placement: () => TransferDataPlacementRules;
       /** The other nodes of this institution, which hold its local-only files. */
       siblings?: () => BlobSourcePeer[];
@@ -180,8 +179,8 @@ export class ReplicationTransport
 
   /** The placement rules to enforce, or undefined if the network has none. */
   private get rules(): TransferDataPlacementRules | undefined {
-    const rules = this.deps.placement?.();
-    return rules?.policy.isUnused ? undefined : rules;
+    const rules = this.deps.placement();
+    return rules.policy.isUnused ? undefined : rules;
   }
 
   private async requireAllowed(peer: string, accounts: readonly string[], signal: AbortSignal): Promise<void> {
@@ -290,7 +289,7 @@ export class ReplicationTransport
     const local = this.rules ? await this.localSources(this.rules, ref.blob) : [];
     const likely = likelyHolders(ref.blob);
     // The repository has nearly every file, so it is asked before the holders that probably lack it.
-    const sources = [...local, ...likely.slice(0, 1), ...(repository ? [{ peer: repository }] : []), ...likely];
+    const sources = [...local, ...likely.slice(0, 1), { peer: repository }, ...likely];
     const distinct = [...new Map(sources.map((source) => [source.peer, source])).values()];
     distinct.sort((a, b) => Number(host.isConnected(b.peer)) - Number(host.isConnected(a.peer)));
     const chunk = await this.fetcher.readFirstChunk(ref, distinct, signal);

@@ -184,11 +184,11 @@ export interface BlobStore extends LifecycleService {
    */
   damaged(): readonly DamagedBlob[];
   /** Like `damaged`, but without a limit. It may read all records, unless `among` names the blobs of interest. */
-  listDamaged?(among?: ReadonlySet<BlobId>, signal?: AbortSignal): AsyncIterable<DamagedBlob>;
+  listDamaged(among?: ReadonlySet<BlobId>, signal?: AbortSignal): AsyncIterable<DamagedBlob>;
   /** Counts the damaged blobs, apart from those of a missing folder that may return. */
   countDamaged?(): { files: number; bytes: number };
   /** Lists the intact and the damaged blobs in id order. */
-  listRecorded?(): AsyncIterable<BlobRef>;
+  listRecorded(): AsyncIterable<BlobRef>;
   /** Lists blobs in id order, starting after the given id. */
   list(after?: BlobId): AsyncIterable<BlobRefWithLastKeptTime>;
   /**

@@ -270,7 +270,7 @@ export class BlobScrubber implements LifecycleService {
     for (const blob of this.confirmedCorrupt) if (blobs.has(blob)) this.confirmedCorrupt.delete(blob);
     let left = 0;
     let reason: string | undefined;
-    for await (const { id } of blobs.listDamaged?.(undefined, signal) ?? blobs.damaged()) {
+    for await (const { id } of blobs.listDamaged(undefined, signal)) {
       signal.throwIfAborted();
       try {
         await heal(id, signal);

@@ -26,8 +26,6 @@ export const ABSENCE_ACCOUNT_HANDOVER_TIMEOUT_MS = 30_000;
 export const DRAIN_INVENTORY_PAGE_ITEMS_MAX = 5000;
 /** Maximum number of items in an inventory. A node with more cannot be drained. */
 export const DRAIN_INVENTORY_ITEMS_MAX = 200_000_000;
-/** The limit of coordinators up to 0.4.0, whose terms do not name one. */
-export const LEGACY_INVENTORY_ITEMS_MAX = 1_000_000;
 export const DRAIN_INVENTORY_PAGES_MAX = 100_000;
 /** Maximum number of under-replicated items listed when a comparison has finished. */
 export const DRAIN_RESULT_AT_RISK_ITEMS_MAX = 1000;

@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { HeldAccountLeases } from '../../node/accounts/held-leases.js';
 import { AccountHomeManager } from '../../node/network/homes/homes.js';
+import { UnmergedAccountLogEntryTracker } from '../../node/network/homes/unmerged.js';
 import { BlobReplicator } from '../../node/network/replication/blob-replicator.js';
 import type { ReplicaHolder, ReplicaHolderList } from '../../node/network/replication/holders.js';
 import { ReplicationLedger } from '../../node/network/replication/ledger.js';
@@ -31,7 +32,6 @@ import { openStore } from '../../protocol/runtime/store/store.js';
 import { allowAllPeersGate } from '../../protocol/trust/gater.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { issueLease } from '../../protocol/trust/lease.js';
-import { omitGuards } from './omitted-guards.js';
 import { isNeverErased, OPEN_BLOB_ACCESS, OPEN_LOG_GUARDS } from './open-guards.js';
 import { openBlobGuards, openDurabilityGuards, openPlacementGuards } from './placement-guards.js';
 
@@ -193,7 +193,7 @@ export class TestNode implements ReplicaHolderList {
       accountLog: log,
       blobs,
       likelyHolders: () => this.list().flatMap(({ peer, connected }) => (connected ? [{ peer }] : [])),
-      repository: undefined,
+      repository: 'absent repository',
       isLarge: () => false,
       clock,
       log: logger,
@@ -227,7 +227,9 @@ export class TestNode implements ReplicaHolderList {
       { ...placement, copies: 2, pushDeadlineMs: WAIT_MS, paused: false },
     );
     this.homes = new AccountHomeManager({
-      ...omitGuards('unmerged', 'changes', 'fetchRightsOf'),
+      unmerged: new UnmergedAccountLogEntryTracker({ store, leases }),
+      changes: { whenWritten: () => undefined },
+      fetchRightsOf: async () => {},
       self: key.peerId,
       isOwnClaim: () => false,
       log,

@@ -5,11 +5,13 @@ import {
   RestrictedAccountLogReplicator,
   type RestrictedAccountLogReplicatorDeps,
 } from '../../node/network/placement/separate-logs.js';
+import { WriteReplicationWaiter } from '../../node/network/replication/second-holder.js';
 import { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
 import { DataPlacementPolicy } from '../../protocol/placement/policy.js';
 import { SignedDataPlacementRules } from '../../protocol/placement/rules.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
+import { ManualClock } from './manual-clock.js';
 import { MemoryStore } from './memory-store.js';
 
 /** A test that signs rules passes the account log's store, from which the owners of blobs are read. */
@@ -64,4 +66,18 @@ export async function openDurabilityGuards() {
     missingFiles: () => ({ isLost: () => false, countLost: () => ({ objects: 0, bytes: 0 }) }),
     separateLocalOnly: <Status>(status: Status) => status,
   };
+}
+
+/** The `secondHolder` of a node without log partners, whose responses wait for no copy. */
+export function createLoneWaiter(): WriteReplicationWaiter {
+  const ignoreListener = () => () => {};
+  return new WriteReplicationWaiter(
+    {
+      log: { onApplied: ignoreListener },
+      ledger: { onChange: ignoreListener, find: async () => new Map() },
+      mayPlace: () => true,
+      clock: new ManualClock(),
+    },
+    { waitMs: 0 },
+  );
 }

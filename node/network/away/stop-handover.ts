@@ -83,7 +83,6 @@ export class StopHandover {
     try {
       await runWithTimeout(clock, REPORT_TIMEOUT_MS, undefined, (limit) => reportStop(waiting, limit));
     } catch (error) {
-      // Coordinators up to 0.5.0 reject the call.
       logger.info({ reason: describeError(error) }, 'failed to report the stop to the coordinator');
     }
   }

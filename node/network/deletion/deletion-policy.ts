@@ -25,7 +25,7 @@ export interface NodeBlobDeletionPolicyDeps {
   leases: AccountLogWriteLeaseSource;
   /**
    * Whether an account is local-only. The repository lacks its log, so each node of its institution uses its own copy
-   * to decide which blobs the account needs. Programs written against 0.2.0 may omit it.
+   * to decide which blobs the account needs.
    */
   isLocalOnly: (account: string) => boolean;
   ledger: Pick<ReplicationLedger, 'tracked' | 'release'>;
@@ -136,7 +136,7 @@ export class NodeBlobDeletionPolicy implements BlobDeletionPolicy {
    */
   private isHome(accounts: ReadonlySet<string>): boolean {
     return [...accounts].some(
-      (account) => this.deps.leases.current(account) !== undefined || this.deps.isLocalOnly?.(account),
+      (account) => this.deps.leases.current(account) !== undefined || this.deps.isLocalOnly(account),
     );
   }
 }

@@ -25,8 +25,8 @@ export interface AccountLogSyncWatermarkTrackerDeps {
   hasForeign: (peer: string) => boolean;
   /** Returns when the ledger last released the blobs that no account on this node needs. */
   releasedAt: () => number | undefined;
-  /** Advances `releasedAt`, which otherwise waits for the next sweep. Programs written against 0.5.0 omit it. */
-  releaseNow: ((signal: AbortSignal) => Promise<void>) | undefined;
+  /** Advances `releasedAt`, which otherwise waits for the next sweep. */
+  releaseNow: (signal: AbortSignal) => Promise<void>;
   clock: Clock;
   logger: Logger;
 }
@@ -50,7 +50,7 @@ export class AccountLogSyncWatermarkTracker implements LifecycleService {
       pass: async (signal) => {
         if (this.isWanted) {
           this.isWanted = false;
-          await this.deps.releaseNow?.(signal);
+          await this.deps.releaseNow(signal);
         }
         await this.look();
         return POLL_MS;

@@ -9,7 +9,6 @@ import { countVectorEntries } from '../../../protocol/log/segment.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import {
   type AccountHandoverUploadHooks,
   type AccountLogSealControl,
@@ -19,7 +18,6 @@ import {
 import { runDrainStepOrReannounce } from './announce.js';
 import { drainErrors } from './errors.js';
 import type { CoordinatorDrainApi } from './handover.js';
-import { ACCOUNTS_STEP_DEFAULTS, HANDOVER_DEFAULTS, JOB_CONTROL_DEFAULTS } from './released-defaults.js';
 import {
   getDrainStepDeadline,
   type NodeDrainStep,
@@ -51,19 +49,12 @@ export class AccountsDrainStep implements NodeDrainStep {
    */
   private readonly locals = new Set<string>();
   private copiesEndMs: number | undefined;
-  private readonly deps: AccountsDrainStepDeps;
-  private readonly handover: AccountsDrainStepDeps['handover'];
-  private readonly jobs: AccountsDrainStepDeps['jobs'];
 
   constructor(
-    deps: AccountsDrainStepDeps,
+    private readonly deps: AccountsDrainStepDeps,
     /** `logCopiesMs` is how long after the step's start handovers still wait for long logs to be copied. */
     private readonly options = { logCopiesMs: 0 },
-  ) {
-    this.deps = withDefaults(deps, ACCOUNTS_STEP_DEFAULTS);
-    this.handover = withDefaults(deps.handover, HANDOVER_DEFAULTS);
-    this.jobs = withDefaults(this.deps.jobs, JOB_CONTROL_DEFAULTS);
-  }
+  ) {}
 
   run(context: NodeDrainStepContext): Promise<NodeDrainStepResult> {
     return runDrainStepOrReannounce(async () => {
@@ -148,7 +139,7 @@ export class AccountsDrainStep implements NodeDrainStep {
     }
     for (const account of long) {
       do {
-        for (const busy of this.jobs.accountsWithQueuedJobs()) if (long.delete(busy)) yield busy;
+        for (const busy of this.deps.jobs.accountsWithQueuedJobs()) if (long.delete(busy)) yield busy;
       } while (long.has(account) && (await this.isLogBeingCopied(account, context)));
       if (long.delete(account)) yield account;
     }
@@ -160,10 +151,10 @@ export class AccountsDrainStep implements NodeDrainStep {
     if (now) return false;
     this.copiesEndMs ??= getDrainStepDeadline(clock, since, this.options.logCopiesMs);
     try {
-      return clock.monotonic() < this.copiesEndMs && !(await this.handover.prepare(account, signal));
+      return clock.monotonic() < this.copiesEndMs && !(await this.deps.handover.prepare(account, signal));
     } catch (error) {
       signal.throwIfAborted();
-      // An older coordinator lacks the call. The handover itself reports any other cause.
+      // The handover itself reports the cause.
       logger.debug({ account, reason: describeError(error) }, 'failed to have a log copied before its handover');
       return false;
     }
@@ -173,9 +164,9 @@ export class AccountsDrainStep implements NodeDrainStep {
     const { logger } = this.deps;
     // Check the coordinator connection before blocking the account's writes, so that the user is not locked out for a
     // call that cannot succeed.
-    if (!this.handover.reachable()) throw drainErrors('away');
+    if (!this.deps.handover.reachable()) throw drainErrors('away');
     try {
-      const rehome = (id: string, limit: AbortSignal) => this.handover.rehome(id, limit);
+      const rehome = (id: string, limit: AbortSignal) => this.deps.handover.rehome(id, limit);
       const { home, epoch, reasons } = await handOverAccount(this.deps, account, rehome, signal);
       logger.info({ account, home, epoch, reasons }, 'an account was handed over');
     } catch (error) {

@@ -7,13 +7,11 @@ import { z } from 'zod';
 import type { ControlCommandHandler } from '../../../protocol/runtime/control.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
-import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import { formatUnreplicatedBundles } from './bundles.js';
 import type { DrainOutcome, NodeDrainService } from './drain.js';
 import { drainErrors } from './errors.js';
 import { formatDrainDryRunReport } from './plan.js';
 import type { DrainProcedure } from './procedure.js';
-import { OWN_PROCEDURE_DEFAULTS } from './released-defaults.js';
 import { formatUnderReplicatedData } from './report.js';
 
 export interface DrainCommandResponse extends Record<string, unknown> {
@@ -47,8 +45,7 @@ export function createDrainCommandHandler({
     const { dryRun, abandon, now, cancel } = data;
     if (now && cancel) throw drainErrors('bad-arguments', { reason: '--now and --cancel cannot be used together' });
     const acceptCopies = data.acceptCopies ?? undefined;
-    const procedure = current();
-    const leaving = procedure && withDefaults(procedure, OWN_PROCEDURE_DEFAULTS);
+    const leaving = current();
     if (leaving === undefined) {
       if (cancel) throw drainErrors('not-draining');
       if (!dryRun) drain.endAlone();

@@ -17,11 +17,8 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { formatBytes, pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import {
   type BlobTransferChannel,
-  createServingFailureDomainLookup,
-  findHolder,
   isHolderReachable,
   listHoldersWithinInstitution,
   listReachableHolders,
@@ -31,13 +28,11 @@ import {
 import { isWithinTimeWindow } from '../replication/hours.js';
 import { getConfirmedFailureDomains, type ReplicationLedger } from '../replication/ledger.js';
 import type { ReplicationBandwidthLimits } from '../replication/rate-limiter.js';
-import { withOwnDomain } from '../replication/released-defaults.js';
 import { type CheckedBlobSource, listCheckedBlobs } from './checked-blobs.js';
 import { CopyBacklog } from './copy-backlog.js';
 import { createCopyDemandLookup } from './copy-demand.js';
 import type { UnderReplicatedDataSummary, UnderReplicatedDrainItem } from './handover.js';
 import { QUERY_BATCH_SIZE, queryHolders } from './holder-query.js';
-import { type BlobListings, completeBlobListings, OPTION_DEFAULTS, PLACEMENT_DEFAULTS } from './released-defaults.js';
 import { type DrainPlacementRules, explainTooFewAllowedHolders, explainUnreachableHolders } from './restrictions.js';
 import type { NodeDrainStep, NodeDrainStepContext, NodeDrainStepResult } from './step.js';
 
@@ -98,14 +93,11 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
   isUrgent = false;
   private wanted: number;
   private pausedBefore: boolean | undefined;
-  private readonly deps: ReplicateAllDataDrainStepDeps;
-  private readonly options: ReplicateAllDataDrainStepOptions;
-  private readonly listings: BlobListings;
 
-  constructor(deps: ReplicateAllDataDrainStepDeps, options: ReplicateAllDataDrainStepOptions) {
-    this.deps = withDefaults(withOwnDomain(deps, options), PLACEMENT_DEFAULTS);
-    this.options = withDefaults(options, OPTION_DEFAULTS);
-    this.listings = completeBlobListings(deps.blobs);
+  constructor(
+    private readonly deps: ReplicateAllDataDrainStepDeps,
+    private readonly options: ReplicateAllDataDrainStepOptions,
+  ) {
     this.wakeup = new WakeupSignal(this.deps.clock);
     this.wanted = options.copies;
   }
@@ -208,7 +200,7 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
     const { blobs, holders, clock } = this.deps;
     for (;;) {
       const gone: DamagedBlob[] = [];
-      for await (const one of this.listings.listDamaged(named)) {
+      for await (const one of this.deps.blobs.listDamaged(named)) {
         signal.throwIfAborted();
         if (named.has(one.id)) gone.push(one);
       }
@@ -417,15 +409,4 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
     for (const [reason, count] of most) parts.push(`rejected ${pluralise(count, 'time')}: ${reason}`);
     return parts.join('; ');
   }
-}
-
-export function createFailureDomainLookup(
-  holders: ReplicaHolderList,
-  own: string,
-): (peer: string) => string | undefined {
-  return createServingFailureDomainLookup({
-    domain: own,
-    list: () => holders.list(),
-    get: (peer) => findHolder(holders, peer),
-  });
 }

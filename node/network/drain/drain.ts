@@ -20,14 +20,12 @@ import { runWithTimeout, startDeadline } from '../../../protocol/runtime/waiting
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import { drainErrors } from './errors.js';
 import type { UnderReplicatedDataSummary } from './handover.js';
 import { NodeDrainStateStore, type PersistedDrainState } from './journal.js';
 import type { DrainProcedure } from './procedure.js';
 import { DRAIN_BROWSER_IDLE_WAIT_MS_MAX } from './quiet.js';
 import type { DrainReceiptStore } from './receipt-file.js';
-import { DRAIN_SERVICE_DEFAULTS } from './released-defaults.js';
 import type { DrainProgress, DrainStatus } from './report.js';
 import { type DrainRunnerDeps, reapplyDrainRestrictions, runDrainSteps } from './run-steps.js';
 import { DrainProgressTracker } from './view.js';
@@ -114,7 +112,7 @@ export class NodeDrainService implements LifecycleService {
 
   /** Creates the drain and loads its journal, so that `state` is correct from the first read. */
   static async open(deps: NodeDrainServiceDeps, options: NodeDrainServiceOptions): Promise<NodeDrainService> {
-    const drain = new NodeDrainService(withDefaults(deps, DRAIN_SERVICE_DEFAULTS), options);
+    const drain = new NodeDrainService(deps, options);
     await drain.load();
     return drain;
   }

@@ -14,12 +14,10 @@ import {
 } from '../../../protocol/calls/handover.js';
 import { drainAndReceiptErrors } from '../../../protocol/calls/handover-errors.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
 import { runDrainStepOrReannounce } from './announce.js';
 import { drainErrors } from './errors.js';
 import type { CoordinatorDrainApi } from './handover.js';
-import { completeBlobListings, PLACEMENT_DEFAULTS } from './released-defaults.js';
 import type { DrainPlacementRules } from './restrictions.js';
 import type { NodeDrainStep, NodeDrainStepContext, NodeDrainStepResult } from './step.js';
 
@@ -32,7 +30,7 @@ const HASH_CHARS = 16;
 
 export interface DrainInventorySource {
   log: Pick<AccountLog, 'accounts' | 'vector'>;
-  blobs: Pick<BlobStore, 'list' | 'damaged' | 'listRecorded'>;
+  blobs: Pick<BlobStore, 'listRecorded'>;
 }
 
 /** Yields the node's inventory: all accounts, then all blobs, each sorted by id. */
@@ -53,7 +51,7 @@ export async function* listDrainInventory(
     yield { kind: 'account', id, bytes: 0, vector, ...(hashes.length > 0 && { hashes: Object.fromEntries(hashes) }) };
   }
   // One listing cannot miss a blob that is found damaged meanwhile.
-  for await (const { blob, size } of completeBlobListings(blobs).listRecorded()) {
+  for await (const { blob, size } of blobs.listRecorded()) {
     signal?.throwIfAborted();
     yield { kind: 'blob', id: blob, bytes: size };
   }
@@ -112,14 +110,11 @@ export class SendInventoryDrainStep implements NodeDrainStep {
   readonly name = 'inventory';
   readonly say = "sending this node's data inventory to the coordinator";
   private sent: string | undefined;
-  private readonly deps: SendInventoryDrainStepDeps;
 
   constructor(
-    deps: SendInventoryDrainStepDeps,
+    private readonly deps: SendInventoryDrainStepDeps,
     private readonly options: { itemsMax: number } = { itemsMax: DRAIN_INVENTORY_ITEMS_MAX },
-  ) {
-    this.deps = withDefaults(deps, PLACEMENT_DEFAULTS);
-  }
+  ) {}
 
   /**
    * The Merkle root of the inventory that the coordinator has received. Undefined until it has been sent completely.

@@ -6,8 +6,6 @@
 
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
-import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
-import { JOBS_STEP_DEFAULTS } from './released-defaults.js';
 import {
   getDrainStepDeadline,
   type NodeDrainStep,
@@ -28,14 +26,11 @@ export class JobsDrainStep implements NodeDrainStep {
   readonly say = 'waiting for running jobs to finish';
   private endMs: number | undefined;
   private readonly abandoned = new Set<string>();
-  private readonly deps: JobsDrainStepDeps;
 
   constructor(
-    deps: JobsDrainStepDeps,
+    private readonly deps: JobsDrainStepDeps,
     private readonly options: { jobsMs: number },
-  ) {
-    this.deps = withDefaults(deps, JOBS_STEP_DEFAULTS);
-  }
+  ) {}
 
   async begin(): Promise<void> {
     this.deps.uploads.close('this node is leaving the network; try again in a minute, on your new home node');

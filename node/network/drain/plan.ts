@@ -2,15 +2,10 @@
  * Implements `drain --dry-run`: reports what a drain would hand over and whether it could complete. Changes nothing.
  */
 
-import {
-  DRAIN_INVENTORY_ITEMS_MAX,
-  type DrainTerms,
-  LEGACY_INVENTORY_ITEMS_MAX,
-} from '../../../protocol/calls/handover.js';
+import { DRAIN_INVENTORY_ITEMS_MAX, type DrainTerms } from '../../../protocol/calls/handover.js';
 import { batchBlobs } from '../../../protocol/deletion/deletion.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import { formatBytes, formatDuration, pluralise } from '../../../protocol/runtime/text/amounts.js';
-import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import {
   canAskHolder,
   excludeHolders,
@@ -29,7 +24,6 @@ import {
   type ReplicationTimeEstimate,
 } from './estimate.js';
 import { formatLinkedFilesSummary, type LinkedInPlaceFilesSummary } from './linked-files.js';
-import { createLedgerDefaults, PLAN_DEFAULTS } from './released-defaults.js';
 import { type DrainPlacementRules, explainUnreachableHolders, findDrainPlacementBlockers } from './restrictions.js';
 import { type DrainToolCoverageGaps, formatDrainToolCoverageGaps } from './unserved.js';
 
@@ -98,12 +92,11 @@ export interface DrainDryRunOptions {
 }
 
 export async function buildDrainDryRunReport(
-  supplied: DrainDryRunDeps,
+  deps: DrainDryRunDeps,
   { acceptCopies, copies: known, limits = { at: 0, isLifted: true }, deadlineMs }: DrainDryRunOptions,
   signal?: AbortSignal,
 ): Promise<DrainDryRunReport> {
-  const deps = withDefaults(supplied, PLAN_DEFAULTS);
-  const ledger = withDefaults(deps.ledger, createLedgerDefaults(deps.ledger));
+  const { ledger } = deps;
   const terms = await deps.terms();
   const wanted = terms?.copies ?? known;
   const copies = Math.min(acceptCopies ?? wanted, wanted);
@@ -166,7 +159,7 @@ export async function buildDrainDryRunReport(
   if (doubted.length > 0) reasons.push(describeDoubtedHolders(doubted));
   const needsHome = accounts.home > 0 && !deps.holders.list().some((one) => one.kind === 'node' && canAskHolder(one));
   if (needsHome) reasons.push("no other node is available as the new home of this node's accounts");
-  const itemsMax = terms === undefined ? DRAIN_INVENTORY_ITEMS_MAX : (terms.itemsMax ?? LEGACY_INVENTORY_ITEMS_MAX);
+  const itemsMax = terms?.itemsMax ?? DRAIN_INVENTORY_ITEMS_MAX;
   const isTooMuch = accounts.home + accounts.held + total.blobs > itemsMax;
   if (isTooMuch) {
     reasons.push(

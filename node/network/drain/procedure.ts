@@ -10,12 +10,10 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
-import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import type { AccountLogSealControl } from '../homes/hand-over.js';
 import { type BlobTransferChannel, excludeOfflineHolders, type ReplicaHolderList } from '../replication/holders.js';
 import type { ReplicationLedger } from '../replication/ledger.js';
 import type { ReplicationBandwidthLimits } from '../replication/rate-limiter.js';
-import { withOwnDomain } from '../replication/released-defaults.js';
 import { AccountsDrainStep, type AccountsDrainStepDeps } from './accounts.js';
 import { NotifyCoordinatorDrainStep } from './announce.js';
 import { type ToolAndDataBundleDrainDeps, ToolAndDataBundleDrainStep } from './bundles.js';
@@ -28,7 +26,6 @@ import { JobsDrainStep } from './jobs.js';
 import { formatLinkedFilesSummary, type LinkedInPlaceFilesSummary } from './linked-files.js';
 import { buildDrainDryRunReport, type DrainDryRunReport } from './plan.js';
 import { formatDrainReceiptSummary, ObtainReceiptDrainStep, verifyOwnDrainReceipt } from './receipt.js';
-import { OPTION_DEFAULTS, PROCEDURE_DEFAULTS } from './released-defaults.js';
 import type { DrainPlacementRules } from './restrictions.js';
 import type { NodeDrainStep } from './step.js';
 import {
@@ -51,7 +48,7 @@ export interface DrainProcedureDeps {
   /** Lists the accounts that the directory assigns to this node. */
   assigned: () => AsyncIterable<string>;
   closeGuests: (signal: AbortSignal) => Promise<void>;
-  blobs: Pick<BlobStore, 'list' | 'has' | 'damaged'>;
+  blobs: Pick<BlobStore, 'list' | 'has' | 'damaged' | 'listDamaged' | 'listRecorded'>;
   ledger: DataDepsLedger;
   lane: Pick<BlobTransferChannel, 'have'>;
   offerAccount: (peer: string, account: string, signal: AbortSignal) => Promise<unknown>;
@@ -99,16 +96,6 @@ const JOBS_MS = 60 * 60_000;
 const REQUIREMENTS_TIMEOUT_MS = 10_000;
 
 export function createDrainProcedure(deps: DrainProcedureDeps, options: DrainProcedureOptions): DrainProcedure {
-  const procedure = buildProcedure(
-    withDefaults(withOwnDomain(deps, options), PROCEDURE_DEFAULTS),
-    withDefaults(options, OPTION_DEFAULTS),
-  );
-  if (deps.bundles !== undefined) return procedure;
-  // A program that predates bundles sees the steps of its release.
-  return { ...procedure, steps: procedure.steps.filter(({ name }) => name !== 'bundles') };
-}
-
-function buildProcedure(deps: DrainProcedureDeps, options: DrainProcedureOptions): DrainProcedure {
   const { handover, gate, uploads, jobs, homes, log, leases, blobs, clock, logger } = deps;
   const { node, coordinator, boot } = options;
   const holders = excludeOfflineHolders(deps.holders);

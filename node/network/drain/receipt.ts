@@ -11,12 +11,10 @@ import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { formatBytes, pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
-import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import { verifySignedToken } from '../../../protocol/trust/signed.js';
 import type { ReplicateAllDataDrainStep } from './data.js';
 import type { CoordinatorDrainApi } from './handover.js';
 import type { SendInventoryDrainStep } from './inventory.js';
-import { DATA_STEP_DEFAULTS } from './released-defaults.js';
 import type { NodeDrainStep, NodeDrainStepContext, NodeDrainStepResult } from './step.js';
 
 const count = z.number().int().nonnegative();
@@ -98,11 +96,8 @@ export class ObtainReceiptDrainStep implements NodeDrainStep {
   private isPending = false;
   /** The number of the verification round. Incremented each time the drain returns to copying. */
   private round = 1;
-  private readonly data: ObtainReceiptDrainStepDeps['data'];
 
-  constructor(private readonly deps: ObtainReceiptDrainStepDeps) {
-    this.data = withDefaults(deps.data, DATA_STEP_DEFAULTS);
-  }
+  constructor(private readonly deps: ObtainReceiptDrainStepDeps) {}
 
   async run(context: NodeDrainStepContext): Promise<NodeDrainStepResult> {
     const { handover, inventory, check } = this.deps;
@@ -113,7 +108,7 @@ export class ObtainReceiptDrainStep implements NodeDrainStep {
       context.unsafe(missing.objects === 0 ? undefined : missing);
       if (state === 'unsafe') {
         this.round += 1;
-        this.data.distrust(missing);
+        this.deps.data.distrust(missing);
         return { backTo: 'data' };
       }
       this.isPending = true;
@@ -142,7 +137,7 @@ export class ObtainReceiptDrainStep implements NodeDrainStep {
   ): Promise<DrainInventoryComparisonResponse> {
     for (let polls = 0; ; polls++) {
       const compared = await this.deps.handover.compare(root, this.round, signal);
-      const response = { ...compared, missing: this.data.explain(compared.missing) };
+      const response = { ...compared, missing: this.deps.data.explain(compared.missing) };
       const { state, checked, total, missing } = response;
       const lacking = missing.objects > 0 ? `, ${missing.objects} not yet safe` : '';
       report({

@@ -90,9 +90,7 @@ function deduplicateNeeds(needs: readonly ToolOrDataRequirement[]): ToolOrDataRe
  */
 export function formatDrainToolCoverageGaps(unserved: DrainToolCoverageGaps | null): string[] {
   if (unserved === null) {
-    return [
-      'Cannot list the tools and reference data that only this node has: this requires a running coordinator of version 0.3.0 or later.',
-    ];
+    return ['Cannot list the tools and reference data that only this node has: the coordinator is not available.'];
   }
   const tools = unserved.tools.map(({ id, version }) => (id.endsWith(`/${version}`) ? id : `${id} ${version}`));
   const references = unserved.references.map(({ table, key }) => `${key} (${table})`);
@@ -109,7 +107,7 @@ export function formatDrainToolCoverageGaps(unserved: DrainToolCoverageGaps | nu
   if (lines.length === 0) return ['Other nodes have all tools and reference data of this node.'];
   if (unserved.unknownNodes > 0) {
     lines.push(
-      `These lists ignore ${pluralise(unserved.unknownNodes, 'node')} of an older version, whose tools and reference data are unknown.`,
+      `These lists ignore ${pluralise(unserved.unknownNodes, 'node')} whose tools and reference data are not known yet.`,
     );
   }
   return lines;

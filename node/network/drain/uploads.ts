@@ -7,9 +7,7 @@
  * new home.
  */
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import type { AccountHandoverUploadHooks } from '../homes/hand-over.js';
-import { createUploadCountDefaults, UPLOADS_STEP_DEFAULTS } from './released-defaults.js';
 import {
   getDrainStepDeadline,
   type NodeDrainStep,
@@ -58,17 +56,11 @@ export class AwaitUserUploadsDrainStep implements NodeDrainStep {
   readonly name = 'uploads';
   readonly say = 'waiting for uploads to finish';
   private endMs: number | undefined;
-  private readonly deps: AwaitUserUploadsDrainStepDeps;
 
   constructor(
-    deps: AwaitUserUploadsDrainStepDeps,
+    private readonly deps: AwaitUserUploadsDrainStepDeps,
     private readonly options: { uploadsMs: number },
-  ) {
-    this.deps = {
-      ...withDefaults(deps, UPLOADS_STEP_DEFAULTS),
-      uploads: withDefaults(deps.uploads, createUploadCountDefaults(deps.uploads)),
-    };
-  }
+  ) {}
 
   async begin(): Promise<void> {
     this.deps.jobs.stopTaking({ keepUploads: true });

@@ -24,7 +24,6 @@ export class HomeAndTemporaryHomeLeases implements AccountLogWriteLeaseSource, L
     private readonly deps: {
       store: KeyValueStore;
       held: Pick<HeldAccountLeases, 'current' | 'onChange'>;
-      /** Programs written against 0.2.0 may omit it. */
       isErased: (account: string) => boolean;
     },
   ) {}
@@ -41,7 +40,7 @@ export class HomeAndTemporaryHomeLeases implements AccountLogWriteLeaseSource, L
   }
 
   current(account: string): AccountLogWriteLease | undefined {
-    if (this.deps.isErased?.(account)) return undefined;
+    if (this.deps.isErased(account)) return undefined;
     return this.deps.held.current(account) ?? this.leases.get(account);
   }
 

@@ -13,7 +13,6 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { PeerRateLimiter } from '../../../protocol/wire/quota.js';
-import { isAtLeastVersion030 } from '../../../protocol/wire/versions.js';
 import { getApiKeyHashFromLogin } from '../../accounts/auth/api-keys.js';
 import type { UserDirectory, UserDirectoryAccount } from '../../accounts/directory.js';
 import { type AccountServedHereGate, waitForAccountArrival } from '../homes/home-gate.js';
@@ -49,10 +48,10 @@ export interface AccountProxyTargetSelectorDeps {
     forget(target: AccountIdOrLogin): void;
     connectTo(home: string, account: string): void;
   };
-  /** Programs written against 0.3.0 may omit `byKeyHash`. */
-  directory: Pick<UserDirectory, 'byId' | 'find'> &
-    Partial<Pick<UserDirectory, 'byKeyHash'>> & { locate(account: string): Promise<{ home: string }> };
-  registration: { readonly registered: boolean; readonly coordinatorVersion: string | undefined };
+  directory: Pick<UserDirectory, 'byId' | 'find' | 'byKeyHash'> & {
+    locate(account: string): Promise<{ home: string }>;
+  };
+  registration: { readonly registered: boolean };
   /** Finds an account by login name, among the account logs stored on this node. */
   accountNamed(login: string): Promise<string | undefined>;
   statusOf(peer: string): PeerStatus | undefined;
@@ -97,10 +96,9 @@ export class AccountProxyTargetSelector {
     return this.deps.coordinator;
   }
 
-  /** Whether requests can be relayed through the coordinator, which must be connected and run 0.3.0 or later. */
+  /** Whether requests can be relayed through the coordinator, which must be connected. */
   get canRelay(): boolean {
-    const { registered, coordinatorVersion } = this.deps.registration;
-    return registered && isAtLeastVersion030(coordinatorVersion);
+    return this.deps.registration.registered;
   }
 
   /** The URL at which clients can reach this node without a proxy. */
@@ -214,7 +212,7 @@ export class AccountProxyTargetSelector {
    */
   private acceptsDirectRequests(home: string): boolean {
     const status = this.deps.statusOf(home);
-    return status?.routable === true && isAtLeastVersion030(status.version) && this.deps.isConnected(home);
+    return status?.routable === true && this.deps.isConnected(home);
   }
 
   private async heldAccount(target: AccountIdOrLogin): Promise<string | undefined> {
@@ -282,7 +280,7 @@ export class AccountProxyTargetSelector {
   private async findByLogin(login: string): Promise<UserDirectoryAccount | undefined> {
     const hash = getApiKeyHashFromLogin(login);
     if (hash === undefined) return this.deps.directory.find(login);
-    const owner = await this.deps.directory.byKeyHash?.(hash);
+    const owner = await this.deps.directory.byKeyHash(hash);
     if (owner === undefined || owner === 'revoked') return undefined;
     this.keyOwners.set(login, owner.account);
     return owner;

@@ -31,10 +31,7 @@ export interface TemporaryHomeNodeServiceDeps {
   log: Pick<AccountLog, 'vector' | 'read' | 'adopted' | 'seal' | 'unseal'>;
   guests: HomeAndTemporaryHomeLeases;
   courier: AccountLogTransport;
-  /**
-   * Fetches the log of the account's institution if this node has none, while its holders are still reachable. Programs
-   * written against 0.2.0 may omit it.
-   */
+  /** Fetches the log of the account's institution if this node has none, while its holders are still reachable. */
   fetchMissingRights: (account: string) => Promise<void>;
   uploads: AccountHandoverUploadHooks & { hasUnused(account: string): boolean };
   /** Resumes the account's jobs and workflows that were submitted on this node, or releases them to its home. */
@@ -70,7 +67,7 @@ export class TemporaryHomeNodeService {
       const pulls = runWithTimeout(clock, TRANSFER_MS, signal, (limit) =>
         Promise.allSettled([
           ...others.map(({ peer }) => courier.pull(peer, account, limit)),
-          this.deps.fetchMissingRights?.(account),
+          this.deps.fetchMissingRights(account),
         ]),
       );
       await waitAtMost(clock, ALL_PULLS_MS, pulls);

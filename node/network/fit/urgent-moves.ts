@@ -22,8 +22,7 @@ export interface MissingToolAccountMoverDeps {
   };
   /** Whether the account has jobs that are ready to run, and this node can run none of them. */
   isBlocked(account: string): boolean;
-  /** Programs written against 0.4.0 omit it. */
-  accountsWithQueuedJobs: (() => ReadonlySet<string>) | undefined;
+  accountsWithQueuedJobs: () => ReadonlySet<string>;
   /** Whether the account has a request in progress. */
   isAsking(account: string): boolean;
   /**
@@ -120,8 +119,8 @@ export class MissingToolAccountMover implements LifecycleService {
     const { coordinator, homecoming, isAsking, mayMove } = this.deps;
     const accounts = [...batch.keys()];
     for (const account of accounts) this.queue.delete(account);
-    const allQueued = this.deps.accountsWithQueuedJobs?.();
-    const queued = accounts.filter((account) => allQueued?.has(account) && homecoming.isHosted(account));
+    const allQueued = this.deps.accountsWithQueuedJobs();
+    const queued = accounts.filter((account) => allQueued.has(account) && homecoming.isHosted(account));
     const response = await coordinator
       .moves(accounts, signal, queued)
       .catch((error: unknown) => this.logFailure(error));

@@ -49,10 +49,7 @@ export interface IncomingAccountMovesDeps {
   gathering: Pick<AccountLogFromHoldersFetcher, 'bring'>;
   merges: Pick<RemoteLogEntryMerger, 'go' | 'forget' | 'settle'>;
   followers: readonly HomeNodeChangeListener[];
-  /**
-   * Fetches the log of the account's institution, and rejects while that is not possible. Programs written against
-   * 0.2.0 may omit it.
-   */
+  /** Fetches the log of the account's institution, and rejects while that is not possible. */
   fetchRightsOf: (account: string) => Promise<void>;
   background: BackgroundTasks;
   clock: Clock;
@@ -155,7 +152,7 @@ export class IncomingAccountMoves {
     const { log, leases, followers, logger } = this.deps;
     // If the lease was stored before a crash interrupted the takeover, the log was already complete.
     const wasComplete = leases.knownEpoch(account) === lease.epoch;
-    const rights = wasComplete ? undefined : this.deps.fetchRightsOf?.(account);
+    const rights = wasComplete ? undefined : this.deps.fetchRightsOf(account);
     const [collected] = await Promise.all([this.deps.gathering.bring(account, from, signal), rights]);
     const isEmpty = Object.keys(await log.vector(account)).length === 0;
     // This node registered the account in the directory but wrote no log entry, because the coordinator's response was

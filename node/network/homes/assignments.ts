@@ -84,7 +84,6 @@ export class HomeAssignmentSync implements LifecycleService {
       const known = core.leases.current(account);
       held.set(account, known?.epoch === epoch ? known : this.lease(account, lease));
     }
-    // An older coordinator has no terms and does not support restoring its directory from nodes.
     if (term !== undefined) await this.resyncDirectory(held, term);
     await homes.reconcile(held, async (account) => directory.byId(account));
     const { store, leases, log, runtime } = core;

@@ -23,7 +23,7 @@ export interface AccountFailbackDeps extends AccountHandoverDeps {
   coordinator: {
     /**
      * Returns the given accounts that may move back to their preferred node.
-     * @throws `drain/away`, or `wire/…` from an older coordinator
+     * @throws `drain/away`
      */
     mayGoHome(accounts: string[], signal: AbortSignal): Promise<string[]>;
     /**
@@ -153,7 +153,6 @@ export class AccountFailback implements LifecycleService {
       for (const account of await coordinator.mayGoHome(accounts, signal)) await this.moveIfIdle(account, signal);
     } catch (error) {
       throwIfUnexpected([error]);
-      // An older coordinator does not support failback.
       logger.debug({ reason: describeError(error) }, 'failed to ask the coordinator which accounts may fail back');
     }
   }

@@ -35,7 +35,7 @@ export interface HomeNodeOfferDeps {
 /** The home page waits this long. */
 const OFFER_WAIT_MS = 1500;
 
-/** Returns undefined if the coordinator is down, slow or of an earlier release, because the page is useful without. */
+/** Returns undefined if the coordinator is down or slow, because the page is useful without. */
 export async function findHomeNodeOffer(
   { coordinator, findMemberName, capabilities, clock, logger }: HomeNodeOfferDeps,
   account: string,

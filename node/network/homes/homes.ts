@@ -51,20 +51,13 @@ export interface AccountHomeManagerDeps {
   isOwnClaim: (leaseToken: string) => boolean;
   log: AccountLog;
   leases: HeldAccountLeases;
-  /** Programs written against 0.2.0 may omit it. */
   unmerged: UnmergedAccountLogEntryTracker;
-  /**
-   * The bulk changes in progress. They are written in batches, which sealing the account would interrupt. Programs
-   * written against 0.2.0 may omit it.
-   */
+  /** The bulk changes in progress. They are written in batches, which sealing the account would interrupt. */
   changes: { whenWritten(account: string): Promise<void> | undefined };
   courier: AccountLogTransport;
   holders: ReplicaHolderList;
   followers: readonly HomeNodeChangeListener[];
-  /**
-   * Fetches the log of the account's institution, and rejects while that is not possible. Programs written against
-   * 0.2.0 may omit it.
-   */
+  /** Fetches the log of the account's institution, and rejects while that is not possible. */
   fetchRightsOf: (account: string) => Promise<void>;
   /** Waits until the log partners have everything that this node wrote, or until `signal` aborts. */
   flushLog: (signal: AbortSignal) => Promise<void>;
@@ -200,7 +193,7 @@ export class AccountHomeManager implements LifecycleService {
    * the responding log partners have them. Must be followed by `leave` or `unseal`.
    */
   async seal(account: string, signal: AbortSignal): Promise<void> {
-    const written = this.deps.changes?.whenWritten(account);
+    const written = this.deps.changes.whenWritten(account);
     if (written) await waitAtMost(this.deps.clock, CHANGES_WAIT_MS, raceWithAbortSignal(written, signal));
     if (this.deps.leases.current(account) === undefined) return;
     if (!this.sealing.has(account)) this.sealing.set(account, createDeferred());

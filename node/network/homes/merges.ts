@@ -21,10 +21,7 @@ const RETRY_MS = 2000;
 
 export interface RemoteLogEntryMergerDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
-  /**
-   * Durable record of the received log entries that await merging. Without it, pending merges are lost in a crash.
-   * Programs written against 0.2.0 may omit it.
-   */
+  /** Durable record of the received log entries that await merging. Without it, pending merges are lost in a crash. */
   unmerged: Pick<UnmergedAccountLogEntryTracker, 'left' | 'merged' | 'listStaged'>;
   /** Whether this node is the account's home and has finished taking it over. */
   isHere: (account: string) => boolean;
@@ -64,7 +61,7 @@ export class RemoteLogEntryMerger implements LifecycleService {
     this.background.retry('resume merges', {
       clock: this.deps.clock,
       attempt: async (signal) => {
-        for await (const { account, entries } of this.deps.unmerged?.left(log) ?? []) {
+        for await (const { account, entries } of this.deps.unmerged.left(log)) {
           if (signal.aborted) return;
           this.cameIn(account, entries);
         }
@@ -123,7 +120,7 @@ export class RemoteLogEntryMerger implements LifecycleService {
       try {
         await this.settle(account, pending.histories, pending.items);
         await this.deps.onMerged(account, [...pending.blobs.values()]);
-        await this.deps.unmerged?.merged(pending.runs);
+        await this.deps.unmerged.merged(pending.runs);
         this.deps.logger.info({ account }, 'the account log of another node was merged');
         return 'again';
       } catch (error) {
@@ -164,7 +161,7 @@ export class RemoteLogEntryMerger implements LifecycleService {
     await this.deps.log.append(account, (now) => {
       // Later batches are in the view before their own merge, and the user has not seen their items either.
       const waiting = this.waiting.get(account)?.items ?? [];
-      const staged = listNumberedItems(this.deps.unmerged?.listStaged?.(account) ?? []);
+      const staged = listNumberedItems(this.deps.unmerged.listStaged(account));
       return resolveHidCollisions(now, all, new Set([...items, ...waiting, ...staged]));
     });
   }

@@ -10,11 +10,10 @@ import type { AccountLogWriteLeaseSource } from '../../../protocol/log/account-l
 import type { DataPlacementPolicy } from '../../../protocol/placement/policy.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
-import { runWithTimeout, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
+import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import type { UserDirectoryAccount } from '../../accounts/directory.js';
 import { remoteAccountReadErrors } from '../../data/sharing/errors.js';
 import type { OtherNodeSharedItemAccess, OwnerLookupBudget, OwnerSearchOptions } from '../../data/sharing/owners.js';
-import type { AccountLogTransport } from './log-collector.js';
 
 export interface RemoteAccountReaderDeps {
   self: string;
@@ -25,25 +24,20 @@ export interface RemoteAccountReaderDeps {
     published(search?: OwnerSearchOptions): Promise<string[]>;
   };
   leases: AccountLogWriteLeaseSource;
-  /** Checks a lease that this node held before it started. Programs written against 0.3.0 may omit it. */
+  /** Checks a lease that this node held before it started. */
   formerLeases: {
     isInDoubt(account: string): boolean;
     /** Returns whether the lease still holds. A superseded lease is dropped. */
     verify(account: string): Promise<boolean>;
   };
-  /** Whether this node serves the account only as its temporary home. Programs written against 0.5.0 omit it. */
-  isTemporaryHome: ((account: string) => boolean) | undefined;
-  courier: Pick<AccountLogTransport, 'pull'>;
-  /**
-   * Updates the local copy of a log and returns whether it is current. If absent, only the home node is queried.
-   * Programs written against 0.2.0 may omit it.
-   */
+  /** Whether this node serves the account only as its temporary home. */
+  isTemporaryHome: (account: string) => boolean;
+  /** Updates the local copy of a log and returns whether it is current. */
   check: (account: string) => Promise<boolean>;
-  /** Reports, at little cost, the copies that need no update. Programs written against 0.4.0 may omit it. */
+  /** Reports, at little cost, the copies that need no update. */
   confirmUnchanged: (accounts: readonly string[], confirm: (account: string) => void) => Promise<void>;
   /** Queries the members for the account that has this public name. */
   named?: (username: string) => Promise<string | undefined>;
-  /** Programs written against 0.2.0 may omit it. */
   placement: Pick<DataPlacementPolicy, 'learn' | 'mayPlace' | 'require'>;
   clock: Clock;
 }
@@ -132,12 +126,12 @@ export class RemoteAccountReader implements OtherNodeSharedItemAccess {
   async confirm(account: string, { readsAll }: { readsAll?: boolean | undefined } = {}): Promise<void> {
     if (readsAll && this.isServedHere(account)) return;
     if (await (readsAll ? this.isCurrent(account, FRESH_MS) : this.mayShow(account, FRESH_MS))) return;
-    await this.deps.placement?.require(account, this.deps.self);
+    await this.deps.placement.require(account, this.deps.self);
     throw remoteAccountReadErrors('unconfirmed');
   }
 
   isForbidden(account: string): boolean {
-    return this.deps.placement?.mayPlace(account, this.deps.self) === false;
+    return !this.deps.placement.mayPlace(account, this.deps.self);
   }
 
   /**
@@ -194,7 +188,7 @@ export class RemoteAccountReader implements OtherNodeSharedItemAccess {
       (account) => at - (this.comparisons.get(account)?.at ?? Number.NEGATIVE_INFINITY) >= FRESH_MS,
     );
     const check = { at, isRunning: false, hasFailed: false, isCurrent: Promise.resolve(true) };
-    const done = this.deps.confirmUnchanged?.(due, (account) => {
+    const done = this.deps.confirmUnchanged(due, (account) => {
       if (checkedAt(account) < at) this.checks.set(account, check);
     });
     for (const account of due) this.comparisons.set(account, { at, done });
@@ -247,11 +241,11 @@ export class RemoteAccountReader implements OtherNodeSharedItemAccess {
 
   /** A temporary home's log may lack the home's last changes, so it is checked like any other copy. */
   private isHome(account: string): boolean {
-    return this.isServedHere(account) && !this.deps.isTemporaryHome?.(account);
+    return this.isServedHere(account) && !this.deps.isTemporaryHome(account);
   }
 
   private isInDoubt(account: string): boolean {
-    return this.deps.formerLeases?.isInDoubt(account) ?? false;
+    return this.deps.formerLeases.isInDoubt(account);
   }
 
   /** A restarted node may hold a lease that is no longer valid, and so miss a withdrawal at the account's new home. */
@@ -264,24 +258,16 @@ export class RemoteAccountReader implements OtherNodeSharedItemAccess {
 
   private async isCurrent(account: string, freshMs: number): Promise<boolean> {
     if (this.isHome(account)) return true;
-    await this.deps.placement?.learn(account);
+    await this.deps.placement.learn(account);
     if (this.isForbidden(account)) return false;
     const now = this.deps.clock.monotonic();
     const known = this.checks.get(account);
     if (known && now - known.at < (known.isRunning && freshMs > 0 ? AGE_MAX_MS : freshMs)) return known.isCurrent;
-    const isCurrent = (this.deps.check?.(account) ?? this.pullFromHome(account)).catch(() => false);
+    const isCurrent = this.deps.check(account).catch(() => false);
     const check = { at: now, isRunning: true, hasFailed: false, isCurrent };
     this.checks.set(account, check);
     check.hasFailed = !(await isCurrent);
     check.isRunning = false;
     return isCurrent;
-  }
-
-  private async pullFromHome(account: string): Promise<boolean> {
-    const { self, directory, courier, clock } = this.deps;
-    const home = (await directory.byId(account))?.home;
-    if (home === undefined || home === self) return false;
-    await runWithTimeout(clock, AGE_MAX_MS, undefined, (limit) => courier.pull(home, account, limit));
-    return true;
   }
 }

@@ -34,8 +34,6 @@ export interface InstitutionLogReplicationTrackerDeps {
   holders: Pick<ReplicaHolderList, 'onChange'>;
   nodesOf: (id: string) => readonly string[];
   isGone: (peer: string) => boolean;
-  /** Whether all peers run 0.3.0 or later. Older ones accept a segment of an institution's log only from its writer. */
-  isUpgraded: () => boolean;
   fetch: (id: string) => Promise<void>;
   answerFor: (id: string, blobs: Iterable<BlobReferencedByLogEntry>) => Promise<void>;
   clock: Clock;
@@ -120,9 +118,9 @@ export class InstitutionLogReplicationTracker implements AccountLogWriteLeaseSou
   }
 
   private async review(id: string): Promise<void> {
-    const { institutions, nodesOf, isGone, isUpgraded, fetch, answerFor, log } = this.deps;
+    const { institutions, nodesOf, isGone, fetch, answerFor, log } = this.deps;
     const nodes = nodesOf(id);
-    const isDue = isUpgraded() && (id === institutions.id ? nodes.some(isGone) : nodes.every(isGone));
+    const isDue = id === institutions.id ? nodes.some(isGone) : nodes.every(isGone);
     if (!isDue) {
       this.inCustody.delete(id);
       return;

@@ -1,5 +1,5 @@
 /** Lets an institution's administrators manage its users whose home is another node. */
-import type { AdminActionOnUser } from '../../../protocol/calls/administration.js';
+import { type AdminActionOnUser, administerUserCall } from '../../../protocol/calls/administration.js';
 import { dataPlacementErrors } from '../../../protocol/calls/placement.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
@@ -96,9 +96,9 @@ export class RemoteUserAdminClient implements RemoteUserAdministrationClient {
       } catch (cause) {
         if (!isDomainError(cause)) throw cause;
         const { code } = cause;
-        // Version 0.3.0 knows the call, but not these actions.
-        const isNewAction = ['revoke-key', 'volunteers', 'sign-in'].includes(action.type);
-        const isUnknown = code === 'wire/unknown-method' || (code === 'wire/malformed' && isNewAction);
+        // A valid request that the home cannot parse names an action that its release lacks.
+        const isUnknown =
+          code === 'wire/malformed' && administerUserCall.request.safeParse({ account, action }).success;
         if (isUnknown) throw accountErrors('older-home', { home: nameOf(home) }, { cause });
         // An interrupted call may have taken effect, so it is not retried.
         if (/^(wire\/(timeout|closed)|stream\/)/.test(code)) throw accountErrors('home-silent', {}, { cause });

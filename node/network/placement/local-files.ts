@@ -14,12 +14,10 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import type { BlobTrackedForReplication, ReplicationLedger } from '../replication/ledger.js';
 import { getReferencedBlobs } from '../replication/replication.js';
 import type { LocalOnlyTally } from './local-tally.js';
-import { BLOB_STORE_DEFAULTS, PRUNER_DEFAULTS } from './released-defaults.js';
 
 const RETRY_MS = 5000;
 const REVIEW_BATCH_SIZE = 500;
@@ -49,12 +47,8 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   private readonly releases: (() => void)[] = [];
-  private readonly deps: LocalOnlyFileConfirmationPrunerDeps;
-  private readonly blobs: LocalOnlyFileConfirmationPrunerDeps['blobs'];
 
-  constructor(deps: LocalOnlyFileConfirmationPrunerDeps) {
-    this.deps = withDefaults(deps, PRUNER_DEFAULTS);
-    this.blobs = withDefaults(this.deps.blobs, BLOB_STORE_DEFAULTS);
+  constructor(private readonly deps: LocalOnlyFileConfirmationPrunerDeps) {
     this.background = new BackgroundTasks({ log: this.deps.logger });
     this.wakeup = new WakeupSignal(this.deps.clock);
   }
@@ -77,7 +71,7 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
         this.moved.add(account);
         this.wakeup.wake();
       }),
-      this.blobs.onAdded(({ blob }) => policy.hasLocalOnly && this.add([blob])),
+      this.deps.blobs.onAdded(({ blob }) => policy.hasLocalOnly && this.add([blob])),
     );
     this.background.repeat('review the copies of local-only files', {
       clock,
@@ -177,7 +171,7 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
       const one = tracked.get(blob);
       // An import stays at risk until the institution has fetched it.
       const isInside = () =>
-        this.blobs.has(blob) || one?.confirmations.some(({ peer }) => policy.institutionOfPeer(peer) === own);
+        this.deps.blobs.has(blob) || one?.confirmations.some(({ peer }) => policy.institutionOfPeer(peer) === own);
       tally.set(blob, isLocal && isInside() ? one : undefined);
     }
     await this.keepOnly(tracked, (blob, institution) => {

@@ -20,7 +20,6 @@ import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import type { AccountLogTransport } from '../homes/log-collector.js';
 import {
   type BlobTransferChannel,
@@ -28,7 +27,6 @@ import {
   isHolderReachable,
   type ReplicaHolderList,
 } from '../replication/holders.js';
-import { ACCOUNT_LOG_DEFAULTS } from './released-defaults.js';
 
 const NS = 'placement.outside';
 const RETRY = { firstMs: 2000, mostMs: 60_000 };
@@ -82,10 +80,8 @@ export class OutsideInstitutionCopyEraser implements LifecycleService {
   private readonly releases: (() => void)[] = [];
   private rounds = 0;
   private isIdle = false;
-  private readonly needs: OutsideInstitutionCopyEraserDeps['log']['needs'];
 
   constructor(private readonly deps: OutsideInstitutionCopyEraserDeps) {
-    this.needs = withDefaults(deps.log, ACCOUNT_LOG_DEFAULTS).needs;
     this.background = new BackgroundTasks({ log: deps.logger });
     this.wakeup = new WakeupSignal(deps.clock);
   }
@@ -210,7 +206,7 @@ export class OutsideInstitutionCopyEraser implements LifecycleService {
       fetchFrom(peer, blob, stop).catch(async (error: unknown) => {
         const isRefused =
           isDomainError(error, 'placement/forbidden') || getErrorMessage(error).includes('blobs/not-allowed');
-        if (!isRefused || (await this.needs.of(blob)).neededBy.has(account)) throw error;
+        if (!isRefused || (await this.deps.log.needs.of(blob)).neededBy.has(account)) throw error;
         withheld.add(blob);
       }),
     );

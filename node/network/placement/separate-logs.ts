@@ -14,7 +14,6 @@ import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
-import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import type { AccountLogTransport } from '../homes/log-collector.js';
 import type { FailureDomainLookup } from '../replication/holder-sets.js';
@@ -28,7 +27,6 @@ import {
 import { chooseHolders } from '../replication/placement.js';
 import type { AccountLogReplicaPeer } from '../replication/second-holder.js';
 import { HolderFetches, type UnfetchedChanges } from './holder-fetches.js';
-import { SEPARATE_LOGS_DEFAULTS } from './released-defaults.js';
 
 const SEPARATE_NAMESPACE = 'placement.separate';
 const TRANSFER_MS = 10 * 60_000;
@@ -76,13 +74,11 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
   private readonly progressed = new Listeners();
   private readonly background: BackgroundTasks;
   private readonly releases: (() => void)[] = [];
-  private readonly deps: RestrictedAccountLogReplicatorDeps;
 
   constructor(
-    deps: RestrictedAccountLogReplicatorDeps,
+    private readonly deps: RestrictedAccountLogReplicatorDeps,
     private readonly options: { partners: number; maySendTo: readonly string[] | null },
   ) {
-    this.deps = withDefaults(deps, SEPARATE_LOGS_DEFAULTS);
     this.background = new BackgroundTasks({ log: this.deps.logger });
   }
 

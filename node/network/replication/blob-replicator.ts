@@ -18,7 +18,6 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import { BlobReplicationBacklog, type UnderReplicatedBlob, type UnderReplicatedBlobGroupToScan } from './backlog.js';
 import { MissingBlobHolderFinder } from './blob-finder.js';
 import { type CopyKind, rankCopy } from './copy-order.js';
@@ -31,7 +30,6 @@ import { chooseHolders } from './placement.js';
 import { createPlacementRound, type DueCopy, findDueCopy, type PlacementRound } from './placement-round.js';
 import { BlobPushScheduler } from './pushes.js';
 import { type ReplicationBandwidthLimits, ReplicationRateLimiter } from './rate-limiter.js';
-import { BLOB_REPLICATOR_DEFAULTS, withOwnDomain } from './released-defaults.js';
 import { getBlobReplicationNeed } from './repair.js';
 
 export interface BlobReplicatorOptions extends ReplicationBandwidthLimits {
@@ -103,13 +101,11 @@ export class BlobReplicator implements LifecycleService {
   private isLeaving = false;
   /** Whether blobs have left a backlog, and are not queued yet. */
   private isPlacing = false;
-  private readonly deps: BlobReplicatorDeps;
 
   constructor(
-    deps: BlobReplicatorDeps,
+    private readonly deps: BlobReplicatorDeps,
     private readonly options: BlobReplicatorOptions & { paused: boolean },
   ) {
-    this.deps = withDefaults(withOwnDomain(deps, options), BLOB_REPLICATOR_DEFAULTS);
     this.paused = options.paused;
     this.copies = options.copies;
     this.background = new BackgroundTasks({ log: this.deps.logger });

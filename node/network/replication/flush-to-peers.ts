@@ -7,10 +7,8 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import { isHolderReachable, type ReplicaHolderList } from './holders.js';
 import type { ReplicationLedger } from './ledger.js';
-import { FLUSH_DEFAULTS } from './released-defaults.js';
 import type { ReplicationDurabilityTracker } from './replication.js';
 
 export interface WaitUntilPeersHoldAllDataDeps {
@@ -59,17 +57,16 @@ export async function waitUntilPeersHoldAllData(
     waitMs,
     onLeft,
     signal,
-    isPatient = false,
+    isPatient,
   }: {
     waitMs: number;
-    /** Whether to wait out an obstacle that may be momentary. Programs written against 0.5.0 may omit it. */
+    /** Whether to wait out an obstacle that may be momentary. */
     isPatient: boolean;
     signal?: AbortSignal;
     onLeft?: (left: ReturnType<ReplicationDurabilityTracker['onlyHere']>) => void;
   },
 ): Promise<boolean> {
-  const completeDeps = withDefaults(deps, FLUSH_DEFAULTS);
-  const { replication, ledger, holders, clock, logger } = completeDeps;
+  const { replication, ledger, holders, clock, logger } = deps;
   const limit = startDeadline(clock, waitMs, signal);
   const wakeup = new WakeupSignal(clock);
   const releases = [ledger.onChange(() => wakeup.wake()), holders.onChange(() => wakeup.wake())];
@@ -79,7 +76,7 @@ export async function waitUntilPeersHoldAllData(
     waitMs > RECONNECT_MS && holders.list().some((one) => one.serving && !isHolderReachable(one) && !one.absence);
   let hopefulAtMs = clock.monotonic();
   const canProgress = ({ changes }: { changes: number }) => {
-    const obstacle = findFlushObstacle(completeDeps, changes);
+    const obstacle = findFlushObstacle(deps, changes);
     const before = reachable;
     reachable = countReachable(holders);
     hasLostHolder ||= reachable < before;

@@ -10,10 +10,8 @@ import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/l
 import { parseSegmentKey } from '../../../protocol/log/namespaces.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
-import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import type { SingleAccountLogPushChannel } from './holders.js';
 import type { ReplicationLedger } from './ledger.js';
-import { INHERITED_LOG_DEFAULTS, LEDGER_DEFAULTS } from './released-defaults.js';
 
 /** Timeout for sending one account's log, which can be very long. */
 const OFFER_MS = 10 * 60_000;
@@ -46,11 +44,8 @@ export class InheritedAccountLogReplicator {
   private changes = 0;
   /** Whether the entries written by other nodes have been counted for all accounts since startup. */
   private isCounted = false;
-  private readonly deps: InheritedAccountLogReplicatorDeps;
 
-  constructor(deps: InheritedAccountLogReplicatorDeps) {
-    this.deps = { ...withDefaults(deps, INHERITED_LOG_DEFAULTS), ledger: withDefaults(deps.ledger, LEDGER_DEFAULTS) };
-  }
+  constructor(private readonly deps: InheritedAccountLogReplicatorDeps) {}
 
   /**
    * Schedules an account's entries from other nodes to be recounted and sent to the log partners, after the account was

@@ -60,32 +60,6 @@ export async function buildNextAccountLogPush(
   return last && { writer, after, through: last.position, runs, ...(erased > 0 && { erased }) };
 }
 
-/**
- * Builds the next push for a peer older than 0.3.0, which requires one entry per position. That peer ignores
- * duplicates, so the journal's first remaining entry is repeated for each erased one. Returns undefined if no entry
- * remains.
- */
-export async function buildLegacyAccountLogPush(
-  log: Pick<AccountLog, 'journal' | 'read'>,
-  writer: string,
-  after: number,
-): Promise<AccountLogPushBatch | undefined> {
-  let first: AccountLogJournalItem | undefined;
-  for (let position = 1; first === undefined; position += ITEMS_PER_PUSH) {
-    const items = await log.journal(writer, position, ITEMS_PER_PUSH);
-    if (items.length === 0) return undefined;
-    first = items.find(({ isErased }) => !isErased);
-  }
-  const padding = await log.read(first.key, first.seq, 1, first.seq);
-  if (padding === undefined) throw new Error('an account was erased while the journal was read');
-  const bytes = getBatchOverheadBytes(padding) + (padding.entries[0]?.byteLength ?? 0);
-  const positions = Math.min(ACCOUNT_LOG_BATCHES_PER_MESSAGE_MAX, Math.ceil(BYTES_PER_PUSH / 2 / bytes));
-  const push = await buildNextAccountLogPush(log, writer, after, positions / ITEMS_PER_PUSH);
-  if (push === undefined) throw new Error('an account was erased while the journal was read');
-  const { erased = 0, runs, through } = push;
-  return { writer, after, through, runs: [...runs, ...Array.from({ length: erased }, () => padding)] };
-}
-
 /** Groups journal items into one range per segment, in order of first appearance, up to the limit of one push. */
 function groupBySegment(items: readonly AccountLogJournalItem[]): SegmentRange[] {
   const ranges = new Map<string, SegmentRange>();

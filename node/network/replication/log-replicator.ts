@@ -17,11 +17,9 @@ import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import type { SupervisedLoop } from '../../../protocol/runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
 import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import type { RestrictedAccountLogReplicator } from '../placement/separate-logs.js';
-import { LegacyPeerLogReplicationChannel } from './deferring-lane.js';
 import { InheritedAccountLogReplicator } from './foreign-segments.js';
 import {
   type AccountLogBatchPushChannel,
@@ -31,12 +29,11 @@ import {
   type ReplicaHolderList,
   type SingleAccountLogPushChannel,
 } from './holders.js';
-import { AccountLogPushCache, buildLegacyAccountLogPush, buildNextAccountLogPush } from './journal-push.js';
+import { AccountLogPushCache, buildNextAccountLogPush } from './journal-push.js';
 import type { ReplicationLedger } from './ledger.js';
 import { LogPartnerPacer } from './log-pacing.js';
 import { AccountLogReplicaPeerProgress } from './partner-progress.js';
 import { chooseHolders, chooseSameInstitutionHolders } from './placement.js';
-import { createLogReplicatorDefaults, LOG_LANE_DEFAULTS, withOwnDomain } from './released-defaults.js';
 import { RollbackRecovery } from './rollback-recovery.js';
 import type { AccountLogReplicaPeer, LogReplicationProgressSource } from './second-holder.js';
 
@@ -107,7 +104,6 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
   private readonly releases: (() => void)[] = [];
   private readonly foreign: InheritedAccountLogReplicator;
   private readonly pushes: AccountLogPushCache;
-  private readonly deferring: LegacyPeerLogReplicationChannel;
   private readonly rollback: RollbackRecovery;
   private readonly toCount: WakeupSignal;
   private readonly progressed = new Listeners();
@@ -117,13 +113,11 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
    * new partners must then respond before they count.
    */
   private isCutOff = false;
-  private readonly deps: AccountLogReplicatorDeps;
 
   constructor(
-    deps: AccountLogReplicatorDeps,
+    private readonly deps: AccountLogReplicatorDeps,
     private readonly options: AccountLogReplicatorOptions,
   ) {
-    this.deps = withDefaults(withOwnDomain(deps, options), createLogReplicatorDefaults(deps.log));
     this.background = new BackgroundTasks({ log: this.deps.logger });
     this.paused = options.paused;
     const { separate, leases } = this.deps;
@@ -135,14 +129,8 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
     const log = separate.without((account) => separate.isOutsideJournal(account));
     this.pushes = new AccountLogPushCache({ log, partners: () => this.workers.size });
     const onRecovered = (account: string) => this.onForeignEntries(account);
-    const lane = withDefaults(deps.lane, LOG_LANE_DEFAULTS);
-    this.rollback = new RollbackRecovery({ ...this.deps, lane, background: this.background, onRecovered });
+    this.rollback = new RollbackRecovery({ ...deps, background: this.background, onRecovered });
     this.toCount = new WakeupSignal(this.deps.clock);
-    this.deferring = new LegacyPeerLogReplicationChannel({
-      ...this.deps,
-      background: this.background,
-      onResumed: (peer) => this.wake(peer),
-    });
   }
 
   async start(): Promise<void> {
@@ -442,12 +430,12 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
         await this.confirm(writer, peer, position, storeId);
         queried.add(writer);
       }
-      const position = this.deferring.sentAhead(peer, writer) ?? ledger.logConfirmation(writer, peer)?.position ?? 0;
+      const position = ledger.logConfirmation(writer, peer)?.position ?? 0;
       if (position >= last) continue;
       const push = await this.pushes.next(writer, position, width);
       if (push === undefined) continue;
       const response = await this.withDeadline(signal, (limit) =>
-        progress.track(writer, pacer.track(this.pushAllowed(peer, push, last, width, limit))),
+        progress.track(writer, pacer.track(this.pushAllowed(peer, push, width, limit))),
       );
       await this.confirm(writer, peer, response.position, response.storeId);
       sent = true;
@@ -460,8 +448,8 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
   }
 
   /** Sends a push without the entries that placement rules forbid the peer to hold. */
-  private async pushAllowed(peer: string, push: AccountLogPushBatch, last: number, width: number, signal: AbortSignal) {
-    const { separate } = this.deps;
+  private async pushAllowed(peer: string, push: AccountLogPushBatch, width: number, signal: AbortSignal) {
+    const { separate, lane } = this.deps;
     const rebuild = async (source: JournalSource) => {
       const rebuilt = await buildNextAccountLogPush(source, push.writer, push.after, width);
       if (rebuilt === undefined) throw new Error('an account was erased while the journal was read');
@@ -470,31 +458,12 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
     const allowed = separate.without((account) => separate.withholds(account, peer));
     const withheld = await Promise.all(push.runs.map(({ key }) => separate.withholds(key.account, peer)));
     try {
-      return await this.push(peer, withheld.includes(true) ? await rebuild(allowed) : push, allowed, last, signal);
+      return await lane.push(peer, withheld.includes(true) ? await rebuild(allowed) : push, signal);
     } catch (error) {
       if (!isDomainError(error, 'log/gap') || !push.runs.some(({ key }) => separate.has(key.account))) throw error;
       // The placement rules were relaxed, and the peer lacks entries that were withheld earlier.
       const ordinary = separate.without((account) => separate.has(account) || separate.withholds(account, peer));
-      return this.push(peer, await rebuild(ordinary), ordinary, last, signal);
-    }
-  }
-
-  private async push(
-    peer: string,
-    push: AccountLogPushBatch,
-    log: JournalSource,
-    last: number,
-    signal: AbortSignal,
-  ): ReturnType<AccountLogBatchPushChannel['push']> {
-    const { lane } = this.deps;
-    try {
-      return await this.deferring.push(peer, push, signal);
-    } catch (error) {
-      if (!push.erased || !isDomainError(error, 'exchange/incomplete')) throw error;
-      const padded = await buildLegacyAccountLogPush(log, push.writer, push.after);
-      if (padded !== undefined) return this.deferring.push(peer, padded, signal);
-      // Every entry of this journal was erased, so the peer lacks nothing.
-      return { ...(await lane.position(peer, push.writer, signal)), position: last };
+      return lane.push(peer, await rebuild(ordinary), signal);
     }
   }
 

@@ -211,7 +211,7 @@ export class MissingFileTracker implements LifecycleService {
   /** A sweep sees only the first files of a large loss. Listing them all reads the whole index, so that is rarer. */
   private async queueAllDamaged(signal: AbortSignal): Promise<void> {
     const { blobs, isNeeded } = this.deps;
-    for await (const { id } of blobs.listDamaged?.(undefined, signal) ?? []) {
+    for await (const { id } of blobs.listDamaged(undefined, signal)) {
       if (signal.aborted || this.verdicts.size + this.suspects.size >= TRACKED_MAX) return;
       if (!this.verdicts.has(id) && (await isNeeded(id))) this.queue(id);
     }

@@ -50,7 +50,7 @@ export class AccountLogReplicaPeerProgress {
   }
 
   /** Awaits a call that reports the partner's position in a journal, and probes the partner while the call is slow. */
-  async track<T extends { position: number; sentAhead?: number }>(writer: string, call: Promise<T>): Promise<T> {
+  async track<T extends { position: number }>(writer: string, call: Promise<T>): Promise<T> {
     const { clock, background } = this.deps;
     let probing: AbortController | undefined;
     const cancel = clock.after(PROBE_AFTER_MS, () => {
@@ -63,9 +63,7 @@ export class AccountLogReplicaPeerProgress {
     });
     try {
       const response = await call;
-      // Prefer `sentAhead`, the position that includes users' entries sent ahead of an institution's log entry. A
-      // user's write then does not wait while an older log partner rejects that entry (deferring-lane.ts).
-      this.positions.set(writer, response.sentAhead ?? response.position);
+      this.positions.set(writer, response.position);
       this.onResponse();
       return response;
     } finally {

@@ -14,14 +14,12 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import { getJitteredBackoffMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
-import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import { BLOB_OFFER_ITEMS_MAX } from '../../../protocol/wire/limits.js';
 import { type CopyRank, compareCopies, getSizeClass, isFirstCopy, isRepairCopy } from './copy-order.js';
 import type { BlobTransferChannel, ReplicaHolder, TransferRateLimiter } from './holders.js';
 import type { ReplicationLedger } from './ledger.js';
 import { LinkArbiter, type LinkClaim, type LinkTransfer } from './link-arbiter.js';
 import { BlobPushQueue } from './push-queue.js';
-import { PUSH_SCHEDULER_DEFAULTS } from './released-defaults.js';
 
 /**
  * Maximum number of blobs per push: as many as one protocol message can list, because each push costs the same round
@@ -90,7 +88,6 @@ interface RunningPush {
 export class BlobPushScheduler {
   /** The bytes that holders have confirmed, the repairs among them, and the number of failed pushes, since startup. */
   readonly sent = { bytes: 0, repairBytes: 0, failures: 0 };
-  private readonly deps: BlobPushSchedulerDeps;
   private readonly arbiter: LinkArbiter;
   private readonly queues = new Map<string, ClassQueue>();
   /** The blobs that are queued or in transfer, each with its size and its rank at each target holder. */
@@ -108,10 +105,9 @@ export class BlobPushScheduler {
   private readonly measured = { bytes: 0, ms: 0, untilMs: 0 };
 
   constructor(
-    deps: BlobPushSchedulerDeps,
+    private readonly deps: BlobPushSchedulerDeps,
     private readonly options: { pushDeadlineMs: number },
   ) {
-    this.deps = withDefaults(deps, PUSH_SCHEDULER_DEFAULTS);
     this.arbiter = new LinkArbiter(this.deps);
   }
 
@@ -140,10 +136,6 @@ export class BlobPushScheduler {
   /** Counts the copies for a holder that are queued or in transfer. */
   countFor(peer: string): number {
     return this.countsByPeer.get(peer) ?? 0;
-  }
-
-  queuedFor(peer: string): number {
-    return this.runningTo(peer).reduce((left, { blobs }) => left - blobs.size, this.countFor(peer));
   }
 
   /** Whether the holder's last push failed, or a current one makes no progress. */

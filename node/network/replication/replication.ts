@@ -14,7 +14,6 @@ import { type Clock, yieldToEventLoop } from '../../../protocol/runtime/clock.js
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import type { FailureDomainLookup } from './holder-sets.js';
 import {
   createInstitutionFailureDomainLookup,
@@ -29,7 +28,6 @@ import {
   type SafeAndAtRiskBlobTotals,
 } from './ledger.js';
 import type { MissingFileTracker } from './missing-files.js';
-import { DURABILITY_DEFAULTS } from './released-defaults.js';
 
 export { getReferencedBlobs };
 
@@ -97,13 +95,11 @@ export class ReplicationDurabilityTracker implements LifecycleService {
   /** The last position of each of this node's journals, by writer. Updated before the write's response is sent. */
   private readonly ownLast = new Map<string, number>();
   private last: { status: ReplicationStatus; atMs: number } | undefined;
-  private readonly deps: ReplicationDurabilityTrackerDeps;
 
   constructor(
-    deps: ReplicationDurabilityTrackerDeps,
+    private readonly deps: ReplicationDurabilityTrackerDeps,
     private readonly options: { copies: number },
   ) {
-    this.deps = withDefaults(deps, DURABILITY_DEFAULTS);
     this.background = new BackgroundTasks({ log: this.deps.logger });
     this.wakeup = new WakeupSignal(this.deps.clock);
   }

@@ -5,9 +5,7 @@
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { withDefaults } from '../../../protocol/runtime/with-defaults.js';
 import type { ReplicationLedger } from './ledger.js';
-import { RESTORE_DETECTOR_DEFAULTS } from './released-defaults.js';
 
 export interface HolderBackupRestoreDetectorDeps {
   holders: {
@@ -21,10 +19,8 @@ export interface HolderBackupRestoreDetectorDeps {
 
 export class HolderBackupRestoreDetector implements LifecycleService {
   private readonly background: BackgroundTasks;
-  private readonly deps: HolderBackupRestoreDetectorDeps;
 
-  constructor(deps: HolderBackupRestoreDetectorDeps) {
-    this.deps = withDefaults(deps, RESTORE_DETECTOR_DEFAULTS);
+  constructor(private readonly deps: HolderBackupRestoreDetectorDeps) {
     this.background = new BackgroundTasks({ log: this.deps.log });
   }
 

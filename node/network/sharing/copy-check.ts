@@ -35,7 +35,7 @@ export interface SharedItemOwnerLogRefresherDeps {
   extent(account: string, signal: AbortSignal): Promise<ExpectedAccountLogPositions>;
   /** Returns the log partners that the account's home last announced as up to date, or undefined if unknown. */
   followersOf(home: string, account: string): readonly string[] | undefined;
-  /** Learns a peer's announcements, and returns whether that succeeded. Programs written against 0.3.0 omit it. */
+  /** Learns a peer's announcements, and returns whether that succeeded. */
   syncAnnouncements: (peer: string) => Promise<boolean>;
   courier: Pick<AccountLogTransport, 'pull'>;
   holders: ReplicaHolderList;
@@ -96,13 +96,13 @@ export class SharedItemOwnerLogRefresher implements LifecycleService {
       return (await this.attempt(pulled)) !== undefined;
     };
     let isConfirmed = false;
-    const atWriters = Promise.all(
-      sources.writers.map((peer) => this.checkWriter(peer, account, sources.home, pull, signal)),
-    ).then((roles) => {
-      // A temporary home has only what the reachable nodes had, which may lack the withdrawal of a share.
-      isConfirmed = roles.includes('home') && !roles.includes(undefined);
-      return isConfirmed;
-    });
+    const atWriters = Promise.all(sources.writers.map((peer) => this.checkWriter(peer, account, pull, signal))).then(
+      (roles) => {
+        // A temporary home has only what the reachable nodes had, which may lack the withdrawal of a share.
+        isConfirmed = roles.includes('home') && !roles.includes(undefined);
+        return isConfirmed;
+      },
+    );
     await waitAtMost(this.deps.clock, NEXT_ACCOUNT_LOG_SOURCE_DELAY_MS, atWriters);
     if (isConfirmed) return true;
     const atHolders = this.checkHolders(account, sources, { pull, theirs }, signal);
@@ -131,12 +131,10 @@ export class SharedItemOwnerLogRefresher implements LifecycleService {
    * Pulls the account's log from a peer presumed to serve the account, and returns its role if it really does.
    * The peer may still be fetching the log, or have handed the account over.
    */
-  private async checkWriter(peer: string, account: string, home: string, pull: Pull, signal: AbortSignal) {
+  private async checkWriter(peer: string, account: string, pull: Pull, signal: AbortSignal) {
     const query = this.attempt(this.deps.whereabouts(peer, { account }, signal));
     if (!(await pull(peer))) return undefined;
-    const response = await query;
-    // Version 0.1.0 does not support the location query, so accept a missing response from the presumed home.
-    const role = response === undefined && peer === home ? 'home' : response?.known?.role;
+    const role = (await query)?.known?.role;
     return role === 'home' || role === 'stand-in' ? role : undefined;
   }
 
@@ -161,7 +159,7 @@ export class SharedItemOwnerLogRefresher implements LifecycleService {
       const holder = findHolder(this.deps.holders, peer);
       if (holder?.kind === 'node' && isHolderReachable(holder)) {
         unsynced.add(peer);
-        if ((await this.deps.syncAnnouncements?.(peer)) !== false) unsynced.delete(peer);
+        if (await this.deps.syncAnnouncements(peer)) unsynced.delete(peer);
       }
       await pulled;
     };

@@ -24,7 +24,7 @@ export interface NetworkSharedItemOwnerSearchDeps {
   registration: { readonly registered: boolean };
   directory: Pick<OwnerDirectory, 'byId' | 'ownerOf'> & {
     ownerPage(audience: string, search: { kind: string | undefined; after: string | undefined }): Promise<OwnerPage>;
-    importLogs?(): Promise<string[]>;
+    importLogs(): Promise<string[]>;
   };
   ask(peer: string, query: SharedItemOwnerQuery, signal: AbortSignal): Promise<OwnerPage>;
   holders: ReplicaHolderList;
@@ -79,7 +79,7 @@ export class NetworkSharedItemOwnerSearch implements OwnerDirectory {
 
   /** Returns the logs that record an imported Galaxy server. Unlike the other lookups, it accepts having no response. */
   async importLogs(): Promise<string[]> {
-    const listed = await this.askDirectory(async () => this.deps.directory.importLogs?.());
+    const listed = await this.askDirectory(() => this.deps.directory.importLogs());
     // Every institution's log is in the repository, so members know no more than the coordinator.
     return listed ?? mergeOwners((await this.askMembers({ of: 'imported' }, false)).responses.values());
   }
@@ -95,7 +95,6 @@ export class NetworkSharedItemOwnerSearch implements OwnerDirectory {
           raceWithAbortSignal(directory.ownerPage(audience, { kind, after }), limit),
         )
       : undefined;
-    // The members also supply what a coordinator before 0.5.0 leaves out.
     const { responses, isCut, lacksSibling } = await this.askMembers(query, listed?.isComplete ?? false);
     if (listed === undefined && responses.size === 0 && this.hasOtherNodes()) throw accountDirectoryErrors('away');
     const isComplete = listed?.isComplete

@@ -407,7 +407,7 @@ describe('offering an account to a holder with another version of a segment', ()
     const { host, here, there } = await pair();
     await here.log.receive(forge('ab'));
     await there.log.receive(forge(theirs));
-    const blobs = { damaged: () => [], async *list() {} };
+    const blobs = { async *listRecorded() {} };
     const { value: item } = await listDrainInventory({ log: here.log, blobs }).next();
     const client = new DrainHolderQueryClient({
       host,
@@ -422,7 +422,7 @@ describe('offering an account to a holder with another version of a segment', ()
     const [{ log: ours }, { log: theirs }] = [await openTestLog({ node: 'a' }), await openTestLog({ node: 'b' })];
     await ours.receive(forge('ab'));
     await theirs.receive(forge('ax'));
-    const blobs = { damaged: () => [], async *list() {} };
+    const blobs = { async *listRecorded() {} };
     const { value: item } = await listDrainInventory({ log: ours, blobs }).next();
     const count = async (accounts: AccountLog) => {
       const deps = { host: { peerId: 'own' }, repository: { accounts }, clock: systemClock };

@@ -47,7 +47,7 @@ describe('an unexpected error in the middle of a pass', () => {
         },
       },
       coordinator: { isAvailable: () => true, moves: async (now) => ({ now, later: [] }), requested: async () => true },
-      accountsWithQueuedJobs: undefined,
+      accountsWithQueuedJobs: () => new Set(),
       isBlocked: () => false,
       isAsking: () => false,
       mayMove: () => true,

@@ -1,4 +1,5 @@
 /** Tests fetching a large blob from several holders, from `MissingBlobHolderFinder` down to the streams. */
+
 import { afterEach, expect, it } from 'vitest';
 import { MissingBlobHolderFinder } from '../../../../node/network/replication/blob-finder.js';
 import type { ReplicaHolderList } from '../../../../node/network/replication/holders.js';
@@ -10,7 +11,7 @@ import { systemRandom as random } from '../../../../protocol/runtime/random.js';
 import { generateTestBytes, MiB, putTestBlob, readStreamToBuffer } from '../../../fixtures/protocol/blobs/fixture.js';
 import { TransferFixture } from '../../../fixtures/protocol/blobs/transfer-fixture.js';
 import { ManualClock } from '../../../support/manual-clock.js';
-import { omitGuards } from '../../../support/omitted-guards.js';
+import { openTransferGuards } from '../../../support/placement-guards.js';
 
 /** A clock that never advances, so that no hedged request or timeout can help the fetch. */
 const clock = new ManualClock();
@@ -39,14 +40,14 @@ it('a large blob is fetched from all its holders in parallel, and a stalled hold
     });
   }
   const lane = new ReplicationTransport({
-    ...omitGuards('placement'),
+    ...(await openTransferGuards()),
     ...{
       blobs,
       clock,
       log,
       accountLog: {} as AccountLog,
       mayStore: async () => undefined,
-      repository: undefined,
+      repository: 'absent repository',
       isLarge: () => true,
     },
     host: { ...host, findProviders: async function* () {} },

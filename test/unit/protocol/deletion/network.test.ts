@@ -25,7 +25,6 @@ import {
   type TestLog,
   toHexEntityId,
 } from '../../../fixtures/protocol/log/fixture.js';
-import { omitGuards } from '../../../support/omitted-guards.js';
 import { NO_DOUBTS } from '../../../support/open-guards.js';
 
 const graceMs = 30 * DAY_MS;
@@ -74,7 +73,7 @@ async function member(name: string, account: string) {
   );
   const judges = new NodeBlobDeletionPolicy(
     {
-      ...omitGuards('isLocalOnly'),
+      isLocalOnly: () => false,
       log: {
         needs: {
           of: (blob) => {
@@ -100,7 +99,7 @@ async function member(name: string, account: string) {
     { graceMs },
   );
   const written = new AccountLogSyncWatermarkTracker({
-    releaseNow: undefined,
+    releaseNow: async () => {},
     log: test.log,
     ledger,
     repository: () => ({ peer: COORDINATOR, storeId: STORE }),

@@ -1,9 +1,6 @@
 import { afterEach, expect, it } from 'vitest';
 import { generateLibraryCopyLogEntries } from '../../../../node/data/libraries/transfer.js';
-import {
-  buildLegacyAccountLogPush,
-  buildNextAccountLogPush,
-} from '../../../../node/network/replication/journal-push.js';
+import { buildNextAccountLogPush } from '../../../../node/network/replication/journal-push.js';
 import { PUBLISHED_RECORDS_INDEX_KEY } from '../../../../protocol/account/kind.js';
 import { decideErasedBlobDeletion } from '../../../../protocol/deletion/decision.js';
 import { deleteAccountLog } from '../../../../protocol/erasure/log-rows.js';
@@ -58,15 +55,13 @@ it('does not wait for an erased account that an older version stored', async () 
   expect((await log.needs.of(BLOB)).neededBy.size).toBe(0);
 });
 
-it('pushes a journal past erased entries, and pads it for an older peer', async () => {
+it('pushes a journal past erased entries', async () => {
   const { log, erase } = await openHolder('home');
   await log.append(ACCOUNT, () => [historyCreated(), historyRenamed('x')]);
   await erase();
-  expect(await buildLegacyAccountLogPush(log, log.writer, 0)).toBeUndefined();
   await log.append(OTHER, () => [historyCreated(toHexEntityId(2))]);
   const run = { key: { account: OTHER }, entries: [expect.anything()] };
   expect(await buildNextAccountLogPush(log, log.writer, 0)).toMatchObject({ through: 3, erased: 2, runs: [run] });
-  expect(await buildLegacyAccountLogPush(log, log.writer, 0)).toMatchObject({ through: 3, runs: [run, run, run] });
 });
 
 it.each([

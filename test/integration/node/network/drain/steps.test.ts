@@ -31,6 +31,7 @@ import {
 import type { NodeDrainStepContext, RemainingDrainWork } from '../../../../../node/network/drain/step.js';
 import { AwaitUserUploadsDrainStep } from '../../../../../node/network/drain/uploads.js';
 import { ACCOUNT_ARRIVAL_WAIT_MS, AccountHomeManager } from '../../../../../node/network/homes/homes.js';
+import { UnmergedAccountLogEntryTracker } from '../../../../../node/network/homes/unmerged.js';
 import { BlobReplicator } from '../../../../../node/network/replication/blob-replicator.js';
 import { ReplicationLedger } from '../../../../../node/network/replication/ledger.js';
 import { DrainAndAccountMoveClient } from '../../../../../node/peers/handover-client.js';
@@ -40,7 +41,6 @@ import type { BlobStore } from '../../../../../protocol/blobs/blob.js';
 import {
   type DrainInventoryComparisonResponse,
   type DrainInventoryItem,
-  LEGACY_INVENTORY_ITEMS_MAX,
   LONG_ACCOUNT_LOG_ENTRIES_MIN,
   nodeDrainCalls,
   toInventoryMerkleLeaf,
@@ -78,7 +78,6 @@ import {
 } from '../../../../fixtures/protocol/log/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryNetwork } from '../../../../support/memory-streams.js';
-import { omitGuards } from '../../../../support/omitted-guards.js';
 import { isNeverErased } from '../../../../support/open-guards.js';
 import { openBlobGuards } from '../../../../support/placement-guards.js';
 
@@ -460,35 +459,18 @@ describe('an inventory that is too large', () => {
     expect([sent, step.root?.length]).toEqual([[0], 64]);
   });
 
-  it('is detected by the plan before the drain starts', async () => {
-    const fixture = await createSmallDrainFixture();
-    const node = await fixture.start();
-    expect((await node.leaving.plan(undefined)).possible).toBe(true);
-    const { blobStore } = fixture;
-    const many = { ...blobStore, list: () => manyBlobs(LEGACY_INVENTORY_ITEMS_MAX) };
-    Object.defineProperty(fixture, 'blobStore', { get: () => many });
-    const next = await fixture.start();
-    const plan = await next.leaving.plan(undefined);
-    expect(plan.possible).toBe(false);
-    expect(plan.reasons.join()).toContain(`has more than ${LEGACY_INVENTORY_ITEMS_MAX} objects and accounts`);
-    await node.stop();
-    await next.stop();
-  });
-
-  it('is judged by the limit that the coordinator names', async () => {
+  it('is detected by the plan before the drain starts, by the limit that the coordinator names', async () => {
     const fixture = await createSmallDrainFixture();
     const terms = { ...(await fixture.coordinator.terms()), itemsMax: 14 };
     fixture.coordinator.terms = async () => terms;
     const node = await fixture.start();
-    expect((await node.leaving.plan(undefined)).reasons.join()).toContain('has more than 14 objects');
+    const plan = await node.leaving.plan(undefined);
+    expect(plan.possible).toBe(false);
+    expect(plan.reasons.join()).toContain('has more than 14 objects');
     terms.itemsMax = 15;
     expect((await node.leaving.plan(undefined)).possible).toBe(true);
     await node.stop();
   });
-
-  async function* manyBlobs(count: number) {
-    for (let n = 0; n < count; n++) yield { blob: `blob-${n}`, size: 1 };
-  }
 });
 
 describe("during the coordinator's comparison", () => {
@@ -771,7 +753,9 @@ describe('an account sealed for handover', () => {
     const offered: string[] = [];
     const released: string[] = [];
     const manager = new AccountHomeManager({
-      ...omitGuards('unmerged', 'changes', 'fetchRightsOf'),
+      unmerged: new UnmergedAccountLogEntryTracker({ store, leases }),
+      changes: { whenWritten: () => undefined },
+      fetchRightsOf: async () => {},
       self: 'node',
       isOwnClaim: () => false,
       log,

@@ -1,4 +1,5 @@
 /** Tests a user who worked anonymously on one node and then signs in to an account that is homed on another. */
+
 import { afterEach, expect, it } from 'vitest';
 import { AnonymousUsers } from '../../../../../node/accounts/anonymous-users.js';
 import type { SessionTokenClaims } from '../../../../../node/accounts/auth/session.js';
@@ -12,7 +13,7 @@ import {
   waitForClusterState,
 } from '../../../../support/homes-cluster.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
-import { omitGuards } from '../../../../support/omitted-guards.js';
+import { createLoneWaiter } from '../../../../support/placement-guards.js';
 
 const ANONYMOUS_ACCOUNT = '00000000000000d1';
 const DAY_MS = 24 * 3_600_000;
@@ -44,7 +45,7 @@ async function startAnonymousUsers(node: TestNode, home: () => string | undefine
   });
   const unexpected = () => Promise.reject(new Error('unexpected call'));
   const calls: AccountRpcEndpoint = new AccountRpcEndpoint({
-    ...omitGuards('secondHolder'),
+    secondHolder: createLoneWaiter(),
     ...{ host, visitors, courier: lanes, clock, log: silentLogger },
     passwords: { mailTo: unexpected, choose: unexpected },
     entrance: { enter: unexpected },

@@ -17,7 +17,6 @@ import {
   toHexEntityId,
 } from '../../../../fixtures/protocol/log/fixture.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
-import { omitGuards } from '../../../../support/omitted-guards.js';
 
 afterEach(removeTestLogs);
 
@@ -81,7 +80,7 @@ describe('merging items created during a partition', () => {
     let notifyMerged = () => {};
     let left = 0;
     const merges = new RemoteLogEntryMerger({
-      ...omitGuards('unmerged'),
+      unmerged: new UnmergedAccountLogEntryTracker(test),
       log: test.log,
       isHere: () => true,
       onMerged: async () => notifyMerged(),
@@ -157,7 +156,7 @@ describe('merging items created during a partition', () => {
         let screen = await hids(a);
         for (const other of others) {
           const merges = new RemoteLogEntryMerger({
-            ...omitGuards('unmerged'),
+            unmerged: new UnmergedAccountLogEntryTracker(a),
             log: a.log,
             isHere: () => false,
             onMerged: async () => {},

@@ -4,6 +4,7 @@ import { BulkAccountLogWriteService } from '../../../../../node/data/bulk/change
 import { BULK_CHANGE_BATCH_WRITE_COST_MAX } from '../../../../../node/data/bulk/plan.js';
 import { AccountHomeManager, type HomeNodeChangeListener } from '../../../../../node/network/homes/homes.js';
 import type { AccountLogTransport } from '../../../../../node/network/homes/log-collector.js';
+import { UnmergedAccountLogEntryTracker } from '../../../../../node/network/homes/unmerged.js';
 import type { ReplicaHolder, ReplicaHolderList } from '../../../../../node/network/replication/holders.js';
 import { getHistoryItemNumber } from '../../../../../protocol/account/records.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
@@ -22,7 +23,6 @@ import {
 } from '../../../../fixtures/protocol/log/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
-import { omitGuards } from '../../../../support/omitted-guards.js';
 
 afterEach(removeTestLogs);
 
@@ -104,7 +104,8 @@ async function createFixture() {
     ...{ whenHere: async () => {}, ids: { next: () => toHexEntityId(0x9000) } },
   });
   const homes = new AccountHomeManager({
-    ...omitGuards('unmerged', 'fetchRightsOf'),
+    unmerged: new UnmergedAccountLogEntryTracker({ store: mine.store, leases }),
+    fetchRightsOf: async () => {},
     changes,
     self: 'me',
     isOwnClaim: () => state.isOwnClaim,

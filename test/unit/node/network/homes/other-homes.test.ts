@@ -2,7 +2,7 @@ import { beforeEach, expect, it } from 'vitest';
 import type { UserDirectoryAccount } from '../../../../../node/accounts/directory.js';
 import { RemoteAccountReader } from '../../../../../node/network/homes/other-homes.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
-import { omitGuards } from '../../../../support/omitted-guards.js';
+import { openPlacementGuards } from '../../../../support/placement-guards.js';
 
 let owners: string[];
 let clock: ManualClock;
@@ -14,7 +14,7 @@ let sharing: string[];
 let respond: (account: string) => Promise<void>;
 let homes: RemoteAccountReader;
 
-beforeEach(() => {
+beforeEach(async () => {
   clock = new ManualClock();
   pulled = [];
   queries = 0;
@@ -24,8 +24,9 @@ beforeEach(() => {
   sharing = [];
   respond = async () => {};
   homes = new RemoteAccountReader({
-    ...omitGuards('check', 'placement', 'formerLeases'),
-    isTemporaryHome: undefined,
+    placement: (await openPlacementGuards()).policy,
+    formerLeases: { isInDoubt: () => false, verify: async () => false },
+    isTemporaryHome: () => false,
     self: 'here',
     confirmUnchanged: async (accounts, confirm) => {
       compared += accounts.length;
@@ -42,12 +43,10 @@ beforeEach(() => {
       },
     },
     leases: { current: () => undefined },
-    courier: {
-      pull: async (_home, account) => {
-        pulled.push(account);
-        await respond(account);
-        return 0;
-      },
+    check: async (account) => {
+      pulled.push(account);
+      await respond(account);
+      return true;
     },
     clock,
   });

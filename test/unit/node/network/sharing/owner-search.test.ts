@@ -58,6 +58,7 @@ it.each([
     directory: {
       byId: vi.fn(),
       ownerOf: vi.fn(),
+      importLogs: vi.fn(),
       ownerPage: (_audience, { after }) => PEERS[coordinator](read)(after),
     },
     ask: (_peer, query) => PEERS[member](read)('after' in query ? query.after : undefined),
@@ -87,7 +88,7 @@ it.each([
   await new NetworkSharedItemOwnerSearch({
     self: 'a',
     registration: { registered: true },
-    directory: { byId: vi.fn(), ownerOf: vi.fn(), ownerPage: async () => page },
+    directory: { byId: vi.fn(), ownerOf: vi.fn(), importLogs: vi.fn(), ownerPage: async () => page },
     ask: async (peer) => (peer === silent ? Promise.reject(new Error('gone')) : page),
     holders: { domain: 'a', list: () => nodes } as unknown as NetworkSharedItemOwnerSearchDeps['holders'],
     followersOf: () => ['follower'],
@@ -104,7 +105,7 @@ it("without the coordinator, an id is unknown only if its creator or all the cre
     new NetworkSharedItemOwnerSearch({
       self: 'a',
       registration: { registered: false },
-      directory: { byId: vi.fn(), ownerOf: vi.fn(), ownerPage: vi.fn() },
+      directory: { byId: vi.fn(), ownerOf: vi.fn(), importLogs: vi.fn(), ownerPage: vi.fn() },
       ask: async (peer) => (responding.includes(peer) ? { owners: [], next: null } : Promise.reject(new Error('gone'))),
       holders: { domain: 'a', list: () => nodes } as unknown as NetworkSharedItemOwnerSearchDeps['holders'],
       followersOf: () => ['a', 'partner'],
