@@ -86,7 +86,7 @@ export function listStages(scratch: string, commit: string): TestStage[] {
     ),
     stage('integration', 8, counting('bundled tools', 'dist/test/support/stages/bundled-tools.js')),
     stage('integration', 45, quickIntegration),
-    stage('core', 15, buildReleases('release 0.5.0', '0.5.0')),
+    stage('core', 15, buildReleases('release 0.6.0', '0.6.0')),
     stage('core', 15, simulate('simulator', '1-2')),
     stage('core', 40, vitest('e2e', 'core e2e tests', Object.values(CORE_E2E_FILES).flat())),
     stage('slow', 25, vitest('integration', 'slow tests', SLOW_INTEGRATION_FILES)),

@@ -3,10 +3,22 @@
  * data.
  */
 import { expect } from 'vitest';
-import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
+import { type GalaxyApiResponse, SimulatedUser } from '../../../bin/demo/simulated-user.js';
+import { PROCESS_HANG_MS } from '../deadlines.js';
 import { eventually, getTestPassword } from '../stand-alone.js';
 
 type Resource = Record<string, unknown> & { id: string };
+
+/** The fields that tests read from the responses to their requests. Each response has only some of them. */
+export interface CreatedResource {
+  id: string;
+  uuid: string;
+  url: string;
+  join_url: string;
+  uri_root: string;
+  root_folder_id: string;
+  outputs: { id: string }[];
+}
 
 /** A user's resources, keyed by `kind id`, with the fields that every version returns. */
 export type UserDataSnapshot = Record<string, Record<string, unknown>>;
@@ -46,6 +58,51 @@ export class UpgradeTestUser {
     return new UpgradeTestUser(name, await visitor.api<string>(`/api/users/${id}/api_key`, { method: 'POST' }), url);
   }
 
+  post<T = CreatedResource>(path: string, json: object = {}): Promise<T> {
+    return this.script.api<T>(path, { method: 'POST', json });
+  }
+
+  put<T = CreatedResource>(path: string, json: object = {}): Promise<T> {
+    return this.script.api<T>(path, { method: 'PUT', json });
+  }
+
+  async createHistory(name: string): Promise<string> {
+    return (await this.post('/api/histories', { name })).id;
+  }
+
+  /** Uploads a text, waits until the dataset is ready, and returns its id. */
+  async upload(history: string, text: string, options: { name?: string; ext?: string } = {}): Promise<string> {
+    const { id } = await this.script.paste(history, text, options);
+    await this.waitUntilOk(id);
+    return id;
+  }
+
+  /** Adds a deferred dataset, and returns its id. */
+  async defer(history: string, url: string, ext = 'txt'): Promise<string> {
+    const targets = [{ destination: { type: 'hdas' }, elements: [{ src: 'url', url, ext, deferred: true }] }];
+    return (await this.post('/api/tools/fetch', { history_id: history, targets })).outputs[0]?.id ?? '';
+  }
+
+  /** Runs a tool, waits until its first output is ready, and returns that output's id. */
+  async run(history: string, tool: string, inputs = {}): Promise<string> {
+    const id = (await this.script.runTool(history, tool, inputs)).outputs[0]?.id ?? '';
+    await this.waitUntilOk(id);
+    return id;
+  }
+
+  async waitUntilOk(dataset: string): Promise<void> {
+    const { state, misc_info } = await this.script.waitForDataset(dataset, PROCESS_HANG_MS);
+    expect(state, misc_info).toBe('ok');
+  }
+
+  display(dataset: string): Promise<GalaxyApiResponse> {
+    return this.script.fetch(`/api/datasets/${dataset}/display`);
+  }
+
+  async read(dataset: string): Promise<string> {
+    return String((await this.display(dataset)).body);
+  }
+
   /**
    * Checks that earlier data is unchanged, then creates a history with uploads, a tool output, a list, a tag and a
    * purged file.
@@ -53,7 +110,7 @@ export class UpgradeTestUser {
   async work(name: string): Promise<void> {
     const { script } = this;
     await this.expectUnchanged();
-    const { id: history } = await script.api<Resource>('/api/histories', { method: 'POST', json: { name } });
+    const history = await this.createHistory(name);
     const text = `${this.name}\t${name}\n`;
     const kept = await script.paste(history, text, { name: 'kept', ext: 'tabular' });
     const purged = await script.paste(history, `not ${text}`, { name: 'purged', ext: 'txt' });
@@ -61,10 +118,10 @@ export class UpgradeTestUser {
       input1: { src: 'hda', id: kept.id },
       'queries_0|input2': { src: 'hda', id: purged.id },
     });
-    for (const { id } of [kept, purged, ...outputs]) expect((await script.waitForDataset(id)).state).toBe('ok');
+    for (const { id } of [kept, purged, ...outputs]) await this.waitUntilOk(id);
     await script.makeList(history, [{ name: 'one', id: kept.id }]);
     const contents = `/api/histories/${history}/contents`;
-    await script.api(`${contents}/${kept.id}`, { method: 'PUT', json: { tags: ['name:kept'] } });
+    await this.put(`${contents}/${kept.id}`, { tags: ['name:kept'] });
     await script.api(`${contents}/${purged.id}?purge=true`, { method: 'DELETE' });
     await this.note();
   }
