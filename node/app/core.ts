@@ -399,7 +399,6 @@ async function openData(
       {
         folder: storeFolder,
         viewRecordsMax: bytesToCachedRecordCount(cacheBytes),
-        omitsPeeks: () => !neighbours.now.needsLoggedPeeks?.(),
       },
     ),
   );

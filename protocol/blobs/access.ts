@@ -6,7 +6,6 @@ export type BlobAccessDecision = { allowed: true } | { allowed: false; reason: s
 export interface PeerBlobTransferPolicy {
   /** Whether the peer may read the blob or learn that this node has it. */
   mayServe(peer: string, id: BlobId): BlobAccessDecision | Promise<BlobAccessDecision>;
-  // Programs written against 0.2.0 omit `whyNotGiven`, so its absence is tolerated.
   /** Returns the reason for withholding a blob's content from a peer that passed `mayServe`, if there is one. */
   whyNotGiven: (peer: string, id: BlobId) => Promise<string | undefined>;
   /** Whether the peer may store the blob on this node. */

@@ -108,11 +108,6 @@ export class BlobIndex {
     return index;
   }
 
-  /** Reads the whole index into memory, for programs written against 0.2.0, which may call `ids`. */
-  static load(deps: BlobIndexDeps): Promise<BlobIndex> {
-    return BlobIndex.open(deps, { ...BLOB_INDEX_LIMITS, cachedRecords: Number.POSITIVE_INFINITY });
-  }
-
   get blobs(): number {
     return this.sumPlaces((reason) => reason === undefined).files;
   }
@@ -157,11 +152,6 @@ export class BlobIndex {
   placeOf(id: BlobId): string | undefined {
     const record = this.findAvailable(id);
     return record && getRecordPlace(record);
-  }
-
-  /** Only for an index that `load` returned. */
-  *ids(): IterableIterator<BlobId> {
-    for (const id of this.records.residentIds()) if (this.has(id)) yield id;
   }
 
   damage(id: BlobId): DamagedBlob | undefined {
@@ -305,7 +295,7 @@ export class BlobIndex {
 
   /** Like `noteDamage`, but strands the blob if memory has too many notes. `relocate` brings it back. */
   async noteMissing(damage: DamagedBlob): Promise<void> {
-    if (this.records.isResident || this.notes.size < this.limits.listedDamages) this.noteDamage(damage);
+    if (this.notes.size < this.limits.listedDamages) this.noteDamage(damage);
     else await this.relocate(damage.id, NO_FOLDER);
   }
 
@@ -394,9 +384,9 @@ export class BlobIndex {
   private get(ns: string, key: string, blobSize: number): Promise<Uint8Array | undefined> {
     const { store, files } = this.deps;
     const inThread = () => store.get(ns, key);
-    if (blobSize > SMALL_BLOB_BYTES_MAX || store.getSync === undefined || files === undefined) return inThread();
+    if (blobSize > SMALL_BLOB_BYTES_MAX || files === undefined) return inThread();
     // Fall back to the asynchronous `get`, which waits if the store is being reopened.
-    return files.either(() => store.getSync?.(ns, key), inThread).catch(inThread);
+    return files.either(() => store.getSync(ns, key), inThread).catch(inThread);
   }
 }
 

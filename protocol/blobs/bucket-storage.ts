@@ -258,8 +258,6 @@ export class BucketBlobStorage {
 
   private isOwn(): Promise<boolean> {
     if (this.ownerProblem !== null) return Promise.resolve(false);
-    // Programs written against 0.2.0 name no data folder.
-    if (this.options.dataFolder === undefined) return Promise.resolve(true);
     const atMs = this.deps.clock.monotonic();
     if (this.ownerCheck === undefined || atMs - this.ownerCheck.atMs >= OWNER_VALID_MS || this.failed !== undefined) {
       const check = async () => {

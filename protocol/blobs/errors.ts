@@ -57,12 +57,6 @@ export const blobErrors = defineErrors('blobs', {
     say: 'This node does not have enough free space for {needed} more bytes.',
     mend: 'Free up disk space, on a node for example with `galaxy-node storage reclaim`, or raise storage.capacityBytes. Work then resumes automatically.',
   },
-  // Only members that run an earlier version report this.
-  'index-full': {
-    kind: 'no-space',
-    say: 'This node cannot store more than {max} different files.',
-    mend: 'Purge data, or keep some users at another node.',
-  },
   'too-large': {
     kind: 'too-large',
     say: 'The data is larger than {sizeMax} bytes.',

@@ -52,7 +52,7 @@ interface Invitation {
   name: string;
   key: string;
   addresses: string[];
-  /** Number of parallel connections. Releases before 0.3.0 ignore and omit it, and use one. */
+  /** Number of parallel connections. One, if absent. */
   stripes?: number | undefined;
 }
 

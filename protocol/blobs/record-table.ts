@@ -31,11 +31,9 @@ const totalsSchema = z.array(z.tuple([z.string(), z.object({ files: z.number(), 
 
 export type BlobRecord = z.output<typeof recordSchema>;
 export type BlobRecordPage = [BlobId, BlobRecord][];
-export type BlobRecordStore = Pick<KeyValueStore, 'get' | 'iterate' | 'commit'> &
-  Partial<Pick<KeyValueStore, 'getSync'>>;
+export type BlobRecordStore = Pick<KeyValueStore, 'get' | 'getSync' | 'iterate' | 'commit'>;
 
 export interface RecordTableLimits {
-  /** With infinity, all records are read at the start. */
   cachedRecords: number;
   /** The number of records or file names that a scan handles at a time. */
   pageSize: number;
@@ -71,33 +69,26 @@ export class BlobRecordTable {
   private nextGroup: { edits: RecordEdit[]; saved: Promise<void> } | undefined;
   /** The count in progress, which covers the ids up to `last`. */
   private count: { tally: RecordTally; last: BlobId } | undefined;
-  /** Whether all records are in memory. Programs written against 0.2.0 may pass a store without `getSync`. */
-  readonly isResident: boolean;
 
   constructor(
     private readonly store: BlobRecordStore,
     private readonly limits: RecordTableLimits,
-  ) {
-    this.isResident = store.getSync === undefined || limits.cachedRecords === Number.POSITIVE_INFINITY;
-  }
+  ) {}
 
   async open(): Promise<void> {
     const totals = await readSummaryRow(this.store, 'totals', totalsSchema);
     this.hasTotals = totals !== undefined;
-    this.tally = new RecordTally(this.isResident ? [] : totals);
-    if (!this.isResident) return;
-    for await (const [id, value] of this.store.iterate(BLOB_INDEX_DB_NAMESPACE))
-      this.apply({ id, before: undefined, after: parseBlobRecord(id, value) });
+    this.tally = new RecordTally(totals);
   }
 
   /** @throws `store/failed` while the store is being reopened, unless the record is cached */
   get(id: BlobId): BlobRecord | undefined {
     if (this.replaced.has(id)) return this.replaced.get(id);
     let record = this.recent.get(id);
-    if (record !== undefined || this.isResident) return record ?? undefined;
+    if (record !== undefined) return record ?? undefined;
     record = this.older.get(id);
     if (record === undefined) {
-      const value = this.store.getSync?.(BLOB_INDEX_DB_NAMESPACE, id);
+      const value = this.store.getSync(BLOB_INDEX_DB_NAMESPACE, id);
       record = value === undefined ? null : parseBlobRecord(id, value);
     }
     this.cache(id, record);
@@ -123,14 +114,9 @@ export class BlobRecordTable {
 
   /** Returns what has become of a record since a scan read it, as far as the cache knows. */
   refresh(id: BlobId, scanned: BlobRecord): BlobRecord | undefined {
-    if (this.isResident || this.replaced.has(id)) return this.get(id);
+    if (this.replaced.has(id)) return this.get(id);
     const cached = (this.recent.has(id) ? this.recent : this.older).get(id);
     return cached === undefined ? scanned : (cached ?? undefined);
-  }
-
-  residentIds(): Iterable<BlobId> {
-    if (!this.isResident) throw new Error('the ids of an index on disk can only be listed asynchronously');
-    return this.recent.keys();
   }
 
   /** Yields all records in id order. No iterator stays open between pages, so the caller may take its time. */
@@ -239,12 +225,11 @@ export class BlobRecordTable {
   }
 
   private cache(id: BlobId, record: BlobRecord | null): void {
-    if (!this.isResident && this.recent.size >= this.limits.cachedRecords / 2) {
+    if (this.recent.size >= this.limits.cachedRecords / 2) {
       this.older = this.recent;
       this.recent = new Map();
     }
-    if (this.isResident && record === null) this.recent.delete(id);
-    else this.recent.set(id, record);
+    this.recent.set(id, record);
   }
 }
 

@@ -15,34 +15,22 @@ import { getErrorMessage, isDomainError } from '../runtime/errors.js';
 import { fsyncPath } from '../runtime/folders.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import { BLOB_CHUNK_BYTES } from '../wire/limits.js';
-import { BLOB_RECREATE_FAILED_REASON, type SmallBlobFsyncQueue } from './backlog.js';
+import { BLOB_RECREATE_FAILED_REASON } from './backlog.js';
 import type { BlobId, BlobReadHandle, BlobRecheckResult } from './blob.js';
 import { BlobCommitter, type RemoteBlobStorage } from './blob-committer.js';
 import type { BlobIndex } from './blob-index.js';
-import { MISSING_FILE_REASON } from './folder-set.js';
 import { computeBlobId, encodeBlobManifest, hashSmallBlob, isBlobId } from './manifest.js';
 
 /** Age after which an abandoned partial fetch is deleted. */
 export const PARTIAL_AGE_MAX_MS = 7 * 24 * 3_600_000;
 
 export interface BlobStoreCrashRecoveryDeps {
-  /** The bucket, if any. Blobs without a local file are then assumed to be in the bucket. */
-  offsite?: RemoteBlobStorage | undefined;
+  /** The bucket, which has the blobs without a local file. */
+  offsite: RemoteBlobStorage;
   index: BlobIndex;
   shelf: BlobCommitter;
-  backlog?: Pick<SmallBlobFsyncQueue, 'recover'>;
   clock: Clock;
   log: Logger;
-}
-
-/**
- * Recovers the folder of an index in memory, for programs written against 0.2.0. Returns the recorded blobs that have
- * no local file.
- */
-export async function recoverBlobStore(deps: BlobStoreCrashRecoveryDeps, folder: string): Promise<ReadonlySet<BlobId>> {
-  await cleanWorkFolders(deps, folder);
-  await deps.backlog?.recover();
-  return compareWithRecords(deps, folder);
 }
 
 type CleaningDeps = Pick<BlobStoreCrashRecoveryDeps, 'index' | 'clock'>;
@@ -102,20 +90,6 @@ export async function listLocalBlobs(deps: BlobStoreCrashRecoveryDeps, folder: s
   return local;
 }
 
-async function compareWithRecords(deps: BlobStoreCrashRecoveryDeps, folder: string): Promise<ReadonlySet<BlobId>> {
-  const missing = new Set(deps.index.ids());
-  for (const id of await listLocalBlobs(deps, folder)) missing.delete(id);
-  if (deps.offsite !== undefined) return missing;
-  for (const id of missing) {
-    deps.index.noteDamage({ id, size: deps.index.size(id) ?? 0, reason: MISSING_FILE_REASON });
-  }
-  if (missing.size > 0) {
-    const [example] = missing;
-    deps.log.error({ blobs: missing.size, example }, 'files of recorded blobs are missing and cannot be served');
-  }
-  return missing;
-}
-
 async function indexOrQuarantine(deps: BlobStoreCrashRecoveryDeps, id: BlobId): Promise<void> {
   const file = deps.shelf.path(id);
   let reason: string;
@@ -125,7 +99,7 @@ async function indexOrQuarantine(deps: BlobStoreCrashRecoveryDeps, id: BlobId): 
       // The process may have crashed before syncing the file and its folder.
       await fsyncPath(file);
       await fsyncPath(dirname(file));
-      await deps.offsite?.put({ blob: id, size }, file);
+      await deps.offsite.put({ blob: id, size }, file);
       await deps.index.record([{ blob: id, size, manifest }], deps.clock.now());
       deps.log.info({ blob: id, bytes: size }, 'indexed an intact blob file that had no record');
       return;

@@ -159,7 +159,7 @@ class BlobSession {
       if (decision?.allowed === false) throw blobErrors('not-allowed', { blob: id, reason: decision.reason });
       if (!files) await this.findUnrecorded([id]);
       manifest = await this.getManifest(id, files);
-      const reason = files ? undefined : await this.deps.access.whyNotGiven?.(this.stream.remotePeer, id);
+      const reason = files ? undefined : await this.deps.access.whyNotGiven(this.stream.remotePeer, id);
       if (reason !== undefined) throw blobErrors('not-allowed', { blob: id, reason });
     } catch (error) {
       return writeFrame(this.stream, encodeBlobGetReply({ refusal: this.toRefusal(id, error), size: 0, count: 0 }));

@@ -47,8 +47,7 @@ const CORRUPT_FILES_MAX = 1000;
 const LISTING = { pageSize: 256, isStreamed: true };
 
 export interface SharedFolderBlobImporterDeps {
-  /** Programs written against 0.2.0 pass an index without the asynchronous methods. */
-  index: Pick<BlobIndex, 'has' | 'size' | 'ids' | 'manifestBytes'> & Partial<Pick<BlobIndex, 'list' | 'keptAt'>>;
+  index: Pick<BlobIndex, 'has' | 'list' | 'keptAt' | 'manifestBytes'>;
   shelf: Pick<BlobCommitter, 'place'>;
   disk: Pick<DiskOperations, 'link'>;
   tempFile: () => string;
@@ -87,13 +86,9 @@ export class SharedFolderBlobImporter {
     await mkdir(published, { recursive: true });
     for await (const names of listNames(published, LISTING)) {
       if (this.isStopped) return;
-      for (const name of names) {
-        const isStored = index.keptAt ? (await index.keptAt(name)) !== undefined : index.has(name);
-        if (!isStored) await this.removed(name);
-      }
+      for (const name of names) if ((await index.keptAt(name)) === undefined) await this.removed(name);
     }
-    const refs = index.list?.() ?? Array.from(index.ids(), (blob) => ({ blob, size: index.size(blob) ?? 0 }));
-    for await (const ref of refs) {
+    for await (const ref of index.list()) {
       if (this.isStopped) return;
       if (ref.size >= PUBLISH_MANIFEST_BLOB_BYTES_MIN)
         await lstat(join(published, ref.blob)).catch(() => this.added(ref));

@@ -8,7 +8,7 @@
 import { existsSync } from 'node:fs';
 import { copyFile, link, mkdir, readdir, realpath, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join, resolve, sep } from 'node:path';
-import { type Clock, systemClock } from '../runtime/clock.js';
+import type { Clock } from '../runtime/clock.js';
 import { describeError, isDomainError } from '../runtime/errors.js';
 import { createFoldersDurably, fsyncPath } from '../runtime/folders.js';
 import type { Logger } from '../runtime/logging/logger.js';
@@ -58,10 +58,8 @@ export async function prepareBlobFolder(
   if (sharedFolder === null && recorded.length === 0) return local;
   const wanted = sharedFolder === null ? local : resolve(sharedFolder, `${NODE_BLOB_SUBFOLDER_PREFIX}${peerId}`);
   const save = (folders: string[]) => updateBlobLocations(dataFolder, { folders });
-  // Programs written against 0.4.0 give no clock.
-  const clock = deps.clock ?? systemClock;
   const isOwn = async (folder: string) =>
-    folder === local || new StorageOwnership({ ...deps, clock }, createFolderClaimSite(folder), dataFolder).check();
+    folder === local || new StorageOwnership(deps, createFolderClaimSite(folder), dataFolder).check();
   try {
     // Detect a share that is mounted under a new path, or a subfolder that the operator has moved.
     const isRenamed = wanted !== local && !recorded.includes(wanted) && (await isFolder(wanted));

@@ -29,7 +29,6 @@ export async function queryEarlyDeletion(
   deps: { host: Pick<P2pHost, 'openStream'>; coordinator: string },
   ...[blobs, early, signal]: Parameters<EarlyDeletionQuery>
 ): Promise<NetworkBlobFacts[]> {
-  // An older coordinator applies the shortest grace period, and names no purges.
   const request = { blobs: [...blobs], graceMs: 0, early };
   const response = await callPeer(deps.host, deps.coordinator, checkBlobDeletionCall, request, signal);
   return nameLateMembers(response).map((verdict, index) => {

@@ -62,8 +62,7 @@ export interface BlobGarbageCollectionStatus {
 export interface BlobGarbageCollectorDeps {
   blobs: Pick<BlobStore, 'list' | 'remove' | 'removeStalePartials'>;
   judges: BlobDeletionPolicy;
-  /** Programs written against 0.4.0 omit it. */
-  residue: Pick<StoreResidueRemover, 'noteDeletion' | 'removeIfDue'> | undefined;
+  residue: Pick<StoreResidueRemover, 'noteDeletion' | 'removeIfDue'>;
   clock: Clock;
   log: Logger;
   /** Whether deletion is suspended, as it is while a draining node's inventory is verified. */
@@ -146,7 +145,7 @@ export class BlobGarbageCollector implements LifecycleService {
           const decision = decisions[index];
           if (decision === undefined) throw new Error('missing deletion decision for a blob');
           if (decision.may === 'go') {
-            await residue?.noteDeletion(blob);
+            await residue.noteDeletion(blob);
             if (await blobs.remove(blob.blob, (now) => this.isStillDeletable(blob, now))) add(this.deleted, blob.size);
           } else if (decision.because !== 'needed') {
             if (decision.because === 'grace' && (await judges.awaitsReference?.(blob))) continue;
@@ -162,7 +161,7 @@ export class BlobGarbageCollector implements LifecycleService {
       found.heldUp.by = [...by].map(([name, amount]) => ({ name, ...amount })).sort((a, b) => b.bytes - a.bytes);
       signal.throwIfAborted();
       // A backup or a full disk can prevent this, which is no reason to judge all blobs again soon.
-      await residue?.removeIfDue(signal).catch((error: unknown) => {
+      await residue.removeIfDue(signal).catch((error: unknown) => {
         signal.throwIfAborted();
         log.warn({ reason: describeError(error) }, COMPACTION_FAILED);
       });

@@ -16,7 +16,6 @@ export const DELETION_WAIT_CAUSES = [
   'paused',
   'folder',
   'no-coordinator',
-  'old-coordinator',
   'received-since',
   'not-purged',
   'next-sweep',
@@ -78,7 +77,6 @@ export function decideReclaim(facts: ReclaimFacts, context: ReclaimContext): Del
   if (network === 'unreachable') return { cause: 'no-coordinator' };
   if (decideWithoutGrace(lastUse, { ...context, reports: [] }).may === 'stay') return { cause: 'job' };
   if (verdict?.may === 'stay') {
-    if (verdict.because === 'grace') return { cause: 'old-coordinator', until: verdict.until };
     if (verdict.because !== 'reports') return { cause: 'job' };
     return { cause: 'reports', until: lastUse + DATASET_COPY_AFTER_PURGE_MS_MAX, members: verdict.of };
   }

@@ -60,7 +60,7 @@ function explainWait({ cause, until, members }: WaitingFiles, now: number): stri
     case 'reports':
       return (until ?? 0) > now
         ? `every member (${names}) must report its changes up to an hour after the purge, which is ${end}; run \`galaxy-node storage reclaim\` then`
-        : `no report of the latest changes from ${names}; \`galaxy-node storage reclaim\` asks for it. Start or revoke an absent member; one of 0.5.0 or older reports daily and after a restart`;
+        : `no report of the latest changes from ${names}; \`galaxy-node storage reclaim\` asks for it. Start or revoke an absent member`;
     case 'job':
       return 'a job that started before their last use may still read them; wait for it or cancel it (`galaxy-node job list`)';
     case 'large-change':
@@ -75,8 +75,6 @@ function explainWait({ cause, until, members }: WaitingFiles, now: number): stri
       return 'their storage folder cannot be written (`galaxy-node storage list`)';
     case 'no-coordinator':
       return 'the coordinator did not respond, so other members may still refer to them';
-    case 'old-coordinator':
-      return `the coordinator runs 0.5.0 or older, which allows no deletion before ${end}; upgrade it`;
     case 'received-since':
       return `received or confirmed since their purge, so they stay for the grace period, until ${end}`;
     case 'not-purged':

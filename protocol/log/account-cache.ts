@@ -13,7 +13,6 @@ import { BackgroundTasks } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import { LruCache } from '../runtime/lru-cache.js';
 import type { KeyValueStore } from '../runtime/store/store.js';
-import { withDefaults } from '../runtime/with-defaults.js';
 import { readAccountExcerpt } from './account-excerpt.js';
 import { loadAccountFromDisk, verifyAccountLog } from './account-loader.js';
 import {
@@ -24,7 +23,6 @@ import {
 import { MonotonicUpdateTimeClock } from './change-times.js';
 import { accountLogErrors } from './errors.js';
 import type { AccountRebuildMonitor } from './rebuild-monitor.js';
-import { ACCOUNT_CACHE_DEFAULTS } from './released-defaults.js';
 import { AccountCacheEvictionPolicy } from './residents.js';
 import type { AccountLogRowParser } from './rows.js';
 import type { AccountSecretSealer } from './secret-sealer.js';
@@ -91,13 +89,11 @@ export class AccountViewCache {
   /** The last queued background verification. They run one at a time, since each may read a gigabyte. */
   private checking: Promise<void> = Promise.resolve();
   readonly times: MonotonicUpdateTimeClock;
-  private readonly deps: AccountViewCacheDeps;
 
   constructor(
-    deps: AccountViewCacheDeps,
+    private readonly deps: AccountViewCacheDeps,
     private readonly options: { viewRecordsMax: number },
   ) {
-    this.deps = withDefaults(deps, ACCOUNT_CACHE_DEFAULTS);
     this.background = new BackgroundTasks({ log: this.deps.log });
     this.times = new MonotonicUpdateTimeClock(this.deps);
     this.checked = new LruCache(options.viewRecordsMax / RECORDS_PER_CHECKED);
@@ -315,10 +311,5 @@ export class AccountViewCache {
   private retainWeakly({ account, view }: InMemoryAccountLogState): void {
     this.evicted.set(account, new WeakRef(view));
     this.collected.register(view, account, view);
-  }
-
-  /** @deprecated Kept for programs written against 0.1.0. */
-  get currentGeneration(): number {
-    return this.generation;
   }
 }

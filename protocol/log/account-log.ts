@@ -85,8 +85,6 @@ export interface AccountAppendOptions {
 export interface AccountLog extends InterruptibleService {
   /** Sets the guard of all views, which itself reads this log. Until then, no controlled copy can be read. */
   useCopyGuard?(guard: CopyGuard): void;
-  /** Whether `append` removes the peeks from its drafts. Anything else that outlasts a purge must then omit them too. */
-  omitsPeeks?(): boolean;
   /**
    * This process's writer id. It changes after a failed write, so that a segment in an unknown state is never
    * continued.

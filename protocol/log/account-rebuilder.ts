@@ -3,11 +3,9 @@
  * module to wait until each such account has been loaded, which rebuilds it.
  */
 import type { KeyValueStore } from '../runtime/store/store.js';
-import { withDefaults } from '../runtime/with-defaults.js';
 import { accountLogErrors } from './errors.js';
 import { ACCOUNT_LOG_DB_NAMESPACES } from './namespaces.js';
 import { ACCOUNT_LOG_REDUCER_VERSION } from './reduce.js';
-import { ERASURE_DEFAULTS } from './released-defaults.js';
 import { type AccountLogRowParser, accountLogSummaryRowSchema } from './rows.js';
 
 export interface OutdatedAccountViewRebuilderDeps {
@@ -22,11 +20,8 @@ export interface OutdatedAccountViewRebuilderDeps {
 export class OutdatedAccountViewRebuilder {
   private done: Promise<void> | undefined;
   private isSaved = false;
-  private readonly deps: OutdatedAccountViewRebuilderDeps;
 
-  constructor(deps: OutdatedAccountViewRebuilderDeps) {
-    this.deps = withDefaults(deps, ERASURE_DEFAULTS);
-  }
+  constructor(private readonly deps: OutdatedAccountViewRebuilderDeps) {}
 
   whenDone(): Promise<void> {
     this.done ??= this.loadOld().catch((error: unknown) => {

@@ -5,13 +5,11 @@
 import type { AccountRecord, AccountView } from '../account/records.js';
 import { isDomainError } from '../runtime/errors.js';
 import type { KeyValueStore } from '../runtime/store/store.js';
-import { withDefaults } from '../runtime/with-defaults.js';
 import type { OutdatedAccountViewRebuilder } from './account-rebuilder.js';
 import type { AccountTotals } from './account-totals.js';
 import { toPlainRecord } from './merge.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, getAccountRecordDbKey } from './namespaces.js';
 import { ACCOUNT_LOG_REDUCER_VERSION } from './reduce.js';
-import { ERASURE_DEFAULTS } from './released-defaults.js';
 import { type AccountLogRowParser, type AccountLogSummaryRow, accountLogSummaryRowSchema } from './rows.js';
 
 export interface StoredAccountSummary {
@@ -36,11 +34,7 @@ export interface AccountSummaryReaderDeps {
 }
 
 export class AccountSummaryReader {
-  private readonly deps: AccountSummaryReaderDeps;
-
-  constructor(deps: AccountSummaryReaderDeps) {
-    this.deps = withDefaults(deps, ERASURE_DEFAULTS);
-  }
+  constructor(private readonly deps: AccountSummaryReaderDeps) {}
 
   /** Lists the summary of every account, in id order. */
   async *all(): AsyncIterable<StoredAccountSummary> {

@@ -93,20 +93,6 @@ export function rebuildRecordBlobRows(
   ];
 }
 
-/** @deprecated Kept for programs written against 0.2.0. Returns the rows of all records of two views in memory. */
-export function rebuildBlobReferenceRows(
-  before: MaterialisedAccountView,
-  after: MaterialisedAccountView,
-  unread: Iterable<string>,
-  at: number,
-): KeyValueWriteOp[] {
-  const names = new Set([...before.stored(), ...after.stored()].map(({ kind, id }) => `${kind}/${id}`));
-  return [
-    ...[...names].flatMap((name) => rebuildRecordBlobRows(before, after, name, at)),
-    ...Array.from(unread, (blob) => createUnreadBlobRow(after.account, blob)),
-  ];
-}
-
 /** Queries the index of blob references. */
 export class BlobReferenceIndex {
   private readonly listeners = new Listeners<readonly string[]>();

@@ -6,7 +6,6 @@ import type { Logger } from '../runtime/logging/logger.js';
 import type { P2pHost } from '../runtime/p2p/host.js';
 import type { KeyValueStore } from '../runtime/store/store.js';
 import { KeyedMutex } from '../runtime/waiting/keyed-mutex.js';
-import { withDefaults } from '../runtime/with-defaults.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../wire/limits.js';
 import { defineRpcHandler, serveCalls } from '../wire/rpc.js';
 import type { AccountLog } from './account-log.js';
@@ -22,7 +21,6 @@ import {
 } from './exchange-calls.js';
 import { FollowedJournals } from './followed-journals.js';
 import { getVectorUpTo } from './forks.js';
-import { PERMISSION_DEFAULTS } from './released-defaults.js';
 import { collectShortBatches } from './short-runs.js';
 
 /**
@@ -69,8 +67,7 @@ export async function serveAccountLogProtocol(deps: {
   storeId: string;
   policy: AccountLogExchangePermissions;
 }): Promise<void> {
-  const { log } = deps;
-  const policy = withDefaults(deps.policy, PERMISSION_DEFAULTS);
+  const { log, policy } = deps;
   const pushing = new KeyedMutex();
   const followed = new FollowedJournals(deps);
   const receiveRuns = async (peer: string, runs: WireEntryBatch[], offered?: readonly string[]) => {

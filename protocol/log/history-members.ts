@@ -9,8 +9,6 @@ interface Members extends Record<IndexedHistoryItemKind, number[]> {
   /** The highest hid, and the number of items with each hid. Both are computed on first use. */
   hidMax: number | undefined;
   hidCounts: Map<number, number> | undefined;
-  /** The sets that `liveIds` has returned, which must follow later changes. */
-  ids?: Record<IndexedHistoryItemKind, Set<string>>;
 }
 
 export class HistoryMembers {
@@ -33,8 +31,6 @@ export class HistoryMembers {
       from?.splice(findInsertionIndex(from, position), 1);
       if (before === undefined) to?.push(position);
       else to?.splice(findInsertionIndex(to, position), 0, position);
-      former?.ids?.[kind].delete(entry.id);
-      if (!entry.nested) members?.ids?.[kind].add(entry.id);
     }
     if (before && former?.hidCounts) countHid(former.hidCounts, before, -1);
     if (members?.hidCounts) countHid(members.hidCounts, entry, 1);
@@ -47,17 +43,6 @@ export class HistoryMembers {
 
   idsIn(history: string, kind: IndexedHistoryItemKind): string[] {
     return this.entriesIn(history, kind).map(({ id }) => id);
-  }
-
-  /** Returns sets of a history's item ids that stay up to date, or undefined if it never had an item. */
-  liveIds(history: string): Members['ids'] {
-    const members = this.histories.get(history);
-    if (members === undefined) return undefined;
-    members.ids ??= {
-      dataset: new Set(this.idsIn(history, 'dataset')),
-      collection: new Set(this.idsIn(history, 'collection')),
-    };
-    return members.ids;
   }
 
   hidMax(history: string): number {

@@ -11,11 +11,9 @@ import {
 } from '../account/entry.js';
 import { sanitiseForDisplay } from '../runtime/errors.js';
 import type { KeyValueStore, StoreKeyRange } from '../runtime/store/store.js';
-import { withDefaults } from '../runtime/with-defaults.js';
 import type { AccountLogJournalItem } from './account-log.js';
 import type { JournalTailCache } from './journal-tail.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, getAccountLogEntryDbKey, keyRangeUnder, toSortableKey } from './namespaces.js';
-import { LOG_READER_DEFAULTS } from './released-defaults.js';
 import {
   type AccountLogRowParser,
   type AccountLogSegmentEndRow,
@@ -56,11 +54,8 @@ export interface AccountLogReplicationReaderDeps {
 export class AccountLogReplicationReader {
   /** The journals as last read from disk. Only that of the writer `current` can have grown since. */
   private listed: { current: AccountLogWriterProcessId; writers: JournalEnd[] } | undefined;
-  private readonly deps: AccountLogReplicationReaderDeps;
 
-  constructor(deps: AccountLogReplicationReaderDeps) {
-    this.deps = withDefaults(deps, LOG_READER_DEFAULTS);
-  }
+  constructor(private readonly deps: AccountLogReplicationReaderDeps) {}
 
   async *accounts(after = ''): AsyncIterable<string> {
     for await (const [account] of this.deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.account, { gt: after })) {

@@ -7,9 +7,7 @@ import type { Cancel, Clock } from '../runtime/clock.js';
 import { BackgroundTasks } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
-import { withDefaults } from '../runtime/with-defaults.js';
 import { PushAllowance } from './push-allowance.js';
-import { POSITION_WRITER_DEFAULTS } from './released-defaults.js';
 
 export class PositionWriter {
   private readonly allowances = new Map<string, PushAllowance>();
@@ -17,7 +15,7 @@ export class PositionWriter {
   private readonly background: BackgroundTasks;
 
   constructor(private readonly deps: { store: Pick<KeyValueStore, 'commit'>; clock: Clock; logger: Logger }) {
-    this.background = new BackgroundTasks({ log: withDefaults(deps, POSITION_WRITER_DEFAULTS).logger });
+    this.background = new BackgroundTasks({ log: deps.logger });
   }
 
   /** Resolves when the row is saved, or when its saving has been postponed. All rows must have one namespace. */

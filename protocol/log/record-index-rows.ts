@@ -34,8 +34,6 @@ export interface StoredAccountRecordIndex {
   times: Map<string, number>;
   /** The sequence number of the last change row. */
   last: number;
-  /** @deprecated Kept for programs written against 0.2.0. Always empty, because appends now compact the index. */
-  joining: KeyValueWriteOp[];
 }
 
 /** Converts a view's index changes to store operations. `last` is the number of the latest change row. */
@@ -153,7 +151,7 @@ export async function readRecordIndex(
   }
   const times = new StoredChangeTimes({ store, rows }, account, outlines);
   await readHistoryChangeTimes({ store, rows }, account, times);
-  return { outlines, times, last: changes.at(-1)?.number ?? 0, joining: [] };
+  return { outlines, times, last: changes.at(-1)?.number ?? 0 };
 }
 
 /** Adds the change time of each of the account's histories to `times`. */

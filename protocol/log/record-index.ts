@@ -29,12 +29,6 @@ export function addRecordIndexEntries(
   for (const one of batch) ofKind.set(one.id, one);
 }
 
-export interface HistoryItemIds {
-  readonly datasets: ReadonlySet<string>;
-  readonly collections: ReadonlySet<string>;
-  readonly hidMax: number;
-}
-
 /** Reference counts of an account's tags. */
 interface TagCounts {
   tags: Map<string, number>;
@@ -150,20 +144,6 @@ export class AccountRecordIndex {
       this.visible.set(kind, shown);
     }
     return shown.inOrder();
-  }
-
-  /** @deprecated Kept for programs written against 0.2.0. Use `histories`, which builds no sets. */
-  itemsOf(history: string): HistoryItemIds | undefined {
-    const { histories } = this;
-    const ids = histories.liveIds(history);
-    if (ids === undefined) return undefined;
-    return {
-      datasets: ids.dataset,
-      collections: ids.collection,
-      get hidMax() {
-        return histories.hidMax(history);
-      },
-    };
   }
 
   withCollisions(): Iterable<string> {

@@ -26,7 +26,6 @@ import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
 import { createDeferred } from '../runtime/waiting/deferred.js';
 import { KeyedMutex } from '../runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
-import { withDefaults } from '../runtime/with-defaults.js';
 import type {
   AccountAppendOptions,
   AccountLog,
@@ -57,7 +56,6 @@ import { ACCOUNT_CACHE_BYTES_DEFAULT, bytesToCachedRecordCount } from './memory-
 import { ACCOUNT_LOG_DB_NAMESPACE_SET } from './namespaces.js';
 import { CrossAccountWriteOrderJournal } from './own-journal.js';
 import { AccountRebuildMonitor } from './rebuild-monitor.js';
-import { ERASURE_DEFAULTS } from './released-defaults.js';
 import { AccountLogRowParser } from './rows.js';
 import { type AuthenticatedAccountLogBatch, authenticateLogEntryBatch, verifyChainContinuity } from './run-check.js';
 import type { AccountSecretSealer } from './secret-sealer.js';
@@ -97,7 +95,6 @@ export interface AccountLogOptions {
   folder: string;
   /** Maximum number of cached records across all accounts. Accounts in use are never evicted. */
   viewRecordsMax?: number;
-  omitsPeeks?: () => boolean;
 }
 
 type Build = Parameters<AccountLog['append']>[1];
@@ -115,7 +112,6 @@ export class StoreAccountLog implements AccountLog {
   readonly needs: BlobReferenceIndex;
   readonly census: AccountSummaryReader;
   readonly rebuilds: AccountRebuildMonitor;
-  readonly omitsPeeks: () => boolean;
   protected readonly rows: AccountLogRowParser;
   private readonly reader: AccountLogReplicationReader;
   private readonly memory: CachedAccountOperationRunner;
@@ -129,16 +125,13 @@ export class StoreAccountLog implements AccountLog {
   private readonly segmentLocks = new KeyedMutex();
   private readonly listeners = new Listeners<AccountLogEntriesAppliedEvent>();
   private copyGuard: CopyGuard | undefined;
-  private readonly deps: AccountLogDeps;
 
   constructor(
-    deps: AccountLogDeps,
+    private readonly deps: AccountLogDeps,
     options: AccountLogOptions,
     private readonly ownJournal: CrossAccountWriteOrderJournal,
   ) {
-    this.deps = withDefaults(deps, ERASURE_DEFAULTS);
     const { isErased } = this.deps;
-    this.omitsPeeks = options.omitsPeeks ?? (() => false);
     this.futureDates = new FutureTimestampWarner(this.deps);
     this.rows = new AccountLogRowParser({ folder: options.folder });
     this.tail = new JournalTailCache(this.deps.trust);
@@ -213,7 +206,7 @@ export class StoreAccountLog implements AccountLog {
       if (lease.standIn !== undefined && drafts.some(requiresHomeNode)) throw accountLogErrors('home-only');
       if (!options?.ignoresReadOnly && isAccountReadOnly(state.view) && !drafts.every(isPermittedWhileReadOnly))
         throw accountLogErrors('read-only');
-      const bare = this.omitsPeeks() ? drafts.map(withoutDraftPeeks) : drafts;
+      const bare = drafts.map(withoutDraftPeeks);
       const sealed = this.deps.secrets?.sealDrafts(state.view, bare) ?? bare;
       const isControlled = (id: string) => Boolean(state.view.storedOf('dataset', id)?.last.control?.[1]);
       const payloads = hideControlledContent(sealed, isControlled).map(validateDraftEntry);

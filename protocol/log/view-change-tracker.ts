@@ -30,11 +30,6 @@ export class ViewChangeTracker implements AccountViewChangeFeed {
     return this.itemSubscribers.size > 0 || this.recordSubscribers.has('job');
   }
 
-  /** @deprecated Kept for programs written against 0.2.0. */
-  prepareSome(): boolean {
-    return this.outlines.indexSome();
-  }
-
   listItems<K extends 'dataset' | 'collection'>(
     history: string,
     kind: K,

@@ -522,29 +522,6 @@ export class MaterialisedAccountView implements AccountView {
     });
     return Math.max(...[applied, ...sources].map((time) => this.shownTimes.of(time)));
   }
-
-  /** @deprecated Kept for programs written against 0.1.0. The latest change timestamp; reads every record. */
-  get appliedMax(): number {
-    let max = 0;
-    for (const { applied } of this.stored()) max = Math.max(max, applied);
-    for (const kind of Object.keys(ACCOUNT_RECORD_KIND_DEFINITIONS) as AccountRecordKind[])
-      for (const { applied } of this.list(kind)) max = Math.max(max, applied);
-    return max;
-  }
-
-  /** @deprecated Kept for programs written against 0.1.0. Sets a record's change timestamp. */
-  bump(kind: AccountRecordKind, id: string, applied: number): StampedAccountRecord {
-    const record = this.storedOf(kind, id);
-    if (!record) throw new Error(`no ${kind} ${id}`);
-    return this.replace({ ...record, applied });
-  }
-
-  /** @deprecated Kept for programs written against 0.1.0. Sets a record without merging. */
-  replace(record: StampedAccountRecord): StampedAccountRecord {
-    this.put(deepFreeze(record));
-    this.touch(record.kind, record.id, record.applied, new Set());
-    return record;
-  }
 }
 
 /** Returns canonical JSON of all visible records, without `applied`. It is equal on all nodes with the same entries. */

@@ -154,14 +154,13 @@ export class BlobPlacementRules {
   }
 
   /**
-   * Returns why the blob must not be sent to the peer. If no local log references it, a peer that supports placement
-   * rules is trusted to have checked, since it has the referencing log.
+   * Returns why the blob must not be sent to the peer. If no local log references it, a peer that has registered is trusted to have checked, since it has the referencing log.
    */
   async whyNotGiven(blob: string, peer: string): Promise<string | undefined> {
     if (this.policy.isUnused) return undefined;
     const owners = await this.localOwners(blob);
     const reason = this.ruleFor(owners).whyNot(peer);
-    if (reason === undefined && (owners.length > 0 || this.policy.knowsRules(peer))) return undefined;
+    if (reason === undefined && (owners.length > 0 || this.policy.hasRegistered(peer))) return undefined;
     for await (const account of this.deps.producersOf?.(blob) ?? []) {
       await this.policy.learn(account);
       if (this.policy.mayPlace(account, peer)) return undefined;

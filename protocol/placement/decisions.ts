@@ -15,16 +15,16 @@ export interface DataOwnerPlacementRules {
 
 export interface DataPlacementNodeTraits {
   institution: string | undefined;
-  /** Whether the node's version enforces placement rules. An older one could pass the data to any member. */
-  knowsRules: boolean;
+  /** Whether the node is known to have registered. Until then, nothing shows that its version enforces the rules. */
+  hasRegistered: boolean;
   /** Whether the account was created on this node. */
   isOrigin: boolean;
   mayHoldFrom: InstitutionAllowList;
   hosts: InstitutionAllowList;
 }
 
-/** Ends the only reason that an upgrade removes. The others last until a rule changes. */
-export const IGNORES_PLACEMENT_RULES = 'runs a version that ignores placement rules';
+/** Ends the only reason that passes by itself. The others last until a rule changes. */
+export const NOT_YET_REGISTERED = 'is not yet known to have registered with the coordinator';
 
 export function findStorageRuleViolation(
   owner: DataOwnerPlacementRules,
@@ -41,10 +41,9 @@ export function findStorageRuleViolation(
   if (!isOwn && owner.institution !== undefined && !allows(node.mayHoldFrom, owner.institution)) {
     return `${nodeName} does not store data from ${ownerName} (replication.mayHoldFrom)`;
   }
-  // Restricted data needs a node that enforces placement rules. The node that created the account is exempt, so that it
-  // can still fetch its users' files during a rolling upgrade.
-  const needsRules = owner.isLocalOnly || (owner.maySendTo !== null && !node.isOrigin);
-  if (needsRules && !node.knowsRules) return `the node of ${nodeName} ${IGNORES_PLACEMENT_RULES}`;
+  // The node that created the account is exempt, so that it can always fetch its users' files.
+  const isRestricted = owner.isLocalOnly || (owner.maySendTo !== null && !node.isOrigin);
+  if (isRestricted && !node.hasRegistered) return `the node of ${nodeName} ${NOT_YET_REGISTERED}`;
   return undefined;
 }
 
@@ -60,7 +59,7 @@ export function findStandbyRuleViolation(
   if (reason !== undefined || institution === undefined) return reason;
   return findStorageRuleViolation(owner, {
     institution,
-    knowsRules: true,
+    hasRegistered: true,
     isOrigin: false,
     mayHoldFrom: null,
     hosts: null,

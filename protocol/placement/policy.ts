@@ -12,7 +12,6 @@ import { isRoleGroupQuotaLogId } from '../trust/institution.js';
 import type { NodeMembershipList } from '../trust/members.js';
 import { verifyLogSegmentLease } from '../trust/temporary-home-lease.js';
 import { getNodeNumberFromId } from '../wire/ids.js';
-import { isAtLeastVersion030 } from '../wire/versions.js';
 import {
   type DataOwnerPlacementRules,
   type DataPlacementNodeTraits,
@@ -142,9 +141,10 @@ export class DataPlacementPolicy {
     return peer === undefined ? undefined : this.network?.members.institutionOf(peer);
   }
 
-  knowsRules(peer: string): boolean {
+  /** Whether the peer is known to have registered, at which it states its version. */
+  hasRegistered(peer: string): boolean {
     if (peer === this.self || peer === this.network?.members.coordinator) return true;
-    return isAtLeastVersion030(this.network?.statusOf(peer)?.version);
+    return this.network?.statusOf(peer)?.version !== undefined;
   }
 
   /**
@@ -224,7 +224,7 @@ export class DataPlacementPolicy {
     const isOrigin = peer === (this.originOf(owner) ?? this.ruleOf(owner)?.signer);
     return {
       institution: this.institutionOfPeer(peer),
-      knowsRules: this.knowsRules(peer),
+      hasRegistered: this.hasRegistered(peer),
       isOrigin,
       mayHoldFrom,
       hosts,

@@ -74,10 +74,8 @@ export function defineErrors<const T extends Record<string, ErrorSpec>>(area: st
     if (registry.has(code)) throw new Error(`error ${code} is declared twice`);
     registry.set(code, spec);
   }
-  // Look the code up in the registry, so that a factory exported by an earlier release still works for errors that
-  // moved to another file.
   return (name: keyof T & string, data: ErrorData = {}, options?: { cause?: unknown }): DomainError =>
-    new DomainError(`${area}/${name}`, registry.get(`${area}/${name}`) as ErrorSpec, data, options);
+    new DomainError(`${area}/${name}`, specs[name] as ErrorSpec, data, options);
 }
 
 /** Creates an error from the message and hint that another process has already formatted. */

@@ -40,14 +40,6 @@ export function createTooDeepError(what: string, depthMax = USER_JSON_DEPTH_MAX)
 }
 
 /**
- * Checks a value's nesting depth.
- * @throws `json/too-deep`
- */
-export function assertJsonDepth(value: unknown, what: string, depthMax = USER_JSON_DEPTH_MAX): void {
-  if (!isWithinJsonLimits(value, { depthMax })) throw createTooDeepError(what, depthMax);
-}
-
-/**
  * Checks nesting depth before parsing, since `JSON.parse` takes seconds on megabytes of brackets. Does not check
  * syntax.
  * @throws `json/too-deep`

@@ -12,11 +12,6 @@ const PARTS_MAX = 256;
 const GATHERED_BYTES = 64 * 1024;
 const EMPTY = new Uint8Array();
 
-/** Returns a stream's incoming data as an it-pipe source. */
-export function toStreamSource(stream: P2pByteStream): AsyncGenerator<Uint8Array> {
-  return stream.source();
-}
-
 /**
  * Returns an it-pipe sink that writes to the stream and then half-closes it, unless `end` is false. An error aborts the
  * stream.
@@ -236,13 +231,4 @@ export class FrameReader {
     }
     return all;
   }
-}
-
-/** Reads the first `bytes` bytes of a stream, and returns them with a reader for the rest. */
-export async function readExactly(
-  stream: P2pByteStream,
-  bytes: number,
-): Promise<{ head: Uint8Array; rest: FrameReader }> {
-  const rest = new FrameReader(stream);
-  return { head: await rest.readExactly(bytes), rest };
 }

@@ -12,7 +12,6 @@ import { Socket } from 'node:net';
 import type { Clock } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
 import { MAY_WAIT_HEADER } from '../runtime/http/change-waits.js';
-import { CSP_HEADER, getProxiedResponseCsp } from '../runtime/http/content-policy.js';
 import { REQUEST_ID_HEADER } from '../runtime/http/request-id.js';
 import { isJobSubmission, SUBMISSION_BURST_HEADER, SUBMISSION_SLOT_WAIT_MS } from '../runtime/http/submission-queue.js';
 import { runWithTimeout } from '../runtime/waiting/deadline.js';
@@ -185,8 +184,6 @@ function send(
       }
       body.release();
       const passed = headersForClient(upstreamResponse, target, extra);
-      const policy = passed[CSP_HEADER];
-      if (typeof policy === 'string') passed[CSP_HEADER] = getProxiedResponseCsp(policy, request.url ?? '/');
       response.writeHead(upstreamResponse.statusCode ?? 502, upstreamResponse.statusMessage, passed);
       if (upstreamResponse.headers['content-type']?.startsWith('text/event-stream')) response.flushHeaders();
       pipeResponse(upstreamResponse, response, () => {

@@ -1,6 +1,6 @@
 /** Decides whether a job that the routing rules send to another institution can ever go there. No I/O. */
 import type { JobRecord } from '../../../protocol/account/records.js';
-import { IGNORES_PLACEMENT_RULES } from '../../../protocol/placement/decisions.js';
+import { NOT_YET_REGISTERED } from '../../../protocol/placement/decisions.js';
 import type { JobSlotLenderCandidate } from './choice.js';
 import { checkLentCommandReproducible, type JobOffloadCheckDeps } from './lendable.js';
 
@@ -22,6 +22,6 @@ export function findLastingObstacle(
   whyNotPlaced: (peer: string) => string | undefined,
 ): string | undefined {
   const reasons = nodes.map(({ peerId }) => whyNotPlaced(peerId));
-  const isForbidden = reasons.every((reason) => reason !== undefined && !reason.endsWith(IGNORES_PLACEMENT_RULES));
+  const isForbidden = reasons.every((reason) => reason !== undefined && !reason.endsWith(NOT_YET_REGISTERED));
   return (isForbidden ? reasons[0] : undefined) ?? checkLentCommandReproducible(deps, job);
 }

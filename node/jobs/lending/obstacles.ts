@@ -2,7 +2,6 @@
 
 import type { RequiredDataTableRow } from '../../../protocol/account/needs.js';
 import type { JobRecord } from '../../../protocol/account/records.js';
-import { IGNORES_PLACEMENT_RULES } from '../../../protocol/placement/decisions.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { quoteIfNeeded } from '../../../protocol/runtime/text/shell.js';
 import { compareVersions } from '../../../protocol/wire/versions.js';
@@ -118,8 +117,6 @@ export function describePlacementObstacle(reason: string, owner: string): Poolin
     };
   const rejected = /does not store data from (.*) \(replication\.mayHoldFrom\)$/.exec(reason)?.[1];
   if (rejected !== undefined) return describeRejectedInstitution(rejected);
-  if (reason.endsWith(IGNORES_PLACEMENT_RULES))
-    return { cause: 'release', reason: `it ${IGNORES_PLACEMENT_RULES}`, remedies: [advise('member', 'upgrade')] };
   const sender = /^(.*) does not allow its users' data at .* \(replication\.maySendTo\)$/.exec(reason)?.[1];
   if (sender === undefined) return describeLastingObstacle('placement', reason);
   return {

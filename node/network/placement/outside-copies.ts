@@ -169,7 +169,7 @@ export class OutsideInstitutionCopyEraser implements LifecycleService {
     if (hasLeft) return 'left';
     const holder = findHolder(this.deps.holders, peer);
     if (holder === undefined || !isHolderReachable(holder)) return 'unreachable';
-    return this.deps.policy.knowsRules(peer) ? 'pending' : 'older-version';
+    return this.deps.policy.hasRegistered(peer) ? 'pending' : 'older-version';
   }
 
   private due(account: string): [string, Row][] {

@@ -55,7 +55,6 @@ export interface UsageStatisticsCollectorDeps extends Pick<AccountLogToUsageRows
   key(): Uint8Array;
   /** Returns the store id, which changes after a restore from a backup. */
   storeId(): string;
-  // Programs written against 0.2.0 omit `erasures`, so its absence is tolerated.
   /** The number of erased accounts. The tables are rebuilt when it changes, which drops their rows. */
   erasures: () => number;
   clock: Clock;
@@ -190,7 +189,7 @@ export class UsageStatisticsCollector {
     const { files, store, random } = this.deps;
     const source = createHmac('sha256', key)
       .update(JSON.stringify([this.deps.storeId(), this.options.keepDays]))
-      .update(String(this.deps.erasures?.() || ''))
+      .update(String(this.deps.erasures() || ''))
       .digest('hex');
     // Reload if the folder has changed: an operator may have deleted it, as the `usage/unreadable` error advises.
     if (!this.isLoaded || (await readUsageStatsFolderState(files.folder))?.generation !== files.state?.generation)

@@ -49,16 +49,3 @@ export function addDefaultCspHeader(_request: unknown, reply: Reply, _payload: u
   reply.header('x-content-type-options', 'nosniff');
   done();
 }
-
-/** The Content-Security-Policy that nodes before 0.3.0 send with the web client's pages. */
-const OLD_CLIENT_POLICY = "frame-ancestors 'self'";
-
-/**
- * Returns the Content-Security-Policy for a response proxied from a node. An older node's pages need inline scripts
- * with unknown hashes, so only event handlers, plugins and `<base>` are forbidden. Interactive tools keep their own
- * policy.
- */
-export function getProxiedResponseCsp(policy: string, path: string): string {
-  if (policy !== OLD_CLIENT_POLICY || path.startsWith('/interactivetool/')) return policy;
-  return `${policy}; script-src-attr 'none'; object-src 'none'; base-uri 'none'`;
-}

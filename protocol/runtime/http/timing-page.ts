@@ -30,7 +30,7 @@ export const getLatencyCookieKey = (peerId: string): string => peerId.slice(-KEY
 
 /**
  * The browser script that measures latency. It uses the smallest sample, since DNS, TCP, TLS and load only add time.
- * Near nodes get more samples while far ones finish. `no-cors` supports nodes of earlier releases, and a unique URL per
+ * Near nodes get more samples while far ones finish. With `no-cors` any response counts, and a unique URL per
  * sample bypasses caches.
  */
 const SCRIPT = `

@@ -132,11 +132,3 @@ export const silentLogger: Logger = {
   error: () => {},
   child: () => silentLogger,
 };
-
-/**
- * Redacts the values of this product's secret query parameters in a URL. Log output is redacted further; see
- * redaction.ts.
- */
-export function redactUrl(url: string): string {
-  return url.replace(/([?&](?:key|ticket|token|api_key|password)=)[^&#]*/gi, '$1[redacted]');
-}

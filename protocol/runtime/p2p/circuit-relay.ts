@@ -76,7 +76,7 @@ export class CircuitRelay {
       status = await target.request(from, signal);
       if (status === CIRCUIT_STATUS.ok) return target;
     } catch {
-      // The dialler gets the status below. A node of an older release does not serve the protocol.
+      // The dialler gets the status below.
     }
     target?.stream.abort(new Error(`the circuit was not opened (status ${status})`));
     return CIRCUIT_STATUS.connectionFailed;

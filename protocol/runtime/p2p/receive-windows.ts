@@ -1,10 +1,17 @@
 /**
  * Sizes the receive window of each yamux stream. A window smaller than one round trip of data limits throughput, and a
  * larger one queues data ahead of heartbeats and small requests. The window therefore follows the reader's recent
- * consumption. Only the receiver decides, so this works with senders of every release.
+ * consumption. Only the receiver decides.
  */
 import type { Clock } from '../clock.js';
-import { YAMUX_STATE_ESTABLISHED, YAMUX_WINDOW_UPDATE_THRESHOLD_BYTES } from './window-updates.js';
+
+/**
+ * The yamux state in which window updates can be delayed. In other states they acknowledge the stream, or yamux delays
+ * them itself.
+ */
+export const YAMUX_STATE_ESTABLISHED = 3;
+/** Bytes received before a window update is sent. An eighth of the smallest window, so that senders never stall. */
+const YAMUX_WINDOW_UPDATE_THRESHOLD_BYTES = 32 * 1024;
 
 const MiB = 2 ** 20;
 /** The initial receive window. Both ends assume it when a stream opens, so it must be the same on every host. */

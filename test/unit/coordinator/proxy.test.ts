@@ -212,14 +212,6 @@ describe('headers', () => {
     expect(result.headers['x-galaxy-node']).toBe('Uppsala%20%C3%9C');
   });
 
-  it('forbid event handlers on the pages of an older node, but not in its interactive tools', async () => {
-    const old = "frame-ancestors 'self'";
-    const { ask: send } = await open((_request, response) => response.setHeader('content-security-policy', old).end());
-    const policyAt = async (path: string) => (await send({ path })).headers['content-security-policy'];
-    expect(await policyAt('/histories/list')).toContain(`${old}; script-src-attr 'none'`);
-    expect(await policyAt('/interactivetool/ep/1/0/')).toBe(old);
-  });
-
   it("can be added to the response without replacing the node's cookies", async () => {
     const { ask: send } = await open((_request, response) => response.setHeader('set-cookie', 'a=1').end(), {
       proxy: { extra: { 'set-cookie': 'b=2' } },

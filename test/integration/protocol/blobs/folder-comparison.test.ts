@@ -7,14 +7,9 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { RepositoryLostBlobTracker } from '../../../../coordinator/repository/losses.js';
 import { DatasetContentReader } from '../../../../node/data/datasets/dataset-files.js';
 import { listCheckedBlobs } from '../../../../node/network/drain/checked-blobs.js';
-import {
-  BLOB_INDEX_LIMITS,
-  BlobIndex,
-  SMALL_BLOB_CONTENT_DB_NAMESPACE,
-} from '../../../../protocol/blobs/blob-index.js';
+import { BLOB_INDEX_LIMITS, SMALL_BLOB_CONTENT_DB_NAMESPACE } from '../../../../protocol/blobs/blob-index.js';
 import { readBlobLocations, updateBlobLocations } from '../../../../protocol/blobs/location-file.js';
 import { hashSmallBlob } from '../../../../protocol/blobs/manifest.js';
-import { SharedFolderBlobImporter } from '../../../../protocol/blobs/shared-folder-importer.js';
 import type { StorageFolders } from '../../../../protocol/blobs/storage-folders.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { type KeyValueStore, keyValueStoreErrors } from '../../../../protocol/runtime/store/store.js';
@@ -258,23 +253,6 @@ describe('one folder', () => {
     fixture.options = {};
     await fixture.restart();
     expect([fixture.blobs.has(last), fixture.blobs.damaged().length]).toEqual([false, length + 1]);
-  });
-
-  it('publishes manifests from the index of an older program', async () => {
-    const manifestBytes = vi.fn(async () => new Uint8Array(1));
-    const index = { has: () => true, size: () => 2 ** 40, ids: () => [last].values(), manifestBytes };
-    const deps = { index, shelf: { place: vi.fn() }, disk: {}, tempFile: () => at('tmp'), copy: vi.fn() };
-    const importer = new SharedFolderBlobImporter({ ...deps, clock, log: silentLogger }, at('share'));
-    await importer.start();
-    await importer.start();
-    expect(manifestBytes.mock.calls).toEqual([[last]]);
-  });
-
-  it('gives older programs a synchronous list, also from a store without getSync', async () => {
-    const inner = store();
-    const old = { get: inner.get.bind(inner), iterate: inner.iterate.bind(inner), commit: inner.commit.bind(inner) };
-    const index = await BlobIndex.load({ store: old });
-    expect([[...index.ids()], index.bytes]).toEqual([ids, COUNT * SIZE]);
   });
 });
 

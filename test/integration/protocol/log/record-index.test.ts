@@ -376,15 +376,3 @@ describe('a long log', () => {
     });
   });
 });
-
-it("lists a history's items as 0.2.0 did: undefined without any, and following later changes", () => {
-  const index = new AccountRecordIndex();
-  expect(index.itemsOf(HISTORY)).toBeUndefined();
-  index.set('dataset', { id: 'moved', history: HISTORY, hid: 1 });
-  const items = index.itemsOf(HISTORY);
-  index.set('dataset', { id: 'moved', history: 'other', hid: 1 });
-  index.set('dataset', { id: 'added', history: HISTORY, hid: 2 });
-  index.set('collection', { id: 'list', history: HISTORY, hid: 3 });
-  index.set('collection', { id: 'pair', history: HISTORY, nested: true });
-  expect(items).toEqual({ datasets: new Set(['added']), collections: new Set(['list']), hidMax: 3 });
-});

@@ -2,8 +2,10 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { type BlobDeletionDecision, DAY_MS } from '../../../../protocol/deletion/decision.js';
 import { BlobGarbageCollector } from '../../../../protocol/deletion/deletion.js';
 import { formatDeletionStatus } from '../../../../protocol/deletion/deletion-text.js';
+import { StoreResidueRemover } from '../../../../protocol/deletion/store-residue.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../../support/manual-clock.js';
+import { MemoryStore } from '../../../support/memory-store.js';
 
 const running: BlobGarbageCollector[] = [];
 afterEach(async () => {
@@ -25,7 +27,14 @@ function setUp(verdicts: Record<string, BlobDeletionDecision>) {
     mayGo: async () => true,
   };
   const deletion = new BlobGarbageCollector(
-    { blobs, judges, clock, log: silentLogger, residue: undefined, isPaused: undefined },
+    {
+      blobs,
+      judges,
+      clock,
+      log: silentLogger,
+      residue: new StoreResidueRemover({ store: new MemoryStore(), clock }),
+      isPaused: undefined,
+    },
     { graceMs: 30 * DAY_MS },
   );
   running.push(deletion);

@@ -12,6 +12,7 @@ import { ReplicationLedger } from '../../../../node/network/replication/ledger.j
 import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
 import { DAY_MS } from '../../../../protocol/deletion/decision.js';
 import { BlobGarbageCollector } from '../../../../protocol/deletion/deletion.js';
+import { StoreResidueRemover } from '../../../../protocol/deletion/store-residue.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { BlobFixture, generateTestBytes, putTestBlob } from '../../../fixtures/protocol/blobs/fixture.js';
 import {
@@ -25,6 +26,7 @@ import {
   type TestLog,
   toHexEntityId,
 } from '../../../fixtures/protocol/log/fixture.js';
+import { MemoryStore } from '../../../support/memory-store.js';
 import { NO_DOUBTS } from '../../../support/open-guards.js';
 
 const graceMs = 30 * DAY_MS;
@@ -95,7 +97,14 @@ async function member(name: string, account: string) {
   );
   test.log.needs.onNeeded((named) => blobs.refer(named));
   const deletion = new BlobGarbageCollector(
-    { blobs, judges, clock, log: silentLogger, residue: undefined, isPaused: undefined },
+    {
+      blobs,
+      judges,
+      clock,
+      log: silentLogger,
+      residue: new StoreResidueRemover({ store: new MemoryStore(), clock }),
+      isPaused: undefined,
+    },
     { graceMs },
   );
   const written = new AccountLogSyncWatermarkTracker({
@@ -173,7 +182,14 @@ describe('blobs in a network', () => {
       { graceMs },
     );
     const deletion = new BlobGarbageCollector(
-      { blobs, judges, clock, log: silentLogger, residue: undefined, isPaused: undefined },
+      {
+        blobs,
+        judges,
+        clock,
+        log: silentLogger,
+        residue: new StoreResidueRemover({ store: new MemoryStore(), clock }),
+        isPaused: undefined,
+      },
       { graceMs },
     );
     await home.append(datasetWithBlob(toHexEntityId(10), await putTestBlob(blobs, generateTestBytes(5000))));

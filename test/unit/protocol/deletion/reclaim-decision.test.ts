@@ -67,11 +67,6 @@ describe('an early deletion at a member', () => {
     expect(decide({ network: late })).toEqual({ cause: 'reports', members: ['Oslo'], until: purgedAt + HOUR_MS });
   });
 
-  it('obeys the grace period of an older coordinator', () => {
-    const old = network({ verdict: { may: 'stay', because: 'grace', until: now + 5 }, purge: undefined });
-    expect(decide({ network: old })).toEqual({ cause: 'old-coordinator', until: now + 5 });
-  });
-
   it.each(['a', 'another dataset'])('spares a file received before the purge of %s arrived here late', (dataset) => {
     const facts = { keptAt: purgedAt + 1, purge: { dataset, at: purgedAt + HOUR_MS, isOwn: false } };
     expect(decide({ ...facts, network: network() })?.cause).toBe('received-since');

@@ -10,25 +10,30 @@ import {
 const owner: DataOwnerPlacementRules = { institution: 'Uppsala', maySendTo: null, isLocalOnly: false };
 const node: DataPlacementNodeTraits = {
   institution: 'Lyon',
-  knowsRules: true,
+  hasRegistered: true,
   isOrigin: false,
   mayHoldFrom: null,
   hosts: null,
 };
 
 it.each<[string, Partial<DataOwnerPlacementRules>, Partial<DataPlacementNodeTraits>, boolean]>([
-  ['an unrestricted account at an older node', {}, { knowsRules: false }, true],
-  ['a restricted account at an allowed but older node', { maySendTo: ['Lyon'] }, { knowsRules: false }, false],
+  ['an unrestricted account at an unregistered node', {}, { hasRegistered: false }, true],
   [
-    'a restricted account at the older node that created it',
+    'a restricted account at an allowed but unregistered node',
+    { maySendTo: ['Lyon'] },
+    { hasRegistered: false },
+    false,
+  ],
+  [
+    'a restricted account at the unregistered node that created it',
     { maySendTo: [] },
-    { knowsRules: false, isOrigin: true },
+    { hasRegistered: false, isOrigin: true },
     true,
   ],
   [
-    'a local-only account at the older node that created it',
+    'a local-only account at the unregistered node that created it',
     { isLocalOnly: true },
-    { knowsRules: false, isOrigin: true },
+    { hasRegistered: false, isOrigin: true },
     false,
   ],
   ['a restricted account at an unknown member', { maySendTo: ['Lyon'] }, { institution: undefined }, false],

@@ -5,7 +5,7 @@ import {
   LOGGER_DEDUPLICATION_LIMITS,
   LoggerMessageDeduplicator,
 } from '../../../../protocol/runtime/logging/log-deduplicator.js';
-import { createLogger, type LogLevel, redactUrl } from '../../../../protocol/runtime/logging/logger.js';
+import { createLogger, type LogLevel } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../../protocol/runtime/random.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
@@ -137,8 +137,4 @@ it("a caller's request id is kept only when it is well formed", () => {
   for (const bad of ['', 'short', 'a'.repeat(65), 'two words here', '<b>bold</b>', 'one-of-two, two-of-two']) {
     expect(settled(bad), bad).toMatch(/^[0-9a-f]{12}$/);
   }
-});
-
-it('redactUrl preserves parameters that are not secret', () => {
-  expect(redactUrl('/api/histories?q=name&key=sesame')).toBe('/api/histories?q=name&key=[redacted]');
 });

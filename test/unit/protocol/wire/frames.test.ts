@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { P2pByteStream } from '../../../../protocol/runtime/p2p/host.js';
-import { encodeFrame, FrameReader, readExactly } from '../../../../protocol/wire/bulk.js';
+import { encodeFrame, FrameReader } from '../../../../protocol/wire/bulk.js';
 
 /** Returns a read-only stream that yields the bytes in pieces of the given sizes. */
 function streamOf(bytes: Uint8Array, sizes: readonly number[] = [bytes.byteLength]): P2pByteStream {
@@ -131,9 +131,12 @@ describe('frames', () => {
   });
 
   it('readExactly consumes only the requested bytes', async () => {
-    const { head, rest } = await readExactly(streamOf(Buffer.from('headbody'), [3]), 4);
+    const rest = new FrameReader(streamOf(Buffer.from('headbody'), [3]));
+    const head = await rest.readExactly(4);
     expect(Buffer.from(head).toString()).toBe('head');
     expect((await collect(rest.rest())).toString()).toBe('body');
-    await expect(readExactly(streamOf(Buffer.from('abc')), 4)).rejects.toMatchObject({ code: 'wire/truncated' });
+    await expect(new FrameReader(streamOf(Buffer.from('abc'))).readExactly(4)).rejects.toMatchObject({
+      code: 'wire/truncated',
+    });
   });
 });

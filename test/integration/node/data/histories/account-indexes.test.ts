@@ -439,9 +439,11 @@ it('indexes built in batches include changes made between batches', () => {
   // The unpurged datasets, the dependency index and the blob counts have two pauses each.
   expect(moved).toHaveLength(18);
   expect(outlines.unpurged.dataset.list()).toHaveLength(5006);
-  expect(outlines.itemsOf(other)?.datasets).toEqual(new Set(moved));
+  expect(new Set(outlines.histories.idsIn(other, 'dataset'))).toEqual(new Set(moved));
   expect(new Set(outlines.derivedFrom(`job/${other}`))).toEqual(new Set(moved.map((id) => `dataset/${id}`)));
-  expect([outlines.itemsOf(one)?.datasets.size, [...outlines.derivedFrom(`job/${one}`)].length]).toEqual([4988, 4988]);
+  expect([outlines.histories.idsIn(one, 'dataset').length, [...outlines.derivedFrom(`job/${one}`)].length]).toEqual([
+    4988, 4988,
+  ]);
 });
 
 it('a backlog runs one batch per tick for all waiters, and resolves even while it keeps growing', async () => {

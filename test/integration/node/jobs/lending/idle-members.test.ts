@@ -68,7 +68,7 @@ it("the coordinator's count of free slots outranks the last broadcast", async ()
 it('a member hears nothing of a job that may not be sent there', async () => {
   const { queries, listObstacles } = await createScene();
   const owner = { institution: 'Uppsala', maySendTo: null, isLocalOnly: true };
-  const node = { institution: 'Lyon', knowsRules: true, isOrigin: false, mayHoldFrom: null, hosts: null };
+  const node = { institution: 'Lyon', hasRegistered: true, isOrigin: false, mayHoldFrom: null, hosts: null };
   const placedBy = (rules: object) => ({ whyNotPlaced: () => findStorageRuleViolation({ ...owner, ...rules }, node) });
   expect(await listObstacles({ isOffloading: false })).toMatchObject([{ cause: 'offload-off' }]);
   expect(await listObstacles({ maySendTo: ['Oslo'] })).toMatchObject([

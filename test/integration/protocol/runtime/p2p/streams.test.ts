@@ -4,7 +4,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { type Clock, sleep, systemClock } from '../../../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../../../protocol/runtime/errors.js';
 import type { P2pByteStream, P2pHost } from '../../../../../protocol/runtime/p2p/host.js';
-import { toStreamSink, toStreamSource } from '../../../../../protocol/wire/bulk.js';
+import { toStreamSink } from '../../../../../protocol/wire/bulk.js';
 import {
   connect,
   HOST_IMPLEMENTATIONS,
@@ -79,12 +79,12 @@ describe('bulk transfer between two hosts', () => {
     const back = randomSource(64);
     let there: ReturnType<typeof hashOf> | undefined;
     await b.handle(PROTOCOL, LIMITS, async (stream) => {
-      there = hashOf(toStreamSource(stream));
+      there = hashOf(stream.source());
       await Promise.all([there, pipe(back.source, toStreamSink(stream))]);
     });
     const stream = await a.openStream(b.peerId, PROTOCOL, hangTimeoutSignal());
     const out = randomSource(64);
-    const [arrived] = await Promise.all([pipe(toStreamSource(stream), hashOf), pipe(out.source, toStreamSink(stream))]);
+    const [arrived] = await Promise.all([pipe(stream.source(), hashOf), pipe(out.source, toStreamSink(stream))]);
     expect(arrived).toEqual({ bytes: 64 * MiB, digest: back.digest() });
     expect(await there).toEqual({ bytes: 64 * MiB, digest: out.digest() });
   });

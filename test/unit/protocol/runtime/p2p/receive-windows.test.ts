@@ -4,9 +4,9 @@ import {
   RECEIVE_WINDOW_BYTES_MAX,
   RECEIVE_WINDOW_BYTES_MIN,
   RECEIVE_WINDOW_POOL_BYTES,
+  YAMUX_STATE_ESTABLISHED,
   YamuxReceiveWindowSizer,
 } from '../../../../../protocol/runtime/p2p/receive-windows.js';
-import { YAMUX_STATE_ESTABLISHED } from '../../../../../protocol/runtime/p2p/window-updates.js';
 
 function host() {
   let now = 0;
