@@ -12,7 +12,6 @@ const STATE_TEXT: Record<OutsideInstitutionErasureStatus['state'], string> = {
   erased: 'erased',
   pending: 'being erased',
   unreachable: 'may remain: the holder is unreachable, and will erase its copies when it returns',
-  'older-version': 'may remain: the holder runs an older version, and will erase its copies once upgraded',
   left: 'may remain: the holder has left the network; ask its operator to delete its data folder',
 };
 

@@ -21,7 +21,7 @@ export const accountErasureErrors = defineErrors('erasure', {
   'no-coordinator': {
     kind: 'unavailable',
     say: 'Erasing an account requires the coordinator, but {reason}.',
-    mend: 'Run the command again when a coordinator of version 0.3.0 or newer is reachable.',
+    mend: 'Run the command again when the coordinator is reachable.',
   },
   erased: {
     kind: 'not-found',

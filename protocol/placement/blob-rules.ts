@@ -154,7 +154,8 @@ export class BlobPlacementRules {
   }
 
   /**
-   * Returns why the blob must not be sent to the peer. If no local log references it, a peer that has registered is trusted to have checked, since it has the referencing log.
+   * Returns why the blob must not be sent to the peer. If no local log references it, a peer that has registered is
+   * trusted to have checked, since it has the referencing log.
    */
   async whyNotGiven(blob: string, peer: string): Promise<string | undefined> {
     if (this.policy.isUnused) return undefined;

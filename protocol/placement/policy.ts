@@ -141,7 +141,7 @@ export class DataPlacementPolicy {
     return peer === undefined ? undefined : this.network?.members.institutionOf(peer);
   }
 
-  /** Whether the peer is known to have registered, at which it states its version. */
+  /** Whether the peer is known to have registered. The coordinator has then checked its version. */
   hasRegistered(peer: string): boolean {
     if (peer === this.self || peer === this.network?.members.coordinator) return true;
     return this.network?.statusOf(peer)?.version !== undefined;

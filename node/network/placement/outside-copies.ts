@@ -47,7 +47,7 @@ type Row = z.output<typeof row> & { problem?: string; wasVisited?: boolean };
 export interface OutsideInstitutionErasureStatus {
   peerId: string;
   name: string;
-  state: 'erased' | 'pending' | 'unreachable' | 'older-version' | 'left';
+  state: 'erased' | 'pending' | 'unreachable' | 'left';
   /** Number of files that the holder retains because another account has the same content. */
   sharedFiles: number;
   problem: string | null;
@@ -168,8 +168,7 @@ export class OutsideInstitutionCopyEraser implements LifecycleService {
     if (known.isClean && storeId === known.storeId && (known.departures ?? 0) >= departures) return 'erased';
     if (hasLeft) return 'left';
     const holder = findHolder(this.deps.holders, peer);
-    if (holder === undefined || !isHolderReachable(holder)) return 'unreachable';
-    return this.deps.policy.hasRegistered(peer) ? 'pending' : 'older-version';
+    return holder !== undefined && isHolderReachable(holder) ? 'pending' : 'unreachable';
   }
 
   private due(account: string): [string, Row][] {
