@@ -12,6 +12,7 @@ import { systemClock as clock, createTimeoutSignal } from '../../protocol/runtim
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { silentLogger as log } from '../../protocol/runtime/logging/logger.js';
 import { createLibp2pHost } from '../../protocol/runtime/p2p/libp2p-host.js';
+import { packageVersion } from '../../protocol/runtime/package.js';
 import { allowAllPeersGate } from '../../protocol/trust/gater.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { parseInvitation } from '../../protocol/trust/invitation.js';
@@ -147,7 +148,7 @@ describe('an oversized message', () => {
       const request = {
         network: 'demo',
         secret: randomBytes(32).toString('hex'),
-        version: '0.1.0',
+        version: packageVersion(),
         addresses: [],
         publicUrl: null,
       };

@@ -1,7 +1,6 @@
 /**
  * New Chromium visitors are routed by latency to the nearest of three real nodes without a configured location. The
- * middle node runs 0.2.0 if the Git clone has that release. The browser's requests are real, but their latency is
- * simulated.
+ * browser's requests are real, but their latency is simulated.
  */
 
 import { once } from 'node:events';
@@ -17,7 +16,6 @@ import { killAllPrograms, runProgramToExit, scratchFolder, spawnProgram } from '
 import { itWithPrograms } from '../support/programs.js';
 import { type SimulatedLink, simulateLatency } from '../support/simulated-latency.js';
 import { CHEAP_HASHING_SETTING, eventually } from '../support/stand-alone.js';
-import { ensureReleaseBuilt, hasRelease } from '../support/upgrade/built-release.js';
 
 const it = itWithPrograms('chromium');
 const DEEP_LINK = '/login/start?redirect=%2Fa%3Fb&c=d+e&c=%22#part';
@@ -33,7 +31,6 @@ const network = new DemoNetwork({
   publicUrls: false,
   nodeArguments: ['--set', CHEAP_HASHING_SETTING],
   coordinatorArguments: ['--set', 'locations={}'],
-  packageOf: (id) => (id === 'middle' && hasRelease('0.2.0') ? ensureReleaseBuilt('0.2.0') : undefined),
 });
 let browser: TestBrowser;
 let near: Id;

@@ -6,7 +6,7 @@ import { spawn } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { DEMO_COORDINATOR_ADDRESS, DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
+import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import type { NodeStatusReport } from '../../node/status/node-status.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
@@ -15,7 +15,6 @@ import { NamespaceNetwork } from '../support/machines/machines.js';
 import { killAllPrograms } from '../support/processes.js';
 import { programPath } from '../support/programs.js';
 import { CHEAP_HASHING_SETTING, eventually, getTestPassword } from '../support/stand-alone.js';
-import { ensureReleaseBuilt, hasRelease } from '../support/upgrade/built-release.js';
 
 const missing = ['tinyproxy', 'openssl'].filter((name) => programPath(name) === undefined);
 const skipReason = missing.length > 0 ? `needs ${missing.join(', ')}` : NamespaceNetwork.whyNot();
@@ -133,26 +132,3 @@ it('nodes without a peer port connect at their web addresses', async () => {
     return peers.some(({ kind, route }) => kind === 'node' && route === 'web-socket');
   });
 });
-
-it.skipIf(!hasRelease('0.3.0') && process.env.CI !== 'true').each(['coordinator', 'freiburg'])(
-  'nodes join and connect while %s runs 0.3.0 (needs its commit in the clone)',
-  async (older) => {
-    const folder = createTestFolder();
-    onTestFinished(killAllPrograms);
-    const network = new DemoNetwork({
-      folder,
-      logLevel: 'warn',
-      port: HTTP_PORT,
-      // With a public URL, the invitations of this release have a field that 0.3.0 does not know.
-      coordinatorArguments: ['--set', `publicUrl=http://${DEMO_COORDINATOR_ADDRESS}:${HTTP_PORT}`],
-      packageOf: (id) => (id === older ? ensureReleaseBuilt('0.3.0') : undefined),
-    });
-    const ids = ['uppsala', 'freiburg'] as const;
-    await Promise.all([network.startCoordinator(), ...ids.map((id) => network.startNode(id, DEMO_INSTITUTIONS[id]))]);
-    await Promise.all(ids.map((id) => network.join(id)));
-    await eventually('both peers are connected by TCP', async () => {
-      const { peers } = (await sendControlCommand(network.folderOf('uppsala'), 'status', {})) as NodeStatusReport;
-      return peers.filter(({ connected, route }) => connected && route === undefined).length === 2;
-    });
-  },
-);

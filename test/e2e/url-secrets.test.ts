@@ -1,6 +1,6 @@
 /**
- * The secrets of URLs reach no database or log in clear, and still work after a join, at a home of version 0.3.0 once
- * it is upgraded, and after their first node has crashed. The tests build on each other.
+ * The secrets of URLs reach no database or log in clear, and still work after a join, at another home, and after
+ * their first node has crashed. The tests build on each other.
  */
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -52,7 +52,7 @@ describe.skipIf(!hasRelease('0.3.0') && process.env.CI !== 'true')(
   'secrets in URLs (needs the commit of 0.3.0)',
   () => {
     let [ada, bea] = [] as unknown as [UpgradeTestUser, UpgradeTestUser];
-    let [base, signed, history, deferred, landing, workflow, invocation, waiting] = ['', '', '', '', '', '', '', ''];
+    let [base, signed, history, deferred, landing, workflow, invocation] = ['', '', '', '', '', '', ''];
 
     const get = <T = Reply>(path: string) => ada.script.api<T>(path);
     const post = (path: string, json: object, user = ada) => user.script.api<Reply>(path, { method: 'POST', json });
@@ -69,8 +69,10 @@ describe.skipIf(!hasRelease('0.3.0') && process.env.CI !== 'true')(
       (await ada.script.runTool(history, 'cat1', { input1: { src: 'hda', id } })).outputs[0]?.id;
     const getStep = async (index: number) =>
       (await ada.script.invocation(invocation)).steps.find(({ order_index }) => order_index === index);
-    const expectWaiting = (path: string) =>
-      expect.poll(() => get(path).then(JSON.stringify), { timeout: PROCESS_HANG_MS }).toMatch(/wait.*sealed URL/i);
+    const listNotices = async ({ script }: UpgradeTestUser) =>
+      (await script.api<{ source: string }[]>('/api/notifications')).filter(
+        ({ source }) => source === 'galaxy_url_secrets',
+      );
     const start = (id: 'uppsala' | 'freiburg') => network.startNode(id, DEMO_INSTITUTIONS[id]);
 
     beforeAll(async () => {
@@ -78,9 +80,8 @@ describe.skipIf(!hasRelease('0.3.0') && process.env.CI !== 'true')(
       base = `http://${HOST}:${(site.address() as AddressInfo).port}`;
       signed = `${base}/reads.txt?X-Amz-Signature=${SECRET}`;
       await Promise.all([network.startCoordinator(), start('uppsala'), start('freiburg')]);
-      await network.join('freiburg');
       ada = await UpgradeTestUser.signUp('ada', network.node('uppsala').ready.url);
-      bea = await UpgradeTestUser.signUp('bea', network.node('freiburg').ready.url, network.networkUrl);
+      bea = await UpgradeTestUser.signUp('bea', network.node('freiburg').ready.url);
       history = (await post('/api/histories', { name: 'links' })).id;
     });
 
@@ -125,40 +126,36 @@ describe.skipIf(!hasRelease('0.3.0') && process.env.CI !== 'true')(
       slowFile = createDeferred();
     });
 
-    it('make a home of version 0.3.0 fail or wait, and never fetch another file', async () => {
-      await network.join('uppsala');
-      const slow = await fetchUrl({ url: signed.replace('reads', 'slow'), ext: 'txt' });
-      waiting = (await ada.script.runTool(history, 'Grep1', select(slow))).outputs[0]?.id ?? '';
-      ada = new UpgradeTestUser('ada', ada.key, network.networkUrl);
-      const move = { login: 'ada', from: null, to: DEMO_INSTITUTIONS.freiburg.name };
-      await eventually('Ada is moved', () => sendControlCommand(network.folderOf('coordinator'), 'rehome', move));
-      await eventually('the older node serves Ada', async () =>
-        (await get(`/api/datasets/${deferred}`)).sources[0]?.source_uri.startsWith('sealed:'),
-      );
-      slowFile.end();
-      expect(await read(slow)).toBe(CONTENT);
-      await expectWaiting(`/api/datasets/${waiting}`);
-      expect(await finish(await concatenate(deferred))).toMatchObject({ state: 'error' });
-      await expect(ada.script.runWorkflow(workflow, history, { pattern: 'x' })).rejects.toThrow(/sealed:/);
-      await ada.script.answerPause(invocation, (await getStep(2))?.id ?? '');
-      await expectWaiting(`/api/invocations/${invocation}`);
+    it('are reported to their owner if version 0.3.0 stored them', async () => {
       const { id } = await post('/api/histories', { name: 'in clear' }, bea);
       const targets = toTargets({ url: `${base}/c.txt?token=OfBea` });
       const { outputs } = await post('/api/tools/fetch', { history_id: id, targets }, bea);
       await bea.script.waitForDataset(outputs[0]?.id ?? '', PROCESS_HANG_MS);
+      await network.node('freiburg').program.stop();
+      old.clear();
+      bea = new UpgradeTestUser('bea', bea.key, (await start('freiburg')).ready.url);
+      await eventually('Bea is told', async () => (await listNotices(bea)).length === 1);
+      expect(JSON.stringify(await listNotices(bea))).toContain(HOST);
+      expect(JSON.stringify(await listNotices(bea))).not.toContain('OfBea');
     });
 
-    it('work again when that home is upgraded, without the node that sealed them', async () => {
+    it('outlive a join, and a move during a download', async () => {
+      await Promise.all([network.join('uppsala'), network.join('freiburg')]);
+      const slow = await fetchUrl({ url: signed.replace('reads', 'slow'), ext: 'txt' });
+      const waiting = (await ada.script.runTool(history, 'Grep1', select(slow))).outputs[0]?.id ?? '';
+      ada = new UpgradeTestUser('ada', ada.key, network.networkUrl);
+      const move = { login: 'ada', from: null, to: DEMO_INSTITUTIONS.freiburg.name };
+      await eventually('Ada is moved', () => sendControlCommand(network.folderOf('coordinator'), 'rehome', move));
+      slowFile.end();
+      for (const id of [slow, waiting]) expect(await read(id)).toBe(CONTENT);
+    });
+
+    it('work at that home without the node that sealed them', async () => {
       await eventually(
         "Ada's files are safe",
         async () => (await network.node('uppsala').status()).copies.atRisk.objects === 0,
       );
       await network.node('uppsala').program.killGroup();
-      await network.node('freiburg').program.stop();
-      old.clear();
-      await start('freiburg');
-      await eventually('Ada is served', () => get(`/api/datasets/${deferred}`));
-      expect(await read(waiting)).toBe(CONTENT);
       const element = (await ada.script.contents(history)).find(({ name }) => name === 'element')?.id ?? '';
       for (const id of [deferred, element]) {
         expect(await get(`/api/datasets/${id}`)).toMatchObject({ sources: [{ source_uri: signed }] });
@@ -167,19 +164,10 @@ describe.skipIf(!hasRelease('0.3.0') && process.env.CI !== 'true')(
       const { request_json } = (await get(`/api/tool_landings/${landing}`)).request_state;
       const claimed = await post('/api/tools/fetch', { ...request_json, history_id: history });
       expect(await read(claimed.outputs[0]?.id)).toBe(CONTENT);
+      await ada.script.answerPause(invocation, (await getStep(2))?.id ?? '');
       const job = await eventually('the step has a job', async () => (await getStep(3))?.jobs[0]?.id);
       expect(JSON.stringify(await get(`/api/jobs/${job}`))).toContain(signed);
       expect(await get(`/api/workflows/${workflow}/download`).then(JSON.stringify)).toContain(signed);
-    });
-
-    it('are reported to their owner if version 0.3.0 stored them', async () => {
-      const listNotices = async ({ script }: UpgradeTestUser) =>
-        (await script.api<{ source: string }[]>('/api/notifications')).filter(
-          ({ source }) => source === 'galaxy_url_secrets',
-        );
-      await eventually('Bea is told', async () => (await listNotices(bea)).length === 1);
-      expect(JSON.stringify(await listNotices(bea))).toContain(HOST);
-      expect(JSON.stringify(await listNotices(bea))).not.toContain('OfBea');
       expect(await listNotices(ada)).toEqual([]);
     });
 

@@ -19,6 +19,7 @@ import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { silentLogger as log } from '../../protocol/runtime/logging/logger.js';
 import { createDefaultLibp2pHost } from '../../protocol/runtime/p2p/create-host.js';
+import { packageVersion } from '../../protocol/runtime/package.js';
 import { systemRandom as random } from '../../protocol/runtime/random.js';
 import { levelStoreFactory } from '../../protocol/runtime/store/store.js';
 import { issueMemberCredential } from '../../protocol/trust/credential.js';
@@ -86,7 +87,13 @@ export class SimulatedNetwork {
       peers.push(peerId);
     }
     await members.merge(tokens);
-    const hello = { boot: 1, bootNonce: 'ab'.repeat(8), storeId: STORE_ID, version: '0.1.0', capacityBytes: 1e13 };
+    const hello = {
+      boot: 1,
+      bootNonce: 'ab'.repeat(8),
+      storeId: STORE_ID,
+      version: packageVersion(),
+      capacityBytes: 1e13,
+    };
     await Promise.all(
       peers.map((peer) => registry.admitted(peer, { ...hello, publicUrl: null, addresses: [] }, false)),
     );
