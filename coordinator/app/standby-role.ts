@@ -148,6 +148,7 @@ function createRepository(
       byId: async (account) =>
         parseAccountDirectoryEntry(await store.get(COORDINATOR_STORE_NAMESPACES.accounts, account)),
     },
+    isStandby: () => false,
     isErased: (account) => tombstones.has(account) || evicted.has(account),
   };
   return lifecycle.add(

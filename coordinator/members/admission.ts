@@ -15,7 +15,7 @@ export interface NodeRegistrationAttempt {
   boot: number;
   bootNonce: string;
   storeId: string;
-  /** The data folder's history of process starts. Older versions omit it. */
+  /** The data folder's history of process starts. */
   starts?: readonly DataFolderStartHistoryEntry[] | undefined;
   /** The node's wall-clock time when it sent the request. */
   nowMs: number;
@@ -30,7 +30,7 @@ export interface LastRegisteredNodeBoot {
   storeId: string;
   /**
    * The last value of the store's write counter that the node reported in this run, used to detect a restore from
-   * backup. Older versions omit it.
+   * backup. A record that an early release stored has none.
    */
   mark?: number | undefined;
 }

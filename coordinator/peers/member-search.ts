@@ -1,7 +1,6 @@
 /**
  * The coordinator dials the members that are not registered, because they may be looking for it at a former address. A
- * member of any version then registers over that connection. With a standby, it first checks that it has not been
- * replaced.
+ * member then registers over that connection. With a standby, it first checks that it has not been replaced.
  */
 
 import { exchangeCoordinatorListCall } from '../../protocol/calls/standby.js';

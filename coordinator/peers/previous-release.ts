@@ -1,6 +1,6 @@
 /**
  * The values that the coordinator sends or stores only because version 0.6.0 expects them. This release does not read
- * them, and the next one empties this file.
+ * them, and the next one empties this file. One more stored value is in `save` of repository/rebuild.ts, a lower layer.
  */
 
 import { DRAIN_INVENTORY_ITEMS_MAX } from '../../protocol/calls/handover.js';

@@ -83,8 +83,6 @@ const stored = z.object({
    * rebuild was ever needed.
    */
   asked: z.array(z.string()),
-  /** Number of files that were missing or corrupt at startup. Used by older versions; see losses.ts. */
-  damaged: z.number().int(),
   isOver: z.boolean(),
 });
 type Stored = z.output<typeof stored>;
@@ -125,12 +123,10 @@ export class CoordinatorStorageRebuilder implements LifecycleService {
 
   /** Detects losses and starts the rebuild. Must run before members register, since they are told the store id. */
   async start(): Promise<void> {
-    const { store, repository, terms, clock } = this.deps;
+    const { store, terms, clock } = this.deps;
     const before = stored.optional().parse(parseStoredJson(await store.get(COORDINATOR_STORE_NAMESPACES.meta, KEY)));
-    const damaged = repository.blobs.damaged().length;
     // Without saved state, the data folder is new or from an older version, so assume that nothing was lost.
-    const state = before ?? { storeId: terms.storeId, since: clock.now(), asked: [], damaged, isOver: true };
-    await this.save({ ...state, damaged });
+    await this.save(before ?? { storeId: terms.storeId, since: clock.now(), asked: [], isOver: true });
     await this.losses.start();
     await this.noticeNewStore();
     const loop = { clock, retryMs: () => RETRY_MS, failureMessage: 'repository rebuild step failed; will retry' };
@@ -202,7 +198,7 @@ export class CoordinatorStorageRebuilder implements LifecycleService {
     const { absent, againAtMs } = this.search;
     const isAsked = state.asked.length > 0 && !this.isRecoveringLogs;
     if (!isAsked || isComparing || (this.left > 0 && (againAtMs !== undefined || absent.length > 0))) return;
-    await this.save({ ...state, damaged: this.deps.repository.blobs.damaged().length, isOver: true });
+    await this.save({ ...state, isOver: true });
     if (this.left > 0) log.error({ files: this.left }, 'some lost repository files were not found on any member');
     log.info(this.recovered, 'repository rebuild finished');
   }
@@ -227,7 +223,9 @@ export class CoordinatorStorageRebuilder implements LifecycleService {
   }
 
   private async save(state: Stored): Promise<void> {
-    await this.deps.store.commit([{ ns: COORDINATOR_STORE_NAMESPACES.meta, key: KEY, value: JSON.stringify(state) }]);
+    // After a downgrade, 0.6.0 cannot start without `damaged`, although it ignores the value.
+    const value = JSON.stringify({ ...state, damaged: 0 });
+    await this.deps.store.commit([{ ns: COORDINATOR_STORE_NAMESPACES.meta, key: KEY, value }]);
     this.state = state;
   }
 

@@ -58,7 +58,7 @@ export interface CoordinatorDataRepositoryDeps {
   heads: Pick<NodeAccountLogPositionTracker, 'isToldBy'> | undefined;
   registry: Pick<MemberNodeRegistry, 'get'>;
   blobRules: BlobPlacementRules;
-  isStandby?(peer: string): boolean;
+  isStandby(peer: string): boolean;
   isErased: (account: string) => boolean;
 }
 
@@ -199,9 +199,9 @@ export class CoordinatorDataRepository implements LifecycleService {
     const { directory, registry } = this.deps;
     return {
       requirePlace: async (peer, account) => this.deps.blobRules.policy.require(account, peer),
-      mayList: (peer) => (this.deps.isStandby?.(peer) ? undefined : 'only the standby may list accounts'),
+      mayList: (peer) => (this.deps.isStandby(peer) ? undefined : 'only the standby may list accounts'),
       mayRead: (peer, account) => {
-        if (this.deps.isStandby?.(peer)) return undefined;
+        if (this.deps.isStandby(peer)) return undefined;
         // Every member may read an institution's log, since it may host that institution's users or read their data.
         if (isRoleGroupQuotaLogId(account)) return this.getRejection(peer);
         // Any node of a local-only account's institution may have to fetch the account's log before the repository
@@ -245,7 +245,7 @@ export class CoordinatorDataRepository implements LifecycleService {
   }
 
   private getRejection(peer: string): string | undefined {
-    if (this.deps.isStandby?.(peer)) return undefined;
+    if (this.deps.isStandby(peer)) return undefined;
     return this.deps.members.admits(peer, this.deps.clock.now()) ? undefined : 'it is not a member';
   }
 
