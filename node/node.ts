@@ -110,6 +110,7 @@ export async function createNode(
   const monitor = await HealthAndMetricsService.create({ program: 'node', clock, log, eventLoop }, options);
   const core = await openNodeCore(options, folder, runtime, monitor);
   try {
+    core.live.warnOfRetiredOptions();
     return await assemble(core, adapters, monitor);
   } catch (error) {
     await core.lifecycle.stop();

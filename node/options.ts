@@ -9,6 +9,7 @@ import { EVENT_LOOP_MONITOR_OPTIONS, METRICS_OPTIONS } from '../protocol/ops/mon
 import { addressRangeSchema } from '../protocol/runtime/addresses.js';
 import { defineLiveOption, defineOption, type OptionValues } from '../protocol/runtime/config/config.js';
 import type { ReloadableConfig } from '../protocol/runtime/config/live-options.js';
+import { withRetiredOptions } from '../protocol/runtime/config/retired-options.js';
 import { PROXY_SECRET_OPTIONS } from '../protocol/runtime/http/proxy-secret.js';
 import { EMAIL_DOMAINS_MAX } from '../protocol/runtime/text/email-domain.js';
 import { emailDomainSchema } from './accounts/admission/policy.js';
@@ -35,7 +36,7 @@ const hostPort = z
   .string()
   .regex(/^(\[[0-9a-fA-F:]+\]|[^\s:]+):\d{1,5}$/, 'must be HOST:PORT, for example 127.0.0.1:8080');
 
-export const NODE_OPTIONS = {
+export const NODE_OPTIONS = withRetiredOptions(['api.strictGalaxy'], {
   dataFolder: defineOption(
     z.string().min(1),
     './galaxy-data',
@@ -181,11 +182,6 @@ export const NODE_OPTIONS = {
       .max(10_000),
     [],
     'Tool versions, as ID/VERSION, whose jobs may take an earlier result despite signs of the network, the clock or chance.\nA Tool Shed id already ends with its version.',
-  ),
-  'api.strictGalaxy': defineOption(
-    z.boolean(),
-    false,
-    "Gives Galaxy's response in the few cases where the default one differs from it.\nThe API reference lists them. Scripts that rely on the default responses may need changes.",
   ),
   passwordHashing: defineOption(
     z.object({
@@ -672,7 +668,7 @@ export const NODE_OPTIONS = {
     24 * 60,
     'Minutes after which an unfinished drain reports the data that is not yet safe.',
   ),
-} as const;
+});
 
 export type NodeOptions = OptionValues<typeof NODE_OPTIONS>;
 

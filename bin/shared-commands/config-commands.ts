@@ -7,6 +7,7 @@ import type {
   ConfigReloadResult,
   EffectiveConfig,
 } from '../../protocol/runtime/config/live-options.js';
+import { listRetiredOptions } from '../../protocol/runtime/config/retired-options.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
@@ -105,6 +106,12 @@ async function set(
   text: string,
   flags: CommonCliFlags,
 ): Promise<number> {
+  if (listRetiredOptions(source.specs).includes(name)) {
+    printResult(flags, { option: name, taken: false, retired: true }, () => [
+      `${name} no longer has any effect, so nothing was changed. You can remove it from the configuration.`,
+    ]);
+    return 0;
+  }
   const value = parseOptionValue(source, name, text);
   const { file, taken, overruledBy, wasEncoded, problem } = await changeOption(source, name, value, flags);
   printResult(flags, { option: name, value, file, taken, ...(overruledBy ? { overruledBy } : {}) }, () => [

@@ -198,7 +198,6 @@ export function createJobServices(
   const activity = new UnloggedJobStateChangeTracker(
     { jobs, clock: { now: () => log.times.next() }, times: log.times, missingFiles },
     key.peerId,
-    options['api.strictGalaxy'],
   );
   return { interactive, scheduler, unwanted, activity, workflowNeeds: needs };
 }

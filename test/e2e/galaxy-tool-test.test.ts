@@ -31,11 +31,8 @@ function writeTools(folder: string): void {
   );
 }
 
-describe.skipIf(RUNNER === undefined && process.env.CI !== 'true').each([
-  ['by default', false],
-  ['with api.strictGalaxy', true],
-])('galaxy-tool-test %s', (_, isStrict) => {
-  const folder = join(scratch.path, String(isStrict));
+describe.skipIf(RUNNER === undefined && process.env.CI !== 'true')('galaxy-tool-test', () => {
+  const folder = scratch.path;
   let admin: UpgradeTestUser;
 
   /** Returns the status of each of the tool's tests. */
@@ -53,7 +50,7 @@ describe.skipIf(RUNNER === undefined && process.env.CI !== 'true').each([
 
   beforeAll(async () => {
     writeTools(join(folder, 'tools'));
-    const more = ['--set', `tools.folders=["${join(folder, 'tools')}"]`, '--set', `api.strictGalaxy=${isStrict}`];
+    const more = ['--set', `tools.folders=["${join(folder, 'tools')}"]`];
     const { url } = await startStandaloneTestNode({
       folder: join(folder, 'node'),
       listen: getLoopbackAddress(3, 73),
@@ -72,8 +69,9 @@ describe.skipIf(RUNNER === undefined && process.env.CI !== 'true').each([
     expect(await runTests('wrong')).toEqual(['failure']);
   });
 
-  it(`finds ${isStrict ? 'no' : "Galaxy's default"} time limit in a test that sets none`, async () => {
+  it('finds no time limit in a test that sets none', async () => {
     const [test] = await admin.script.api<{ maxseconds?: number }[]>('/api/tools/pick_column/test_data');
-    expect(test?.maxseconds).toBe(isStrict ? undefined : 86_400);
+    expect(test).toHaveProperty('inputs');
+    expect(test).not.toHaveProperty('maxseconds');
   });
 });

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { readZipFiles } from '../../node/formats/archives/zip.js';
@@ -23,7 +23,6 @@ let history_id: string;
 beforeAll(async () => {
   mkdirSync(join(bag, 'data'), { recursive: true });
   const more = ['--set', `uploads.fileSources=${JSON.stringify([{ id: 'bag', label: 'Bag', folder: bag }])}`];
-  more.push('--set', 'api.strictGalaxy=true');
   const { url } = await startStandaloneTestNode({
     folder: join(scratch.path, 'node'),
     listen: getLoopbackAddress(3, 77),
@@ -176,34 +175,4 @@ itWithPrograms('tabix')('converts a BED file to an index that fits its bgzip con
     writeFileSync(join(scratch.path, name), (await user.fetch(`/datasets/${converted.id}/display`)).body);
   }
   expect(String(execFileSync('tabix', [join(scratch.path, 'a.gz'), 'c:51-52']))).toBe('c\t50\t60\tb\n');
-});
-
-it('responds as version 0.2.0 did without api.strictGalaxy', async () => {
-  const strict = { user, history_id };
-  onTestFinished(() => {
-    ({ user, history_id } = strict);
-  });
-  const { url } = await startStandaloneTestNode({
-    folder: join(scratch.path, 'default'),
-    listen: getLoopbackAddress(3, 211),
-  });
-  ({ visitor: user, history: history_id } = await signUpTestUser(url, 'ada'));
-  const id = await upload(
-    [
-      inline(
-        buildSimpleZip([
-          ['a/b', 'x'],
-          ['c', 'y'],
-        ]),
-      ),
-    ],
-    { file_type: 'isa-tab' },
-  );
-  expect(await user.api(`/api/datasets/${id}/extra_files`)).toEqual(
-    ['a/b', 'c'].map((path) => ({ class: 'File', path })),
-  );
-  expect(String((await user.fetch(`/api/datasets/${id}/display?to_ext=isa-tab`)).body)).toMatch(/^<!DOCTYPE/);
-  expect(await unzip(`/api/datasets/${id}/display?to_ext=zip`)).toMatchObject({ 'a/b': 'x' });
-  expect(await user.api('/api/datatypes/sniffers')).toContain('galaxy.datatypes.interval.Bed');
-  await expect(fetchOne({ src: 'pasted', paste_content: 'x', MD5: 'nonsense' })).rejects.toThrow('hexadecimal');
 });

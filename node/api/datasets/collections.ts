@@ -27,7 +27,6 @@ import { pagingQuerySchemas } from '../http/queries.js';
 import { reads } from '../http/route-rules.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
-import { isWebClient } from '../http/web-client.js';
 import { parseLibraryFolderId } from '../libraries/library-folders.js';
 import { serializeCollectionElement } from '../serializers/collection.js';
 import {
@@ -96,7 +95,7 @@ export const collectionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   app.post('/api/dataset_collections', async (request) => {
     const caller = requireUserOrAnonymousAccount(request);
     const body = parseRequestInput(creation, request.body);
-    if (body.instance_type !== 'library') return createCollection(deps, caller, body, isWebClient(request));
+    if (body.instance_type !== 'library') return createCollection(deps, caller, body);
     if (!body.folder_id) throw apiErrors('bad-parameter', { parameter: 'folder_id', reason: 'is missing' });
     const place = await deps.libraries.target(caller, parseLibraryFolderId(body.folder_id));
     return createLibraryCollection(deps, caller, place, body);
@@ -207,7 +206,6 @@ export async function createCollection(
   deps: Pick<ApiDeps, CreationUses>,
   caller: ReturnType<typeof requireUserOrAnonymousAccount>,
   body: z.output<typeof newCollectionSchema>,
-  keepsNames = false,
 ) {
   const { histories, collections } = deps;
   const history = await histories.target(caller.view, body.history_id);
@@ -240,7 +238,6 @@ export async function createCollection(
     // Unlike Galaxy, do not copy the elements by default: BioBlend and the web client identify elements by id, and set
     // `copy_elements` explicitly.
     copyElements: body.copy_elements ?? false,
-    keepsNames,
     hideSource: body.hide_source_items ?? false,
     ...(body.tags ? { tags: body.tags } : {}),
   });

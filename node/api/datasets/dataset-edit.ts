@@ -14,7 +14,6 @@ import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { reads } from '../http/route-rules.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
-import { isWebClient } from '../http/web-client.js';
 import { buildDatasetEditForms } from '../serializers/dataset-edit.js';
 import { listConversionOptions, startVisibleConversion, type VisibleConversionDeps } from './converted.js';
 import { listGenomeBuildOptions } from './genomes.js';
@@ -62,10 +61,7 @@ export const datasetEditRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const current = deps.histories.sharing.permissions(request.caller, view, facts.record);
     const permissions = buildPermissionInputs(deps.accounts, view, current);
     const builds = listGenomeBuildOptions(view, deps.tables);
-    // Scripts written for 0.4.0 and earlier get a form without conversions.
-    const isOffered = isWebClient(request) || deps.options['api.strictGalaxy'];
-    const conversions = isOffered ? listConversionOptions(deps, facts) : undefined;
-    return buildDatasetEditForms(facts, datatypes, builds, permissions, conversions);
+    return buildDatasetEditForms(facts, datatypes, builds, permissions, listConversionOptions(deps, facts));
   });
 
   app.put('/dataset/set_edit', async (request): Promise<EditResponse> => {

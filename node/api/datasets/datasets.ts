@@ -203,7 +203,7 @@ export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' |
 
   app.get('/api/datasets/:id/metrics', reads(), async (request) => {
     const { job } = (await facts(request)).facts;
-    return job === undefined ? [] : serializeJobMetrics(job, { distinct: isWebClient(request) });
+    return job === undefined ? [] : serializeJobMetrics(job);
   });
 
   app.get('/api/datasets/:id/parameters_display', reads(), async (request) => {
@@ -236,7 +236,7 @@ export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' |
   });
 
   app.get('/api/datasets/:id/extra_files', reads(), async (request) =>
-    listDatasetExtraFiles((await facts(request)).facts, deps.options['api.strictGalaxy']),
+    listDatasetExtraFiles((await facts(request)).facts),
   );
 
   app.get('/api/datasets/:id/hash', reads(), async (request) => {

@@ -23,10 +23,7 @@ const IMAGE_CLASS = 'galaxy.datatypes.images.Image';
 
 const listQuery = z.object({ extension_only: booleanParam.default(true), upload_only: booleanParam.default(true) });
 
-export function datatypeRoutes(
-  parent: FastifyInstance,
-  deps: Pick<ApiDeps, 'datatypes' | 'toolbox'> & Partial<Pick<ApiDeps, 'options'>>,
-): void {
+export function datatypeRoutes(parent: FastifyInstance, deps: Pick<ApiDeps, 'datatypes' | 'toolbox'>): void {
   const app = withRules(parent, { administration: true, ids: { datatype: null } });
   const { datatypes, toolbox } = deps;
 
@@ -45,12 +42,9 @@ export function datatypeRoutes(
       datatypes_mapping: mapping(datatypes),
     };
   });
-  // Galaxy names a sniffer as `module:Class`, and version 0.2.0 as `module.Class`.
-  const separator = deps.options?.['api.strictGalaxy'] ? ':' : '.';
+  // Galaxy names a sniffer as `module:Class`.
   app.get('/api/datatypes/sniffers', reads(), async () =>
-    unique(
-      listSniffedExtensions().flatMap((one) => datatypes.get(one)?.className.replace(/\.(?=\w+$)/, separator) ?? []),
-    ),
+    unique(listSniffedExtensions().flatMap((one) => datatypes.get(one)?.className.replace(/\.(?=\w+$)/, ':') ?? [])),
   );
   app.get('/api/datatypes/converters', reads(), async (): Promise<Schemas['DatatypeConverter'][]> => {
     const from = (source: string) =>

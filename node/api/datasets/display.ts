@@ -136,12 +136,9 @@ export async function sendDatasetContent(
     if (query.offset === END_OFFSET) return { ck_data: '', offset: END_OFFSET, data_line_offset: 0 };
     if (!file && isBamDatatype(getBaseExtension(deps.datatypes, extension)))
       return readBamChunk(open, query.offset, query.ck_size ?? BAM_CHUNK_LINES);
-    return readChunk(open, query.offset, query.ck_size ?? CHUNK_BYTES_MAX, deps.options['api.strictGalaxy']);
+    return readChunk(open, query.offset, query.ck_size ?? CHUNK_BYTES_MAX);
   }
-  const isZip =
-    !file &&
-    !query.raw &&
-    wantsZip(request, getBaseExtension(deps.datatypes, extension), query.to_ext, deps.options['api.strictGalaxy']);
+  const isZip = !file && !query.raw && wantsZip(request, getBaseExtension(deps.datatypes, extension), query.to_ext);
   const extra = isZip ? listExtraZipEntries(deps, view, id, '', signal) : [];
   if (extra.length > 0) {
     const name = sanitizePathSegment(record.name);
@@ -184,12 +181,11 @@ async function needsPlainText(request: FastifyRequest, open: OpenedDatasetConten
   return isBrowserNavigation(request) || !TEXTUAL.test(open.mimetype) || (await isCompressedFile(open));
 }
 
-/** Returns the number and name for a download that names its collection. Scripts expect those of the dataset. */
+/** Returns the number and name for a download that names its collection. */
 async function findElementLabel(
   deps: Pick<ApiDeps, Uses>,
   request: FastifyRequest,
 ): Promise<DownloadLabel | undefined> {
-  if (!isWebClient(request) && !isBrowserNavigation(request) && !deps.options['api.strictGalaxy']) return undefined;
   const { hdca_id: id, element_identifier: identifier } = parseRequestInput(elementQuery, request.query);
   if (id === undefined || identifier === undefined) return undefined;
   const view = await deps.histories.items.holderIfReadable(request.caller, 'collection', id);
@@ -200,13 +196,10 @@ async function findElementLabel(
 }
 
 /** Whether a download must include the extra files. `to_ext=data` always selects the primary file alone. */
-function wantsZip(request: FastifyRequest, extension: string, toExt: string | undefined, isStrict: boolean): boolean {
+function wantsZip(request: FastifyRequest, extension: string, toExt: string | undefined): boolean {
   if (toExt === undefined || toExt === 'data' || extension === 'zip') return false;
-  // Scripts written for version 0.2.0 expect the primary file, but a browser's user needs the other files too.
-  const isBrowser = isWebClient(request);
-  return (
-    toExt === 'zip' || (isCompositeDatatype(extension) ? isBrowser || isStrict : isBrowser && extension === 'html')
-  );
+  // Galaxy's scripts get a report as one file, whereas a browser's user needs its images and styles too.
+  return toExt === 'zip' || isCompositeDatatype(extension) || (extension === 'html' && isWebClient(request));
 }
 
 /** Sends a whole file, or what the request's range and conditional headers select. */
@@ -276,27 +269,18 @@ function send(
 }
 
 /**
- * Reads a chunk for the client's table viewer: as many whole lines as fit, and at least one. Galaxy (`isStrict`) instead
- * completes a line that does not fit, and omits its line feed.
+ * Reads a chunk for the client's table viewer. As in Galaxy, a line that does not fit is completed, and its line feed
+ * is omitted.
  */
-async function readChunk(
-  open: OpenedDatasetContent,
-  offset: number,
-  sizeMax: number,
-  isStrict: boolean,
-): Promise<object> {
+async function readChunk(open: OpenedDatasetContent, offset: number, sizeMax: number): Promise<object> {
   const start = Math.min(offset, open.size);
   const end = Math.min(start + Math.min(sizeMax, CHUNK_BYTES_MAX), open.size);
   let bytes = end > start ? await untilLineEnd(open, start, end, false) : Buffer.alloc(0);
-  if (end < open.size) {
-    const fitting = bytes.lastIndexOf(LINE_END) + 1;
-    if (isStrict ? fitting === bytes.length : fitting > 0) bytes = bytes.subarray(0, fitting);
-    else {
-      const rest = await untilLineEnd(open, end, Math.min(end + LINE_BYTES_MAX, open.size), true);
-      bytes = Buffer.concat([bytes, rest]);
-    }
+  if (end < open.size && bytes.at(-1) !== LINE_END) {
+    const rest = await untilLineEnd(open, end, Math.min(end + LINE_BYTES_MAX, open.size), true);
+    bytes = Buffer.concat([bytes, rest]);
   }
-  const dropsLineEnd = isStrict && start + bytes.length > end && bytes.at(-1) === LINE_END;
+  const dropsLineEnd = start + bytes.length > end && bytes.at(-1) === LINE_END;
   return {
     ck_data: decodeFileStartAsText(dropsLineEnd ? bytes.subarray(0, -1) : bytes),
     offset: start + bytes.length,

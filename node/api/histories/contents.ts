@@ -38,16 +38,7 @@ import { serializeDatasetProvenance } from '../serializers/provenance.js';
 import { withToolReport } from '../serializers/tool-report.js';
 import { AMBIGUOUS_TAGS_WARNING, findAmbiguousTags } from './ambiguous-tags.js';
 
-type Uses =
-  | 'libraries'
-  | 'histories'
-  | 'datasets'
-  | 'collections'
-  | 'datatypes'
-  | 'jobs'
-  | 'clock'
-  | 'blobs'
-  | 'options';
+type Uses = 'libraries' | 'histories' | 'datasets' | 'collections' | 'datatypes' | 'jobs' | 'clock' | 'blobs';
 type ContentType = 'dataset' | 'dataset_collection';
 
 const contentType = z
@@ -138,10 +129,11 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const found = await datasets.longPage(view, record.id, coreQuery(polled, only));
     const select = from === undefined ? 'list' : 'poll';
     const items = page ? { [Symbol.iterator]: () => histories.polls[select](page, found.items) } : found.items;
-    const isStrict = deps.options['api.strictGalaxy'] && !isWebClient(request);
+    // The web client gets more than it asks for; see `needsDetailsForClient`.
+    const isScript = !isWebClient(request);
     const named = new Set(query.details ? query.details.split(',') : []);
-    if (isStrict && !named.has('all')) parseRequestInput(z.array(entityId), [...named]);
-    const recent = query.v === 'dev' && !isStrict ? deps.clock.now() - 2 * UPDATE_TIME_FILTER_MARGIN_MS : Infinity;
+    if (isScript && !named.has('all')) parseRequestInput(z.array(entityId), [...named]);
+    const recent = query.v === 'dev' && !isScript ? deps.clock.now() - 2 * UPDATE_TIME_FILTER_MARGIN_MS : Infinity;
     // For this route Galaxy returns the summary fields plus those named in `keys`, whereas other routes return only the
     // named fields.
     const wanted = query.keys === undefined ? query : { view: query.view ?? 'summary', keys: query.keys };
@@ -159,12 +151,12 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
         view,
         item,
         wanted,
-        (isNamed && !isStrict) || needsDetailsForClient(item, recent),
+        (isNamed && !isScript) || needsDetailsForClient(item, recent),
       );
       // A summary erases the client's other fields. When `file_ext` returns, the dataset's open form is reset.
       if (page !== undefined && item.kind === 'dataset')
         return { file_ext: escapeActiveMarkup(item.extension), ...response };
-      if (!isStrict || item.kind !== 'dataset' || (query.view ?? 'summary') !== 'summary') return response;
+      if (!isScript || item.kind !== 'dataset' || (query.view ?? 'summary') !== 'summary') return response;
       // Galaxy's summary has the quota source, and names the library original only on request.
       const omitted = query.keys?.includes('copied_from_ldda_id') ? {} : { copied_from_ldda_id: undefined };
       return { ...response, ...omitted, quota_source_label: null };
@@ -192,7 +184,7 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const body = parseRequestInput(creation, request.body);
       if ((only ?? body.type) === 'dataset_collection' && body.source !== 'hdca') {
         const collection = parseRequestInput(newCollectionSchema, request.body);
-        return createCollection(deps, caller, { ...collection, history_id: history.id }, isWebClient(request));
+        return createCollection(deps, caller, { ...collection, history_id: history.id });
       }
       if ((only ?? body.type) === 'dataset_collection' && body.content) {
         const original = parseRequestInput(entityId, body.content);
@@ -205,7 +197,6 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
           from: { view, mayRead: histories.items.readableBy(caller, view) },
           history: history.id,
           copyElements: body.copy_elements ?? true,
-          keepsNames: isWebClient(request),
           genomeBuild: body.dbkey ?? undefined,
         });
         return serializeCollectionForCaller(deps, caller, caller.view, facts);
@@ -261,9 +252,7 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     if (ambiguous.length > 0 && body.operation === 'purge') {
       throw apiErrors('ambiguous-purge', { tags: ambiguous.join('", "') });
     }
-    // A script can still read a deleted collection's hidden datasets by their ids.
-    const keepsElements = !isWebClient(request);
-    const result = await datasets.bulk(caller.account, history.id, items, bulkOperation(body), { keepsElements });
+    const result = await datasets.bulk(caller.account, history.id, items, bulkOperation(body));
     return {
       success_count: result.successes,
       ...(ambiguous.length > 0 && { warning: AMBIGUOUS_TAGS_WARNING }),
@@ -319,9 +308,9 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const facts = await collections.delete(caller.account, id, {
         purge,
         recursive: wanted.recursive ?? false,
-        // Scripts for earlier releases expect a job without any output to stop, whatever they send.
-        stopsJob: deps.options['api.strictGalaxy'] ? wanted.stop_job : true,
-        keepsElements: !(wanted.stop_job ?? (purge || wanted.recursive || isWebClient(request))),
+        stopsJob: wanted.stop_job,
+        // As in Galaxy, deleting only the collection leaves its hidden datasets, which can still be read by their ids.
+        keepsElements: !(wanted.stop_job ?? (purge || wanted.recursive)),
       });
       return serializeCollectionLazily(collections, caller.view, facts);
     });
@@ -350,7 +339,7 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 
   app.get('/api/histories/:history/contents/:id/extra_files', reads(), async (request) => {
     const { view, id } = await openItem(request, 'dataset');
-    return listDatasetExtraFiles(datasets.get(view, id), deps.options['api.strictGalaxy']);
+    return listDatasetExtraFiles(datasets.get(view, id));
   });
 };
 

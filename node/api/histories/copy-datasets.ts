@@ -10,7 +10,6 @@ import { apiErrors } from '../http/errors.js';
 import { createRepeatedFormFieldSchema, sendFormPage } from '../http/form-page.js';
 import { reads } from '../http/route-rules.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
-import { isWebClient } from '../http/web-client.js';
 import { type CopyDatasetsPageData, renderCopyDatasetsPage } from './copy-datasets-page.js';
 
 type Uses = 'histories' | 'datasets' | 'collections';
@@ -48,7 +47,7 @@ export const copyDatasetsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   app.post('/dataset/copy_datasets', async (request, reply) => {
     const caller = requireSignedInUser(request);
     const body = parseRequestInput(form, request.body);
-    return show(deps, caller, reply, body.source_history, await copyAll(deps, caller, body, isWebClient(request)));
+    return show(deps, caller, reply, body.source_history, await copyAll(deps, caller, body));
   });
 
   app.post('/api/histories/:id/copy_contents', async (request) => {
@@ -60,12 +59,7 @@ export const copyDatasetsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       return { kind, id: (kind === 'dataset' ? deps.datasets : deps.collections).get(caller.view, id, source).id };
     });
     const targets = body.target_history_ids ?? [];
-    const copied = await copyItems(deps, caller, {
-      items,
-      targets,
-      name: body.target_history_name,
-      keepsNames: isWebClient(request),
-    });
+    const copied = await copyItems(deps, caller, { items, targets, name: body.target_history_name });
     return { history_ids: copied.map(({ id }) => id) };
   });
 };
@@ -74,7 +68,6 @@ async function copyAll(
   deps: Pick<ApiDeps, Uses>,
   caller: Caller,
   body: z.output<typeof form>,
-  keepsNames: boolean,
 ): Promise<NonNullable<CopyDatasetsPageData['message']>> {
   const { source_content_ids: chosen, target_history_ids: targets, new_history_name: name } = body;
   if (chosen.length === 0) return { text: 'Select the datasets or collections to copy.', isError: true };
@@ -85,7 +78,7 @@ async function copyAll(
   });
   const progress = { copied: 0 };
   try {
-    const histories = await copyItems(deps, caller, { items, targets, name, keepsNames }, progress);
+    const histories = await copyItems(deps, caller, { items, targets, name }, progress);
     return { text: `Copied into: ${histories.map((target) => target.name).join(', ')}.`, isError: false };
   } catch (error) {
     if (!isDomainError(error)) throw error;
@@ -110,7 +103,7 @@ interface CopyRequest {
 async function copyItems(
   { histories, datasets, collections }: Pick<ApiDeps, Uses>,
   { account, view }: Pick<Caller, 'account' | 'view'>,
-  { items, targets: chosen, name, keepsNames }: CopyRequest & { keepsNames: boolean },
+  { items, targets: chosen, name }: CopyRequest,
   progress = { copied: 0 },
 ): Promise<HistoryRecord[]> {
   if (items.length === 0)
@@ -125,7 +118,7 @@ async function copyItems(
   for (const { id: history } of targets) {
     for (const { kind, id } of items) {
       if (kind === 'dataset') await datasets.copy(account, view, id, history);
-      else await collections.copy(account, id, { history, copyElements: true, keepsNames });
+      else await collections.copy(account, id, { history, copyElements: true });
       progress.copied += 1;
     }
   }

@@ -37,7 +37,7 @@ import {
   modelStoreImportRequestSchema,
   requireModelStoreSource,
 } from './history-import.js';
-import { createHistoryHttpResponder, getCallerOwnsHistoryFlag } from './history-reply.js';
+import { createHistoryHttpResponder } from './history-reply.js';
 
 const listQuery = z.object({
   ...listFilterQuerySchemas,
@@ -82,11 +82,7 @@ const batch = z.object({ ids: z.array(entityId).min(1).max(1000), purge: boolean
 export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys | 'datasets' | 'archiveExports'> = (app, deps) => {
   const { histories } = deps;
   const respond = createHistoryHttpResponder(histories);
-  const serializeAll = async (
-    request: FastifyRequest,
-    found: readonly HistoryWithOwner[],
-    wanted: ResponseFieldSelection,
-  ) => {
+  const serializeAll = async (found: readonly HistoryWithOwner[], wanted: ResponseFieldSelection) => {
     await histories.catchUpAll(found);
     const detailed = wantsHistoryStateIdsField(wanted, 'summary')
       ? serializeHistoryDetailed
@@ -95,18 +91,11 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys | 'datasets' 
       const record = histories.own(view, id);
       const stats = histories.stats(view, record);
       const summary = { ...serializeHistorySummary(record, stats), username: ownerName(view) };
-      const owner = getCallerOwnsHistoryFlag(request, view);
-      return selectResponseFields(
-        summary,
-        () => Object.assign(detailed(view, record, stats), { owner }),
-        wanted,
-        'summary',
-      );
+      return selectResponseFields(summary, () => detailed(view, record, stats), wanted, 'summary');
     });
   };
-  const allDetailed = (request: FastifyRequest, view: AccountView, records: readonly HistoryRecord[]) =>
+  const allDetailed = (view: AccountView, records: readonly HistoryRecord[]) =>
     serializeAll(
-      request,
       records.map((record) => ({ account: view.account, view, record })),
       { view: 'detailed' },
     );
@@ -116,7 +105,7 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys | 'datasets' 
       requireAdmin(request);
       return histories.everyones(wanted, (account) => withholdFromProxy(request.caller, account));
     }
-    const show = chooseListSources(query, deps.options['api.strictGalaxy']);
+    const show = chooseListSources(query);
     const { view } = request.caller;
     // As in Galaxy, an anonymous user has only one history.
     if (view && request.caller.via === 'visitor' && !show.published) {
@@ -132,14 +121,14 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys | 'datasets' 
     const wanted = coreQuery(query);
     const found = await listFor(request, query, wanted);
     reply.header('total_matches', found.total);
-    return serializeAll(request, found.histories, query);
+    return serializeAll(found.histories, query);
   });
 
   app.get('/api/histories/published', reads(), async (request, reply) => {
     const query = parseRequestInput(listQuery, request.query);
     const found = await histories.published({ ...coreQuery(query), includesArchived: true }, request.caller);
     reply.header('total_matches', found.total);
-    return serializeAll(request, found.histories, query);
+    return serializeAll(found.histories, query);
   });
 
   app.get('/api/histories/shared_with_me', reads(), async (request, reply) => {
@@ -148,14 +137,14 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys | 'datasets' 
     const { markIncomplete } = request.caller;
     const found = await histories.sharedWith(account, { ...coreQuery(query), includesArchived: true }, markIncomplete);
     reply.header('total_matches', found.total);
-    return serializeAll(request, found.histories, query);
+    return serializeAll(found.histories, query);
   });
 
   app.get('/api/histories/deleted', reads({ historyUse: 'none' }), async (request) => {
     const { view } = requireSignedInUser(request);
     const query = parseRequestInput(listQuery, request.query);
     const found = await listOwnHistories(histories, view, { ...coreQuery(query), deleted: true });
-    return serializeAll(request, found.histories, query);
+    return serializeAll(found.histories, query);
   });
 
   app.get('/api/histories/archived', reads({ historyUse: 'none' }), async (request, reply) => {
@@ -165,7 +154,7 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys | 'datasets' 
     const archivedOnly = { ...wanted, q: [...(wanted.q ?? []), 'archived'], qv: [...(wanted.qv ?? []), 'true'] };
     const found = await listOwnHistories(histories, view, { ...archivedOnly, includesExported: true });
     reply.header('total_matches', found.total);
-    const shown = await serializeAll(request, found.histories, query);
+    const shown = await serializeAll(found.histories, query);
     return found.histories.map(({ record }, index) => ({
       ...shown[index],
       ...serializeArchiveExport(deps, view, record),
@@ -240,13 +229,13 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys | 'datasets' 
       request.body,
     );
     const records = await histories.deleteAll(account, ids, { purge: purge ?? false });
-    return allDetailed(request, view, records);
+    return allDetailed(view, records);
   });
 
   app.put('/api/histories/batch/undelete', rules({ historyUse: 'none', ids: { ids: 'history' } }), async (request) => {
     const { account, view } = requireSignedInUser(request);
     const records = await histories.undeleteAll(account, parseRequestInput(batch, request.body).ids);
-    return allDetailed(request, view, records);
+    return allDetailed(view, records);
   });
 
   app.post('/api/histories/deleted/:id/undelete', rules({ historyUse: 'none' }), async (request, reply) => {
@@ -289,7 +278,7 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys | 'datasets' 
     const { purge_history: purge, archive_export_id: exportId } = parseRequestInput(archiving, request.body);
     if (exportId) {
       const record = await archiveWithExport(deps, caller.view, history, { exportId, purge: purge ?? false });
-      const [shown] = await allDetailed(request, caller.view, [record]);
+      const [shown] = await allDetailed(caller.view, [record]);
       return { ...shown, ...serializeArchiveExport(deps, caller.view, record) };
     }
     if (purge) {
@@ -315,14 +304,14 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys | 'datasets' 
   });
 };
 
-/** Chooses whose histories to list. Galaxy searches published ones by default, whereas 0.2.0 searched only the caller's. */
-function chooseListSources(query: z.output<typeof listQuery>, isStrict: boolean) {
+/** Chooses whose histories to list. As in Galaxy, a search includes published ones by default. */
+function chooseListSources(query: z.output<typeof listQuery>) {
   const terms = query.search?.toLowerCase().split(/\s+/);
   if (terms?.includes('is:shared_with_me')) return { own: false, published: false, shared: true };
   const shared = query.show_shared ?? false;
-  const hasGalaxyDefaults = terms !== undefined && (isStrict || terms.includes('is:published'));
-  const published = query.show_published ?? (hasGalaxyDefaults || (query.show_own === false && !shared));
-  return { own: (query.show_own ?? hasGalaxyDefaults) || !(published || shared), published, shared };
+  const isSearch = terms !== undefined;
+  const published = query.show_published ?? (isSearch || (query.show_own === false && !shared));
+  return { own: (query.show_own ?? isSearch) || !(published || shared), published, shared };
 }
 
 async function listOwnHistories(

@@ -218,29 +218,28 @@ export const historyExportRoutes: ApiRouteRegistrar<
       ? null
       : await histories.exports.record(view.account, history.id, name, deps.identity.peerId);
     const isNew = job !== null && (Boolean(body.force) || !last?.isCurrent || last.name !== name);
-    if (isNew && deps.options['api.strictGalaxy']) reply.code(202);
+    // Galaxy's clients may take an immediate 200 for the job of an export to a file source.
+    if (isNew) reply.code(202);
     return { ...serializeExport(request, history, name, job), ...(await warnOfOmittedItems(view, name)) };
   });
 
   // Archives are generated on download, so there is an export to offer even if the user has not requested one.
   app.get('/api/histories/:id/exports', reads(), async (request) => {
     const id = entityIdParam(request.params);
+    const wantsRecords = request.headers.accept?.includes(EXPORT_RECORDS_TYPE);
     // The client offers its export page to every reader of a history.
     if (isWebClient(request) && !request.caller.view?.get('history', id)) {
       const reader = { ...request.caller, admin: false };
       const { view, record } = await histories.readableOrNotFound(reader, id);
-      const wantsRecords = request.headers.accept?.includes(EXPORT_RECORDS_TYPE);
       return wantsRecords ? [] : [await offerExport(request, record, toSource(reader, view))];
     }
     const { view } = requireUserOrAnonymousAccount(request);
     const history = histories.own(view, id);
-    const written = request.headers.accept?.includes(EXPORT_RECORDS_TYPE) && listItemExports(view, history.id);
-    const download = downloads.get(history.id);
-    // Version 0.3.0 ignored the media type, so a script gets records only once it has requested an export that has one.
-    if (written && (written.length > 0 || download || isWebClient(request) || deps.options['api.strictGalaxy'])) {
+    if (wantsRecords) {
+      const download = downloads.get(history.id);
       const { limit, offset = 0 } = parseRequestInput(z.object(pagingQuerySchemas), request.query);
       const records = [
-        ...(await serializeExportRecords(deps, view, written)),
+        ...(await serializeExportRecords(deps, view, listItemExports(view, history.id))),
         ...(download ? await serializeDownload(view, download) : []),
       ].reverse();
       records.sort((a, b) => b.create_time.localeCompare(a.create_time));

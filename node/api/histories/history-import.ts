@@ -87,7 +87,7 @@ export async function importHistoryArchive(
   const { account, view } = caller;
   const store = await loadModelStoreFromForm(deps, caller, form, signal, { share, isNewHistory: true });
   const isFromStore = form.fields.store_content_uri || form.fields.store_dict;
-  if (store.history && !isFromStore && deps.options['api.strictGalaxy']) {
+  if (store.history && !isFromStore) {
     store.history.name = `imported from archive: ${store.history.name || 'Unnamed history'}`;
   }
   const job = randomHex(deps.random, 8);

@@ -15,7 +15,7 @@ import { isWebClient } from '../http/web-client.js';
 import { serializeHistoryWithoutStateIds } from '../serializers/history.js';
 import { serializeHistoryJson } from '../serializers/history-response.js';
 import { formatGalaxyTime } from '../serializers/time.js';
-import { createHistoryHttpResponder, getCallerOwnsHistoryFlag } from './history-reply.js';
+import { createHistoryHttpResponder } from './history-reply.js';
 
 const pollQuery = z.object({ since: z.string().max(100).optional() });
 const chosen = z.object({ id: entityId });
@@ -43,15 +43,14 @@ export const historyLegacyRoutes: ApiRouteRegistrar<'histories' | 'jobs'> = (app
     await histories.catchUp(view, [record]);
     const now = histories.own(view, record.id);
     const stats = histories.stats(view, now);
-    const owner = getCallerOwnsHistoryFlag(request, view);
     if (isWebClient(request)) histories.polls.report(account, known, stats.updatedAt);
     const isPageOpen = since !== undefined && (via === 'session' || via === 'visitor');
     if (!isPageOpen || (!isAhead && view.nextHid(record.id) - 1 <= POLLED_IDS_MAX)) {
       reply.type('application/json; charset=utf-8');
-      return serializeHistoryJson(view, now, stats, {}, owner);
+      return serializeHistoryJson(view, now, stats, {});
     }
     // Omit `state_ids`, which Galaxy's client never reads.
-    const shown = { ...serializeHistoryWithoutStateIds(view, now, stats), owner };
+    const shown = serializeHistoryWithoutStateIds(view, now, stats);
     // Adjust `update_time` if the client's is ahead: until reloaded, Galaxy's client ignores a history that is not
     // newer than its copy.
     return isAhead ? { ...shown, update_time: formatGalaxyTime(known + 1) } : shown;

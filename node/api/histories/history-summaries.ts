@@ -17,7 +17,6 @@ import { LazyJsonList } from '../http/long-json.js';
 import { commaListSchema, fieldSelectionParams } from '../http/queries.js';
 import { reads } from '../http/route-rules.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
-import { isWebClient } from '../http/web-client.js';
 import { serializeCitations } from '../serializers/citation.js';
 import { summarizeInvocationJobs } from '../serializers/invocation.js';
 import { serializeItemForCaller } from '../serializers/item-for-caller.js';
@@ -129,10 +128,9 @@ export const historyJobSummaryAndCitationRoutes: ApiRouteRegistrar<Uses> = (app,
         id,
       }),
     );
-    const keepsElements = !isWebClient(request);
     let changed = refs;
     const apply = async (operation: HistoryItemBulkOperation, to = changed) => {
-      const { errors } = await datasets.bulk(caller.account, history, to, operation, { keepsElements });
+      const { errors } = await datasets.bulk(caller.account, history, to, operation);
       const failed = new Set(errors.map(({ item }) => item.id));
       changed = changed.filter(({ id }) => !failed.has(id));
     };
@@ -140,11 +138,10 @@ export const historyJobSummaryAndCitationRoutes: ApiRouteRegistrar<Uses> = (app,
     if (datatype !== undefined) await apply({ operation: 'change_datatype', datatype }, onlyDatasets());
     await apply({ operation: 'update', change });
     if (body.purged) await apply({ operation: 'purge' }, onlyDatasets());
-    const list = new LazyJsonList(changed, ({ kind, id }) => {
+    return new LazyJsonList(changed, ({ kind, id }) => {
       const item = kind === 'dataset' ? datasets.get(caller.view, id) : collections.get(caller.view, id);
       return serializeItemForCaller(deps, caller, caller.view, item, { view: named, keys });
     });
-    return deps.options['api.strictGalaxy'] ? list : { items: list };
   });
 
   // The client changes a collection's genome build by copying it, because jobs may have used the original.
@@ -153,12 +150,7 @@ export const historyJobSummaryAndCitationRoutes: ApiRouteRegistrar<Uses> = (app,
     const { dbkey } = parseRequestInput(copyBody, request.body);
     const id = entityIdParam(request.params);
     const record = collections.record(view, id);
-    await collections.copy(account, id, {
-      history: record.history,
-      copyElements: true,
-      genomeBuild: dbkey,
-      keepsNames: isWebClient(request),
-    });
+    await collections.copy(account, id, { history: record.history, copyElements: true, genomeBuild: dbkey });
     return reply.code(204).send();
   });
 };

@@ -1,6 +1,6 @@
 /**
- * Distinguishes Galaxy's web client from scripts. Some fields from version 0.1.0 are retained for scripts but omitted
- * for the client, which displays them wrongly. The caller controls the result: never use it for access control.
+ * Distinguishes Galaxy's web client from scripts. The client gets what only its pages need, such as extra details and
+ * shorter lists. The caller controls the result: never use it for access control.
  */
 import type { FastifyRequest } from 'fastify';
 

@@ -11,7 +11,7 @@ import { applyOffsetAndLimit, parseTimestampToMs } from '../../data/histories/qu
 import { getOwnerView } from '../../data/sharing/owner-view.js';
 import { shortToolId } from '../../toolbox/tool-address.js';
 import type { Invocations } from '../../workflows/invocations/invocations.js';
-import { getAllInvocationJobs, getExistingStepJobs } from '../../workflows/invocations/progress.js';
+import { getExistingStepJobs } from '../../workflows/invocations/progress.js';
 import { requireAccountOrMasterKey } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -52,9 +52,9 @@ const JOBS_DEFAULT = 500;
 const OPEN_STATES: ReadonlySet<string> = new Set(['new', 'waiting', 'upload', 'queued', 'running', 'paused']);
 const DAY_MS = 24 * 60 * 60 * 1000;
 
-export const jobListRoutes: ApiRouteRegistrar<'jobs' | 'accounts' | 'invocations' | 'histories' | 'options'> = (
+export const jobListRoutes: ApiRouteRegistrar<'jobs' | 'accounts' | 'invocations' | 'histories'> = (
   app,
-  { jobs, accounts, invocations, histories, options },
+  { jobs, accounts, invocations, histories },
 ) => {
   app.get('/api/jobs', reads({ administration: true, historyUse: 'progress' }), async (request) => {
     const caller = requireAccountOrMasterKey(request);
@@ -92,8 +92,7 @@ export const jobListRoutes: ApiRouteRegistrar<'jobs' | 'accounts' | 'invocations
         toolsLike: query.tool_id_like,
         history: query.history_id,
         among:
-          getInvocationJobIds(invocations, view, query, options['api.strictGalaxy']) ??
-          getImplicitJobIds(view, query.implicit_collection_jobs_id),
+          getInvocationJobIds(invocations, view, query) ?? getImplicitJobIds(view, query.implicit_collection_jobs_id),
         isReadable: mayRead && ((id: string) => mayRead('job', id)),
         words: query.search,
         searchesRunners: caller.admin,
@@ -176,13 +175,8 @@ function getImplicitJobIds(view: AccountView, id: string | undefined): Set<strin
   return record?.implicit ? getProducingJobIds(view, record) : new Set();
 }
 
-/** Returns the job ids of the queried invocation, or of all invocations of the workflow. */
-function getInvocationJobIds(
-  invocations: Invocations,
-  view: AccountView,
-  query: ListQuery,
-  omitsSubworkflows: boolean,
-): Set<string> | undefined {
+/** Returns the job ids of the queried invocation, or of all invocations of the workflow, without subworkflows. */
+function getInvocationJobIds(invocations: Invocations, view: AccountView, query: ListQuery): Set<string> | undefined {
   const { invocation_id: invocation, workflow_id: workflow } = query;
   if (invocation === undefined && workflow === undefined) return undefined;
   const records = invocations
@@ -191,9 +185,7 @@ function getInvocationJobIds(
   return new Set(
     records.flatMap(({ id }) => {
       const one = invocations.get(view, id);
-      return omitsSubworkflows
-        ? one.definition.steps.flatMap((_, step) => getExistingStepJobs(one, step))
-        : getAllInvocationJobs(one);
+      return one.definition.steps.flatMap((_, step) => getExistingStepJobs(one, step));
     }),
   );
 }

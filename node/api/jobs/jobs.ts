@@ -246,9 +246,7 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
     ];
   });
 
-  app.get('/api/jobs/:id/metrics', reads(), async (request) =>
-    serializeJobMetrics((await facts(request)).record, { distinct: isWebClient(request) }),
-  );
+  app.get('/api/jobs/:id/metrics', reads(), async (request) => serializeJobMetrics((await facts(request)).record));
 
   app.get('/api/jobs/:id/parameters_display', reads(), async (request) => {
     const { view, record } = await facts(request);

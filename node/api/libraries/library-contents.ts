@@ -186,10 +186,7 @@ export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => 
       return getLibraryFolderDetails(folder, view);
     }
     const facts = datasets.facts(place.view, place.dataset);
-    const shown = {
-      ...serializeLibraryDataset(place, facts, getDatatypeClassName(deps, facts)),
-      ...(deps.options['api.strictGalaxy'] && { tags: facts.tags }),
-    };
+    const shown = serializeLibraryDataset(place, facts, getDatatypeClassName(deps, facts));
     if (!request.caller?.admin) return shown;
     // For a linked file, show administrators its path on the server.
     const job = place.view.get('job', place.dataset.job ?? '');

@@ -93,7 +93,7 @@ export function serializeCollectionDetailed(
   return {
     ...serializeCollectionSummary(facts),
     state: facts.state,
-    populated: facts.isPopulated,
+    populated: facts.population.is === 'ok',
     implicit_collection_jobs_id: facts.record.implicit ? facts.id : null,
     column_definitions: (facts.record.sheet?.columns ?? null) as HDCADetailed['column_definitions'],
     elements: elements.map((element) => serializeCollectionElement(element, facts.id, facts.record.sheet)),
@@ -131,7 +131,7 @@ function innerCollection(
     id: facts.id,
     model_class: 'DatasetCollection',
     collection_type: facts.record.collectionType,
-    populated: facts.isPopulated,
+    populated: facts.population.is === 'ok',
     element_count: facts.record.elements.length,
     elements_datatypes: facts.extensions,
     elements_deleted: facts.elementsDeleted,

@@ -94,16 +94,13 @@ export function getDatasetCopyChain(
   return chain;
 }
 
-/** Lists a dataset's extra files. Galaxy also lists their folders, which version 0.2.0 did not. */
-export function listDatasetExtraFiles(
-  facts: ComputedDatasetState,
-  listsFolders = false,
-): { class: 'File' | 'Directory'; path: string }[] {
+/** Lists a dataset's extra files and their folders. */
+export function listDatasetExtraFiles(facts: ComputedDatasetState): { class: 'File' | 'Directory'; path: string }[] {
   const files = (facts.content?.files ?? []).filter(({ role }) => role === 'extra').map(({ path }) => path);
   const folders = new Set(files.flatMap((path) => [...path.matchAll(/\//g)].map(({ index }) => path.slice(0, index))));
   return [
     ...files.map((path) => ({ class: 'File' as const, path })),
-    ...(listsFolders ? [...folders] : []).map((path) => ({ class: 'Directory' as const, path })),
+    ...[...folders].map((path) => ({ class: 'Directory' as const, path })),
   ];
 }
 

@@ -49,11 +49,11 @@ export function buildDatasetEditForms(
   datatypes: Pick<Datatypes, 'get' | 'all'>,
   builds: readonly Option[],
   permissions: Input[],
-  conversions?: readonly Option[],
+  conversions: readonly Option[],
 ): DatasetEditForms {
   const isReady = facts.content !== undefined;
   // The client hides a disabled form together with its reason.
-  const noConverter = conversions?.length === 0 ? ' This node has no converter for the present type.' : '';
+  const noConverter = conversions.length === 0 ? ' This node has no converter for the present type.' : '';
   return {
     display_name: facts.record.name,
     dataset_id: facts.id,
@@ -85,8 +85,8 @@ export function buildDatasetEditForms(
       },
     ],
     datatype_disable: !isReady,
-    conversion_inputs: [conversionInput(conversions ?? [])],
-    conversion_disable: !conversions?.length,
+    conversion_inputs: [conversionInput(conversions)],
+    conversion_disable: conversions.length === 0,
     permission_inputs: permissions,
     permission_disable: false,
   };

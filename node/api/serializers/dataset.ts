@@ -40,7 +40,7 @@ export function serializeDatasetSummary(facts: ComputedDatasetState): HDASummary
   const { record } = facts;
   return {
     id: facts.id,
-    dataset_id: facts.sharedId ?? facts.id,
+    dataset_id: facts.sharedId,
     hid: facts.hid,
     name: escapeActiveMarkup(record.name),
     history_id: record.history,

@@ -17,15 +17,14 @@ export function wantsHistoryStateIdsField(
   return named !== 'summary' || (keys?.includes('state_ids') ?? false);
 }
 
-/** Serialises a history with the requested fields. The `owner` field is omitted if undefined. */
+/** Serialises a history with the requested fields. */
 export function serializeHistoryJson(
   view: AccountView,
   record: HistoryRecord,
   stats: HistoryStats,
   wanted: ResponseFieldSelection,
-  owner?: boolean,
 ): Buffer {
-  const detailed = () => Object.assign(serializeHistoryWithoutStateIds(view, record, stats), { owner });
+  const detailed = () => serializeHistoryWithoutStateIds(view, record, stats);
   const rest = JSON.stringify(
     selectResponseFields(serializeHistorySummary(record, stats), detailed, wanted, 'detailed'),
   );

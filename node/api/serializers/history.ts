@@ -54,20 +54,15 @@ export function serializeHistorySummary(record: HistoryRecord, stats: HistorySta
   };
 }
 
-/** Serialises a history in full, including `state_ids`. `reader` is the requesting account. */
+/** Serialises a history in full, including `state_ids`. */
 export function serializeHistoryDetailed(
   view: AccountView,
   record: HistoryRecord,
   stats: HistoryStats,
-  reader?: string,
-): HistoryDetailed & ClientHistory & { owner: boolean } {
+): HistoryDetailed & ClientHistory {
   const ids: Partial<Record<string, string[]>> = stats.ids;
   const byState = Object.fromEntries(Object.keys(stats.states).map((state) => [state, ids[state] ?? []]));
-  return {
-    ...serializeHistoryWithoutStateIds(view, record, stats),
-    state_ids: byState,
-    owner: view.account === reader,
-  };
+  return { ...serializeHistoryWithoutStateIds(view, record, stats), state_ids: byState };
 }
 
 export function serializeHistoryWithoutStateIds(

@@ -340,14 +340,8 @@ const METRIC_TITLES: Record<string, string> = {
   external_id: 'Batch System Job ID',
 };
 
-/**
- * Serialises a job's metrics. As in version 0.1.0, start, end and runtime appear twice: formatted and as plain numbers.
- * `distinct` omits the second form, for tables and sums.
- */
-export function serializeJobMetrics(
-  record: JobRecord,
-  { distinct = false } = {},
-): components['schemas']['JobMetricCollection'] {
+/** Serialises a job's metrics. Each name appears once, so that sums are right. */
+export function serializeJobMetrics(record: JobRecord): components['schemas']['JobMetricCollection'] {
   const { outcome } = record;
   const metrics: components['schemas']['JobMetric'][] = [];
   const add = (name: string, title: string, value: string, raw: JsonValue) =>
@@ -360,7 +354,7 @@ export function serializeJobMetrics(
   }
   for (const [name, value] of Object.entries(outcome?.metrics ?? {})) {
     const isRepeated = metrics.some((one) => one.name === name);
-    if ((distinct && isRepeated) || value === null || typeof value === 'object') continue;
+    if (isRepeated || value === null || typeof value === 'object') continue;
     const explained = name === 'volunteer_check' ? describeVolunteerCheck(outcome?.metrics) : undefined;
     add(name, METRIC_TITLES[name] ?? name, explained ?? String(value), value);
   }

@@ -174,14 +174,13 @@ function common({ view, library, folder }: LibraryDataset, facts: ComputedDatase
   };
 }
 
-/** Serialises a library dataset. `tags` is one comma-separated string, which scripts rely on. */
 export function serializeLibraryDataset(place: LibraryDataset, facts: ComputedDatasetState, className: string) {
   return {
     ...common(place, facts, className),
     model_class: 'LibraryDataset' as const,
     ldda_id: facts.id,
     file_size: facts.size,
-    tags: facts.tags.join(', '),
+    tags: [...facts.tags],
   };
 }
 

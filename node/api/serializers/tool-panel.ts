@@ -5,7 +5,7 @@ import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import { shortToolId, stripToolIdVersion } from '../../toolbox/tool-address.js';
 import type { ToolboxSection } from '../../toolbox/wrapper/tool-folder.js';
 
-/** Id of the panel section with test tools. It is hidden in the web client but listed for scripts, as in 0.1.0. */
+/** Id of the panel section with test tools. It is hidden in the web client but listed for scripts, which run these tools. */
 const TEST_SECTION = 'test';
 
 /** Serialises the panel sections with their tools, for `GET /api/tools`. */

@@ -9,7 +9,7 @@ const REPORT_CHARS_MAX = 255;
 
 /**
  * Returns the item with the start of its tool's stderr below its info, as in Galaxy. Many programs write their summary
- * there, such as the number of discarded reads. Scripts keep the released info, which has only stdout.
+ * there, such as the number of discarded reads. Scripts get only stdout in the info.
  */
 export function withToolReport<Item extends ComputedHistoryItemState>(request: FastifyRequest, item: Item): Item {
   if (item.kind !== 'dataset' || !isWebClient(request)) return item;

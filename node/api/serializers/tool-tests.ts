@@ -12,10 +12,7 @@ import type {
   ToolTestInputCollection,
 } from '../../toolbox/wrapper/test-case.js';
 
-/** The time limit that Galaxy's test runners apply to a test that sets none. */
-const DEFAULT_TEST_SECONDS = 86_400;
-
-export function serializeToolTest(tool: Tool, test: ToolTest, { isStrict = false } = {}): JsonObject {
+export function serializeToolTest(tool: Tool, test: ToolTest): JsonObject {
   const { inputs, rules } = asLoadedTool(tool);
   const { matches, unknown } = matchTestInputs(inputs, test.inputs);
   const files = new Map(matches.flatMap(requiredFiles).map((file) => [JSON.stringify(file), [file.value, file]]));
@@ -51,8 +48,8 @@ export function serializeToolTest(tool: Tool, test: ToolTest, { isStrict = false
     expect_failure: test.expectFailure,
     expect_test_failure: test.expectTestFailure,
     num_outputs: test.expectNumOutputs ?? null,
-    // Test runners fail on null. Galaxy omits the key, but scripts for earlier releases of this node may read it.
-    ...((test.maxSeconds !== undefined || !isStrict) && { maxseconds: test.maxSeconds ?? DEFAULT_TEST_SECONDS }),
+    // Test runners fail on null, and apply their own limit if the key is absent.
+    ...(test.maxSeconds !== undefined && { maxseconds: test.maxSeconds }),
     required_files: [...files.values()],
     required_data_tables: sources.flatMap((source) => (source.kind === 'table' ? source.table : [])),
     required_loc_files: sources.flatMap((source) => (source.kind === 'file' ? source.file : [])),

@@ -21,7 +21,6 @@ import type { ApiCaller, ApiDeps } from '../http/context.js';
 import type { ApiServerOptions } from '../http/route-file.js';
 import { reads, withRules } from '../http/route-rules.js';
 import { entityIdParam } from '../http/validation.js';
-import { isWebClient } from '../http/web-client.js';
 import { parseLibraryFolderId } from '../libraries/library-folders.js';
 import { getFileSourceCatalog } from '../uploads/allowed-sources.js';
 import { END_IMPERSONATION_PATH } from '../users/impersonation.js';
@@ -50,8 +49,8 @@ export function configurationRoutes(
   const startedAt = deps.clock.now();
   app.get('/api/configuration', reads(), async (request) => ({
     ...buildClientConfiguration(deps, request.caller, startedAt),
-    // The flag shows the export of invocations and "Change data type". Released scripts have always read false.
-    enable_celery_tasks: isWebClient(request),
+    // Galaxy's clients read this to learn that exports of invocations and changes of datatype are offered.
+    enable_celery_tasks: true,
   }));
 
   // A node has no database numbers behind its ids, so both routes return an item's id unchanged.
@@ -221,13 +220,10 @@ export function buildClientConfiguration(
     install_tool_dependencies: false,
     install_repository_dependencies: false,
     install_resolver_dependencies: false,
-    // Galaxy sends these keys to administrators only, and 0.2.0 sent them to everyone.
-    ...((caller.admin || !options['api.strictGalaxy']) && {
-      allow_user_deletion: true,
-      library_import_dir: caller.admin && hasStock(IMPORT_FOLDER_URI) ? IMPORT_FOLDER_URI : null,
-      tool_shed_urls: [],
-    }),
     ...(caller.admin && {
+      allow_user_deletion: true,
+      library_import_dir: hasStock(IMPORT_FOLDER_URI) ? IMPORT_FOLDER_URI : null,
+      tool_shed_urls: [],
       user_library_import_dir: hasStock(USER_IMPORT_FOLDER_URI) ? USER_IMPORT_FOLDER_URI : null,
       allow_library_path_paste: getFileSourceCatalog(deps).sharedFolders.length > 0,
     }),

@@ -18,17 +18,11 @@ import { serializeToolTest } from '../serializers/tool-tests.js';
 
 const fileQuery = z.object({ filename: z.string().max(4096).default('') });
 
-export function listToolTests(
-  toolbox: Toolbox,
-  of: Tool,
-  { allVersions = false, isStrict = false } = {},
-): JsonObject[] {
+export function listToolTests(toolbox: Toolbox, of: Tool, { allVersions = false } = {}): JsonObject[] {
   const tools = allVersions
     ? toolbox.tools().filter((one) => getVersionlessToolId(one) === getVersionlessToolId(of))
     : [of];
-  return tools.flatMap((tool) =>
-    (toolbox.tests?.(tool) ?? []).map((test) => serializeToolTest(tool, test, { isStrict })),
-  );
+  return tools.flatMap((tool) => (toolbox.tests?.(tool) ?? []).map((test) => serializeToolTest(tool, test)));
 }
 
 /** Counts the tests of each tool, by id and version. */

@@ -224,7 +224,7 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
       case 'citations':
         return serializeCitations(tool.citations);
       case 'raw_tool_source':
-        if (deps.options['api.strictGalaxy']) requireAdmin(request);
+        if (!isToolSourcePublic(tool)) requireAdmin(request);
         return reply
           .type('text/plain; charset=utf-8')
           .header('language', hasYamlExtension(tool.file) ? 'yaml' : 'xml')
@@ -240,10 +240,7 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
       case 'icon':
         return sendIcon(request, reply, tool.id, await toolbox.icon?.(tool));
       case 'test_data':
-        return listToolTests(toolbox, tool, {
-          allVersions: query.tool_version === '*',
-          isStrict: deps.options['api.strictGalaxy'],
-        });
+        return listToolTests(toolbox, tool, { allVersions: query.tool_version === '*' });
       case 'test_data_download':
         return sendToolTestFile(reply, await findToolTestFile(toolbox, tool, request));
       case 'test_data_path':
@@ -276,9 +273,8 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
       const from = src === 'hda' ? datasets.get(caller.view, source).record : collections.record(caller.view, source);
       const history = await histories.target(caller.view, wanted ?? from.history);
       const values = { batch: src === 'hdca', values: [{ src, id: source }] };
-      // A converter's label names the collection after its first dataset, which released scripts may look for.
-      const isRenamed = isWebClient(request) || deps.options['api.strictGalaxy'];
-      const collectionName = isRenamed ? `${from.name} ${to ? `as ${to}` : 'converted'}` : undefined;
+      // A converter's label would name the collection after its first dataset.
+      const collectionName = `${from.name} ${to ? `as ${to}` : 'converted'}`;
       const inputs = buildConverterState(tool.id, values, to);
       const result = await runTool(reply, deps, caller, history.id, tool, inputs, { collectionName });
       return result === undefined ? reply : serializeToolRun(deps, caller.account, caller.view, result);
@@ -298,6 +294,14 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
     return buildForm(deps, request, tool, body);
   });
 };
+
+/**
+ * Whether everyone who may run a tool may read its source. A wrapper from the site's own folders can hold secrets. A
+ * confined tool was added through the API, and travels with the workflows that use it.
+ */
+function isToolSourcePublic({ bundled, repository, confine }: Tool): boolean {
+  return bundled === true || repository !== undefined || confine !== undefined;
+}
 
 const SCHEMAS = {
   parameter_request_schema: 'request',

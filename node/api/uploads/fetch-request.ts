@@ -144,9 +144,9 @@ type UploadOptions = Partial<Record<keyof typeof uploadOptions, boolean | null |
  * @throws `api/bad-parameter`, `datasets/collection-type`, `uploads/bad-request`, `uploads/by-url`,
  * `uploads/not-offered`
  */
-export function planFetchTargets(body: unknown, isStrict = false): PlannedFetchUpload {
+export function planFetchTargets(body: unknown): PlannedFetchUpload {
   const request = parseRequestInput(fetchBody, body);
-  const planner = new Planner(request, isStrict);
+  const planner = new Planner(request);
   for (const one of request.targets) planner.target(one);
   const { items, collections, library } = planner;
   if (items.length === 0 && collections.length === 0) {
@@ -172,10 +172,7 @@ class Planner {
   library: DataLibraryUploadDestination | undefined;
   private files = 0;
 
-  constructor(
-    private readonly request: z.output<typeof fetchBody>,
-    private readonly isStrict: boolean,
-  ) {}
+  constructor(private readonly request: z.output<typeof fetchBody>) {}
 
   target(one: z.output<typeof target>): void {
     const { type } = one.destination;
@@ -246,7 +243,7 @@ class Planner {
     const source = composite?.source ?? parseUploadSource({ ...one, src: one.src }, () => this.files++);
     const extra = composite?.extra ?? this.extra(one.extra_files);
     const archive = archiveOf(one);
-    const hashes = hashesOf(one, this.isStrict);
+    const hashes = hashesOf(one);
     // An element's own option overrides inherited ones, even if it is null.
     const option = (name: keyof UploadOptions) =>
       (one[name] === undefined ? (above[name] ?? this.request[name]) : one[name]) ?? false;
@@ -369,16 +366,15 @@ function archiveOf(
 const ALGORITHMS = ['md5', 'sha1', 'sha256', 'sha512'] as const;
 
 /** Collects an element's expected checksums from `hashes` and from fields such as `MD5` and `SHA-256`. */
-function hashesOf(one: Element, isStrict: boolean): FileHash[] {
+function hashesOf(one: Element): FileHash[] {
   const plain = ['MD5', 'SHA-1', 'SHA-256', 'SHA-512'].flatMap((name) => {
     const value = one[name] ?? one[name.toLowerCase()];
     return typeof value === 'string' && value !== '' ? [{ hash_function: name, hash_value: value }] : [];
   });
   return [...(one.hashes ?? []), ...plain].map(({ hash_function: name, hash_value: value }) => {
     const algorithm = ALGORITHMS.find((known) => known === name.toLowerCase().replace('-', ''));
-    // Galaxy (`isStrict`) accepts a value that is not hexadecimal, and fails its dataset like any other mismatch.
-    const pattern = isStrict ? /^[!-~]{1,128}$/ : /^[0-9a-f]{1,128}$/i;
-    if (algorithm === undefined || !pattern.test(value.trim())) {
+    // As in Galaxy, a value that is not hexadecimal is accepted, and fails its dataset like any other mismatch.
+    if (algorithm === undefined || !/^[!-~]{1,128}$/.test(value.trim())) {
       throw uploadErrors('bad-request', {
         reason: `the "${name.slice(0, 20)}" checksum is invalid: use MD5, SHA-1, SHA-256 or SHA-512 with a hexadecimal value`,
       });

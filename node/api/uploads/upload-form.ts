@@ -87,7 +87,7 @@ function planGroups(
   const baseName = fields['files_metadata|base_name'];
   const extension = fields.file_type ?? 'auto';
   const files = compositeFiles(extension);
-  // A single file of a datatype that needs several is stored as an ordinary dataset, as version 0.2.0 did.
+  // A single file of a datatype that needs several is stored as an ordinary dataset.
   if (files && (others.length > 0 || files.filter(({ optional }) => !optional).length === 1)) {
     // Names take precedence over positions, so that parts sent in another order are not swapped.
     const areNamed = items.every(({ name }) => namesCompositeFile(files, removeUrlSecrets(name)));

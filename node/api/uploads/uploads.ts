@@ -93,11 +93,7 @@ export const uploadRoutes: ApiRouteRegistrar<UploadDepKeys | 'accounts' | 'libra
     try {
       const history = await histories.target(caller.view, parseRequestInput(destination, fields).history_id);
       const targets = await expandServerFileTargets(deps, caller, parseJsonField(fields.targets, 'targets'));
-      const {
-        items: planned,
-        collections,
-        library,
-      } = planFetchTargets({ ...fields, targets }, deps.options['api.strictGalaxy']);
+      const { items: planned, collections, library } = planFetchTargets({ ...fields, targets });
       const items = await resolveUploadItems(deps, caller, planned, fields, files);
       for (const { name, collectionType } of collections) checkUploadCollectionShape(name, collectionType, items);
       if (library !== undefined) {

@@ -19,17 +19,16 @@ const name = z.string().trim().min(1).max(255);
 const members = z.array(entityId).max(10_000).nullish();
 const roleBody = z.object({
   name,
-  description: z.string().max(2048).nullish(),
+  description: z.string().max(2048),
   role_type: z.string().max(64).nullish(),
   user_ids: members,
   group_ids: members,
 });
-const strictRoleBody = roleBody.extend({ description: z.string().max(2048) });
 const listQuery = z.object({ search: z.string().max(255).optional(), ...pagingQuerySchemas });
 const groupBody = z.object({ name, user_ids: members, role_ids: members, auto_create_role: booleanParam.nullish() });
 const groupChange = z.object({ name: name.nullish(), user_ids: members, role_ids: members });
 
-export const roleRoutes: ApiRouteRegistrar<'accounts' | 'options'> = (parent, { accounts, options }) => {
+export const roleRoutes: ApiRouteRegistrar<'accounts'> = (parent, { accounts }) => {
   const app = withRules(parent, { administration: true });
   const { roles } = accounts;
   // A group may list a user's private role, as in Galaxy. `UserRoleAndGroupService.of` does not grant that role to the
@@ -61,12 +60,12 @@ export const roleRoutes: ApiRouteRegistrar<'accounts' | 'options'> = (parent, { 
 
   app.post('/api/roles', async (request) => {
     requireAdmin(request);
-    const body = parseRequestInput(options['api.strictGalaxy'] ? strictRoleBody : roleBody, request.body);
+    const body = parseRequestInput(roleBody, request.body);
     const groups = (body.group_ids ?? []).map((id) => requireFound(roles.group(id), 'group', id));
     await requireUsersExist(accounts, body.user_ids ?? []);
     const role = await roles.create({
       name: body.name,
-      description: body.description ?? '',
+      description: body.description,
       type: body.role_type ?? 'admin',
       users: [...new Set(body.user_ids)],
     });
@@ -156,10 +155,9 @@ export const roleRoutes: ApiRouteRegistrar<'accounts' | 'options'> = (parent, { 
     return (await Promise.all(given.map(anyRole))).flatMap((role) => (role ? serializeGroupRole(id, role) : []));
   });
 
-  /** Checks that a group lists the id. Adding needs no entry, and removing can be repeated, unlike in Galaxy. */
+  /** Checks that a group lists the id. Adding needs no entry. */
   const requireListed = ({ method }: FastifyRequest, listed: readonly string[], what: string, id: string) => {
-    const isOptional = method === 'PUT' || (method === 'DELETE' && !options['api.strictGalaxy']);
-    if (!isOptional && !listed.includes(id)) throw apiErrors('not-found', { what, id });
+    if (method !== 'PUT' && !listed.includes(id)) throw apiErrors('not-found', { what, id });
   };
 
   // Scripts use the `users` path, and Galaxy's client the `user` path.

@@ -99,7 +99,7 @@ export const toolCredentialRoutes: ApiRouteRegistrar<'accounts' | 'toolbox'> = (
     PATH,
     reads({ revealsUser: false }),
     async (request): Promise<Schemas['UserServiceCredentialsResponse'][]> => {
-      // Administrators may call this route for another user, as in 0.1.0, but see none of that user's credentials.
+      // Administrators may call this route for another user, but see none of that user's credentials.
       if (requireSelfOrAdmin(request) !== request.caller.account) return [];
       const { account, view } = requireOwner(request);
       const query = parseRequestInput(listQuery, request.query);

@@ -54,7 +54,7 @@ export function userFormRoutes(
     const account = requireSelfOrAdmin(request);
     const { record } = await accounts.administration.user(account);
     const { email, username } = record;
-    // Released scripts may fill in every field that they are given.
+    // A script may fill in every field that it is given.
     const hasChoice = account === request.caller.account && isWebClient(request);
     return {
       email,
@@ -104,7 +104,7 @@ export function userFormRoutes(
         ...(own ? [field('current', 'Current password')] : []),
         field('password', 'New password'),
         field('confirm', 'Confirm password'),
-        // Released scripts may fill in every field that they are given.
+        // A script may fill in every field that it is given, and would then revoke its own key.
         ...(isWebClient(request) ? [REVOKE_KEYS_INPUT] : []),
       ],
     };

@@ -2,6 +2,7 @@
 
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
+import { z } from 'zod';
 import { UNCOMPRESSED } from '../../../protocol/runtime/http/response-compression.js';
 import { runAdminActionOnUser, sendAdminActionToHome } from '../../accounts/administration/user-actions.js';
 import { hashApiKey } from '../../accounts/auth/api-keys.js';
@@ -13,22 +14,21 @@ import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { reads, rules, withRules } from '../http/route-rules.js';
 import { sendTextAsQuotedJson } from '../http/text.js';
-import { entityIdParam } from '../http/validation.js';
+import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 import { requireAllowedProxy } from './proxy-guard.js';
 import { getAdministeredUserView, requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
 
 type Key = components['schemas']['APIKeyModel'];
 
+const creation = z.object({ keep_existing: booleanParam.optional() });
+
 const SHOWS_KEY = { ...UNCOMPRESSED, revealsUser: true };
 
 export function userApiKeyRoutes(parent: FastifyInstance, deps: Pick<ApiDeps, 'accounts' | 'options'>): void {
   const app = withRules(parent, { administration: true });
   const { accounts } = deps;
-  // In Galaxy, only the newest key is valid.
-  const isStrict = () => deps.options?.['api.strictGalaxy'] ?? false;
-  // The web client shows one key, so regenerating it replaces all. Scripts rely on creating several keys.
-  const create = async (request: FastifyRequest, replaces = isStrict() || request.session !== undefined) => {
+  const create = async (request: FastifyRequest, replaces = !wantsToKeepKeys(request)) => {
     const account = await requireSelfOrInstitutionAdmin(request, accounts);
     await getAdministeredUserView(accounts, account);
     const authorize = () => recheckCredentials(request, deps);
@@ -49,7 +49,8 @@ export function userApiKeyRoutes(parent: FastifyInstance, deps: Pick<ApiDeps, 'a
 
   app.get('/api/users/:id/api_key', reads(SHOWS_KEY), async (request, reply) => {
     await getAdministeredUserView(accounts, requireSelfOrAdmin(request));
-    return sendTextAsQuotedJson(reply, (await newestKey(request))?.key ?? (await create(request, isStrict())));
+    // Reading a key revokes nothing, not even the keys that this node cannot decrypt.
+    return sendTextAsQuotedJson(reply, (await newestKey(request))?.key ?? (await create(request, false)));
   });
   app.get('/api/users/:id/api_key/detailed', reads(SHOWS_KEY), async (request, reply) => {
     const key = await newestKey(request);
@@ -106,11 +107,16 @@ export function userApiKeyRoutes(parent: FastifyInstance, deps: Pick<ApiDeps, 'a
     // Return an existing key even if new terms of use are pending, so that existing scripts keep working.
     if (step !== undefined && (step !== 'accept-terms' || newest === undefined)) throw accountErrors(step);
     return {
-      api_key: (
-        newest ?? (await runAdminActionOnUser(deps, account, { type: 'create-key', replaces: isStrict() }, account))
-      ).key,
+      api_key: (newest ?? (await runAdminActionOnUser(deps, account, { type: 'create-key', replaces: false }, account)))
+        .key,
     };
   });
+}
+
+/** Whether the request asks for an additional key. Otherwise only the new one stays valid, as in Galaxy. */
+function wantsToKeepKeys({ query, body }: FastifyRequest): boolean {
+  const fields = { ...parseRequestInput(creation, query), ...parseRequestInput(creation, body) };
+  return fields.keep_existing ?? false;
 }
 
 /** Builds Galaxy's API key form. BioBlend reads the key from `inputs[0].value`. */

@@ -184,8 +184,8 @@ export function userRoutes(parent: FastifyInstance, deps: Pick<ApiDeps, 'account
   );
   app.get('/api/users/:id/objectstore_usage', reads({ revealsUser: false }), async (request) => {
     const { bytes } = (await accounts.administration.user(requireSelfOrAdmin(request))).view.usage();
-    // The client lists the datasets that have this id as their storage. Released scripts have always read `default`.
-    return [{ object_store_id: isWebClient(request) ? 'blobs' : 'default', total_disk_usage: bytes }];
+    // The client lists the datasets that have this id as their storage.
+    return [{ object_store_id: 'blobs', total_disk_usage: bytes }];
   });
   // Usage is derived on every request, so there is nothing to recalculate. Galaxy also responds with 204.
   app.put('/api/users/:id/recalculate_disk_usage', rules({ revealsUser: false }), async (request, reply) => {

@@ -27,22 +27,21 @@ import {
   serializePageSummary,
 } from '../serializers/page.js';
 
-const listQuery = z.object({
-  deleted: booleanParam.default(false),
-  show_own: booleanParam.default(true),
-  show_published: booleanParam.default(true),
-  show_shared: booleanParam.default(false),
-  user_id: entityId.optional(),
-  history_id: entityId.optional(),
-  invocation_id: entityId.optional(),
-  search: z.string().max(1000).optional(),
-  sort_by: z.enum(['create_time', 'title', 'update_time', 'username']).default('update_time'),
-  sort_desc: booleanParam.default(true),
-  limit: integerParam({ min: 1, max: 1000 }).default(100),
-  offset: integerParam({ min: 0, max: 1_000_000 }).default(0),
-});
-const strictListQuery = listQuery
-  .extend({ sort_desc: booleanParam.default(false) })
+const listQuery = z
+  .object({
+    deleted: booleanParam.default(false),
+    show_own: booleanParam.default(true),
+    show_published: booleanParam.default(true),
+    show_shared: booleanParam.default(false),
+    user_id: entityId.optional(),
+    history_id: entityId.optional(),
+    invocation_id: entityId.optional(),
+    search: z.string().max(1000).optional(),
+    sort_by: z.enum(['create_time', 'title', 'update_time', 'username']).default('update_time'),
+    sort_desc: booleanParam.default(false),
+    limit: integerParam({ min: 1, max: 1000 }).default(100),
+    offset: integerParam({ min: 0, max: 1_000_000 }).default(0),
+  })
   .refine((query) => !query.deleted || !query.show_shared, { path: ['deleted'], error: 'excludes show_shared' });
 
 const fields = {
@@ -57,9 +56,9 @@ const createBody = z.object({ ...fields, history_id: entityId.nullish(), invocat
 const updateBody = z.object({ ...fields, tags: normalizedTagListSchema.nullish() });
 const revisionsQuery = z.object({ sort_desc: booleanParam.optional() });
 
-export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations' | 'options'> = (
+export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'> = (
   app,
-  { pages, histories, invocations, options },
+  { pages, histories, invocations },
 ) => {
   const readable = (request: FastifyRequest) => pages.shown.readable(request.caller, entityIdParam(request.params));
   const own = async (request: FastifyRequest) => {
@@ -90,7 +89,7 @@ export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'
   };
 
   app.get('/api/pages', reads(), async (request, reply) => {
-    const query = parseRequestInput(options['api.strictGalaxy'] ? strictListQuery : listQuery, request.query);
+    const query = parseRequestInput(listQuery, request.query);
     const shown = await listVisibleShareables(request.caller, pages.shown, query);
     const all = shown.flatMap(({ view, ids }) => pages.list(view, ids).map((one) => ({ view, one })));
     const related = all

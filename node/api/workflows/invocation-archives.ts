@@ -203,10 +203,6 @@ export async function planInvocationArchive(
     license: typeof license === 'string' ? license : undefined,
   });
   const crate = new RoCrateBuilder(root, members, createRoCrateDatasetDescriber(deps, view));
-  addInvocationToRoCrate(crate, invocation, {
-    workflow,
-    toolbox,
-    mentionsOnlyMainRun: deps.options['api.strictGalaxy'],
-  });
+  addInvocationToRoCrate(crate, invocation, { workflow, toolbox });
   return { name: definition.name, format, members: [crate.member(), workflow, ...members] };
 }

@@ -38,7 +38,6 @@ import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { failBackIfToolsMissing, listWorkflowToolRefs } from '../http/seek-tools.js';
 import { acceptJsonString, booleanParam, entityId, parseRequestInput } from '../http/validation.js';
-import { isWebClient } from '../http/web-client.js';
 import { copyOutsideInputs, findOutsideElements } from '../tools/outside-inputs.js';
 import { planFetchTargets } from '../uploads/fetch-request.js';
 import { toFetchTargets, type UrlDataInput, urlDataInputSchema } from '../uploads/landing-files.js';
@@ -102,7 +101,7 @@ export async function prepareInvocations(
   const elements = requested.flatMap(listElementInputs).map((one) => one.id);
   const shared = await findOutsideElements(deps, caller, elements);
   const runs = requested.map((run) => resolveElementInputs(caller.view, run, shared));
-  if (runs.length === 0 && deps.options['api.strictGalaxy']) {
+  if (runs.length === 0) {
     throw invocationErrors('cannot-run', { reason: 'a batch input has no values' });
   }
   if (!payload.batch && runs.length !== 1) {
@@ -445,9 +444,7 @@ async function resolveDataInput(
     if (isOwn && (!isCopied || record.history === history)) return { kind: 'collection', id };
     const from = isOwn ? {} : { from: { view, mayRead: histories.items.readableBy(caller, view) } };
     if (!isOwn) await collections.waitUntilPopulated([{ view, id }]);
-    // A step's rename action uses the names of these copies.
-    const keepsNames = isWebClient(request);
-    const copy = await collections.copy(caller.account, id, { history, copyElements: true, keepsNames, ...from });
+    const copy = await collections.copy(caller.account, id, { history, copyElements: true, ...from });
     return { kind: 'collection', id: copy.id };
   }
   const source = datasets.held(await histories.holderOf(caller, id), id);

@@ -64,7 +64,6 @@ type Uses = InvocationRequestDepKeys | 'jobs' | 'invocations' | 'accounts' | 'da
 
 export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { invocations, jobs } = deps;
-  const isStrict = (request: FastifyRequest) => deps.options['api.strictGalaxy'] || isWebClient(request);
   const found = (request: FastifyRequest) => loadReadableInvocation(deps, request);
   /** Loads the invocation in the request path if the caller owns it or is an administrator. */
   const changeable = async (request: FastifyRequest) => {
@@ -77,7 +76,7 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const query = parseRequestInput(listQuery, request.query);
     // Allow visitors, because the client makes this request for every job that it displays.
     if (query.job_id && isVisitorPageRequest(request, deps.options)) return [];
-    const { total, answers } = await list(deps, requireAccountOrMasterKey(request), query, isStrict(request));
+    const { total, answers } = await list(deps, requireAccountOrMasterKey(request), query);
     reply.header('total_matches', total);
     return answers;
   });
@@ -103,7 +102,7 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const { view, record } = await deps.workflows.readable(request.caller, workflow);
       const named = deps.workflows.inner(view, record.id, workflow) ? workflow : record.id;
       const query = { ...parseRequestInput(listQuery, request.query), workflow_id: named };
-      const { total, answers } = await list(deps, requireAuthenticated(request), query, isStrict(request));
+      const { total, answers } = await list(deps, requireAuthenticated(request), query);
       reply.header('total_matches', total);
       return answers;
     });
@@ -171,7 +170,7 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
           const job = one.view.isListed?.('job', id) === false ? undefined : one.view.get('job', id);
           if (job === undefined) return [];
           const place = { job_id: id, tool_id: job.tool, step_index: index, step_label: step.label ?? null };
-          return serializeJobMetrics(job, { distinct: true }).map((metric) => ({ ...metric, ...place }));
+          return serializeJobMetrics(job).map((metric) => ({ ...metric, ...place }));
         }),
       ),
     ),
@@ -220,16 +219,11 @@ interface ListedInvocation {
   record: InvocationRecord;
 }
 
-async function list(
-  deps: Pick<ApiDeps, 'invocations' | 'jobs' | 'accounts'>,
-  caller: ApiCaller,
-  query: ListQuery,
-  isStrict: boolean,
-) {
+async function list(deps: Pick<ApiDeps, 'invocations' | 'jobs' | 'accounts'>, caller: ApiCaller, query: ListQuery) {
   const { invocations, jobs, accounts } = deps;
   const { user_id: user, workflow_id: workflow } = query;
-  // A subworkflow's invocation records the outermost workflow. 0.2.0 lists it under that workflow, and Galaxy does not.
-  const omitsNested = isStrict && workflow && !WORKFLOW_UUID_PATTERN.test(workflow) && !query.job_id;
+  // A subworkflow's invocation records the outermost workflow, but Galaxy does not list it under that workflow.
+  const omitsNested = workflow && !WORKFLOW_UUID_PATTERN.test(workflow) && !query.job_id;
   const nested = query.include_nested_invocations ?? !omitsNested;
   if (user && user !== caller.account && !caller.admin) throw apiErrors('admin-needed');
   // A workflow's UUID is in its definition, which only the whole account has.

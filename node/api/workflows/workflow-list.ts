@@ -41,7 +41,7 @@ export const workflowListRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (parent, d
     if (!query.missing_tools) {
       return shown.map(({ view, workflow }) => {
         const { number_of_steps, ...summary } = serializeWorkflowSummary(view, workflow);
-        return query.skip_step_counts && deps.options['api.strictGalaxy'] ? summary : { ...summary, number_of_steps };
+        return query.skip_step_counts ? summary : { ...summary, number_of_steps };
       });
     }
     const tools = createEditorStepModelDeps(deps, request.caller);
@@ -56,9 +56,7 @@ export const workflowListRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (parent, d
   app.get('/api/workflows/menu', reads(), async (request) => {
     const { view } = requireSignedInUser(request);
     const own = workflows.list(view).filter(({ record }) => !record.deleted && !record.hidden);
-    const listed = deps.options['api.strictGalaxy']
-      ? await listWorkflows(deps, request.caller, parseRequestInput(listQuery, request.query))
-      : own.map((workflow) => ({ view, workflow }));
+    const listed = await listWorkflows(deps, request.caller, parseRequestInput(listQuery, request.query));
     return {
       ids_in_menu: own.filter(({ record }) => record.showInToolPanel).map(({ record }) => record.id),
       workflows: listed.map((one) => serializeWorkflowSummary(one.view, one.workflow)),
@@ -98,7 +96,7 @@ const ORDERS: Record<
 
 /** Lists the matching workflows in order, without loading their definitions, which is slow. */
 async function listWorkflows(
-  { workflows, options }: Pick<ApiDeps, 'workflows' | 'options'>,
+  { workflows }: Pick<ApiDeps, 'workflows'>,
   caller: ApiCaller,
   query: z.output<typeof listQuery>,
 ): Promise<Listed[]> {
@@ -109,7 +107,7 @@ async function listWorkflows(
     const reason = 'cannot be combined with show_deleted or show_hidden';
     throw apiErrors('bad-parameter', { parameter: 'show_shared', reason });
   }
-  if (options['api.strictGalaxy'] && query.show_shared === false && /\bis:shared_with_me\b/.test(query.search ?? '')) {
+  if (query.show_shared === false && /\bis:shared_with_me\b/.test(query.search ?? '')) {
     throw apiErrors('bad-parameter', {
       parameter: 'show_shared',
       reason: 'must be true to search for is:shared_with_me',
@@ -128,7 +126,7 @@ async function listWorkflows(
       .map((workflow) => ({ view, workflow, isOwn: view.account === caller.account })),
   );
   const by = query.sort_by ?? 'update_time';
-  const isNewestFirst = options['api.strictGalaxy'] ? query.sort_by == null : by !== 'name';
+  const isNewestFirst = query.sort_by == null;
   const direction = (query.sort_desc ?? isNewestFirst) ? -1 : 1;
   found.sort((a, b) => {
     // Without an explicit sort order, the caller's own workflows come first.

@@ -80,8 +80,7 @@ export const workflowUpdateRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (parent,
     const definition = hasContent
       ? applySourceInstitution(buildUpdatedDefinition(deps, view, found.definition, sent), institution)
       : undefined;
-    const allowsMissingTools = options.allow_missing_tools ?? !deps.options['api.strictGalaxy'];
-    if (definition && !allowsMissingTools) {
+    if (definition && !options.allow_missing_tools) {
       const missing = findMissingWorkflowTools(definition, createEditorStepModelDeps(deps, request.caller));
       const reason = `uses tools that are not installed: ${missing.map(({ id }) => id).join(', ')}. Replace them, or set allow_missing_tools`;
       if (missing.length > 0) throw apiErrors('bad-parameter', { parameter: 'The workflow', reason });

@@ -69,8 +69,6 @@ export interface DatasetCollectionCreateRequest {
   elements: readonly NewCollectionElement[];
   /** Whether to copy the datasets, as Galaxy does, so that deleting an original does not empty the collection. */
   copyElements: boolean;
-  /** Whether the copies keep their names, as in Galaxy. Otherwise they get their identifiers, which scripts may expect. */
-  keepsNames?: boolean | undefined;
   hideSource: boolean;
   /** The genome build of the copied datasets, if it differs from the originals'. */
   genomeBuild?: string | undefined;
@@ -232,7 +230,6 @@ export class DatasetCollectionService {
     options: {
       history: string;
       copyElements: boolean;
-      keepsNames?: boolean;
       genomeBuild?: string | undefined;
       from?: CollectionCopySourceAccount;
     },
@@ -254,7 +251,6 @@ export class DatasetCollectionService {
           name,
           type,
           elements,
-          keepsNames: options.keepsNames,
           hideSource: false,
           genomeBuild: options.genomeBuild,
           sheet,
@@ -289,14 +285,12 @@ export class DatasetCollectionService {
     const { history, name, type } = request;
     const { ids, clock } = this.deps;
     const at = clock.now();
-    const keepsNames = request.keepsNames || this.deps.activity.isStrictGalaxy;
     let hid = now.nextHid(history);
     const sharesJob = source.account === now.account;
     const defaults = sharesJob ? undefined : now.get('history', history)?.newAccess;
     const derivation = { kind: 'collection-copy', user: now.account, defaults } as const;
     const links = new CopiedItemToJobLinker(source, { account: now.account, history, mayRead });
     function* member({
-      identifier,
       dataset,
       tags,
     }: Extract<ResolvedCollectionElement, { dataset: string }>): Generator<
@@ -318,9 +312,7 @@ export class DatasetCollectionService {
       if (draft === undefined) throw datasetErrors('not-ready', { name: record.name, state: 'new' });
       const { payload } = links.dataset(record, draft);
       if (request.genomeBuild !== undefined) payload.genomeBuild = request.genomeBuild;
-      yield* splitLongFileLists([
-        { ...draft, payload: { ...payload, ...tagged, visible: false, name: keepsNames ? record.name : identifier } },
-      ]);
+      yield* splitLongFileLists([{ ...draft, payload: { ...payload, ...tagged, visible: false } }]);
       hid += 1;
       return copy;
     }
@@ -370,8 +362,7 @@ export class DatasetCollectionService {
       for (const [field, value] of Object.entries(change)) if (value !== undefined) fields[field] = value;
       return buildItemUpdateDrafts(record, fields);
     });
-    if (change.deleted && this.deps.activity.isStrictGalaxy)
-      this.deps.unwanted.deleted(account, [{ kind: 'collection', id }]);
+    if (change.deleted) this.deps.unwanted.deleted(account, [{ kind: 'collection', id, keepsElements: true }]);
     return this.read(view, id);
   }
 

@@ -28,7 +28,6 @@ export class UnloggedJobStateChangeTracker implements LiveJobStates {
     },
     /** PeerId of this node. */
     readonly node?: string,
-    readonly isStrictGalaxy = false,
   ) {
     deps.jobs.onChange(({ account, job, state }) => {
       if (TERMINAL_JOB_STATES.has(state)) this.touched.delete(job);

@@ -41,7 +41,6 @@ export function* generateHistoryBulkEditSteps(
   { history, items, action }: { history: string; items: readonly HistoryItemRef[]; action: HistoryItemBulkOperation },
   inspected: ReadonlyMap<string, RecomputedMetadata | string>,
   errors: HistoryItemBulkOperationResult['errors'],
-  { deletesHiddenElements = false } = {},
 ): Iterable<BulkChangeDraftLogEntry | undefined> {
   const tags = 'tags' in action ? [...action.tags] : undefined;
   const retag = tags && (action.operation === 'add_tags' ? { add: tags, remove: [] } : { add: [], remove: tags });
@@ -55,7 +54,7 @@ export function* generateHistoryBulkEditSteps(
     if (typeof outcome === 'string' || outcome.length === 0) yield;
     else for (const draft of outcome) yield { ...draft, retag };
   }
-  if (deletesHiddenElements && (action.operation === 'delete' || action.operation === 'undelete')) {
+  if (action.operation === 'delete' || action.operation === 'undelete') {
     yield* generateHiddenElementSteps(view, history, items, action.operation === 'delete');
   }
 }
@@ -83,7 +82,9 @@ function* generateHiddenElementSteps(
   }
   for (const other of deleted && hidden.size > 0 ? view.list('collection') : []) {
     yield;
-    if (other.deleted || other.parent !== undefined || selected.has(other.id)) continue;
+    // A selected collection of another history is rejected, and so remains.
+    const isDeleted = other.deleted || (selected.has(other.id) && other.history === history);
+    if (isDeleted || other.parent !== undefined) continue;
     for (const { elements } of iterateNestedCollections(view, other)) for (const { id } of elements) hidden.delete(id);
   }
   for (const id of hidden) yield { type: 'dataset.updated', payload: { id, deleted } };

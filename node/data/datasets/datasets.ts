@@ -211,8 +211,7 @@ export class Datasets {
       }
       return buildItemUpdateDrafts(record, fields);
     });
-    if (change.deleted && this.deps.activity.isStrictGalaxy)
-      this.deps.unwanted.deleted(account, [{ kind: 'dataset', id }]);
+    if (change.deleted) this.deps.unwanted.deleted(account, [{ kind: 'dataset', id }]);
     if (inspected || change.metadata) await this.deps.refresher?.indexAfterEdit(view, [id]);
     return this.get(view, id);
   }
@@ -312,14 +311,13 @@ export class Datasets {
 
   /**
    * Applies an operation to many items. Each succeeds or fails independently, and the node resumes the operation after
-   * a crash (decision 051). With `keepsElements`, a deleted collection's jobs continue if they still have a hidden output.
+   * a crash (decision 051).
    */
   async bulk(
     account: string,
     history: string,
     items: readonly HistoryItemRef[],
     action: HistoryItemBulkOperation,
-    { keepsElements = false } = {},
   ): Promise<HistoryItemBulkOperationResult> {
     if (items.length > BULK_CHANGE_HISTORY_ITEMS_MAX)
       throw datasetErrors('bulk-too-large', { max: BULK_CHANGE_HISTORY_ITEMS_MAX });
@@ -335,15 +333,15 @@ export class Datasets {
         name: 'changing many items',
         steps: (now) => {
           requireMutableHistory(now, history);
-          return generateHistoryBulkEditSteps(now, { history, items, action }, inspected, errors, {
-            deletesHiddenElements: this.deps.activity.isStrictGalaxy ?? false,
-          });
+          return generateHistoryBulkEditSteps(now, { history, items, action }, inspected, errors);
         },
       }),
     );
     const deletes =
       action.operation === 'update' ? action.change.deleted : ['delete', 'purge'].includes(action.operation);
     if (deletes) {
+      // An update changes only the collection, so its hidden datasets are still wanted.
+      const keepsElements = action.operation === 'update';
       const deleted = items.map((item) => (item.kind === 'collection' ? { ...item, keepsElements } : item));
       this.deps.unwanted.deleted(account, deleted);
     }

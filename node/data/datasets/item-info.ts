@@ -56,8 +56,6 @@ export const TERMINAL_DATASET_STATES: ReadonlySet<DatasetState> = new Set([
 export interface LiveJobStates {
   /** PeerId of this node. If undefined, all linked files are assumed to be on this node. */
   readonly node?: string | undefined;
-  /** The node's `api.strictGalaxy`, on which some computed fields of an item depend. */
-  readonly isStrictGalaxy?: boolean;
   local(job: string): InMemoryActiveJobState | undefined;
   /** Returns the time of the job's last local state change in milliseconds, or 0 if there was none. */
   touchedAt(job: string): number;
@@ -81,8 +79,8 @@ export interface ComputedDatasetState {
   kind: 'dataset';
   record: DatasetRecord;
   id: string;
-  /** Galaxy's `dataset_id`, if copies share it. By default they do not: scripts for 0.2.0 may use it as the copy's id. */
-  sharedId?: string | undefined;
+  /** Galaxy's `dataset_id`, which copies share: the id of the first original. A withheld copy does not reveal it. */
+  sharedId: string;
   hid: number;
   state: DatasetState;
   content: DatasetContent | undefined;
@@ -117,8 +115,6 @@ export interface ComputedCollectionState {
   /** The first of those jobs. They all run the same tool. */
   job?: JobRecord | undefined;
   population: CollectionPopulatedState;
-  /** The API's `populated`. By default it also requires finished datasets, because scripts for 0.2.0 wait on it. */
-  isPopulated: boolean;
   state: DatasetState;
   extensions: string[];
   genomeBuilds: string[];
@@ -204,7 +200,7 @@ export function getComputedDatasetState(
     record,
     id: record.id,
     hid: getHistoryItemNumber(record),
-    sharedId: activity.isStrictGalaxy && !record.isWithheld ? (record.firstOriginal ?? record.copiedFrom) : undefined,
+    sharedId: record.isWithheld ? record.id : (record.firstOriginal ?? record.copiedFrom ?? record.id),
     state: getDatasetState(view, record, activity),
     content,
     extension: resolveDatasetExtension(record.extension, content),
@@ -314,7 +310,6 @@ export function getComputedCollectionState(
     survey.isComplete && !record.failure && countMissingSheetRows(record) === 0
       ? { is: 'ok' }
       : getPopulatedState(view, record);
-  const isFinished = Object.keys(states).every((state) => TERMINAL_DATASET_STATES.has(state as DatasetState));
   return {
     kind: 'collection',
     record,
@@ -324,7 +319,6 @@ export function getComputedCollectionState(
     jobs: jobStates,
     job: firstJob,
     population,
-    isPopulated: population.is === 'ok' && (activity.isStrictGalaxy || isFinished),
     state: worst(population.is === 'ok' ? states : { ...states, ...predictElementStates(jobStates) }),
     extensions: [...extensions].sort(),
     genomeBuilds: [...genomeBuilds].sort(),

@@ -89,7 +89,7 @@ export function toHistoryIndexDatasetRow(facts: ComputedDatasetState): HistoryIn
     annotation: record.annotation,
     tool: facts.job?.tool,
     copiedFrom: record.isWithheld ? undefined : record.copiedFrom,
-    original: facts.sharedId ?? facts.id,
+    original: facts.sharedId,
     hasFiles: files.length > 0,
     files,
     blobs: toBlobSuffixesAndSizes(files),
@@ -103,7 +103,6 @@ export class SummarisedDatasetRow implements HistoryIndexDatasetRow {
 
   constructor(
     private readonly summary: HistoryItemSummariesByKind['dataset'],
-    private readonly isStrictGalaxy = false,
     lost?: LostSuffixes,
   ) {
     this.hid = summary.hid;
@@ -138,7 +137,7 @@ export class SummarisedDatasetRow implements HistoryIndexDatasetRow {
     return this.summary.copiedFrom;
   }
   get original() {
-    return (this.isStrictGalaxy && (this.summary.firstOriginal ?? this.copiedFrom)) || this.id;
+    return this.summary.firstOriginal ?? this.copiedFrom ?? this.id;
   }
   get blobs() {
     return this.summary.files;

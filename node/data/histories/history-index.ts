@@ -174,8 +174,7 @@ export class HistoryIndex {
   }
 
   private summarisedDatasetRow(summary: HistoryItemSummariesByKind['dataset']): HistoryIndexRow {
-    const { activity } = this.deps;
-    return new SummarisedDatasetRow(summary, activity.isStrictGalaxy, activity.lostSuffixes?.());
+    return new SummarisedDatasetRow(summary, this.deps.activity.lostSuffixes?.());
   }
 
   private summarisedCollectionRow(summary: HistoryItemSummariesByKind['collection']): HistoryIndexRow {

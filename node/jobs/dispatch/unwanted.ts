@@ -1,7 +1,7 @@
 /**
  * Cancels jobs whose outputs or owner have all been deleted. Purges and account deletions are detected in the account
- * log. Reversible deletions must be reported by the caller, because a request may let the job continue: one with
- * `stop_job=false`, or one that only sets a single item's `deleted` field while `api.strictGalaxy` is off.
+ * log. Reversible deletions must be reported by the caller, because a request with `stop_job=false` lets the job
+ * continue.
  * A hidden output also counts as deleted once every collection that contains it is.
  */
 

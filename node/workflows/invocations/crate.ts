@@ -49,8 +49,6 @@ export interface WorkflowRunRoCrateOptions {
   /** The archive member that holds the workflow file. */
   workflow: ExportArchiveFile;
   toolbox: Pick<Toolbox, 'tool'>;
-  /** Whether the root mentions only the main run and its collections, as in Galaxy. 0.2.0 mentions every action. */
-  mentionsOnlyMainRun?: boolean;
 }
 
 export function addInvocationToRoCrate(
@@ -67,9 +65,8 @@ export function addInvocationToRoCrate(
   crate.say('hasPart', workflow);
   crate.say('mainEntity', workflow);
   const action = writer.run(invocation, main);
-  for (const one of run.mentionsOnlyMainRun ? [action] : writer.actions) {
-    crate.say('mentions', one, ...writer.collectionsOf(one));
-  }
+  // As in Galaxy, the root mentions only the main run and its collections.
+  crate.say('mentions', action, ...writer.collectionsOf(action));
   if (writer.hasFullProvenance()) crate.conformsTo(PROVENANCE_PROFILE, 'Provenance Run Crate', '0.5');
   const engine = crate.add('#engine', 'SoftwareApplication', {
     name: 'Galaxy workflow engine',
@@ -87,8 +84,6 @@ export function addInvocationToRoCrate(
 
 class RunWriter {
   readonly controls: RoCrateEntityRef[] = [];
-  /** The actions of all runs and jobs, starting with the main run. */
-  readonly actions: RoCrateEntityRef[] = [];
   /** Ids of the collections already described. Many jobs can read one collection, which is described only once. */
   private readonly described = new Set<string>();
   /** Ids of the tools and workflows that are the instrument of an action. */
@@ -162,7 +157,6 @@ class RunWriter {
       actionStatus: `${STATUS}/${isFailed ? 'Failed' : isOver ? 'Completed' : 'Active'}ActionStatus`,
     });
     const id = action['@id'];
-    this.actions.push(action);
     this.executed.add(workflow);
     for (const [index, step] of definition.steps.entries()) {
       if (isInputStepType(step.type)) {
@@ -225,7 +219,6 @@ class RunWriter {
       actionStatus: `${STATUS}/${isFailure(job) ? 'Failed' : outcome ? 'Completed' : 'Active'}ActionStatus`,
       error: isFailure(job) ? outcome?.message || undefined : undefined,
     });
-    this.actions.push(action);
     const id = action['@id'];
     for (const input of Object.values(job.inputs).flat()) crate.link(id, 'object', this[input.kind](input.id));
     for (const dataset of Object.values(job.outputs)) crate.link(id, 'result', this.dataset(dataset));

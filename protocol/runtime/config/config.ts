@@ -13,6 +13,7 @@ import { DomainError, defineErrors } from '../errors.js';
 import { findClosestName } from '../text/near-miss.js';
 import { formatSchemaProblem, validateWithSchema } from '../text/schema-messages.js';
 import { detectEncodingAndDecode, type Encoding } from '../text/text-file.js';
+import { listRetiredOptions } from './retired-options.js';
 
 export const configErrors = defineErrors('config', {
   unreadable: {
@@ -109,6 +110,8 @@ export interface ConfigReadResult<T extends OptionSpecs> {
   origins: Record<string, OptionValueSource>;
   /** Options whose value in the file is overridden by a flag or environment variable. */
   overruled: string[];
+  /** The retired options that a source still sets. */
+  retired: string[];
   problems: DomainError[];
 }
 
@@ -137,8 +140,13 @@ export function readConfig<T extends OptionSpecs>(specs: T, sources: ConfigSourc
       problems.push(error);
     }
   };
+  const retired = new Set<string>();
   const accept = (name: string, raw: unknown, origin: OptionValueSource, source: string) =>
     collectProblem(() => {
+      if (listRetiredOptions(specs).includes(name)) {
+        retired.add(name);
+        return;
+      }
       values[name] = validateOptionValue(specs, name, raw, source);
       origins[name] = origin;
     });
@@ -151,22 +159,23 @@ export function readConfig<T extends OptionSpecs>(specs: T, sources: ConfigSourc
   const inFile = Object.entries(values).filter(([name]) => origins[name] === 'file');
   for (const [variable, text] of Object.entries(sources.environment)) {
     if (!variable.startsWith(prefix) || text === undefined) continue;
-    const name = Object.keys(specs).find((known) => toEnvironmentVariableName(prefix, known) === variable);
+    const name = listAcceptedNames(specs).find((known) => toEnvironmentVariableName(prefix, known) === variable);
     if (name === undefined) {
       problems.push(configErrors('unknown-option', { option: variable, source: 'the environment', hint: '' }));
-    } else
-      accept(
-        name,
-        parseOptionText(specs[name] as OptionSpec, text),
-        'environment',
-        `the environment variable ${variable}`,
-      );
+      continue;
+    }
+    const spec = specs[name];
+    accept(name, spec ? parseOptionText(spec, text) : text, 'environment', `the environment variable ${variable}`);
   }
   for (const [name, raw] of Object.entries(sources.flags)) {
     if (raw !== undefined) accept(name, raw, 'flag', 'the command line');
   }
   const overruled = inFile.filter(([name, value]) => !isDeepStrictEqual(value, values[name])).map(([name]) => name);
-  return { values: values as OptionValues<T>, origins, overruled, problems };
+  return { values: values as OptionValues<T>, origins, overruled, retired: [...retired], problems };
+}
+
+function listAcceptedNames(specs: OptionSpecs): string[] {
+  return [...Object.keys(specs), ...listRetiredOptions(specs)];
 }
 
 /**
@@ -324,7 +333,7 @@ function parseEntries(file: string, text: string, specs: OptionSpecs): [string, 
   const walk = (prefix: string, node: Record<string, unknown>) => {
     for (const [key, value] of Object.entries(node)) {
       const name = prefix + key;
-      const isGroup = Object.keys(specs).some((known) => known.startsWith(`${name}.`));
+      const isGroup = listAcceptedNames(specs).some((known) => known.startsWith(`${name}.`));
       if (
         !Object.hasOwn(specs, name) &&
         isGroup &&

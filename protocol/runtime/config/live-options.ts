@@ -181,6 +181,12 @@ export class ReloadableConfig<T extends OptionSpecs> implements LifecycleService
     });
   }
 
+  /** Tells the operator of the retired options that are still set. Call this once, when the server starts. */
+  warnOfRetiredOptions(): void {
+    const { retired: options } = readConfig(this.specs, this.sources);
+    if (options.length > 0) this.deps.log.warn({ options }, 'these options no longer have any effect; remove them');
+  }
+
   /** Whether nobody has set the option. One that is set to its default value counts as set. */
   isDefault(name: keyof T & string): boolean {
     // A value that a program passed in code has no origin.

@@ -137,20 +137,17 @@ it('a tool search finds the favourites, and removing an unknown tool from them f
   expect([await remove('cat1'), await remove('cat1'), await remove('cta1')]).toEqual([200, 200, 404]);
 });
 
-it.each([false, true])(
-  'api.strictGalaxy = %s selects between Galaxy’s responses and those of 0.2.0',
-  async (isStrict) => {
-    const api = await openTestApi({ 'api.strictGalaxy': isStrict });
-    const [root, ana] = [await api.user('root', { admin: true }), await api.user('ana')];
-    const [group] = (await root.post('/api/groups', { name: 'lab' })).body;
-    const responses = [
-      await root.post('/api/roles', { name: 'undescribed' }),
-      await root.delete(`/api/groups/${group?.id}/users/${ana.account}`),
-      await ana.get('/api/pages?deleted=true&show_shared=true'),
-    ];
-    expect(responses.map(({ status }) => status)).toEqual(isStrict ? [400, 404, 400] : [200, 200, 200]);
-    expect('tool_shed_urls' in (await ana.get('/api/configuration')).body).toBe(!isStrict);
-    for (const title of ['old', 'new']) await ana.post('/api/pages', { title });
-    expect((await ana.get('/api/pages?limit=1')).body).toMatchObject([{ title: isStrict ? 'old' : 'new' }]);
-  },
-);
+it('rejects what Galaxy rejects, hides administrative keys, and lists the oldest page first', async () => {
+  const api = await openTestApi();
+  const [root, ana] = [await api.user('root', { admin: true }), await api.user('ana')];
+  const [group] = (await root.post('/api/groups', { name: 'lab' })).body;
+  const responses = [
+    await root.post('/api/roles', { name: 'undescribed' }),
+    await root.delete(`/api/groups/${group?.id}/users/${ana.account}`),
+    await ana.get('/api/pages?deleted=true&show_shared=true'),
+  ];
+  expect(responses.map(({ status }) => status)).toEqual([400, 404, 400]);
+  expect('tool_shed_urls' in (await ana.get('/api/configuration')).body).toBe(false);
+  for (const title of ['old', 'new']) await ana.post('/api/pages', { title });
+  expect((await ana.get('/api/pages?limit=1')).body).toMatchObject([{ title: 'old' }]);
+});

@@ -61,14 +61,14 @@ it('cancels a job when all its outputs are removed by DELETE, a purge or a bulk 
   await vi.waitFor(() => expect(jobs.cancelled).toContain(waiting), HANG_MS);
 });
 
-it.each([false, true])('setting `deleted` cancels a job only with api.strictGalaxy: %s', async (isStrict) => {
-  const { ana, history, paste, run, jobs } = await withHistory({ 'api.strictGalaxy': isStrict });
+it('setting `deleted` cancels a job whose outputs are then all deleted', async () => {
+  const { ana, history, paste, run, jobs } = await withHistory();
   const input = await paste('text');
   const [first, second, gone] = [await run(input), await run(input), await run(input)];
   await ana.put(`/api/datasets/${first.outputs[0].id}`, { deleted: true });
   await ana.put(`/api/histories/${history}/contents/${second.outputs[0].id}`, { deleted: true });
   await ana.delete(`/api/datasets/${gone.outputs[0].id}`);
-  const cancelled = (isStrict ? [first, second, gone] : [gone]).map((created) => created.jobs[0].id);
+  const cancelled = [first, second, gone].map((created) => created.jobs[0].id);
   await vi.waitFor(() => expect(new Set(jobs.cancelled)).toEqual(new Set(cancelled)), HANG_MS);
 });
 
@@ -166,7 +166,7 @@ it('revokes the oldest API key when a user exceeds 50 keys', async () => {
   const { ana } = await withHistory();
   let newest = ana.key;
   for (let index = 0; index < 50; index += 1)
-    newest = JSON.parse((await ana.post(`/api/users/${ana.account}/api_key`)).text);
+    newest = JSON.parse((await ana.post(`/api/users/${ana.account}/api_key`, { keep_existing: true })).text);
   expect((await ana.get(`/api/users/current?key=${newest}`)).body).toMatchObject({ username: 'ana' });
   expect((await ana.get('/api/users/current')).status).toBe(401);
 });

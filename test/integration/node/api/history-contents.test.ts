@@ -74,7 +74,7 @@ it('elements show their preview and metadata, except to a reader who is denied t
 });
 
 it('copies share a dataset_id, can take a new genome build, and show their path only to administrators', async () => {
-  const { ana, anonymous, one, list, contents } = await setUp({ 'api.strictGalaxy': true });
+  const { ana, anonymous, one, list, contents } = await setUp();
   const copy = (await ana.post(contents, { source: 'hda', content: one })).body.id;
   const body = { source: 'hdca', content: (await list([copy])).body.id, dbkey: 'hg19' };
   expect((await ana.post(`${contents}/dataset_collections`, body)).body.elements).toMatchObject([
@@ -112,8 +112,8 @@ it('a collection whose elements are unknown never becomes an empty copy', async 
   expect((await list([(await list([one])).body.id], 'hdca')).body).toMatchObject({ collection_type: 'list:list' });
 });
 
-it('a datatype stays fixed while a job uses the dataset, and with api.strictGalaxy `deleted` cancels the job', async () => {
-  const { ana, one, split, contents } = await setUp({ 'api.strictGalaxy': true });
+it('a datatype stays fixed while a job uses the dataset, and `deleted` cancels the job', async () => {
+  const { ana, one, split, contents } = await setUp();
   const run = await split(one);
   const retype = async () => (await ana.put(`${contents}/${one}`, { datatype: 'tabular' })).status;
   expect(await retype()).toBe(400);
@@ -139,21 +139,56 @@ it('by default, marking an output collection as deleted does not cancel its job'
   expect(bulk.body).toMatchObject({ errors: [{ item: { id: one } }] });
 });
 
-it.each([false, true])('bulk deletion includes hidden elements only with api.strictGalaxy: %s', async (isStrict) => {
-  const { ana, one, paste, list, contents } = await setUp({ 'api.strictGalaxy': isStrict });
+it('bulk deletion includes hidden elements that no other collection has', async () => {
+  const { ana, one, paste, list, contents } = await setUp();
   const [hidden, shared] = [await paste('b\n'), await paste('c\n')];
   const datasets = [hidden, shared].map((id) => ({ id, history_content_type: 'dataset' }));
   const change = { visible: false, name: 'part' };
-  expect((await ana.put(contents, { items: datasets, ...change })).body).toMatchObject(
-    isStrict ? [change, change] : { items: [change, change] },
-  );
+  expect((await ana.put(contents, { items: datasets, ...change })).body).toMatchObject([change, change]);
   const { id } = (await list([one, hidden, shared])).body;
   await list([shared]);
   const items = [{ id, history_content_type: 'dataset_collection' }];
   await ana.put(`${contents}/bulk`, { operation: 'delete', items });
-  expect(idsOf(await ana.get(`${contents}?deleted=true`))).toEqual(isStrict ? [hidden, id] : [id]);
+  expect(idsOf(await ana.get(`${contents}?deleted=true`))).toEqual([hidden, id]);
   await ana.put(`${contents}/bulk`, { operation: 'undelete', items });
   expect(idsOf(await ana.get(`${contents}?deleted=true`))).toEqual([]);
+});
+
+it('bulk deletion spares the hidden elements of a selected collection that it rejects', async () => {
+  const { ana, one, contents } = await setUp();
+  await ana.put(`${contents}/${one}`, { visible: false });
+  const other = (await ana.post('/api/histories', {})).body.id;
+  const create = async (path: string) => {
+    const element_identifiers = [{ name: 'a', src: 'hda', id: one }];
+    const body = { type: 'dataset_collection', collection_type: 'list', element_identifiers, copy_elements: false };
+    return { id: (await ana.post(path, body)).body.id, history_content_type: 'dataset_collection' };
+  };
+  const [here, elsewhere] = [await create(contents), await create(`/api/histories/${other}/contents`)];
+  const { body } = await ana.put(`${contents}/bulk`, { operation: 'delete', items: [here, elsewhere] });
+  expect(body).toMatchObject({ success_count: 1, errors: [{ item: elsewhere }] });
+  expect(idsOf(await ana.get(`${contents}?deleted=true`))).toEqual([here.id]);
+});
+
+it('a search includes the published histories of other users, but never their private ones', async () => {
+  const { ana, bob, history, url } = await setUp();
+  const find = async (query = '') => idsOf(await bob.get(`/api/histories?search=reads${query}`));
+  await ana.put(url, { importable: true });
+  expect(await find()).toEqual([]);
+  await ana.put(url, { published: true });
+  expect([await find(), await find('&show_published=false')]).toEqual([[history], []]);
+});
+
+it('the dataset_id of a copy that a reader may not read reveals nothing, not even as a filter', async () => {
+  const { ana, bob, one } = await setUp();
+  const url = `/api/histories/${(await ana.post('/api/histories', {})).body.id}`;
+  const copy = (await ana.post(`${url}/contents`, { source: 'hda', content: one })).body.id;
+  await ana.put(url, { published: true });
+  const find = async () => idsOf(await bob.get(`${url}/contents?q=dataset_id&qv=${one}`));
+  expect(await find()).toEqual([copy]);
+  expect((await bob.get(`/api/datasets/${one}`)).status).not.toBe(200);
+  await ana.put(`/api/datasets/${copy}/permissions`, { action: 'make_private' });
+  expect(await find()).toEqual([]);
+  expect((await bob.get(`${url}/contents?v=dev&details=all`)).text).not.toContain(one);
 });
 
 it('an item can be deleted, but not purged, under another history of its owner', async () => {
@@ -183,32 +218,30 @@ it('histories are found by search terms, and archiving hides one only from its o
   expect(await find('search=reads&show_own=false', bob)).toEqual([history]);
 });
 
-it.each([false, true])('api.strictGalaxy=%s chooses between the responses of Galaxy and 0.2.0', async (isStrict) => {
-  const { ana, one, url, contents } = await setUp({ 'api.strictGalaxy': isStrict });
+it('batch updates, lists of contents, exports and imports respond as in Galaxy', async () => {
+  const { ana, one, url, contents } = await setUp();
   const batch = await ana.put(contents, { items: [{ id: one, history_content_type: 'dataset' }], visible: true });
-  expect(batch.body).toMatchObject(isStrict ? [{ id: one }] : { items: [{ id: one }] });
-  expect((await ana.get(`${contents}?v=dev`)).text.includes('"peek"')).toBe(!isStrict);
-  expect((await ana.get(`${contents}?v=dev&keys=size`)).text.includes('copied_from_ldda_id')).toBe(!isStrict);
+  expect(batch.body).toMatchObject([{ id: one }]);
+  expect((await ana.get(`${contents}?v=dev`)).text.includes('"peek"')).toBe(false);
+  expect((await ana.get(`${contents}?v=dev&keys=size`)).text.includes('copied_from_ldda_id')).toBe(false);
   expect((await ana.get(`${contents}?v=dev&keys=copied_from_ldda_id`)).text).toContain('copied_from_ldda_id');
-  expect((await ana.put(`${url}/exports`, { gzip: false })).status).toBe(isStrict ? 202 : 200);
+  expect((await ana.put(`${url}/exports`, { gzip: false })).status).toBe(202);
   const ready = await ana.request('PUT', `${url}/exports`, undefined);
   expect(ready.status).toBe(200);
   const archive = Buffer.from((await ana.get(ready.body.download_url)).text).toString('base64');
   const imported = JSON.parse(
     (await ana.post('/api/histories', { archive_source: `base64://${archive}` })).text,
   ).history_id;
-  expect((await ana.get(`/api/histories/${imported}`)).body.name).toBe(
-    isStrict ? 'imported from archive: reads' : 'reads',
-  );
+  expect((await ana.get(`/api/histories/${imported}`)).body.name).toBe('imported from archive: reads');
 });
 
-it.each([false, true])('dataset_id and populated follow Galaxy only with api.strictGalaxy: %s', async (isStrict) => {
-  const { ana, one, paste, list, jobs, contents } = await setUp({ 'api.strictGalaxy': isStrict });
+it('a copy has the dataset_id of its original, and a collection is populated before its datasets finish', async () => {
+  const { ana, one, paste, list, jobs, contents } = await setUp();
   const { body: copy } = await ana.post(contents, { source: 'hda', content: one });
-  expect(copy).toMatchObject({ dataset_id: isStrict ? one : copy.id });
-  expect(idsOf(await ana.get(`${contents}?q=dataset_id&qv=${one}`))).toEqual(isStrict ? [one, copy.id] : [one]);
+  expect(copy).toMatchObject({ dataset_id: one });
+  expect(idsOf(await ana.get(`${contents}?q=dataset_id&qv=${one}`))).toEqual([one, copy.id]);
   jobs.endsUploads = false;
-  expect((await list([await paste('b\n')])).body).toMatchObject({ populated_state: 'ok', populated: isStrict });
+  expect((await list([await paste('b\n')])).body).toMatchObject({ populated_state: 'ok', populated: true });
 });
 
 it('content is served in chunks, and errors have the status and fields that clients expect', async () => {

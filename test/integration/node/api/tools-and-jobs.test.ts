@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest';
-import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
+import { closeTestApis, fakeTool, fakeToolbox, openTestApi } from '../../../fixtures/node/api/data-api.js';
 import { HANG_MS } from '../../../support/deadlines.js';
 
 afterEach(closeTestApis);
@@ -39,8 +39,21 @@ it('resolves tool ids that contain spaces and slashes', async () => {
     expect(form.body).toMatchObject({ id: 'shed/repos/x/tool/1.0', history_id: history });
     expect((await ana.get(`/api/tools/${id}/citations`)).body).toEqual([]);
   }
-  expect((await ana.get('/api/tools/cat1/raw_tool_source')).text).toBe('<tool/>');
   expect((await ana.get('/api/tools/cat1/requirements')).body).toMatchObject([{ name: 'coreutils', version: '9.1' }]);
+});
+
+it('shows the source of a wrapper from the site’s own folders only to administrators', async () => {
+  const repository = { shed: 'shed.example', owner: 'x', name: 'tool', revision: '1' };
+  const tools = [fakeTool('own'), fakeTool('bundled', { bundled: true }), fakeTool('installed', { repository })];
+  const api = await openTestApi({}, undefined, fakeToolbox(tools));
+  const read = async (name: string, admin: boolean) => {
+    const user = await api.user(name, { admin });
+    const responses = await Promise.all(tools.map(({ id }) => user.get(`/api/tools/${id}/raw_tool_source`)));
+    return responses.map(({ status, text }) => (status === 200 ? text : status));
+  };
+  expect(await read('ana', false)).toEqual([403, '<tool/>', '<tool/>']);
+  expect(await read('root', true)).toEqual(['<tool/>', '<tool/>', '<tool/>']);
+  expect((await api.anonymous.get('/api/tools/own/raw_tool_source')).text).not.toContain('<tool/>');
 });
 
 it('builds the tool form for the current history with the user’s values', async () => {

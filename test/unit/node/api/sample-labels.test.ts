@@ -14,12 +14,12 @@ const PAIR_OF = `<command>true</command>
   </outputs>`;
 
 let toolbox: Toolbox;
-let usual: TestApi;
+let api: TestApi;
 let users = 0;
 
 beforeAll(async () => {
   toolbox = await createCollectionToolbox({ wrappers: { pair_of: PAIR_OF } });
-  usual = await openTestApi({}, createDatatypes(), toolbox);
+  api = await openTestApi({}, createDatatypes(), toolbox);
 });
 
 afterAll(async () => {
@@ -27,8 +27,7 @@ afterAll(async () => {
   removeCollectionTools();
 });
 
-async function setUp(isStrict = false) {
-  const api = isStrict ? await openTestApi({ 'api.strictGalaxy': true }, createDatatypes(), toolbox) : usual;
+async function setUp() {
   const ana = await api.user(`ana${users++}`);
   const history = (await ana.post('/api/histories', { name: 'samples' })).body.id;
   const element = async (name: string, file = name) => {
@@ -56,7 +55,7 @@ async function setUp(isStrict = false) {
   };
   const run = async (tool_id: string, inputs: object, more = {}) =>
     (await ana.post('/api/tools', { history_id: history, tool_id, inputs, ...more })).body;
-  return { api, ana, history, element, pairs, list, run };
+  return { ana, history, element, pairs, list, run };
 }
 
 const eachOf = (collection: object) => ({ batch: true, values: [collection] });
@@ -66,12 +65,9 @@ const untilInvocationEnds = (api: TestApi) =>
     api.core.log.onApplied(({ entries }) => entries.some(({ type }) => type === 'invocation.ended') && resolve()),
   );
 
-it.each([
-  ['the web client', false, ['R1.fastq', 'R2.fastq']],
-  ['a script', true, ['R1.fastq', 'R2.fastq']],
-  ['a script', false, ['forward', 'reverse']],
-])('names the files of a pair built by %s, api.strictGalaxy=%s', async (caller, isStrict, names) => {
-  const { api, ana, pairs } = await setUp(isStrict);
+it.each(['the web client', 'a script'])('keeps the names of the files of a pair built by %s', async (caller) => {
+  const names = ['R1.fastq', 'R2.fastq'];
+  const { ana, pairs } = await setUp();
   const browser = api.browser();
   browser.cookies.set('galaxysession', api.core.accounts.sessions.issue(ana.account).token);
   const sender = caller === 'a script' ? ana : browser;
@@ -98,7 +94,7 @@ it.each([
   ['tools', []],
   ['a workflow that removes another tag', [{ remove_tags: ['other'] }]],
 ])('gives no sample the name tag of its sibling in a chain of mapped steps, run by %s', async (_, actions) => {
-  const { api, ana, history, element, list, run } = await setUp();
+  const { ana, history, element, list, run } = await setUp();
   const [liver, heart] = [await element('liver'), await element('heart')];
   await ana.put(`/api/histories/${history}/contents/${liver.id}`, { tags: ['name:control'] });
   await ana.put(`/api/histories/${history}/contents/${heart.id}`, { tags: ['name:treated'] });
@@ -226,7 +222,7 @@ it('shows the pair of a mapped job as an item, and extracts only the hidden item
 });
 
 it("a collection's zip has the BAM indexes, and names the deferred datasets that it lacks", async () => {
-  const { api, ana, history, element, list, run } = await setUp();
+  const { ana, history, element, list, run } = await setUp();
   const index = await element('index');
   const { blob } = api.datasets.get(await api.core.log.view(ana.account), index.id).content?.files[0] ?? { blob: '' };
   const { jobs, outputs } = await run('double', { one: index });
@@ -256,7 +252,7 @@ it("a collection's zip has the BAM indexes, and names the deferred datasets that
 });
 
 it('a report covers all jobs of a mapped step, and the text for a page shares only the first', async () => {
-  const { api, ana, history, element, list } = await setUp();
+  const { ana, history, element, list } = await setUp();
   const workflow = {
     class: 'GalaxyWorkflow',
     inputs: { samples: { type: 'collection', collection_type: 'list' } },

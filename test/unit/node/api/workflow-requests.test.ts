@@ -207,20 +207,20 @@ it('adds embedded tools only for administrators, and never under the id of an in
   expect(await get('/api/tools/cat1')).toMatchObject({ version: '1.0.0' });
 });
 
-it.each([false, true])('lists, updates and finds jobs according to api.strictGalaxy: %s', async (isStrict) => {
-  const user = await (await openTestApi({ 'api.strictGalaxy': isStrict }, createDatatypes(), toolbox)).user('bert');
+it('lists, updates and finds jobs as Galaxy does', async () => {
+  const user = await (await openTestApi({}, createDatatypes(), toolbox)).user('bert');
   const path = await add(workflow({}, [{ run: workflow({ file }, [head({ in: { input: 'file' } })]) }]), user);
   const { id } = await run(path, {}, user);
-  expect(await get(`/api/jobs?invocation_id=${id}`, user)).toHaveLength(isStrict ? 0 : 1);
-  expect(await get(`${path}/invocations`, user)).toHaveLength(isStrict ? 1 : 2);
+  expect(await get(`/api/jobs?invocation_id=${id}`, user)).toHaveLength(0);
+  expect(await get(`${path}/invocations`, user)).toHaveLength(1);
   const newer = await add(workflow({ a: 'int' }, {}), user);
   const emptyBatch = { batch: true, inputs: { 0: { batch: true, values: [] } } };
-  expect((await user.post(`${newer}/invocations`, emptyBatch)).status).toBe(isStrict ? 400 : 200);
-  expect(await get('/api/workflows/menu', user)).toHaveProperty('workflows.0.url', isStrict ? newer : path);
+  expect((await user.post(`${newer}/invocations`, emptyBatch)).status).toBe(400);
+  expect(await get('/api/workflows/menu', user)).toHaveProperty('workflows.0.url', newer);
   const shared = await user.get('/api/workflows?show_shared=false&search=is:shared_with_me');
-  expect(shared.status).toBe(isStrict ? 400 : 200);
+  expect(shared.status).toBe(400);
   const listed = await get('/api/workflows?sort_by=create_time&skip_step_counts=true', user);
-  expect(listed).toHaveProperty('0.url', isStrict ? path : newer);
-  expect(JSON.stringify(listed).includes('number_of_steps')).toBe(!isStrict);
-  expect((await user.put(path, { steps: [{ tool_id: 'absent' }] })).status).toBe(isStrict ? 400 : 200);
+  expect(listed).toHaveProperty('0.url', path);
+  expect(JSON.stringify(listed).includes('number_of_steps')).toBe(false);
+  expect((await user.put(path, { steps: [{ tool_id: 'absent' }] })).status).toBe(400);
 });

@@ -279,9 +279,9 @@ describe('user preferences', () => {
 
 describe('the keys of a user', () => {
   const works = async (key: string) => (await get('/api/whoami', { 'x-api-key': key })).statusCode === 200;
-  const createKeys = async (): Promise<[string, string]> => {
+  const createKeys = async (body: object = { keep_existing: true }): Promise<[string, string]> => {
     const older = await fixture.accounts.keys.create(adaId);
-    return [older, (await post('/api/users/current/api_key', { 'x-api-key': older })).json()];
+    return [older, (await post('/api/users/current/api_key', { 'x-api-key': older }, body)).json()];
   };
 
   it('are listed without their values, and revoked one by one, but not by another user', async () => {
@@ -318,12 +318,21 @@ describe('the keys of a user', () => {
     expect([await works(older), await works(newer)]).toEqual([false, true]);
   });
 
-  it('end with a new key if the node is strict', async () => {
-    await fixture.close();
-    fixture = await openAuthFixture({ options: { 'api.strictGalaxy': true } });
-    adaId = (await post('/api/users', asMaster, ada)).json().id;
-    const [older, newer] = await createKeys();
-    expect([await works(older), await works(newer)]).toEqual([false, true]);
+  it.each([
+    [{}, false],
+    [{ keep_existing: false }, false],
+    [{ keep_existing: true }, true],
+  ])('outlive a new key only if the request asks for it: %j', async (body, areKept) => {
+    const [older, newer] = await createKeys(body);
+    expect([await works(older), await works(newer)]).toEqual([areKept, true]);
+  });
+
+  it('read `keep_existing` from the query too, and outlive a request with an invalid one', async () => {
+    const headers = { 'x-api-key': await fixture.accounts.keys.create(adaId) };
+    const create = async (value: string) =>
+      (await post(`/api/users/current/api_key?keep_existing=${value}`, headers)).statusCode;
+    expect([await create('perhaps'), await create('true')]).toEqual([400, 200]);
+    expect(await works(headers['x-api-key'])).toBe(true);
   });
 
   it.each(['/admin/reset_user_password?id=ID', '/api/users/ID/password/inputs'])(

@@ -195,22 +195,17 @@ function createFixture() {
   const lose = (blobs: string[]) => {
     lost = new Set(blobs.map(toBlobSuffix));
   };
-  const activity = new UnloggedJobStateChangeTracker(
-    {
-      clock,
-      missingFiles: { isLost: (blob) => lost.has(toBlobSuffix(blob)), lostSuffixes: () => lost },
-      jobs: {
-        local: (id) => locals.get(id),
-        onChange: (listener) => changes.add(listener),
-        onForgotten: (listener) => forgotten.add(listener),
-      },
+  const activity = new UnloggedJobStateChangeTracker({
+    clock,
+    missingFiles: { isLost: (blob) => lost.has(toBlobSuffix(blob)), lostSuffixes: () => lost },
+    jobs: {
+      local: (id) => locals.get(id),
+      onChange: (listener) => changes.add(listener),
+      onForgotten: (listener) => forgotten.add(listener),
     },
-    undefined,
-    true,
-  );
+  });
   /** A `LiveJobStates` without change notifications, which forces every query to do a full scan. */
   const scanning: LiveJobStates = {
-    isStrictGalaxy: true,
     local: (id) => activity.local(id),
     touchedAt: (id) => activity.touchedAt(id),
     isLost: (blob) => activity.isLost(blob),
