@@ -1,14 +1,12 @@
-/** Stops the start if one of the node's own routes omits a rule that it must state. See http/route-rules.ts. */
+/** Stops the start if a route omits a rule that it must state. See http/route-rules.ts. */
 import type { FastifyInstance } from 'fastify';
 import { combineRules, type RouteRules } from './http/route-rules.js';
 import { listRouteParameters } from './imported/id-kinds.js';
 import { findUserIdName } from './users/proxy-guard.js';
 
-/** Checks the routes that are added while `isOn` is set. All others belong to embedding programs. */
-export function installRouteRuleCheck(app: FastifyInstance): { isOn: boolean } {
-  const check = { isOn: true };
+/** Checks every route that is added afterwards. */
+export function installRouteRuleCheck(app: FastifyInstance): void {
   app.addHook('onRoute', function (route) {
-    if (!check.isOn) return;
     const methods = [route.method].flat();
     const rules = combineRules(this, route.config);
     // A public route has no caller whose rights it could use, and its ids are not translated.
@@ -19,7 +17,6 @@ export function installRouteRuleCheck(app: FastifyInstance): { isOn: boolean } {
     }
     route.config = { ...route.config, checkedRules: rules };
   });
-  return check;
 }
 
 function findRuleFaults(methods: readonly string[], route: string, rules: RouteRules): string[] {

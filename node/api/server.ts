@@ -20,7 +20,6 @@ import { ensureRequestId } from '../../protocol/runtime/http/request-id.js';
 import { applyResponsePolicy, COMPRESSION_OPTIONS } from '../../protocol/runtime/http/response-compression.js';
 import { discardBodyAfterResponse } from '../../protocol/runtime/http/rest-of-body.js';
 import {
-  isJobSubmission,
   isMultipartRequest,
   SUBMISSION_BURST_HEADER,
   SubmissionQueue,
@@ -57,6 +56,7 @@ import { applyMethodOverride } from './http/method-override.js';
 import { isAccountMovedError, sendAccountMoved } from './http/moved.js';
 import { installFairScheduling } from './http/request-share.js';
 import type { ApiRouteDepsAndOptions, ApiServerOptions } from './http/route-file.js';
+import { getRouteRules } from './http/route-rules.js';
 import { installJsonStreaming } from './http/streamed-responses.js';
 import {
   installImportedHostMarking,
@@ -126,7 +126,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   });
   app.server.headersTimeout = HEADERS_TIMEOUT_MS;
 
-  const ruleCheck = installRouteRuleCheck(app);
+  installRouteRuleCheck(app);
   installImportedPrefixes(app, deps, options.opening);
   installJobRequestCheck(app, deps);
   app.addHook('onSend', addDefaultCspHeader);
@@ -251,16 +251,11 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   installFairScheduling(app, clock);
   installImportedIdTranslation(app, deps);
   installUserProxyGuard(app);
-  ruleCheck.isOn = options.requiresRouteRules;
   await deps.web?.register(app, boot);
-  ruleCheck.isOn = true;
   for (const register of API_ROUTE_MODULES) register(app, context);
+  for (const register of options.routes ?? []) register(app, context);
   // Modules may add routes in plugins, which Fastify loads later.
   await app.after();
-  ruleCheck.isOn = options.requiresRouteRules;
-  for (const register of options.routes ?? []) register(app, context);
-  await app.after();
-  ruleCheck.isOn = false;
   const servePage = withVisitorPages(deps, async (...args) => (await deps.web?.page(...args)) ?? false);
   app.setNotFoundHandler(async (request, reply) => {
     const path = request.url.split('?')[0] ?? '/';
@@ -308,9 +303,8 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   };
 }
 
-function isSubmission({ raw, routeOptions }: FastifyRequest): boolean {
-  const rules = routeOptions.config?.checkedRules;
-  return rules === undefined ? isJobSubmission(raw) : rules.submitsJobs === true && !isMultipartRequest(raw);
+function isSubmission(request: FastifyRequest): boolean {
+  return getRouteRules(request).submitsJobs === true && !isMultipartRequest(request.raw);
 }
 
 /** Replaces characters that are not allowed in an HTTP header value with `?`. */

@@ -126,7 +126,6 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
         await homes.whenHere(account);
         core.accounts.requireCurrent(account);
       },
-      requiresRouteRules: true,
       routes: [
         ticketSignInRoutes({ tickets, homes }),
         networkVisitRoutes,

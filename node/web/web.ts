@@ -73,10 +73,10 @@ export interface WebFrontendDeps {
   networkUrl?: () => string | undefined;
   /** Returns the home page's paragraphs for the requesting user. */
   welcome?: (request: FastifyRequest) => Promise<string[]> | undefined;
-  /** Returns a signed-in user's institution and choices of a home node. Programs written against 0.5.0 omit it. */
-  describeHome: ((request: FastifyRequest) => Promise<HomeSectionFacts | undefined>) | undefined;
-  /** Returns the advice on setting the node up that the caller may read. Programs written against 0.5.0 omit it. */
-  adviseOnSetup: ((request: FastifyRequest) => string[]) | undefined;
+  /** Returns a signed-in user's institution and choices of a home node. */
+  describeHome: (request: FastifyRequest) => Promise<HomeSectionFacts | undefined>;
+  /** Returns the advice on setting the node up that the caller may read. */
+  adviseOnSetup: (request: FastifyRequest) => string[];
   /** Replaces the web client download in tests. */
   fetchClient?: WebClientInstallerDeps['fetch'];
 }
@@ -272,11 +272,11 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
           restrictFraming(reply);
           const { path: base, page } = SITE_WELCOME;
           const sitePage = existsSync(join(welcomeFolder, page)) ? base + page : undefined;
-          const [paragraphs, home] = await Promise.all([deps.welcome?.(request), deps.describeHome?.(request)]);
+          const [paragraphs, home] = await Promise.all([deps.welcome?.(request), deps.describeHome(request)]);
           const viewer = {
             isSignedIn: request.caller?.via === 'session',
             mayRegister: Boolean(deps.options.allowRegistration) && !deps.options['accounts.providerOnly'],
-            setupAdvice: deps.adviseOnSetup?.(request) ?? [],
+            setupAdvice: deps.adviseOnSetup(request),
           };
           return html(reply, renderWelcomePage(deps.identity, paragraphs, sitePage, home, viewer));
         });

@@ -3,6 +3,7 @@
  * it uses.
  */
 import type { ApiDeps } from '../../node/api/http/context.js';
+import { FileSourceCatalog } from '../../node/data/file-sources/catalog.js';
 
 type Called = 'options' | 'clock' | 'random' | 'log' | 'identity' | 'accounts';
 
@@ -22,6 +23,10 @@ export const unusedServiceStubs = {
   sheds: {},
   dynamicTools: {},
   workflows: {},
+  fileSourceCatalog: new FileSourceCatalog(
+    { membershipsOf: () => ({ roles: [], groups: [], isAdmin: false }), places: undefined },
+    { sources: [] },
+  ),
   datatypes: { all: () => [] },
   broadcasts: { list: () => [] },
 } as unknown as Omit<ApiDeps, Called>;

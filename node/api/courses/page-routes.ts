@@ -151,9 +151,9 @@ export const coursePageRoutes: ApiRouteModuleInstaller = (parent, context) => {
       const { state, join_url: link } = await courses.describe(found);
       if (state === 'ended') return sendCoursePage(reply, renderTrainerPage(found.course, undefined));
       const histories = found.course.reusedHistories ?? [];
-      const [warnings = [], verdicts = []] = await Promise.all([
-        publishedResults?.listWarnings(histories),
-        publishedResults?.listVerdicts(histories, request.caller),
+      const [warnings, verdicts] = await Promise.all([
+        publishedResults.listWarnings(histories),
+        publishedResults.listVerdicts(histories, request.caller),
       ]);
       return sendCoursePage(reply, renderTrainerPage(found.course, link, { warnings, verdicts }));
     }),

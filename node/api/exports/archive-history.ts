@@ -24,7 +24,7 @@ export async function archiveWithExport(
   if (outcome.state !== 'ok') throw reject('it failed');
   if (!purge) return histories.archive(view.account, id, { archiveExport: exportId });
 
-  if (archiveExports?.isTemporaryHome(view.account)) {
+  if (archiveExports.isTemporaryHome(view.account)) {
     throw reject('your temporary home may lack your latest changes', 'Try again when your home node is back.');
   }
   if (!outcome.isWhole) {
@@ -32,7 +32,7 @@ export async function archiveWithExport(
       'Delete its failed datasets. Then, on the page "Export History to File", export it with its files and its hidden datasets.';
     throw reject('it lacks datasets that purging would destroy', remedy);
   }
-  if ((await archiveExports?.transfers.findWritten(view.account, record)) !== outcome.size) {
+  if ((await archiveExports.transfers.findWritten(view.account, record)) !== outcome.size) {
     throw reject(`${record.uri} has been changed or removed`);
   }
   const changedAt = view.changedAt(id);

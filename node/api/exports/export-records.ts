@@ -26,7 +26,7 @@ function withShownUri(
   { account }: AccountView,
   record: ExportRecord,
 ): ExportRecord {
-  return { ...record, uri: fileSourceCatalog?.places?.toExportUri(account, record) ?? record.uri };
+  return { ...record, uri: fileSourceCatalog.places?.toExportUri(account, record) ?? record.uri };
 }
 
 function serializePayload(record: ExportRecord): Schemas['WriteStoreToPayload'] {
@@ -124,7 +124,7 @@ export function serializeCompletionExports(view: AccountView, invocation: string
 /** Returns an export's task state, with its progress, its warning or the cause of its failure. */
 export function describeExportTask({ archiveExports }: Pick<ApiDeps, 'archiveExports'>, { id, outcome }: ExportRecord) {
   if (outcome) return { state: outcome.state === 'ok' ? 'SUCCESS' : 'FAILURE', result: outcome.message ?? '' } as const;
-  const status = archiveExports?.statusOf(id);
+  const status = archiveExports.statusOf(id);
   return { state: status?.isWriting ? 'STARTED' : 'PENDING', result: status?.text ?? '' } as const;
 }
 
@@ -142,7 +142,7 @@ export function findExportJob(
     ...{ params: {}, inputs: {}, outputs: {}, attempts: {}, cancelled: false },
   };
   if (outcome === undefined) {
-    const status = archiveExports?.statusOf(id);
+    const status = archiveExports.statusOf(id);
     return { view, record, local: { state: status?.isWriting ? 'running' : 'queued', reason: status?.text ?? '' } };
   }
   const { state, endedAt, message = '' } = outcome;

@@ -6,8 +6,7 @@ import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import { EXPORT_URI_CHARS_MAX } from '../../../protocol/account/kinds/export.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { sanitizePathSegment } from '../../data/datasets/archive-paths.js';
-import type { ArchiveExports, NewExport } from '../../data/exports/archive-exports.js';
-import { historyErrors } from '../../data/histories/errors.js';
+import type { NewExport } from '../../data/exports/archive-exports.js';
 import { archiveExportOptionsSchema, toExportOptions } from '../histories/store-download.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
@@ -38,12 +37,6 @@ const completionAction = z.object({
   }),
 });
 
-/** Programs written against earlier releases pass no service, so nothing is writable. */
-function getExports({ archiveExports }: Deps, uri: string): ArchiveExports {
-  if (archiveExports === undefined) throw historyErrors('not-writable', { place: uri });
-  return archiveExports;
-}
-
 /** Accepts an export of an item that the caller may read in `holder`, and returns its id once it is durable. */
 export function requestExport(
   deps: Deps,
@@ -55,7 +48,7 @@ export function requestExport(
   // A link's key contains the id of its item. The export keeps it, because it outlives the session.
   const links = holder.account === view.account ? [] : [...(request.caller.links ?? [])];
   const link = links.findLast((key) => key.includes(wanted.item));
-  return getExports(deps, wanted.uri).request(view, { ...wanted, ...(link && { link }) });
+  return deps.archiveExports.request(view, { ...wanted, ...(link && { link }) });
 }
 
 /** Handles a `write_store` request for an item that the caller may read in `holder`. */
@@ -96,7 +89,7 @@ export async function prepareCompletionExports(
   const wanted = actions.filter((action) => 'export_to_file_source' in action);
   for (const action of wanted) {
     const input = parseRequestInput(completionAction, action).export_to_file_source;
-    const exports = getExports(deps, input.target_uri);
+    const exports = deps.archiveExports;
     const format = input.format ?? 'rocrate.zip';
     const { path } = await exports.transfers.locate(view.account, input.target_uri, 'folder');
     const isFolder = input.target_uri.endsWith('/') || path === '';

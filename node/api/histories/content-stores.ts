@@ -127,7 +127,7 @@ export async function planItemArchive(
 ): Promise<ExportArchive> {
   const history = deps.histories.own(view, item.record.history);
   // An item requested by id is exported even if it is hidden or deleted.
-  const options = { ...wanted, includeDeleted: true, includeHidden: true, places: deps.fileSourceCatalog?.places };
+  const options = { ...wanted, includeDeleted: true, includeHidden: true, places: deps.fileSourceCatalog.places };
   const members = await planArchiveMembers(
     deps.datasets.peeks,
     view,

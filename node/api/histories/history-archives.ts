@@ -324,7 +324,7 @@ export async function planHistoryArchive(
     ...wanted,
     // An item that is closed to the reader was never prepared, but the note must still account for it.
     isWanted: (item) => prepared?.items.has(item.id) || isRequested(item, wanted),
-    places: deps.fileSourceCatalog?.places,
+    places: deps.fileSourceCatalog.places,
   });
   const { name, annotation } = history;
   const description = annotation || `The Galaxy history "${name}" with its datasets`;

@@ -122,7 +122,7 @@ export async function loadModelStoreFromForm(
   try {
     await deps.accounts.usage.requireRoom(account);
     const storeDict = parseRequestInput(modelStoreImportRequestSchema.pick({ store_dict: true }), fields).store_dict;
-    const institution = await deps.fileSourceCatalog?.places?.findImporterInstitution(account);
+    const institution = await deps.fileSourceCatalog.places?.findImporterInstitution(account);
     if (storeDict && !fields.store_content_uri)
       return qualifyForeignSources(parseModelStoreObject(storeDict), institution);
     const file = files.get('archive_file') ?? (await obtainArchiveFile(deps, account, fields, signal));

@@ -5,7 +5,6 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { historyErrors } from '../../data/histories/errors.js';
 import type {
   ArchiveExportOptions,
   ExportArchiveFile,
@@ -174,20 +173,4 @@ export function sendModelStore(
 
 async function* once(bytes: Uint8Array): AsyncIterable<Uint8Array> {
   if (bytes.length > 0) yield bytes;
-}
-
-/** @deprecated Kept for programs written against 0.1.0 to 0.3.0. Use `addRoCrateMetadata` and `sendModelStore`. */
-export function sendExportArchive(
-  deps: ArchivePlanDeps,
-  reply: FastifyReply,
-  view: AccountView,
-  input: ExportArchive & { description: string },
-): unknown {
-  return sendModelStore(deps, reply, view, addRoCrateMetadata(deps, view, input));
-}
-
-/** @deprecated Kept for programs written against 0.1.0 to 0.3.0. */
-export function rejectFileSourceExport(body: unknown): never {
-  const { target_uri: place } = parseRequestInput(z.object({ target_uri: z.string().min(1).max(4096) }), body);
-  throw historyErrors('not-writable', { place });
 }

@@ -92,8 +92,7 @@ export interface ApiDeps {
   courses: Courses;
   enrolments: Enrolments;
   courseReports: Pick<CourseReports, 'get'>;
-  /** Programs written against 0.4.0 omit this. */
-  publishedResults: Pick<PublishedResults, 'findName' | 'listWarnings' | 'listVerdicts'> | undefined;
+  publishedResults: Pick<PublishedResults, 'findName' | 'listWarnings' | 'listVerdicts'>;
   notifications: Notifications;
   broadcasts: BroadcastNotifications;
   mail: Pick<OutgoingMailQueue, 'isOn' | 'send'>;
@@ -105,9 +104,8 @@ export interface ApiDeps {
   userCopies?: Pick<UserDataLocationDescriber, 'storage'> | undefined;
   collections: DatasetCollectionService;
   uploads: Uploads;
-  userSources?: UserSources | undefined;
-  /** Read it through uploads/allowed-sources.ts, because programs written against earlier releases omit it. */
-  fileSourceCatalog: FileSourceCatalog | undefined;
+  userSources: UserSources;
+  fileSourceCatalog: FileSourceCatalog;
   datatypes: Datatypes;
   genomeBuilds: CustomGenomeBuilds;
   toolbox: Toolbox;
@@ -122,8 +120,7 @@ export interface ApiDeps {
   toolRequests: ToolRunRequestService;
   landings: LandingRequests;
   invocations: Invocations;
-  /** Without it, nothing can be exported to a file source. */
-  archiveExports?: ArchiveExports | undefined;
+  archiveExports: ArchiveExports;
   workflowNeeds?: Pick<WorkflowToolAndDataVersionPinner, 'pin'>;
   scheduler?: Pick<InvocationScheduler, 'whyWaiting'>;
   notices: Pick<JobEmailNotifier, 'ask'>;

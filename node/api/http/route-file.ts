@@ -22,8 +22,8 @@ export interface ApiServerOptions extends AuthOptions {
   networkUrl?: () => string | undefined;
   /** Whether a browser redirected to `networkUrl` would get no response. */
   isNetworkUrlDown?: () => Promise<boolean>;
-  /** Lists other institutions that admit an address at this domain. Programs written against 0.5.0 omit it. */
-  listAdmitting: ((domain: string) => Promise<{ name: string; url: string }[]>) | undefined;
+  /** Lists other institutions that admit an address at this domain. */
+  listAdmitting: (domain: string) => Promise<{ name: string; url: string }[]>;
   /** Returns the services for proxying requests to other nodes. Undefined on a standalone node. */
   detour?: () => NodeToNodeHttpProxyServices | undefined;
   /** This node's key, used to sign its return address in the sign-in hand-off. */
@@ -38,11 +38,6 @@ export interface ApiServerOptions extends AuthOptions {
   waitingIds?: () => Pick<UnreachableNodeItemDetector, 'explain'> | undefined;
   /** Additional route modules to register besides `API_ROUTE_MODULES`. */
   routes?: readonly ApiRouteModuleInstaller[];
-  /**
-   * Whether `routes` and the web client's routes must state their rules, as those of `API_ROUTE_MODULES` always do.
-   * Programs written against 0.5.0 omit it.
-   */
-  requiresRouteRules: boolean;
 }
 
 /** The dependencies and server options passed to each route module. */

@@ -4,7 +4,7 @@
  */
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import type { ImportedIdKind } from '../../../protocol/account/imported-ids.js';
-import { deriveRulesFromPath } from './released-defaults.js';
+import { isApiPath } from '../../../protocol/runtime/http/api-path.js';
 
 export interface RouteRules {
   /**
@@ -49,7 +49,7 @@ type SharedRules = Omit<RouteRules, 'changesState' | 'createsItem' | 'revealsUse
 
 declare module 'fastify' {
   interface FastifyContextConfig extends RouteRules {
-    /** The rules of the route and of its module, once they are checked. Unset on the routes of embedding programs. */
+    /** The rules of the route and of its module, once they are checked. Unset if no route matched. */
     checkedRules?: RouteRules;
   }
 }
@@ -82,6 +82,18 @@ export function combineRules(app: FastifyInstance, own: RouteRules = {}): RouteR
   return { ...shared, ...own, ids: { ...shared?.ids, ...own.ids } };
 }
 
+/** The web client's pages on which an administrator works with this node. */
+const ADMIN_PAGES = /^\/(admin|data_manager|forms)([/?]|$)|^\/user\/(login|logout|create)(\?|$)/;
+
+/**
+ * The rules of a request that matches no route. It gets one of the web client's pages or an error, and changes nothing.
+ * An administrator's call of the API gets its error here, because a route that only their home has would change that node.
+ */
+const UNMATCHED_REQUEST_RULES: RouteRules = {
+  changesState: false,
+  administration: ({ url }) => isApiPath(url) || ADMIN_PAGES.test(url),
+};
+
 export function getRouteRules(request: FastifyRequest): RouteRules {
-  return request.routeOptions.config?.checkedRules ?? deriveRulesFromPath(request);
+  return request.routeOptions.config?.checkedRules ?? UNMATCHED_REQUEST_RULES;
 }

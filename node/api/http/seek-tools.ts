@@ -34,11 +34,10 @@ export async function failBackIfToolsMissing(
   if (lacking.length > 0) await deps.seekTools?.(caller.account, lacking);
 }
 
-/** What the advice on missing tools needs. Programs written against 0.4.0 may pass only the toolbox. */
-export type MissingToolAdviceDeps = Pick<ApiDeps, 'toolbox'> & Partial<Pick<ApiDeps, 'options' | 'identity'>>;
+export type MissingToolAdviceDeps = Pick<ApiDeps, 'toolbox' | 'options' | 'identity'>;
 
 export function buildMissingToolAdvice({ toolbox, options, identity }: MissingToolAdviceDeps, ids: string[]): string {
-  return adviseOnMissingTools(ids, { toolbox, sheds: options?.['tools.sheds'] ?? [], nodeName: identity?.name });
+  return adviseOnMissingTools(ids, { toolbox, sheds: options['tools.sheds'], nodeName: identity.name });
 }
 
 /** A sentence, without its full stop, that tells a user which other nodes have a tool. */

@@ -20,16 +20,15 @@ const PEEK_BATCH_STEPS_MAX = 2 * PEEK_BATCH_SIZE;
 
 type PeekLoader = (pending: readonly PendingPeek[]) => Promise<void>;
 
-/** Programs written against 0.4.0 give no `findPeeks`. */
 export function installJsonStreaming(
   app: FastifyInstance,
   log: Pick<Logger, 'error'>,
-  findPeeks?: () => Pick<DatasetPeeks, 'createLoader'> | undefined,
+  findPeeks: () => Pick<DatasetPeeks, 'createLoader'> | undefined,
 ): void {
   const createPeekLoader = (): PeekLoader => {
     let load: ReturnType<DatasetPeeks['createLoader']> | undefined;
     return async (pending) => {
-      load ??= findPeeks?.()?.createLoader('response');
+      load ??= findPeeks()?.createLoader('response');
       const texts = await load?.(pending.map(({ request }) => request));
       for (const [index, peek] of pending.entries()) peek.text = texts?.[index] ?? '';
     };

@@ -127,7 +127,7 @@ export function getPageFieldKinds(path: string): Kinds {
   return getSubjectKinds(PAGE_SUBJECTS.find(([pattern]) => pattern.test(path))?.[1]);
 }
 
-export function getSubjectKinds(subject: ImportedIdKind | undefined): Kinds {
+function getSubjectKinds(subject: ImportedIdKind | undefined): Kinds {
   return subject === undefined ? {} : named(subject, 'id ids item_ids');
 }
 

@@ -21,7 +21,7 @@ import { getRequestHost } from '../entrance/requests.js';
 import type { ApiDeps } from '../http/context.js';
 import { createIdTranslator } from '../http/id-translator.js';
 import { isPageLoad, toSafeRedirectPath } from '../http/moved.js';
-import type { RouteRules } from '../http/route-rules.js';
+import { getRouteRules, type RouteRules } from '../http/route-rules.js';
 import { CLASSIC_LIBRARY_PATH, findPresentAddress, renderClassicLibraryPage } from './classic-links.js';
 import {
   type Fields,
@@ -32,7 +32,6 @@ import {
   replaceParameterIds,
 } from './id-fields.js';
 import { getPageFieldKinds, listRouteParameters, toText } from './id-kinds.js';
-import { deriveIdPlaces } from './released-defaults.js';
 
 /**
  * Serves the addresses below the prefix of an imported server. Call this before installing any other hook: the request
@@ -125,8 +124,7 @@ async function withTranslatedIds<T>(
 }
 
 /** Says where the requests to a route have ids. */
-export function getIdPlaces(route: string, rules: RouteRules | undefined) {
-  if (rules === undefined) return deriveIdPlaces(route);
+function getIdPlaces(route: string, rules: RouteRules) {
   const { ids = {}, namesTool = false, hasToolFields = false } = rules;
   const parameters = listRouteParameters(route, ids);
   const fields = Object.entries(ids).filter(([field]) => !parameters.some(({ name }) => name === field));
@@ -140,7 +138,7 @@ async function translateRequest(
   translate: Translate,
 ): Promise<false> {
   const { params, query, body } = request as { params: Fields; query: Fields; body: unknown };
-  const { parameters, namesTool, ...places } = getIdPlaces(path, request.routeOptions.config?.checkedRules);
+  const { parameters, namesTool, ...places } = getIdPlaces(path, getRouteRules(request));
   const inFields = (fields: Fields, replace: IdReplacer) => {
     const isDataInput = namesTool ? createDataInputCheck(deps, request, fields) : undefined;
     return replaceFieldIds(fields, { ...places, path, replace, isDataInput });

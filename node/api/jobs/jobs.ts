@@ -191,7 +191,7 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
     // A reader from whom the reason is withheld would be told that the job runs on this node.
     const local = found.local?.reason === '' ? undefined : found.local;
     const origin = found.record.outcome?.reusedFrom;
-    const historyName = origin && (await deps.publishedResults?.findName(origin.history, request.caller));
+    const historyName = origin && (await deps.publishedResults.findName(origin.history, request.caller));
     const place = describeJobPlace(found.record, local, deps.identity.name, historyName);
     const warning = isSuspectJob(found.view, found.record) ? SUSPECT_NOTICE : undefined;
     const programs = describeJobPrograms(deps.toolbox, found.record);

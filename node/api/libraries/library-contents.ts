@@ -21,7 +21,6 @@ import { reads, rules, withRules } from '../http/route-rules.js';
 import { tagListOrTextSchema } from '../http/tag-texts.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { serializeLibraryDataset, toApiLibraryFolderId } from '../serializers/library.js';
-import { getFileSourceCatalog } from '../uploads/allowed-sources.js';
 import { linkDataOnlySchema } from '../uploads/fetch-request.js';
 import type { FileSourceFileToImport } from '../uploads/server-files.js';
 import { planUploadForm } from '../uploads/upload-form.js';
@@ -192,7 +191,7 @@ export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => 
     const job = place.view.get('job', place.dataset.job ?? '');
     const isHere = job !== undefined && getUploadSourceNode(job) === deps.identity.peerId;
     const linked = isHere ? getUploadLinkUri(job, place.dataset.output ?? '') : undefined;
-    const path = linked && getLinkedFilePath(getFileSourceCatalog(deps).sharedFolders, linked);
+    const path = linked && getLinkedFilePath(deps.fileSourceCatalog.sharedFolders, linked);
     return path === undefined ? shown : { ...shown, file_name: path };
   });
 

@@ -20,7 +20,7 @@ import type { UploadJobItem, UploadJobSubmission } from '../../jobs/job.js';
 import { UPLOAD_ITEMS_MAX } from '../../jobs/submit/submission.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { type FileSourceAccessDeps, getFileSourceCatalog, toLocalUri } from '../uploads/allowed-sources.js';
+import { type FileSourceAccessDeps, toLocalUri } from '../uploads/allowed-sources.js';
 import type { DataLibraryUploadDestination } from '../uploads/fetch-request.js';
 import {
   createTooManyUploadFilesError,
@@ -86,13 +86,13 @@ interface ServerImportRequest {
  * @throws `api/admin-needed`, `uploads/bad-request`, `uploads/not-offered`, file source errors
  */
 export async function listServerImportFiles(
-  deps: Pick<ApiDeps, 'clock'> & FileSourceAccessDeps,
+  deps: Pick<ApiDeps, 'clock' | 'options'> & FileSourceAccessDeps,
   caller: Pick<ApiCaller, 'admin' | 'account'>,
   request: ServerImportRequest & { isUserFolder?: boolean },
 ): Promise<FileSourceFileToImport[] | undefined> {
   const isFolder = request.upload_option === 'upload_directory';
   if (!isFolder && request.upload_option !== 'upload_paths') return undefined;
-  const catalog = getFileSourceCatalog(deps);
+  const catalog = deps.fileSourceCatalog;
   const importer = { ...caller, admin: caller.admin && !request.isUserFolder };
   if (!importer.admin && !(isFolder && catalog.hasStockSource(caller.account, USER_IMPORT_FOLDER_URI)))
     throw apiErrors('admin-needed');

@@ -127,7 +127,3 @@ function attributeInput(
   });
   return { type: 'select', name, label, optional, options, value: value === null ? null : String(value) };
 }
-
-/** @deprecated Kept for programs written against 0.1.0. No form shows this text any more. */
-export const PERMISSIONS_UNSUPPORTED_MESSAGE =
-  'Permissions of single datasets are not offered on this node yet: a dataset is seen by whoever may see its history.';

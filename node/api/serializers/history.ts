@@ -122,7 +122,3 @@ export function emailHash(email: string | undefined): string {
     .update((email ?? '').trim().toLowerCase())
     .digest('hex');
 }
-
-export function serializeHistorySharing(view: AccountView, { id }: Pick<HistoryRecord, 'id'>): SharingStatus {
-  return serializeSharingStatus(view, 'history', id);
-}

@@ -2,7 +2,6 @@
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { runAtOnce } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { withSharedDataOffers } from '../../toolbox/parameters/data-offers.js';
@@ -203,15 +202,4 @@ function describeSources({ connections }: WorkflowStep): (name: string) => strin
     texts.set(input, `${earlier}Output '${from.output}' from Step ${from.step + 1}.`);
   }
   return (name) => texts.get(name) ?? 'Select at Runtime.';
-}
-
-/** @deprecated Kept for programs written against 0.2.0. Holds the whole form in memory. */
-export function buildWorkflowRunForm(...given: Parameters<typeof generateWorkflowRunForm>): JsonObject {
-  const form = runAtOnce(generateWorkflowRunForm(...given));
-  return { ...form, steps: form.steps.map((step) => step.toJSON()) };
-}
-
-/** @deprecated Kept for programs written against 0.2.0. Does not yield. */
-export function previewWorkflow(definition: WorkflowDefinition, deps: WorkflowEditorStepModelDeps): JsonObject {
-  return runAtOnce(generateWorkflowPreview(definition, deps));
 }

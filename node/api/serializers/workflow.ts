@@ -8,7 +8,6 @@ import {
   getLastChangeTime,
   type WorkflowVersionRecord,
 } from '../../../protocol/account/records.js';
-import { runAtOnce } from '../../../protocol/runtime/event-loop-yielder.js';
 import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { isInputStepType } from '../../workflows/check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../../workflows/definition.js';
@@ -221,10 +220,4 @@ function editorStep(step: WorkflowStep, id: number, model: WorkflowEditorStepMod
     input_connections: connections,
     position: position ?? { left: 0, top: id * 100 },
   };
-}
-
-/** @deprecated Kept for programs written against 0.2.0. Holds every step's form in memory. */
-export function serializeWorkflowForEditor(...given: Parameters<typeof generateWorkflowForEditor>): JsonObject {
-  const shown = runAtOnce(generateWorkflowForEditor(...given));
-  return { ...shown, steps: Object.fromEntries(Object.entries(shown.steps).map(([id, step]) => [id, step.toJSON()])) };
 }

@@ -8,7 +8,6 @@ import { getCsrfToken } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import type { ApiServerOptions } from '../http/route-file.js';
 import { serializeCurrentUser } from '../serializers/user.js';
-import { getFileSourceCatalog } from '../uploads/allowed-sources.js';
 import { buildClientConfiguration } from './configuration.js';
 import { isNetworkVisit } from './network-visit.js';
 
@@ -69,7 +68,7 @@ export function createClientBootstrap(
         config: {
           ...buildClientConfiguration({ ...deps, server }, request.caller, startedAt),
           // Chooses the page for history exports: the wizard with its records, or the simpler one with a lasting link.
-          enable_celery_tasks: !hasNoAccount(request) && getFileSourceCatalog(deps).hasWritableFor(account),
+          enable_celery_tasks: !hasNoAccount(request) && deps.fileSourceCatalog.hasWritableFor(account),
           active_view: 'analysis',
           show_inactivity_warning: false,
           tool_dynamic_configs: [],

@@ -22,7 +22,6 @@ import type { ApiServerOptions } from '../http/route-file.js';
 import { reads, withRules } from '../http/route-rules.js';
 import { entityIdParam } from '../http/validation.js';
 import { parseLibraryFolderId } from '../libraries/library-folders.js';
-import { getFileSourceCatalog } from '../uploads/allowed-sources.js';
 import { END_IMPERSONATION_PATH } from '../users/impersonation.js';
 
 /** Size of a TUS upload chunk: small enough for any proxy, and large enough to be fast. */
@@ -113,7 +112,7 @@ export function buildClientConfiguration(
   startedAt: number,
 ) {
   const { options, identity } = deps;
-  const hasStock = (uriRoot: string) => getFileSourceCatalog(deps).hasStockSource(caller.account, uriRoot);
+  const hasStock = (uriRoot: string) => deps.fileSourceCatalog.hasStockSource(caller.account, uriRoot);
   return {
     brand: options.brand || identity.name,
     version_major: GALAXY_VERSION.major,
@@ -189,7 +188,7 @@ export function buildClientConfiguration(
     user_library_import_dir_available: hasStock(USER_IMPORT_FOLDER_URI),
     datatypes_disable_auto: false,
     file_sources_configured:
-      getFileSourceCatalog(deps).hasSourcesFor(caller.account) ||
+      deps.fileSourceCatalog.hasSourcesFor(caller.account) ||
       listUserSources(caller.view).some(({ purged }) => !purged),
 
     enable_quotas: true,
@@ -225,7 +224,7 @@ export function buildClientConfiguration(
       library_import_dir: hasStock(IMPORT_FOLDER_URI) ? IMPORT_FOLDER_URI : null,
       tool_shed_urls: [],
       user_library_import_dir: hasStock(USER_IMPORT_FOLDER_URI) ? USER_IMPORT_FOLDER_URI : null,
-      allow_library_path_paste: getFileSourceCatalog(deps).sharedFolders.length > 0,
+      allow_library_path_paste: deps.fileSourceCatalog.sharedFolders.length > 0,
     }),
   };
 }

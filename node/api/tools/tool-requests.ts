@@ -28,7 +28,9 @@ type Uses =
   | 'tables'
   | 'toolRequests'
   | 'mail'
-  | 'notices';
+  | 'notices'
+  | 'options'
+  | 'identity';
 
 const jobBody = z.object({
   tool_id: z.string().min(1).max(1000).nullish(),

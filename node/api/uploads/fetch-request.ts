@@ -161,11 +161,6 @@ export function planFetchTargets(body: unknown): PlannedFetchUpload {
   return { items, collections, library };
 }
 
-/** Parses a fetch request and returns only its items. */
-export function planFetchUploadItems(body: unknown): PlannedUploadItem[] {
-  return planFetchTargets(body).items;
-}
-
 class Planner {
   readonly items: PlannedUploadItem[] = [];
   readonly collections: UploadCollectionSpec[] = [];

@@ -22,12 +22,7 @@ import { fileSourceErrors } from '../../remote/errors.js';
 import { isAnonymousCaller } from '../http/auth.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import {
-  type FileSourceAccessDeps,
-  getFileSourceCatalog,
-  loadCallerFileSources,
-  toLocalUri,
-} from './allowed-sources.js';
+import { type FileSourceAccessDeps, loadCallerFileSources, toLocalUri } from './allowed-sources.js';
 
 export interface FileSourceFileToImport {
   uri: string;
@@ -95,7 +90,7 @@ export function getServerFolderUri(
   path: string,
 ): string {
   const stock = admin ? IMPORT_FOLDER_URI : USER_IMPORT_FOLDER_URI;
-  const hasStock = getFileSourceCatalog(deps).hasStockSource(account, stock);
+  const hasStock = deps.fileSourceCatalog.hasStockSource(account, stock);
   const uri = (hasStock ? stock : 'gxfiles://') + path.replace(/^\/+/, '');
   // A path that begins with a source's id is as ambiguous as a bare URI.
   return hasStock ? toLocalUri(deps, { account }, uri) : uri;
@@ -117,7 +112,7 @@ const DEPTH_MAX = 24;
  * @throws `api/admin-needed` for a path, `uploads/bad-request`, `uploads/not-offered`, file source errors
  */
 export function expandServerFileTargets(
-  deps: Pick<ApiDeps, 'clock'> & FileSourceAccessDeps,
+  deps: Pick<ApiDeps, 'clock' | 'options'> & FileSourceAccessDeps,
   caller: Requester,
   targets: unknown,
 ): Promise<unknown> {
@@ -128,7 +123,7 @@ class Expansion {
   private files = 0;
 
   constructor(
-    private readonly deps: Pick<ApiDeps, 'clock'> & FileSourceAccessDeps,
+    private readonly deps: Pick<ApiDeps, 'clock' | 'options'> & FileSourceAccessDeps,
     private readonly caller: Requester,
   ) {}
 
@@ -194,7 +189,7 @@ class Expansion {
       return toLocalUri(this.deps, this.caller, getUserFolderUri(own));
     if (src !== 'path' || typeof path !== 'string') return undefined;
     if (!this.caller.admin) throw apiErrors('admin-needed');
-    const place = findFileSourceForPath(getFileSourceCatalog(this.deps).sharedFolders, path);
+    const place = findFileSourceForPath(this.deps.fileSourceCatalog.sharedFolders, path);
     return toLocalUri(this.deps, this.caller, formatFileSourceUri(place.source, place.path));
   }
 }

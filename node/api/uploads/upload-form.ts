@@ -11,7 +11,7 @@ import { listUploadNames, removeSourceSecrets } from '../../jobs/upload/download
 import type { PlannedUploadItem, PlannedUploadSource } from '../../jobs/upload/planned-item.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';
-import { createTooManyUploadFilesError, getUserFolderUri } from './server-files.js';
+import { createTooManyUploadFilesError } from './server-files.js';
 import { PASTED_DATASET_NAME, parsePastedUrls, parseUrlUploadSource } from './upload-source.js';
 
 const ITEMS_MAX = 1000;
@@ -56,12 +56,6 @@ export function planUploadForm(
   const fields = parseRequestInput(legacyInputs, inputs);
   const given = new Set([...fileFields, ...Object.keys(fields).filter((name) => fields[name] != null)]);
   return planGroups(fields, listGroupIndexes(given), (index) => given.has(`files_${index}|file_data`), sources);
-}
-
-/** @deprecated Kept for programs written against 0.2.0. Use `planUploadForm`, which reads every index. */
-export function planLegacyUpload(inputs: unknown, has: (index: number) => boolean): PlannedUploadItem[] {
-  const fields = parseRequestInput(legacyInputs, inputs);
-  return planGroups(fields, Array(ITEMS_MAX).keys(), has, { unservedSchemes: [], getUserFolderUri });
 }
 
 function listGroupIndexes(fieldNames: Iterable<string>): number[] {

@@ -26,12 +26,7 @@ import { prepareLibraryFetch } from '../libraries/library-uploads.js';
 import { serializeCollectionDetailed } from '../serializers/collection.js';
 import { serializeDatasetDetails, withOutputName } from '../serializers/dataset.js';
 import { serializeJobSummary } from '../serializers/job.js';
-import {
-  type FileSourceAccessDeps,
-  getFileSourceCatalog,
-  loadCallerFileSources,
-  toLocalUri,
-} from './allowed-sources.js';
+import { type FileSourceAccessDeps, loadCallerFileSources, toLocalUri } from './allowed-sources.js';
 import { planFetchTargets, resumableUploadRefSchema } from './fetch-request.js';
 import { expandServerFileTargets, getUserFolderUri } from './server-files.js';
 import { rewriteTusResponse } from './tus-responses.js';
@@ -136,7 +131,7 @@ export async function loadLegacyUploadSources(
   caller: { account: string },
 ): Promise<LegacyUploadSources> {
   return {
-    unservedSchemes: await getFileSourceCatalog(deps).listUnservedSchemes(caller.account),
+    unservedSchemes: await deps.fileSourceCatalog.listUnservedSchemes(caller.account),
     getUserFolderUri: (path) => toLocalUri(deps, caller, getUserFolderUri(path)),
   };
 }
@@ -146,7 +141,7 @@ export async function loadLegacyUploadSources(
  * that the route releases them if the request is rejected.
  */
 export async function resolveUploadItems(
-  deps: Pick<ApiDeps, 'uploads' | 'datatypes' | 'identity'> & FileSourceAccessDeps,
+  deps: Pick<ApiDeps, 'uploads' | 'datatypes' | 'identity' | 'options'> & FileSourceAccessDeps,
   caller: Pick<ReturnType<typeof requireUserOrAnonymousAccount>, 'account' | 'via'>,
   planned: readonly PlannedUploadItem[],
   fields: Record<string, unknown>,

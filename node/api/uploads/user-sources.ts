@@ -7,14 +7,12 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { UserSourceDetails, UserSourceRecord } from '../../../protocol/account/kinds/file-source.js';
 import { USER_SOURCE_SCHEME } from '../../data/file-sources/file-sources.js';
-import { userSourceErrors } from '../../data/file-sources/own/errors.js';
 import { listUserSources } from '../../data/file-sources/own/source-resolver.js';
 import {
   requireUserSource,
   type TemplateForm,
   type UserSourceChange,
   type UserSourceFault,
-  type UserSources,
 } from '../../data/file-sources/own/user-sources.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
@@ -76,18 +74,12 @@ const changeBody = z
 
 export const userSourceRoutes: ApiRouteRegistrar<'userSources'> = (parent, deps) => {
   const app = withRules(parent, { ids: { uuid: null } });
-  /** Programs written against earlier releases pass no service, and so have no templates. */
-  const service = (): UserSources => {
-    if (deps.userSources === undefined) throw userSourceErrors('unknown-template', { id: '', version: 0 });
-    return deps.userSources;
-  };
-  /** The two lists are empty for a caller without an account, as in earlier releases. */
+  const { userSources } = deps;
+  /** The two lists are empty for a caller without an account. */
   const findOwner = (request: FastifyRequest) =>
-    deps.userSources && request.caller.view && request.caller.via !== 'visitor'
-      ? requireSignedInUser(request)
-      : undefined;
+    request.caller.view && request.caller.via !== 'visitor' ? requireSignedInUser(request) : undefined;
   const serialize = (account: string, record: UserSourceRecord): Schemas['UserFileSourceModel'] => {
-    const { form, variables } = service().describe(account, record);
+    const { form, variables } = userSources.describe(account, record);
     return {
       uuid: record.uuid,
       uri_root: USER_SOURCE_SCHEME + record.uuid,
@@ -107,7 +99,7 @@ export const userSourceRoutes: ApiRouteRegistrar<'userSources'> = (parent, deps)
 
   app.get('/api/file_source_templates', reads(), async (request) => {
     const owner = findOwner(request);
-    return owner ? service().listForms(owner).map(serializeForm) : [];
+    return owner ? userSources.listForms(owner).map(serializeForm) : [];
   });
 
   app.get(PATH, reads(), async (request) => {
@@ -117,12 +109,12 @@ export const userSourceRoutes: ApiRouteRegistrar<'userSources'> = (parent, deps)
 
   app.post(PATH, async (request) => {
     const owner = requireSignedInUser(request);
-    return serialize(owner.account, await service().create(owner, parseRequestInput(createBody, request.body)));
+    return serialize(owner.account, await userSources.create(owner, parseRequestInput(createBody, request.body)));
   });
 
   app.post(`${PATH}/test`, async (request) => {
     const owner = requireSignedInUser(request);
-    return serializeStatus(await service().testNew(owner, parseRequestInput(createBody, request.body)));
+    return serializeStatus(await userSources.testNew(owner, parseRequestInput(createBody, request.body)));
   });
 
   app.get(`${PATH}/:uuid`, reads(), async (request) => {
@@ -135,25 +127,25 @@ export const userSourceRoutes: ApiRouteRegistrar<'userSources'> = (parent, deps)
     const body = parseRequestInput(changeBody, request.body);
     // This is the client's "Remove instance". The client can neither show a hidden source again nor delete its secrets.
     if (request.caller.via === 'session' && body.hidden && Object.keys(body).length === 1)
-      return serialize(owner.account, await service().purge(owner, record.uuid));
-    return serialize(owner.account, await service().update(owner, record.uuid, toChange(body), toDetails(body)));
+      return serialize(owner.account, await userSources.purge(owner, record.uuid));
+    return serialize(owner.account, await userSources.update(owner, record.uuid, toChange(body), toDetails(body)));
   });
 
   app.delete(`${PATH}/:uuid`, async (request, reply) => {
     const { owner, record } = requireOwnSource(request);
-    await service().purge(owner, record.uuid);
+    await userSources.purge(owner, record.uuid);
     return reply.code(204).send();
   });
 
   app.get(`${PATH}/:uuid/test`, reads(), async (request) => {
     const { owner, record } = requireOwnSource(request);
-    return serializeStatus(await service().testChange(owner, record.uuid, {}));
+    return serializeStatus(await userSources.testChange(owner, record.uuid, {}));
   });
 
   app.post(`${PATH}/:uuid/test`, async (request) => {
     const { owner, record } = requireOwnSource(request);
     const change = toChange(parseRequestInput(changeBody, request.body));
-    return serializeStatus(await service().testChange(owner, record.uuid, change));
+    return serializeStatus(await userSources.testChange(owner, record.uuid, change));
   });
 };
 

@@ -114,7 +114,7 @@ export const signInUpAndOutFormRoutes: ApiRouteModuleInstaller = (app, context) 
       return await signUp(request, reply, form);
     } catch (error) {
       if (!isDomainError(error) || !ADMISSION_REJECTIONS.includes(error.code)) throw error;
-      const institutions = (await server.listAdmitting?.(getEmailDomain(form.email))) ?? [];
+      const institutions = await server.listAdmitting(getEmailDomain(form.email));
       if (institutions.length === 0) throw error;
       const { status, body } = toGalaxyErrorResponse(error);
       return reply.code(status).send({ ...body, institutions });

@@ -82,7 +82,7 @@ export const invocationArchiveRoutes: ApiRouteRegistrar<
       createDisconnectSignal(reply),
       getCallerFairShare(request),
     );
-    const institution = await deps.fileSourceCatalog?.places?.findImporterInstitution(caller.account);
+    const institution = await deps.fileSourceCatalog.places?.findImporterInstitution(caller.account);
     const imported = await invocations.importStore(caller.account, history.id, store, {
       node: deps.identity.peerId,
       discarded: input.discarded_data ?? undefined,
@@ -178,7 +178,7 @@ export async function planInvocationArchive(
   const { view, definition, record } = invocation;
   const { format } = wanted;
   const { items, isWanted } = selectInvocationItems(deps, invocation, wanted);
-  const places = deps.fileSourceCatalog?.places;
+  const places = deps.fileSourceCatalog.places;
   const options = { ...wanted, places, isWanted };
   const history = histories.own(view, record.history);
   const facts = (id: string) => datasets.get(view, id);

@@ -184,7 +184,7 @@ async function resolveInvokedVersion(
   const caller = requireSignedInUser(request);
   const { view, record } = await workflows.readable(request.caller, named);
   const qualify = (definition: WorkflowDefinition) =>
-    qualifySharedDefaults(fileSourceCatalog?.places, definition, { owner: view.account, reader: caller.account });
+    qualifySharedDefaults(fileSourceCatalog.places, definition, { owner: view.account, reader: caller.account });
   const embedded = workflows.inner(view, record.id, named);
   const inner = embedded && (await qualify(embedded));
   const isShared = view.account !== caller.account;

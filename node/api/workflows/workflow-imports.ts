@@ -289,7 +289,7 @@ async function add(
   // Anybody may have written a file, so it cannot embed one of the caller's workflows by its id.
   const parsed =
     origin === 'file' ? markAsForeign(readWorkflow(given)) : readWorkflow(given, createSubworkflowResolver(view));
-  const read = applySourceInstitution(parsed, await deps.fileSourceCatalog?.places?.findImporterInstitution(account));
+  const read = applySourceInstitution(parsed, await deps.fileSourceCatalog.places?.findImporterInstitution(account));
   const failures = new Map<string, string>();
   if (installsTools) await installMissingTools(deps, read, fields, failures);
   // Following a link can import a workflow from a URL, so such a file adds its tools only on explicit request.
@@ -315,7 +315,7 @@ async function copy(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, id: stri
   const { view, record } = await deps.workflows.readable(request.caller, id);
   const { definition: original } = deps.workflows.definition(view, record.id);
   const users = { owner: view.account, reader: account };
-  const definition = await qualifySharedDefaults(deps.fileSourceCatalog?.places, original, users);
+  const definition = await qualifySharedDefaults(deps.fileSourceCatalog.places, original, users);
   // The subworkflows of the copy are its own: they must not refer to versions in the account of the original.
   const detached = ({ steps }: WorkflowDefinition): WorkflowDefinition['steps'] =>
     steps.map((step) => {

@@ -76,7 +76,7 @@ export const workflowUpdateRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (parent,
     if (!hasContent && !isEmpty && !Object.keys(changeBody.shape).some((name) => Object.hasOwn(sent, name))) {
       throw apiErrors('bad-parameter', { parameter: 'workflow', reason: 'is missing: send the fields to update' });
     }
-    const institution = await deps.fileSourceCatalog?.places?.findImporterInstitution(view.account);
+    const institution = await deps.fileSourceCatalog.places?.findImporterInstitution(view.account);
     const definition = hasContent
       ? applySourceInstitution(buildUpdatedDefinition(deps, view, found.definition, sent), institution)
       : undefined;

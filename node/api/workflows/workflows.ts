@@ -50,6 +50,7 @@ export type WorkflowDepKeys =
   | 'blobs'
   | 'tables'
   | 'clock'
+  | 'identity'
   | 'options';
 
 /** Schema of a workflow version number. "NaN" counts as unset, because the editor sends it for a new workflow. */
@@ -123,11 +124,11 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (parent, deps)
     const { view, workflow, found } = await loadRequestedWorkflow(deps, request, query.version);
     const { record } = workflow;
     const users = { owner: view.account, reader: request.caller.account };
-    found.definition = await qualifySharedDefaults(deps.fileSourceCatalog?.places, found.definition, users);
+    found.definition = await qualifySharedDefaults(deps.fileSourceCatalog.places, found.definition, users);
     const { definition } = found;
     if (query.style?.startsWith('format2') && findUnreadableOriginal(definition)) throw workflowErrors('no-format2');
     const isShared = view.account !== request.caller.account;
-    const marked = await markSourceInstitution(deps.fileSourceCatalog?.places, definition, view.account);
+    const marked = await markSourceInstitution(deps.fileSourceCatalog.places, definition, view.account);
     const exported = () =>
       prepareWorkflowForExport(
         withImportSource(isShared ? markAsForeign(marked) : marked, record),

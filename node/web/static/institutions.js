@@ -13,13 +13,12 @@
   let chosenFor = new URLSearchParams(location.hash.slice(1)).get('galaxy-sign-up') ?? undefined;
   if (chosenFor !== undefined) history.replaceState(history.state, '', location.pathname + location.search);
 
-  /** Resolves to the offers, or to undefined after a failure. A coordinator of an earlier release has none. */
+  /** Resolves to the offers, or to undefined after a failure. */
   async function lookUp(email) {
     const domain = /@([^@]{1,255})$/.exec(email)?.[1];
     const url = `${networkUrl}/api/network/institutions?${new URLSearchParams(domain && { domain })}`;
     const options = { credentials: 'include', signal: AbortSignal.timeout(LOOKUP_MS) };
     const response = await fetch(url, options).catch(() => {});
-    if (response?.status === 404) return [];
     return response?.ok ? (await response.json().catch(() => {}))?.institutions : undefined;
   }
 

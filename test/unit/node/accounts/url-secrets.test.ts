@@ -8,7 +8,6 @@ import { ApiKeyEncryptionKeys } from '../../../../node/accounts/auth/key-ring.js
 import type { NewNotification } from '../../../../node/accounts/notifications/notifications.js';
 import { ClearSecretNotifier } from '../../../../node/accounts/url-secrets/notices.js';
 import { hasUnsharedKey, UrlSecrets } from '../../../../node/accounts/url-secrets/url-secrets.js';
-import { planLegacyUpload } from '../../../../node/api/uploads/upload-form.js';
 import { withholdJobText } from '../../../../node/data/provenance/job-references.js';
 import { withoutSourceSecrets } from '../../../../node/data/sharing/url-secrets.js';
 import { resolveUpload, truncateUrlForMessage } from '../../../../node/jobs/upload/plan.js';
@@ -29,6 +28,7 @@ import { ACCOUNT_LOG_DB_NAMESPACE_SET, parseSegmentKey } from '../../../../proto
 import { viewToCanonicalJson } from '../../../../protocol/log/view.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom as random } from '../../../../protocol/runtime/random.js';
+import { planForm } from '../../../fixtures/node/api/upload-plans.js';
 import {
   ACCOUNT,
   datasetCreated,
@@ -129,7 +129,7 @@ describe('recognising secrets', () => {
   it.each(['#access_token=SECRET', '#state=1&id_token=SECRET', ';jsessionid=SECRET'])('withholds %s', (ending) => {
     const content = datasetContentSchema.parse({ ...singleFileContent('b'), origin: { uri: PLAIN + ending } });
     expect(withoutSourceSecrets(content).origin).toEqual({ bareUri: PLAIN });
-    expect(planLegacyUpload({ 'files_0|url_paste': PLAIN + ending }, () => false)).toMatchObject([{ name: PLAIN }]);
+    expect(planForm({ 'files_0|url_paste': PLAIN + ending })).toMatchObject([{ name: PLAIN }]);
   });
 
   it.each([
@@ -146,7 +146,7 @@ describe('recognising secrets', () => {
 
   it('leaves a public query in a default name', () => {
     const url = 'https://example.org/a?download=1';
-    expect(planLegacyUpload({ 'files_0|url_paste': url }, () => false)).toMatchObject([{ name: url }]);
+    expect(planForm({ 'files_0|url_paste': url })).toMatchObject([{ name: url }]);
   });
 
   it('names pasted URLs with the queries that select data, and without those that may hold a token', () => {
@@ -154,13 +154,13 @@ describe('recognising secrets', () => {
     const kept = ['?db=nuccore&id=NC_001416', '?db=nuccore&id=NC_001422', '?accession=GCF_000001405_GRCh38'];
     const cut = ['?id=NC_001416&api_key=x', '?id=NC_001416_0123456789abcdef', `?${'a=1&'.repeat(300)}sig=x`];
     const pasted = [...kept, ...cut].map((query) => site + query).join('\n');
-    const names = planLegacyUpload({ 'files_0|url_paste': pasted }, () => false).map(({ name }) => name);
+    const names = planForm({ 'files_0|url_paste': pasted }).map(({ name }) => name);
     expect(names).toEqual([...kept, ' (4)', ' (5)', ''].map((ending) => site + ending));
   });
 
   it('withholds short secrets from the name of a pasted URL', () => {
     const site = 'https://example.org/get';
-    const nameOf = (query: string) => planLegacyUpload({ 'files_0|url_paste': site + query }, () => false)[0]?.name;
+    const nameOf = (query: string) => planForm({ 'files_0|url_paste': site + query })[0]?.name;
     for (const query of [
       '?pw=hunter2',
       '?pin=483920',
@@ -187,7 +187,7 @@ describe('recognising secrets', () => {
 
   it('keeps them out of names and messages', async () => {
     const pasted = SIGNED.replace('//', '//ada:TOPSECRET@');
-    const [item] = planLegacyUpload({ 'files_0|url_paste': pasted }, () => false);
+    const [item] = planForm({ 'files_0|url_paste': pasted });
     const options = { 'uploads.privateHosts': [], 'uploads.fileSources': [] };
     const items = await resolveUpload(
       { datatypes: { get: () => undefined }, options, identity: { name: 'n', peerId: 'p' } },
@@ -212,7 +212,7 @@ describe('recognising secrets', () => {
   ])('keeps the given names %j distinct, and unchanged unless they hold a token', async (names, expected) => {
     const planned = names.flatMap((name) => {
       const url = new URL(name, 'https://example.org').href;
-      return planLegacyUpload({ 'files_0|url_paste': url, 'files_0|NAME': name }, () => false);
+      return planForm({ 'files_0|url_paste': url, 'files_0|NAME': name });
     });
     const options = { 'uploads.privateHosts': [], 'uploads.fileSources': [] };
     const items = await resolveUpload(

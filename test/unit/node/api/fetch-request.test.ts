@@ -1,14 +1,14 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { planFetchTargets as plan, planFetchUploadItems } from '../../../../node/api/uploads/fetch-request.js';
-import { planLegacyUpload } from '../../../../node/api/uploads/upload-form.js';
+import { planFetchTargets as plan } from '../../../../node/api/uploads/fetch-request.js';
 import { isDomainError } from '../../../../protocol/runtime/errors.js';
+import { planForm } from '../../../fixtures/node/api/upload-plans.js';
 
 const hdas = { destination: { type: 'hdas' } };
-const none = () => false;
+const planItems = (body: unknown) => plan(body).items;
 
 it('numbers files across all targets, as the form does', () => {
-  const items = planFetchUploadItems({
+  const items = planItems({
     targets: JSON.stringify([
       { ...hdas, elements: [{ src: 'files', name: 'a' }, { src: 'pasted', paste_content: 'x' }, { src: 'files' }] },
       { ...hdas, items: [{ src: 'files', ext: 'bed', dbkey: 'hg19' }] },
@@ -23,7 +23,7 @@ it('numbers files across all targets, as the form does', () => {
 
 it('element options override target options, which override request options', () => {
   const pasted = { src: 'pasted', paste_content: 'x' };
-  const [one, two, three] = planFetchUploadItems({
+  const [one, two, three] = planItems({
     auto_decompress: true,
     targets: [
       { ...hdas, auto_decompress: false, elements: [{ ...pasted, auto_decompress: 'true' }, pasted] },
@@ -34,7 +34,7 @@ it('element options override target options, which override request options', ()
 });
 
 it('the flat inputs of upload1 can describe several items, each with its own datatype', () => {
-  const items = planLegacyUpload(
+  const items = planForm(
     {
       file_type: 'txt',
       dbkey: 'hg19',
@@ -45,28 +45,28 @@ it('the flat inputs of upload1 can describe several items, each with its own dat
       'files_1|url_paste': 'b\n',
       'files_1|space_to_tab': 'Yes',
     },
-    (index) => index === 2,
+    [2],
   );
   expect(items).toMatchObject([
     { name: 'Pasted Entry', extension: 'txt', genomeBuild: 'hg19', toPosixLines: false, spaceToTab: false },
     { source: { kind: 'text', text: 'b\n' }, toPosixLines: true, spaceToTab: true },
     { name: 'third', extension: 'bed', source: { kind: 'upload', index: 2 } },
   ]);
-  expect(planLegacyUpload({ 'files_0|ftp_files': 'a/x' }, none)).toMatchObject([
+  expect(planForm({ 'files_0|ftp_files': 'a/x' })).toMatchObject([
     { name: 'x', source: { kind: 'url', url: 'gxftp://a/x' } },
   ]);
-  expect(() => planLegacyUpload({}, none)).toThrow('neither a file nor pasted text');
+  expect(() => planForm({})).toThrow('neither a file nor pasted text');
 });
 
 it('a null to_posix_lines preserves line endings, and upload1 decompresses files by default', () => {
-  const one = (inputs: object) => planLegacyUpload({ file_type: 'txt', ...inputs }, (index) => index === 0)[0];
+  const one = (inputs: object) => planForm({ file_type: 'txt', ...inputs }, [0])[0];
   expect(one({})).toMatchObject({ toPosixLines: true, autoDecompress: true });
   expect(one({ 'files_0|to_posix_lines': null, 'files_0|auto_decompress': 'No' })).toMatchObject({
     toPosixLines: false,
     autoDecompress: false,
   });
   const element = { src: 'files', to_posix_lines: null, info: 'from plate 7' };
-  const fetched = planFetchUploadItems({
+  const fetched = planItems({
     to_posix_lines: true,
     targets: [{ ...hdas, elements: [element, { src: 'files' }] }],
   });
@@ -79,7 +79,7 @@ it('attaches extra files to their dataset, with nested elements as folders', () 
     src: 'files',
     extra_files: { elements: [text('Log'), { name: 'images', elements: [{ src: 'files', name: 'a.png' }] }] },
   };
-  const [main, next] = planFetchUploadItems({ targets: [{ ...hdas, elements: [element, { src: 'files' }] }] });
+  const [main, next] = planItems({ targets: [{ ...hdas, elements: [element, { src: 'files' }] }] });
   expect(main?.extra).toEqual([
     { path: 'Log', source: { kind: 'text', text: 'Log' } },
     { path: 'images/a.png', source: { kind: 'upload', index: 1 } },
@@ -87,26 +87,25 @@ it('attaches extra files to their dataset, with nested elements as folders', () 
   expect(next).toMatchObject({ source: { index: 2 } });
   for (const name of ['../a', '/etc/passwd', 'a//b', '']) {
     const extra_files = { elements: [text(name)] };
-    expect(
-      () => planFetchUploadItems({ targets: [{ ...hdas, elements: [{ ...element, extra_files }] }] }),
-      name,
-    ).toThrow('relative');
+    expect(() => planItems({ targets: [{ ...hdas, elements: [{ ...element, extra_files }] }] }), name).toThrow(
+      'relative',
+    );
   }
 });
 
 it('recognises URLs where Galaxy does: in a url source, and line by line in the upload1 form', () => {
-  const form = (text: string) => planLegacyUpload({ 'files_0|url_paste': text }, none).map(({ source }) => source);
+  const form = (text: string) => planForm({ 'files_0|url_paste': text }).map(({ source }) => source);
   expect(form('\n HTTPS://a.example/b\r\nno url\nhttp://c.example/d')).toEqual([
     { kind: 'url', url: 'https://a.example/b' },
     { kind: 'url', url: 'http://c.example/d' },
   ]);
-  expect(planLegacyUpload({ 'files_0|url_paste': 'https://me:secret@a.example/b?c' }, none)).toMatchObject([
+  expect(planForm({ 'files_0|url_paste': 'https://me:secret@a.example/b?c' })).toMatchObject([
     { name: 'https://a.example/b', source: { url: 'https://me:secret@a.example/b?c' } },
   ]);
   for (const text of ['see http://a/b', 'a\nhttp://a/b', 'http:', '>seq1\nACGT']) {
     expect(form(text)).toEqual([{ kind: 'text', text }]);
   }
-  const fetched = (element: object) => planFetchUploadItems({ targets: [{ ...hdas, elements: [element] }] })[0];
+  const fetched = (element: object) => planItems({ targets: [{ ...hdas, elements: [element] }] })[0];
   expect(fetched({ src: 'pasted', paste_content: 'http://a/b' })?.source).toEqual({ kind: 'text', text: 'http://a/b' });
   expect(fetched({ src: 'url', url: 'base64://aGVsbG8=' })).toMatchObject({
     name: 'Pasted Entry',
@@ -139,9 +138,7 @@ it('preserves the nesting of elements for a collection, and flattens them for a 
     { name: '', source: { index: 0 }, place: { ...place, around: ['one'] } },
     { name: '2', toPosixLines: false, place: { ...place, around: [] }, hashes: [{ algorithm: 'md5', value: 'AB12' }] },
   ]);
-  expect(planFetchUploadItems({ targets: [{ ...hdas, elements }] }).map((item) => item.place)).toEqual(
-    Array(3).fill(undefined),
-  );
+  expect(planItems({ targets: [{ ...hdas, elements }] }).map((item) => item.place)).toEqual(Array(3).fill(undefined));
 });
 
 it('expands a target’s archive at the top level, and an element’s archive under the element’s name', () => {
@@ -173,7 +170,7 @@ it('expands a target’s archive at the top level, and an element’s archive un
 it('a composite dataset is an HTML page plus extra files with the names that tools expect', () => {
   const part = (name: string | null) => ({ src: 'pasted', paste_content: 'x', name });
   const composite = (ext: string, parts: object[], more: object = {}) =>
-    planFetchUploadItems({
+    planItems({
       targets: [{ ...hdas, items: [{ src: 'composite', ext, composite: { items: parts }, ...more }] }],
     })[0];
   const bed = composite('pbed', [part('my.fam'), part(null), part('my.bim')], { metadata: { base_name: 'study' } });
@@ -202,11 +199,7 @@ it('a composite dataset is an HTML page plus extra files with the names that too
 it('arbitrary JSON is either accepted or rejected with a domain error', () => {
   fc.assert(
     fc.property(fc.jsonValue(), fc.jsonValue(), (targets, inputs) => {
-      for (const attempt of [
-        () => planFetchUploadItems({ targets }),
-        () => planFetchUploadItems(targets),
-        () => planLegacyUpload(inputs, none),
-      ]) {
+      for (const attempt of [() => planItems({ targets }), () => planItems(targets), () => planForm(inputs)]) {
         try {
           expect(attempt().length).toBeGreaterThan(0);
         } catch (error) {
@@ -220,6 +213,6 @@ it('arbitrary JSON is either accepted or rejected with a domain error', () => {
 it('matches the parts of a composite upload1 request by their names, whatever their order', () => {
   const names = ['a.bed', 'a.bim', 'a.fam'];
   const fields = Object.fromEntries(names.map((name, at) => [`files_${at}|NAME`, name]));
-  const [item] = planLegacyUpload({ file_type: 'pbed', 'files_metadata|base_name': 'a', ...fields }, (at) => at < 3);
+  const [item] = planForm({ file_type: 'pbed', 'files_metadata|base_name': 'a', ...fields }, [0, 1, 2]);
   expect(item?.extra).toMatchObject(names.map((path, index) => ({ path, source: { index } })));
 });

@@ -7,14 +7,13 @@ import { isItemRoute } from '../../../../coordinator/http/reader-routing.js';
 import { isAdministrationRequest } from '../../../../node/api/http/administration.js';
 import { isStateChangingRequest } from '../../../../node/api/http/auth.js';
 import type { ApiRouteModuleInstaller } from '../../../../node/api/http/route-file.js';
-import { getRouteRules, type RouteRules, reads, rules, withRules } from '../../../../node/api/http/route-rules.js';
+import { type RouteRules, reads, rules, withRules } from '../../../../node/api/http/route-rules.js';
 import { listRouteParameters } from '../../../../node/api/imported/id-kinds.js';
 import { installRouteRuleCheck } from '../../../../node/api/rule-check.js';
 import { requireSelfOrAdmin } from '../../../../node/api/users/users.js';
 import { isJobSubmission } from '../../../../protocol/runtime/http/submission-queue.js';
 import { mayResendRequest } from '../../../../protocol/wire/http-proxy.js';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
-import { ImportedTestServer, OLD_ID } from '../../../fixtures/node/api/imported-server.js';
 
 const ID = '0123456789abcdef';
 const PREFERENCES = '/api/users/:id/preferences';
@@ -219,27 +218,19 @@ describe("the gateway's patterns", () => {
   });
 });
 
-describe('the routes of an embedding program', () => {
-  it('state no rules, and get those that their paths had', async () => {
-    const report = async (request: FastifyRequest) => {
-      const { readsTables, skipsActor, historyUse } = getRouteRules(request);
-      const isChange = isStateChangingRequest(request);
-      const isAdministration = isAdministrationRequest(request);
-      return { readsTables, skipsActor, historyUse, isChange, isAdministration, ...Object(request.params) };
-    };
-    const paths = [PREFERENCES, '/api/tools/mine', '/api/storage/mine', '/api/datasets/:id/mine', '/my/:x'];
-    const routes: ApiRouteModuleInstaller[] = paths.map((path) => (app) => app.get(path, report));
-    const embedded = await openTestApi({}, undefined, undefined, [], { routes, requiresRouteRules: false });
-    const user = await embedded.user('user');
-    const old = await new ImportedTestServer(embedded.core, 'old.example').record(user.account);
-    await old.addHistory(user.account);
-    const ask = async (path: string) => (await user.get(path)).body;
+describe('a request that matches no route', () => {
+  const toRequest = (url: string) =>
+    ({ method: 'GET', url, routeOptions: {}, headers: {}, query: {}, raw: { socket: {} } }) as FastifyRequest;
 
-    const plain = { readsTables: false, skipsActor: false, isChange: false, isAdministration: false };
-    expect(await ask(`/my/${OLD_ID}`)).toEqual({ ...plain, x: OLD_ID });
-    expect(await ask(`/api/users/${ID}/preferences`)).toEqual({ ...plain, isAdministration: true, id: ID });
-    expect(await ask('/api/storage/mine')).toEqual({ ...plain, historyUse: 'none' });
-    expect(await ask('/api/tools/mine')).toMatchObject({ readsTables: true, skipsActor: true, isAdministration: true });
-    expect((await ask(`/api/datasets/${OLD_ID}/mine`)).id).toBe(old.idOf('history_dataset_association'));
+  it.each([
+    ['/admin', true],
+    ['/admin/users?page=2', true],
+    ['/api/quotas/absent/route', true],
+    ['/administer', false],
+    ['/histories/list', false],
+    ['/user/preferences', false],
+  ])('changes nothing, and at %s administers this node: %s', (url, isAdministration) => {
+    expect(isStateChangingRequest(toRequest(url))).toBe(false);
+    expect(isAdministrationRequest(toRequest(url))).toBe(isAdministration);
   });
 });

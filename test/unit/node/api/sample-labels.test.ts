@@ -139,7 +139,7 @@ describe('a rerun form that is sent back as the web client sends it', () => {
   };
 
   /** Reruns the job in a history, and returns the form's selection and the new job's record. */
-  async function rerun({ api, ana, run }: Setup, job: string, history: string) {
+  async function rerun({ ana, run }: Setup, job: string, history: string) {
     const form = JSON.parse((await ana.get(`/api/jobs/${job}/build_for_rerun?history_id=${history}`)).text);
     const { name, value, options } = form.inputs[0];
     const values = value.values.map(({ id, src }: JsonObject) => ({ id, src, map_over_type: null }));
@@ -169,7 +169,7 @@ describe('a rerun form that is sent back as the web client sends it', () => {
   ])('gives the same job for %s', async (_, tool, createInputs, sources) => {
     const setup = await setUp();
     const [{ id }] = (await setup.run(tool, await createInputs(setup))).jobs;
-    const { params } = (await setup.api.core.log.view(setup.ana.account)).get('job', id) ?? {};
+    const { params } = (await api.core.log.view(setup.ana.account)).get('job', id) ?? {};
     expect(JSON.stringify(params)).toContain('element_identifier');
     expect(await rerun(setup, id, setup.history)).toMatchObject({ sources, params, form: { message: '' } });
   });
@@ -177,7 +177,7 @@ describe('a rerun form that is sent back as the web client sends it', () => {
   it('names the samples in a copy of the history, and still gives scripts the datasets', async () => {
     const setup = await setUp();
     const { jobs } = await setup.run('all_of', { many: await samples(setup, 'liver', 'heart') });
-    await setup.api.jobs.finish(setup.ana.account, jobs[0].id, { out: 'table\n' });
+    await api.jobs.finish(setup.ana.account, jobs[0].id, { out: 'table\n' });
     const copy = (await setup.ana.post('/api/histories', { history_id: setup.history })).body.id;
     const named = ['liver', 'heart'].map((name) => ({ src: 'hda', element_identifier: name }));
     expect(await rerun(setup, jobs[0].id, copy)).toMatchObject({

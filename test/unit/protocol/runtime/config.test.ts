@@ -7,9 +7,11 @@ import {
   defineOption,
   loadConfig,
   parseOptionText,
+  readConfig,
   renderConfig,
   toEnvironmentVariableName,
 } from '../../../../protocol/runtime/config/config.js';
+import { withRetiredOptions } from '../../../../protocol/runtime/config/retired-options.js';
 import { scratchFolder } from '../../../support/processes.js';
 
 const specs = {
@@ -37,6 +39,20 @@ describe('configuration', () => {
     expect(load('jobs.slots: 3')['jobs.slots']).toBe(3);
     expect(load('jobs: {slots: 3}', { T_JOBS_SLOTS: '4' })['jobs.slots']).toBe(4);
     expect(load('jobs:\n  slots: 3\n', { T_JOBS_SLOTS: '4' }, { 'jobs.slots': 5 })['jobs.slots']).toBe(5);
+  });
+
+  it.each([
+    ['old.switch: true', {}, {}],
+    ['old: {switch: false}', {}, {}],
+    ['', { T_OLD_SWITCH: 'true' }, {}],
+    ['', {}, { 'old.switch': 'anything' }],
+  ])('accepts a retired option without a value for it, and reports it: %j %j %j', (yaml, environment, flags) => {
+    const file = join(scratch.path, 'retired.yml');
+    writeFileSync(file, yaml);
+    const marked = withRetiredOptions(['old.switch', 'old.other'], { ...specs });
+    const read = readConfig(marked, { file, environment, environmentPrefix: 'T_', flags });
+    expect(read).toMatchObject({ retired: ['old.switch'], problems: [] });
+    expect(read.values).toEqual(load(undefined));
   });
 
   it('rejects an unknown option by name and suggests the closest one', () => {
