@@ -285,9 +285,9 @@ it('Ephemeris installs a repository and runs its test, which sets no time limit'
     }),
   );
   const { id: history } = await ephemeris.json('histories', new URLSearchParams({ name: 'test_history' }));
-  expect(await ephemeris.json(`tools/${tool}/test_data?tool_version=1.2%2Bgalaxy0`)).toMatchObject([
-    { maxseconds: 86_400, inputs: { table: ['doses.tabular'], column: ['2'] }, num_outputs: 2, error: false },
-  ]);
+  const tests = await ephemeris.json(`tools/${tool}/test_data?tool_version=1.2%2Bgalaxy0`);
+  expect(tests).toMatchObject([{ inputs: { table: ['doses.tabular'], column: ['2'] }, num_outputs: 2, error: false }]);
+  expect(tests).not.toHaveProperty('0.maxseconds');
   // The client does not encode the plus sign here.
   const download = `tools/${tool}/test_data_download?filename=doses.tabular&tool_version=1.2+galaxy0`;
   expect(await ephemeris.text(download)).toBe(TABLE);

@@ -6,7 +6,7 @@ afterEach(closeTestApis);
 
 const WORKFLOW = { class: 'GalaxyWorkflow', label: 'Samples', inputs: { samples: 'collection' }, steps: {} };
 
-it("keeps the names of a list's datasets in a run's new history for the web client, and identifiers for scripts", async () => {
+it("keeps the names of a list's datasets in a run's new history for the web client and for scripts", async () => {
   const api = await openTestApi();
   const ana = await api.user('ana');
   const page = api.browser();
@@ -18,12 +18,9 @@ it("keeps the names of a list's datasets in a run's new history for the web clie
   const samples = { src: 'hdca', id: (await ana.post('/api/dataset_collections', list)).body.id };
   const workflow = (await ana.post('/api/workflows', { workflow: WORKFLOW })).body.id;
 
-  for (const [caller, name] of [
-    [page, 'run7.txt'],
-    [ana, 'liver'],
-  ] as const) {
+  for (const caller of [page, ana]) {
     const request = { new_history_name: 'Results', inputs_by: 'name', inputs: { samples } };
     const run = JSON.parse((await caller.post(`/api/workflows/${workflow}/invocations`, request)).text);
-    expect((await ana.get(`/api/histories/${run.history_id}/contents?types=dataset`)).body).toMatchObject([{ name }]);
+    expect((await ana.get(`/api/histories/${run.history_id}/contents?types=dataset`)).body).toMatchObject([{ name: 'run7.txt' }]);
   }
 });

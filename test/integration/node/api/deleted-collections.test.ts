@@ -69,14 +69,15 @@ it('stops a job once all collections with its hidden outputs are deleted', async
 });
 
 it.each([
-  ['/bulk', { operation: 'delete' }],
-  ['', { deleted: true }],
-])('keeps the jobs of a collection that a script deletes with PUT contents%s, as 0.4.0 did', async (path, change) => {
+  ['/bulk', true, { operation: 'delete' }],
+  ['', false, { deleted: true }],
+])('when a script deletes a collection with PUT contents%s, stopping its jobs is %s', async (path, stops, change) => {
   const { ana, contents, start, collect, getCancelled } = await openScene();
-  const id = await collect((await start('out')).outputs[0]);
+  const { job, outputs } = await start('out');
+  const id = await collect(outputs[0]);
   await ana.put(`${contents}${path}`, { ...change, items: [{ id, history_content_type: 'dataset_collection' }] });
   expect((await ana.get(`${contents}/dataset_collections/${id}`)).body.deleted).toBe(true);
-  expect(await getCancelled()).toEqual([]);
+  expect(await getCancelled()).toEqual(stops ? [job] : []);
 });
 
 it('keeps a job with a visible output, or a visible copy of one', async () => {
@@ -95,7 +96,8 @@ it.each([
   ['a script', '?stop_job=false', false],
   ['a script', '?stop_job=true', true],
   ['a script', '?recursive=true', true],
-  ['the web client', '', true],
+  ['the web client', '', false],
+  ['the web client', '?stop_job=true', true],
   ['the web client', '?stop_job=false', false],
 ])('when %s deletes one collection with "%s", stopping its jobs is %s', async (sender, query, stops) => {
   const { ana, page, contents, start, collect, getCancelled } = await openScene();
@@ -112,12 +114,15 @@ it('keeps a job whose hidden output remains after a dataset, not a collection, w
   expect(await getCancelled()).toEqual([]);
 });
 
-it('stops a job whose only output is the deleted collection despite stop_job=false, as 0.4.0 did', async () => {
+it.each([
+  ['', true],
+  ['?stop_job=false', false],
+])('when a job’s only output is a collection that is deleted with "%s", stopping it is %s', async (query, stops) => {
   const { api, ana, history, contents, getCancelled } = await openScene();
   const collections = [{ name: 'parts', label: 'parts', collectionType: 'list', hidden: false, discovered: true }];
   const submission = { history, tool: 'cat1', toolVersion: '1', state: {}, inputs: {}, outputs: [], collections };
   const job = (await api.jobs.submit(ana.account, [submission]))[0]?.job as string;
   const { parts } = (await api.core.log.view(ana.account)).get('job', job)?.outputCollections ?? {};
-  await ana.delete(`${contents}/dataset_collections/${parts}?stop_job=false`);
-  expect(await getCancelled()).toEqual([job]);
+  await ana.delete(`${contents}/dataset_collections/${parts}${query}`);
+  expect(await getCancelled()).toEqual(stops ? [job] : []);
 });

@@ -127,10 +127,10 @@ it('a datatype stays fixed while a job uses the dataset, and `deleted` cancels t
   });
 });
 
-it('by default, marking an output collection as deleted does not cancel its job', async () => {
+it('a job continues if its output collection is deleted with stop_job=false', async () => {
   const { ana, one, split, contents, jobs } = await setUp();
   const [kept, gone] = [await split(one), await split(one)];
-  await ana.put(`/api/dataset_collections/${kept.output_collections[0].id}`, { deleted: true });
+  await ana.delete(`${contents}/dataset_collections/${kept.output_collections[0].id}?stop_job=false`);
   await ana.delete(`${contents}/dataset_collections/${gone.output_collections[0].id}`);
   await expect.poll(() => jobs.cancelled).toEqual([gone.jobs[0].id]);
   // The job that continues still locks its input's datatype.

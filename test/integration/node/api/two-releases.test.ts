@@ -1,4 +1,4 @@
-/** What a real node does where programs written against 0.2.0 and 0.3.0 expect different results (decision 097). */
+/** What a real node does where a request has two readings that give different results (decision 097). */
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { SimulatedUser } from '../../../../bin/demo/simulated-user.js';

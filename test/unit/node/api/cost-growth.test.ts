@@ -103,7 +103,7 @@ const chain = (length: number) =>
 const save = async (workflow: object) => (await succeed(admin.post('/api/workflows', { workflow }))).id;
 
 it.each<[string, (name: string) => [string, object]]>([
-  ['role', (name) => ['/api/roles', { name, user_ids: [ben.account] }]],
+  ['role', (name) => ['/api/roles', { name, description: '', user_ids: [ben.account] }]],
   ['group', (name) => ['/api/groups', { name, user_ids: [ben.account], auto_create_role: true }]],
   ['quota', (name) => ['/api/quotas', { name, description: '', amount: '1 GB', default: 'registered' }]],
   ['library folder', (name) => [`/api/folders/${root}`, { name }]],

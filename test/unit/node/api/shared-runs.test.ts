@@ -177,9 +177,9 @@ it('a reader gets a subworkflow’s value of unknown origin only if the outer ru
   expect(toSharedInvocation(inner, () => true, withValues('typed')).inputs).toEqual(withValues('typed', '').inputs);
 });
 
-it('scripts read the released enable_celery_tasks, and get the download that it implies', async () => {
+it('scripts are told that runs can be exported, and can also download a BioCompute object directly', async () => {
   const { run } = await createRuns();
-  expect((await anna.get('/api/configuration')).body).toMatchObject({ enable_celery_tasks: false });
+  expect((await anna.get('/api/configuration')).body).toMatchObject({ enable_celery_tasks: true });
   const { body } = await anna.get(`/api/invocations/${run}/biocompute/download`);
   expect(body).toEqual((await anna.get(`/api/invocations/${run}/biocompute`)).body);
 });
