@@ -107,7 +107,7 @@ class WebSocketConnection extends AbstractMultiaddrConnection {
 }
 
 function describeStatus(status = 0): string {
-  const hint = status >= 500 ? '' : '; its reverse proxy may not forward WebSockets, or it runs an older release';
+  const hint = status >= 500 ? '' : '; its reverse proxy may not forward WebSockets';
   return `the server responded with HTTP status ${status}${hint}`;
 }
 

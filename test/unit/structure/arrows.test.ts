@@ -107,7 +107,6 @@ const ADAPTERS = [
 const BIN_TO_ADAPTER = [
   'bin/doctor/node.ts → node/web/client-installer.ts',
   'bin/demo/corrupting-peer.ts → node/peers/join.ts',
-  'bin/coordinator-commands/peer-table.ts → coordinator/dashboard/pages.ts',
 ];
 
 /**
@@ -320,13 +319,10 @@ const REAL_TIME = [
   'node/formats/datatypes/metadata/hdf5-metadata.ts',
   'node/jobs/dispatch/unwanted.ts',
   'node/jobs/handler/handler-main.ts',
-  'node/network/drain/released-defaults.ts',
-  'node/network/replication/released-defaults.ts',
   'node/remote/assets/pinned-package.ts',
   'node/toolbox/toolbox.ts',
   'node/toolbox/lint/lint.ts',
   'node/commands/tool-admin/toolbox-offline.ts',
-  'protocol/blobs/shared-folder.ts',
   'protocol/ops/usage/engine-main.ts',
   'protocol/wire/rpc.ts',
   'protocol/wire/channel.ts',
