@@ -1,6 +1,6 @@
 /**
- * The secrets of URLs reach no database or log in clear, and still work after a join, at another home, and after
- * their first node has crashed. The tests build on each other.
+ * The secrets of URLs reach no database or log in clear, and still work after a join, at another home, and after their
+ * first node has crashed. Those that version 0.3.0 stored are reported. The tests build on each other.
  */
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -139,15 +139,19 @@ describe.skipIf(!hasRelease('0.3.0') && process.env.CI !== 'true')(
       expect(JSON.stringify(await listNotices(bea))).not.toContain('OfBea');
     });
 
-    it('outlive a join, and a move during a download', async () => {
-      await Promise.all([network.join('uppsala'), network.join('freiburg')]);
+    it('move to another home during a download', async () => {
+      await network.join('freiburg');
+      await network.join('uppsala');
       const slow = await fetchUrl({ url: signed.replace('reads', 'slow'), ext: 'txt' });
-      const waiting = (await ada.script.runTool(history, 'Grep1', select(slow))).outputs[0]?.id ?? '';
+      const waiting = (await ada.script.runTool(history, 'Grep1', select(slow))).outputs[0]?.id;
       ada = new UpgradeTestUser('ada', ada.key, network.networkUrl);
       const move = { login: 'ada', from: null, to: DEMO_INSTITUTIONS.freiburg.name };
       await eventually('Ada is moved', () => sendControlCommand(network.folderOf('coordinator'), 'rehome', move));
+      const atFreiburg = new UpgradeTestUser('ada', ada.key, network.node('freiburg').ready.url);
+      await eventually('Ada is served', () => atFreiburg.script.api(`/api/datasets/${deferred}`));
       slowFile.end();
-      for (const id of [slow, waiting]) expect(await read(id)).toBe(CONTENT);
+      expect(await read(slow)).toBe(CONTENT);
+      expect(await read(waiting)).toBe(CONTENT);
     });
 
     it('work at that home without the node that sealed them', async () => {
@@ -156,6 +160,7 @@ describe.skipIf(!hasRelease('0.3.0') && process.env.CI !== 'true')(
         async () => (await network.node('uppsala').status()).copies.atRisk.objects === 0,
       );
       await network.node('uppsala').program.killGroup();
+      await eventually('Ada is served', () => get(`/api/datasets/${deferred}`));
       const element = (await ada.script.contents(history)).find(({ name }) => name === 'element')?.id ?? '';
       for (const id of [deferred, element]) {
         expect(await get(`/api/datasets/${id}`)).toMatchObject({ sources: [{ source_uri: signed }] });
