@@ -331,22 +331,21 @@ export class Accounts implements LifecycleService {
   }
 
   /**
-   * Revokes the sessions at the network's address. Returns false if the coordinator's version cannot.
+   * Revokes the sessions at the network's address.
    * @throws `directory/away`
    */
-  async endNetworkSessions(account: string): Promise<boolean> {
-    return (await this.deps.directory.endSessions?.(account)) ?? true;
+  async endNetworkSessions(account: string): Promise<void> {
+    await this.deps.directory.endSessions?.(account);
   }
 
   /**
-   * Revokes all API keys and sessions. `networkSessionsEnded` is false if the coordinator's version cannot revoke the
-   * sessions at the network's address.
+   * Revokes all API keys and sessions.
    * @throws `directory/away`
    */
-  async revokeAccess(account: string): Promise<{ keys: number; networkSessionsEnded: boolean }> {
+  async revokeAccess(account: string): Promise<{ keys: number }> {
     // Revoke in this order, because a session at the network's address can open a session on this node, which in turn
     // can create an API key.
-    const networkSessionsEnded = await this.endNetworkSessions(account).catch(async (error: unknown) => {
+    await this.endNetworkSessions(account).catch(async (error: unknown) => {
       // The home serves without the coordinator, so it revokes what it can. The caller repeats the whole.
       await this.signOutEverywhere(account);
       await this.keys.revokeAtHome(account);
@@ -356,7 +355,7 @@ export class Accounts implements LifecycleService {
     const keys = listActiveApiKeys(await this.deps.accountLog.view(account)).length;
     await this.keys.revokeAll(account);
     await this.keys.repeatRevocations(account);
-    return { keys, networkSessionsEnded };
+    return { keys };
   }
 
   /**

@@ -85,9 +85,9 @@ export class DelegatingUserDirectory implements UserDirectory {
     }
   }
 
-  async endSessions(account: string): Promise<boolean> {
+  async endSessions(account: string): Promise<void> {
     this.changing();
-    return this.retryDuringTakeover(async () => (await this.directoryFor(account).endSessions?.(account)) ?? true);
+    await this.retryDuringTakeover(async () => this.directoryFor(account).endSessions?.(account));
   }
 
   handOff(account: string): Promise<string | undefined> {

@@ -57,10 +57,10 @@ export interface UserDirectory {
    */
   signIn(login: string, password: string, check: PasswordVerifier): Promise<VerifiedSignIn>;
   /**
-   * Revokes the sessions at the network's address. Returns false if the coordinator's version cannot do so.
+   * Revokes the sessions at the network's address. Absent on a standalone node, which has no such sessions.
    * @throws `directory/away`
    */
-  endSessions?(account: string): Promise<boolean>;
+  endSessions?(account: string): Promise<void>;
   /**
    * Returns a token that signs a user of this node in at the network's address. Undefined on a standalone node.
    * @throws `directory/away`

@@ -21,15 +21,15 @@ import type { NodeFeatureServices } from './services.js';
 
 export interface AccountHomeChangeHandlerDeps {
   core: NodeCore;
-  domain: Pick<NodeFeatureServices, 'jobs' | 'scheduler'> & Partial<Pick<NodeFeatureServices, 'archiveExports'>>;
+  domain: Pick<NodeFeatureServices, 'jobs' | 'scheduler' | 'archiveExports'>;
   network: Pick<NodePeerNetwork, 'directory' | 'peers'>;
   replication: Pick<ReplicationDurabilityTracker, 'adopt'>;
   blobReplicator: Pick<BlobReplicator, 'survey'>;
   holders: Pick<HolderAbsenceMonitor, 'isLost'>;
   waiting: Pick<StrandedAccountChangesTracker, 'look'>;
-  waitingIds?: Pick<UnreachableNodeItemDetector, 'arrives' | 'left'>;
+  waitingIds: Pick<UnreachableNodeItemDetector, 'arrives' | 'left'>;
   elsewhere: Pick<RemoteJobMonitor, 'look'>;
-  reporter?: () => Pick<ToolCapabilityReporter, 'adopted' | 'released'>;
+  reporter: () => Pick<ToolCapabilityReporter, 'adopted' | 'released'>;
 }
 
 export class AccountHomeChangeHandler implements HomeNodeChangeListener {
@@ -40,7 +40,7 @@ export class AccountHomeChangeHandler implements HomeNodeChangeListener {
 
   /** Records where an adopted account comes from. Called before each coordinator command is executed. */
   note(command: CoordinatorAccountCommand): void {
-    if (command.what === 'adopt') this.deps.waitingIds?.arrives(command.account, command.from);
+    if (command.what === 'adopt') this.deps.waitingIds.arrives(command.account, command.from);
     if (command.what === 'adopt' && this.deps.holders.isLost(command.from)) this.inherited.add(command.account);
     else this.inherited.delete(command.account);
   }
@@ -52,21 +52,21 @@ export class AccountHomeChangeHandler implements HomeNodeChangeListener {
 
   async adopted(account: string, view: AccountView): Promise<void> {
     const { jobs, scheduler } = this.deps.domain;
-    this.deps.reporter?.().adopted(account);
+    this.deps.reporter().adopted(account);
     await this.applyRevocations(account);
     await this.deps.waiting.look(account);
     await jobs.across.adopt(account, this.findRemoteRuns(view));
     await scheduler.adopt(account);
-    this.deps.domain.archiveExports?.adopt(account);
+    this.deps.domain.archiveExports.adopt(account);
     this.deps.elsewhere.look();
   }
 
   released(account: string): Promise<void> {
     const { jobs, scheduler } = this.deps.domain;
-    this.deps.waitingIds?.left(account);
-    this.deps.reporter?.().released(account);
+    this.deps.waitingIds.left(account);
+    this.deps.reporter().released(account);
     scheduler.release(account);
-    void this.deps.domain.archiveExports?.release(account);
+    void this.deps.domain.archiveExports.release(account);
     return jobs.across.release(account);
   }
 

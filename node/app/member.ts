@@ -13,7 +13,6 @@ import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { COORDINATOR_STORAGE_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
-import { canServeImports, FIRST_VERSION_THAT_SERVES_IMPORTS } from '../../protocol/wire/versions.js';
 import type { RemoteUserAdministrationClient } from '../accounts/administration/remote-users.js';
 import type { CleanupNetwork } from '../accounts/cleanup/cleanup.js';
 import type { UserDirectory } from '../accounts/directory.js';
@@ -231,20 +230,6 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
 
   addresses(): string[] {
     return this.network.host.addresses();
-  }
-
-  needsLoggedPeeks(): boolean {
-    return this.network.peers.needsLoggedPeeks();
-  }
-
-  listPeersUnableToServeImports(): { name: string; version: string | undefined }[] {
-    const { peers, registration } = this.network;
-    const { coordinatorVersion: version } = registration;
-    const isReady = canServeImports(version);
-    return [
-      ...(isReady ? [] : [{ name: 'the coordinator', version }]),
-      ...peers.listOlderThan(FIRST_VERSION_THAT_SERVES_IMPORTS),
-    ];
   }
 
   listSignInSites(): SignInSite[] {

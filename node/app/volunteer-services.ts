@@ -70,6 +70,8 @@ export async function createVolunteerServices(
       groupsOf: (account) => accounts.membershipsOf(account).groups,
       warn: async (warning) => {
         await warn(warning);
+        // The home stores the warning outside the account log, so a later home would not know of it.
+        await suspects.record(warning);
       },
       nodeName: () => membership.record?.name ?? options.name,
       isDraining: () => core.gate.refusal('accounts') !== undefined,

@@ -44,7 +44,7 @@ export interface UserAdminCommands {
   /** Lists matching users. `total` exceeds the length of `users` if the list was truncated. */
   'user-list': Command<{ users: UserStorageSummary[]; total: number }>;
   'user-show': Command<CliUserDetails>;
-  'user-revoke': Command<UserStorageSummary & { keys: number; networkSessionsEnded: boolean }>;
+  'user-revoke': Command<UserStorageSummary & { keys: number }>;
   'user-verify': Command<UserStorageSummary>;
   'user-vouch': Command<UserStorageSummary>;
   /** Lists accounts by their addresses. */

@@ -59,7 +59,7 @@ export interface GalaxyImportDeps
   blobs: BlobStore;
   institutions: Pick<InstitutionRoleGroupQuotaLogs, 'append'>;
   importedServers: Pick<ImportedServerRegistry, 'discover' | 'list'>;
-  network: () => Pick<NetworkClient, 'whenRegistered' | 'whenChecked' | 'listPeersUnableToServeImports'>;
+  network: () => Pick<NetworkClient, 'whenRegistered' | 'whenChecked'>;
   sharedFolder: string | null;
   storageFolders?: readonly string[];
   /** Keeps erasure from rewriting a report while it is written. */

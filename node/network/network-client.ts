@@ -191,13 +191,6 @@ export interface UserRequestIngressSettings {
 export interface PeerNetworkStatusReader {
   /** Returns the addresses at which peers can reach this node. */
   addresses(): string[];
-  /** Whether a member is too old to compute peeks from files. Absent on a standalone node. */
-  needsLoggedPeeks?(): boolean;
-  /**
-   * Lists the members, and the coordinator, that cannot serve imported accounts. A peer whose version is unknown counts
-   * too. Absent on a standalone node.
-   */
-  listPeersUnableToServeImports?(): { name: string; version: string | undefined }[];
   facts(): PeerNetworkStatusSnapshot | undefined;
   figures(): NodeNetworkMetrics | undefined;
   /** Number of blobs requested from peers, and how many of them were located through the DHT. */

@@ -31,7 +31,7 @@ import type { LandingRequestQuery, LandingRequests, RemoteLandingRequestClient }
 import type { DatasetCopyAccessPropagator } from '../data/sharing/copy-restrictions.js';
 import type { AccountLogTransport } from '../network/homes/log-collector.js';
 import type { WriteReplicationWaiter } from '../network/replication/second-holder.js';
-import { getPreviousReleasePasswordFields } from './previous-release.js';
+import { getPreviousReleaseActionFields, getPreviousReleasePasswordFields } from './previous-release.js';
 
 export class AccountRpcEndpoint
   implements
@@ -96,7 +96,7 @@ export class AccountRpcEndpoint
       }),
       defineRpcHandler(administerUserCall, async ({ account, action }, { peer }) => {
         if (this.deps.administer === undefined) throw accountErrors('elsewhere');
-        return this.deps.administer(peer, account, action);
+        return { ...(await this.deps.administer(peer, account, action)), ...getPreviousReleaseActionFields(action) };
       }),
       defineHomeHandler(this.deps, homeNodeAccountCalls.restrictCopies, async ({ account, changes }) => {
         if (this.deps.copies === undefined) throw accountErrors('elsewhere');

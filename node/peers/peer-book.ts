@@ -20,7 +20,7 @@ import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { COORDINATOR_STORAGE_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { TRACKED_PEERS_MAX } from '../../protocol/wire/limits.js';
-import { FIRST_VERSION_THAT_COMPUTES_PEEKS, isMemberReadyFor } from '../../protocol/wire/versions.js';
+import { isMemberReadyFor } from '../../protocol/wire/versions.js';
 import type { ReplicaHolder, ReplicaHolderList } from '../network/replication/holders.js';
 import { PeerConnectionManager } from './contacts.js';
 import type { FailureDetectionService } from './detection.js';
@@ -65,7 +65,6 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
   private isUpdated = false;
   /** False while the statuses are only those of the file, which lack the registrations since this node stopped. */
   private hasHeardCoordinator = false;
-  private cachedNeedsLoggedPeeks: boolean | undefined;
   private readonly review: NodeListScanThrottle;
   /** The repository's PeerId. The repository does not report its free space, and rejects data when it is full. */
   private repository: string | undefined;
@@ -99,13 +98,7 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
     }
     this.saved = this.serializeStableFields();
     const changed = () => this.review.request();
-    this.forgetVersions();
-    this.releases.push(
-      this.deps.members.onChange(() => {
-        this.forgetVersions();
-        changed();
-      }),
-    );
+    this.releases.push(this.deps.members.onChange(changed));
     const gossip = this.deps.word?.();
     if (gossip !== undefined) this.releases.push(gossip.onChange(changed));
     await this.contacts.start();
@@ -126,8 +119,6 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
     for (const status of statuses) {
       if (status.peerId === this.deps.host.peerId) continue;
       if (!this.known.has(status.peerId) && this.known.size >= TRACKED_PEERS_MAX) continue;
-      const before = this.known.get(status.peerId);
-      if (before?.version !== status.version || before?.state !== status.state) this.forgetVersions();
       this.known.set(status.peerId, status);
       this.isUpdated = true;
     }
@@ -181,22 +172,6 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
     const { boot, addresses, capacityBytes, freeBytes, spareCores } = announcement;
     const base = known ?? { peerId: peer, publicUrl: null, slots: 0, queued: 0, running: 0 };
     return { ...base, state, routable, boot, addresses, capacityBytes, freeBytes, spareCores };
-  }
-
-  /**
-   * Whether a member is known to show only the peeks that are in the log. One without a status does not count, because
-   * a logged peek cannot be taken back.
-   */
-  needsLoggedPeeks(): boolean {
-    this.cachedNeedsLoggedPeeks ??= this.deps.members.list().some(({ peerId }) => {
-      const status = this.known.get(peerId);
-      return status !== undefined && !isMemberReadyFor(FIRST_VERSION_THAT_COMPUTES_PEEKS, status);
-    });
-    return this.cachedNeedsLoggedPeeks;
-  }
-
-  private forgetVersions(): void {
-    this.cachedNeedsLoggedPeeks = undefined;
   }
 
   /** Lists the other members that are not known to run at least this version. */

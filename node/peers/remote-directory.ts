@@ -75,13 +75,8 @@ export class AccountDirectoryClient implements UserDirectory {
     return this.callDirectory(accountDirectoryCalls.signIn, { login, password });
   }
 
-  async endSessions(account: string): Promise<boolean> {
-    const { sessionsEnded = false } = await this.callDirectory(accountDirectoryCalls.update, {
-      account,
-      change: {},
-      endSessions: true,
-    });
-    return sessionsEnded;
+  async endSessions(account: string): Promise<void> {
+    await this.callDirectory(accountDirectoryCalls.update, { account, change: {}, endSessions: true });
   }
 
   async handOff(account: string): Promise<string> {

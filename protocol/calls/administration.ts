@@ -49,7 +49,7 @@ export const adminActionResultSchemas = {
   'create-key': z.object({ key: text }),
   'revoke-keys': nothing,
   'revoke-key': nothing,
-  'revoke-access': z.object({ keys: z.number(), networkSessionsEnded: z.boolean() }),
+  'revoke-access': z.object({ keys: z.number() }),
   'sign-out': nothing,
   notify: z.object({ sent: z.boolean() }),
   volunteers: nothing,

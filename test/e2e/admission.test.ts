@@ -58,8 +58,7 @@ afterAll(async () => {
 it('revokes the session at the network’s address too', async () => {
   const ulla = await signIn('freiburg', 'ulla');
   expect(await getSignedInName(ulla)).toBe('ulla');
-  const revoked = await sendControlCommand(network.node('uppsala').folder, 'user-revoke', { login: 'ulla' });
-  expect(revoked).toMatchObject({ networkSessionsEnded: true });
+  await sendControlCommand(network.node('uppsala').folder, 'user-revoke', { login: 'ulla' });
   expect(await getSignedInName(ulla)).toBeUndefined();
 });
 

@@ -171,7 +171,8 @@ export async function prepareProxySignOut(
   const isProxyUser = accounts.vouched.get(account)?.source === PROXY_SOURCE;
   if (url === undefined || !isProxyUser || !isAtOwnAddress(request, context)) return undefined;
   try {
-    return (await accounts.endNetworkSessions(account)) ? url : undefined;
+    await accounts.endNetworkSessions(account);
+    return url;
   } catch (error) {
     if (!isDomainError(error)) throw error;
     return undefined;

@@ -210,7 +210,7 @@ export class InstitutionLogFollower implements LifecycleService {
       return true;
     } catch (error) {
       // Count a peer's refusal to send the institution's log as a response, or that institution's users would be locked
-      // out. An older repository never serves such logs.
+      // out.
       if (isDomainError(error) && ['forbidden', 'untrusted'].includes(error.kind)) {
         copy.isAnswered = true;
         copy.isAnsweredByHolder ||= this.isHolder(id, peer);

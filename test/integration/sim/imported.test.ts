@@ -62,7 +62,6 @@ it('old ids, links and audiences hold at every node after the importing node has
       expect(await oldestAtCoordinator()).toBe('0.1.0');
       await world.until(world.join(importer));
       await world.pass(5000);
-      expect(importer.parts.neighbours.now.listPeersUnableToServeImports?.()).toEqual([]);
       expect(world.coordinator.parts.registry.get(importer.key.peerId)?.record.oldest).toBe('0.4.0');
       await scene.drain(importer);
       expect(await oldestAtCoordinator()).toBe('0.4.0');

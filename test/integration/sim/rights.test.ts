@@ -1,10 +1,8 @@
 /** Tests that roles, groups and quotas apply on any node, and that only the user's institution defines them. */
 
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import type { NodeCore } from '../../../node/app/core.js';
 import type { MemberNetworkClient } from '../../../node/app/member.js';
-import { ReplicationTransport } from '../../../node/peers/replication-channels.js';
-import { accountDirectoryErrors } from '../../../protocol/calls/directory-errors.js';
 import { getInstitutionRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
 import { runSimScenario, type SimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
@@ -318,37 +316,6 @@ it('a standalone node keeps its roles and quotas when it joins a network', () =>
       const { roles, quotas } = node.parts.accounts;
       expect([[...roles.of(account)], quotas.limitOf(account)]).toEqual([[cohort.id], GB]);
     }
-  }));
-
-it("users' entries reach log partners that reject the institution's log, as 0.2.0 does without the coordinator", () =>
-  play(async (scene) => {
-    const { uppsala, ada, ben, setMembers } = await lab(scene);
-    const holders = await holdersOfLog(scene);
-    const { push } = ReplicationTransport.prototype;
-    const refusing = vi.spyOn(ReplicationTransport.prototype, 'push').mockImplementation(async function (
-      this: ReplicationTransport,
-      peer,
-      sent,
-      signal,
-    ) {
-      if (sent.runs.some(({ key }) => key.account === UPPSALA)) throw accountDirectoryErrors('away');
-      return push.call(this, peer, sent, signal);
-    });
-    onTestFinished(() => refusing.mockRestore());
-    const expectReplicated = async (id: string) => {
-      const vectorAt = (node: NodeMachine) => at(scene, node, ({ log }) => log.vector(id));
-      for (const holder of holders) expect(await vectorAt(holder)).toEqual(await vectorAt(uppsala));
-    };
-    await setMembers(uppsala, [ben.id]);
-    await scene.world.pass(20_000);
-    await scene.world.until(ada.user.newHistory());
-    await scene.world.pass(1000);
-    await expectReplicated(ada.id);
-    expect(uppsala.isAllSafe).toBe(false);
-
-    refusing.mockRestore();
-    await scene.until('Uppsala is safe', () => uppsala.isAllSafe);
-    await expectReplicated(UPPSALA);
   }));
 
 it('a temporary home fetches the quota when it admits a user, and keeps it when the holders fail', () =>

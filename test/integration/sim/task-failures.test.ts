@@ -27,12 +27,11 @@ import { scratchFolder } from '../../support/processes.js';
 
 /** The tasks that no scripted scenario runs. This list may only shrink: extend the scenario for a new task. */
 const NOT_SIMULATED = [
-  // These need a program, a service, a tool or an older version that the simulated network lacks.
+  // These need a program, a service or a tool that the simulated network lacks.
   'fetch the location database',
   'fetch visualisations',
   'measure the store',
   'merge usage records',
-  "offer an institution's log to an older partner",
   'reconcile with the bucket',
   'running a collection operation',
   'sending e-mail',

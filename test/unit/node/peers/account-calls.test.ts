@@ -4,6 +4,7 @@ import { HomeCalls } from '../../../../node/accounts/home-calls.js';
 import { AccountRpcEndpoint } from '../../../../node/peers/account-calls.js';
 import type { LandingRequestContent } from '../../../../protocol/account/kinds/landing.js';
 import { homeNodeAccountCalls } from '../../../../protocol/calls/account.js';
+import { administerUserCall } from '../../../../protocol/calls/administration.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { callPeer } from '../../../../protocol/wire/rpc.js';
@@ -48,6 +49,7 @@ it('password resets and registered calls run at the home node, and a landing req
       landings: {
         answer: async ({ uuid, claim }) => (uuid === LANDING_UUID && claim?.secret === 'ours' ? LANDING : undefined),
       },
+      administer: async () => ({ keys: 2 }),
       member: (node) => (node === 7 ? home.peerId : undefined),
       homeOf: async () => home.peerId,
       isHome: () => isHome,
@@ -84,6 +86,12 @@ it('password resets and registered calls run at the home node, and a landing req
     ['choose', 'a third one'],
     ['replicated'],
   ]);
+  // Such a node also rejects the result of a revocation that does not mention the sessions.
+  const revocation = { account: ANNA, action: { type: 'revoke-access', identities: false } } as const;
+  expect(await callPeer(other, home.peerId, administerUserCall, revocation)).toEqual({
+    keys: 2,
+    networkSessionsEnded: true,
+  });
   const query = { uuid: LANDING_UUID, runs: 'tool', account: ANNA, claim: { secret: 'ours' } } as const;
   expect(await client.landing(7, query)).toEqual(LANDING);
   expect(await client.landing(7, { ...query, claim: undefined })).toBeUndefined();

@@ -13,13 +13,6 @@ async function open(store = new MemoryStore(), isOwn: (account: string) => boole
 }
 
 describe('held leases', () => {
-  it('work without `isErased`, which programs written against 0.2.0 omit', async () => {
-    const deps = { store: new MemoryStore(), own: { current: () => undefined }, isOwn: () => false };
-    const leases: HeldAccountLeases = Reflect.construct(HeldAccountLeases, [deps]);
-    await leases.grant(ACCOUNT, 5, 'five');
-    expect(leases.current(ACCOUNT)).toMatchObject({ epoch: 5 });
-  });
-
   it('survive a restart, as do the records of lost leases', async () => {
     const { leases, store } = await open();
     expect(await leases.grant(ACCOUNT, 5, 'five')).toBe(true);
