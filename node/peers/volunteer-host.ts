@@ -16,6 +16,7 @@ import {
   readVolunteerConsoleCall,
   recallVolunteerJobCall,
   reportVolunteerCall,
+  type VolunteerJobKind,
   type VolunteerReport,
   type VolunteerReportResponse,
   volunteerGaveUpCall,
@@ -45,6 +46,7 @@ import { VOLUNTEER_SILENCE_MS, type VolunteerClient } from '../jobs/volunteers/p
 import { VOLUNTEERS_MAX } from '../jobs/volunteers/registry.js';
 import type { VolunteerSponsor } from '../jobs/volunteers/sponsor.js';
 import type { VolunteerSupplier } from '../network/bundles/volunteer-supplier.js';
+import { recognisePreviousVolunteer } from './previous-release.js';
 
 /** A peer that is not an active or suspended volunteer after this long is disconnected. */
 const VISIT_MS = 15_000;
@@ -153,10 +155,26 @@ export class VolunteerHost implements LifecycleService, VolunteerClient {
       pause: report.pause && withoutControlCharacters(report.pause),
     });
     this.accepted.set(peer, { connection, knowsOfDrain: response.isDraining === true });
-    // Closing moves stalled transfers to the new connection. Copies without `instance` would keep displacing each other.
+    // Closing moves stalled transfers to the new connection. Outdated copies have no `instance`, and would keep
+    // displacing each other.
     if (previous !== connection && report.instance !== undefined) previous?.close();
     this.changes.tell();
     return response;
+  }
+
+  /**
+   * Refuses an outdated volunteer. If a sponsor before 0.7.0 had the last contact, this waits for the report that a
+   * volunteer sends after connecting. Strangers and revoked machines pass, because every handler denies them.
+   * @throws `sponsor/outdated`
+   */
+  private async admit(peer: string, signal: AbortSignal): Promise<void> {
+    const sponsor: VolunteerSponsor = this.deps.sponsor();
+    if ((sponsor.registry.get(peer)?.standing ?? 'revoked') === 'revoked') return;
+    if (sponsor.releaseOf(peer) === undefined)
+      await runWithTimeout(this.deps.clock, VOLUNTEER_SILENCE_MS, signal, async (limit) => {
+        while (sponsor.releaseOf(peer) === undefined) await this.changes.next(limit);
+      });
+    sponsor.requireSupported(sponsor.releaseOf(peer));
   }
 
   private disconnected(peer: string): void {
@@ -180,9 +198,29 @@ export class VolunteerHost implements LifecycleService, VolunteerClient {
       defineRpcHandler(reportVolunteerCall, async (report, { peer, connection = onlyConnection }) =>
         this.report(peer, report, connection),
       ),
-      ...createHandlers(sponsor),
-      ...createSupplyHandlers(sponsor, supplier),
+      defineRpcHandler(enrolVolunteerCall, async (request, { peer, signal, connection = onlyConnection }) => {
+        const probe = (kind: VolunteerJobKind) => callPeer(connection, peer, probeVolunteerCall, kind, signal, clock);
+        const release = request.release ?? (await recognisePreviousVolunteer(probe));
+        return {
+          name: await sponsor.enrol(peer, request.secret, request.name, release && withoutControlCharacters(release)),
+        };
+      }),
+      // The two calls above state the release. A stream carries many calls, so each of the others is checked.
+      ...[...createHandlers(sponsor), ...createSupplyHandlers(sponsor, supplier)].map(
+        ({ def, handle }): RpcHandler => ({
+          def,
+          handle: (request, context) => this.admit(context.peer, context.signal).then(() => handle(request, context)),
+        }),
+      ),
     ]);
+    const checkedHost: BlobServerDeps['host'] = {
+      handle: (protocol, limits, handler) =>
+        host.handle(protocol, limits, async (stream, ended, connection) => {
+          await this.admit(stream.remotePeer, ended);
+          await handler(stream, ended, connection);
+        }),
+      roundTripMs: (peer) => host.roundTripMs?.(peer),
+    };
     const denied = { allowed: false, reason: 'it is not an input of one of your jobs' } as const;
     const access: BlobServerDeps['access'] = {
       mayServe: (peer, blob) => (sponsor.mayRead(peer, blob) ? { allowed: true } : denied),
@@ -194,7 +232,7 @@ export class VolunteerHost implements LifecycleService, VolunteerClient {
       mayServe: (peer, blob) => sponsor.isActiveVolunteer(peer) && supplier.files.mayServe(peer, blob),
     };
     // No volunteer counts copies, so it need not know the store's id.
-    await serveBlobs({ host, blobs, published, access, clock, log }, { storeId: '' });
+    await serveBlobs({ host: checkedHost, blobs, published, access, clock, log }, { storeId: '' });
     await host.start();
     return host;
   }
@@ -219,9 +257,6 @@ export class VolunteerHost implements LifecycleService, VolunteerClient {
 
 function createHandlers(sponsor: VolunteerSponsor): RpcHandler[] {
   return [
-    defineRpcHandler(enrolVolunteerCall, async ({ secret, name }, { peer }) => ({
-      name: await sponsor.enrol(peer, secret, name),
-    })),
     defineRpcHandler(volunteerResultCall, async (result, { peer }) => ({
       isDone: await sponsor.result(peer, result),
     })),

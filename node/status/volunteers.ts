@@ -7,7 +7,7 @@ import type { VolunteerSponsor, VolunteerStatus } from '../jobs/volunteers/spons
 export type VolunteerSource = Pick<VolunteerSponsor, 'list' | 'summary'>;
 
 /** In the order in which the page lists volunteers. */
-const STATES = ['suspended', 'working', 'idle', 'paused', 'offline', 'revoked'] as const;
+const STATES = ['suspended', 'outdated', 'working', 'idle', 'paused', 'offline', 'revoked'] as const;
 const LISTED_MAX = 100;
 
 export interface VolunteerTotals extends ReturnType<VolunteerSource['summary']> {
@@ -28,11 +28,13 @@ export interface VolunteerOverview {
 
 export function getVolunteerState({
   standing,
+  isOutdated,
   isConnected,
   reason,
   running,
 }: VolunteerStatus): (typeof STATES)[number] {
   if (standing !== 'active') return standing;
+  if (isOutdated) return 'outdated';
   if (!isConnected) return 'offline';
   return reason !== undefined ? 'paused' : running > 0 ? 'working' : 'idle';
 }

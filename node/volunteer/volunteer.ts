@@ -5,6 +5,7 @@
  * A volunteer is `serving`, then `finishing` (it takes no new jobs), then `leaving` (it returns the remaining ones).
  */
 
+import type { LendingRejection } from '../../protocol/calls/lending.js';
 import {
   assignVolunteerJobCall,
   enrolVolunteerCall,
@@ -31,7 +32,7 @@ import type { NextPass } from '../../protocol/runtime/waiting/supervised-loop.js
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 import { defineRpcHandler } from '../../protocol/wire/rpc.js';
 import type { JobManager } from '../jobs/manager.js';
-import { VOLUNTEER_FEATURES } from '../jobs/volunteers/compatibility.js';
+import { checkSponsorRelease, VOLUNTEER_FEATURES } from '../jobs/volunteers/compatibility.js';
 import type { VolunteerFileCache } from './cache.js';
 import { decideRunHandling, findUnmetCondition, type Interruption } from './conditions.js';
 import { volunteerMachineErrors } from './errors.js';
@@ -97,6 +98,8 @@ export class VolunteerService implements LifecycleService {
   private enrolment: VolunteerEnrolment;
   private secret: string | undefined;
   private response: VolunteerReportResponse | undefined;
+  /** Resolves once the response to the latest report has been applied, or the call has failed. */
+  private reported: Promise<unknown> = Promise.resolve();
   /** Why the sponsor cannot be reached, the number of failed attempts, and the monotonic time of the first. */
   private outage: { reason: string; misses: number; since: number } | undefined;
   /** The monotonic time since which the sponsor has taken this volunteer for a copy of another. */
@@ -136,8 +139,12 @@ export class VolunteerService implements LifecycleService {
     const { link, runs, jobs, cache, supplier, clock } = this.deps;
     await this.readConditions();
     await link.serve([
-      defineRpcHandler(probeVolunteerCall, async (kind) => ({ refusal: runs.probe(kind) })),
-      defineRpcHandler(assignVolunteerJobCall, async (job) => ({ refusal: await runs.assign(job, this.pause) })),
+      defineRpcHandler(probeVolunteerCall, async (kind) => ({
+        refusal: (await this.checkSponsor()) ?? runs.probe(kind),
+      })),
+      defineRpcHandler(assignVolunteerJobCall, async (job) => ({
+        refusal: (await this.checkSponsor()) ?? (await runs.assign(job, this.pause)),
+      })),
       defineRpcHandler(recallVolunteerJobCall, (run) => runs.recall(run).then(() => ({}))),
       defineRpcHandler(readVolunteerConsoleCall, async ({ job, log, ...range }) => ({
         text: await jobs.liveLog(job, log, range),
@@ -245,9 +252,22 @@ export class VolunteerService implements LifecycleService {
     return this.enrolment.isPaused ? 'its owner has paused it' : this.unmetCondition;
   }
 
+  /** Why the sponsor is too old to work for, by its last response. */
+  private get sponsorMismatch(): string | undefined {
+    return this.response && checkSponsorRelease(this.response.release);
+  }
+
+  /** Rejects an outdated sponsor's call. A call can overtake the first response, which states the sponsor's release. */
+  private async checkSponsor(): Promise<LendingRejection | undefined> {
+    if (this.response === undefined) await this.reported;
+    const reason = this.sponsorMismatch;
+    return reason === undefined ? undefined : { of: 'busy', reason };
+  }
+
   /** Why the volunteer takes no new jobs. */
   private get pause(): string | undefined {
     if (this.phase !== 'serving') return 'its owner is stopping it';
+    if (this.sponsorMismatch !== undefined) return this.sponsorMismatch;
     if (this.hindrance !== undefined || !this.deps.cache.isDiskFull) return this.hindrance;
     const reserve = this.options.owner['storage.minFreeBytes'];
     return `its disk is full${reserve > 0 ? ` (jobs leave ${formatBytes(reserve)} free)` : ''}`;
@@ -282,7 +302,9 @@ export class VolunteerService implements LifecycleService {
       if (this.secret !== undefined && !(await this.enrol(this.secret, signal))) return 'done';
       // The sponsor assigns jobs right after the first report, and they need a job handler.
       if (this.response === undefined && jobs.jobSide.executor.free() === 0) return SOON_MS;
-      await this.report(signal);
+      const reporting = this.report(signal);
+      this.reported = reporting.catch(() => {});
+      await reporting;
     } catch (error) {
       signal.throwIfAborted();
       throwIfUnexpected([error]);
@@ -329,7 +351,11 @@ export class VolunteerService implements LifecycleService {
   private async enrol(secret: string, signal: AbortSignal): Promise<boolean> {
     let name: string;
     try {
-      ({ name } = await this.deps.link.call(enrolVolunteerCall, { secret, name: this.name }, signal));
+      ({ name } = await this.deps.link.call(
+        enrolVolunteerCall,
+        { secret, name: this.name, release: packageVersion() },
+        signal,
+      ));
     } catch (error) {
       if (!isDomainError(error) || /^(host|wire|store)\//.test(error.code) || error.kind === 'unavailable') throw error;
       this.leave(error);
@@ -366,9 +392,11 @@ export class VolunteerService implements LifecycleService {
     const { drops } = cache;
     const response = await link.call(reportVolunteerCall, this.buildReport(), signal);
     this.reportedDrops = drops;
+    const before = this.sponsorMismatch;
     this.response = response;
+    if (this.sponsorMismatch !== before) this.reports.wake();
     const isRevoked = response.standing === 'revoked';
-    for (const run of isRevoked ? runs.summarise() : response.obsolete) await runs.recall(run);
+    for (const run of isRevoked || this.sponsorMismatch ? runs.summarise() : response.obsolete) await runs.recall(run);
     if (isRevoked) {
       this.update({ isRevoked });
       const { institution } = this.enrolment;

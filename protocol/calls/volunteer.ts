@@ -31,13 +31,18 @@ const refusalResponse = z.object({ refusal: lendingRejectionSchema.optional() })
 export const enrolVolunteerCall = defineCall({
   protocol: 'volunteer',
   name: 'enrol',
-  request: z.object({ secret: z.string().max(128), name: volunteerNameSchema }),
+  request: z.object({
+    secret: z.string().max(128),
+    name: volunteerNameSchema,
+    /** Volunteers up to 0.6.0 omit it. */
+    release: version.optional(),
+  }),
   response: z.object({ name: volunteerNameSchema }),
 });
 
 const report = z.object({
   release: version,
-  /** What its program can do. A volunteer without this list must run its sponsor's release. */
+  /** What its program can do. A volunteer without this list gets no jobs. */
   features: z.array(z.string().max(64)).max(256).optional(),
   /** Random for each start of the program, so that copies of one folder can be told apart. */
   instance: z.string().max(64).optional(),

@@ -15,6 +15,7 @@ import { silentLogger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { createLibp2pHost } from '../../protocol/runtime/p2p/libp2p-host.js';
 import { toWebSocketAddress } from '../../protocol/runtime/p2p/web-socket-address.js';
+import { packageVersion } from '../../protocol/runtime/package.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { parseVolunteerInvitation } from '../../protocol/trust/volunteer-invitation.js';
 import { FrameReader, writeFrame } from '../../protocol/wire/bulk.js';
@@ -87,7 +88,7 @@ beforeAll(async () => {
   );
   await host.start();
   await host.connect(sponsor, [toWebSocketAddress(url + VOLUNTEER_SOCKET_PATH)], limit());
-  await callPeer(host, sponsor, enrolVolunteerCall, { secret, name: 'curious' });
+  await callPeer(host, sponsor, enrolVolunteerCall, { secret, name: 'curious', release: packageVersion() });
 });
 
 afterAll(async () => {

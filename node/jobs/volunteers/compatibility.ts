@@ -6,7 +6,7 @@
  */
 
 import type { VolunteerReport } from '../../../protocol/calls/volunteer.js';
-import { compareVersions } from '../../../protocol/wire/versions.js';
+import { compareVersions, OLDEST_SUPPORTED_PEER_VERSION } from '../../../protocol/wire/versions.js';
 import { DATATYPE_TABLE } from '../../formats/datatypes/datatypes-table.js';
 import { digestOfJson } from '../../toolbox/data-tables/line-files.js';
 
@@ -45,20 +45,35 @@ export interface JobFeatureNeeds {
   datatypes: readonly string[] | 'any';
 }
 
+/** Whether a volunteer or sponsor of this release is too old to work with this program. */
+export function isOutdatedRelease(release: string): boolean {
+  return compareVersions(release, OLDEST_SUPPORTED_PEER_VERSION) < 0;
+}
+
+/** Returns why a sponsor refuses an outdated volunteer and what its owner should do, as a clause. */
+export function describeOutdatedVolunteer(release: string, sponsorRelease: string): string {
+  const oldest = OLDEST_SUPPORTED_PEER_VERSION;
+  return `it runs release ${release}, and its sponsor admits none before ${oldest}; its owner must upgrade it to ${oldest}, or directly to ${sponsorRelease}, and start it again`;
+}
+
+/** Returns why a volunteer declines its sponsor and what must be done, as a clause. */
+export function checkSponsorRelease(release: string | undefined): string | undefined {
+  if (release !== undefined && !isOutdatedRelease(release)) return undefined;
+  return `its sponsor runs ${release === undefined ? 'an unknown release' : `release ${release}`}, and this volunteer works for none before ${OLDEST_SUPPORTED_PEER_VERSION}; the sponsor's administrator must upgrade that node`;
+}
+
 /** Returns why a volunteer gets no jobs at all and what its owner should do, as a clause. */
 export function checkVolunteerRelease(report: VolunteerProgram, sponsorRelease: string): string | undefined {
-  const { release, features } = report;
-  const isUsable = features
-    ? !listDifferences(features).some((name) => NEEDED_BY_EVERY_JOB.includes(name))
-    : release === sponsorRelease;
-  if (isUsable) return undefined;
+  const { release, features = [] } = report;
+  if (isOutdatedRelease(release)) return describeOutdatedVolunteer(release, sponsorRelease);
+  if (!listDifferences(features).some((name) => NEEDED_BY_EVERY_JOB.includes(name))) return undefined;
   const action = compareVersions(release, sponsorRelease) < 0 ? 'upgrade it to' : 'install';
   return `it runs release ${release}, and its sponsor runs ${sponsorRelease}; its owner must ${action} the sponsor's release and start it again`;
 }
 
 /** Returns why a volunteer that has passed `checkVolunteerRelease` cannot run a job, as a clause. */
 export function checkJobFeatures(report: VolunteerProgram, job: JobFeatureNeeds): string | undefined {
-  const lacking = listDifferences(report.features ?? VOLUNTEER_FEATURES).find((name) => isNeeded(name, job));
+  const lacking = listDifferences(report.features ?? []).find((name) => isNeeded(name, job));
   return (
     lacking &&
     `the job needs the feature "${lacking}", which differs in its release ${report.release}; its owner can install the sponsor's release`

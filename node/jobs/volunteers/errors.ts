@@ -7,6 +7,12 @@ export const sponsorErrors = defineErrors('sponsor', {
     say: 'The invitation cannot be used: {reason}.',
     mend: "Ask the institution's administrator for a new one.",
   },
+  // An outdated volunteer does not know this code and shows only `say`, so that includes the remedy.
+  outdated: {
+    kind: 'forbidden',
+    say: 'This volunteer is refused, because its sponsor runs release {sponsor} and admits none before {oldest}. Upgrade it to {oldest}, or directly to {sponsor}, and start it again. An invitation that it was given has not been used.',
+    mend: 'See docs/start/volunteer-service.md.',
+  },
   'not-enrolled': {
     kind: 'forbidden',
     say: 'This machine is not a volunteer of this node.',

@@ -57,7 +57,7 @@ export interface VolunteerRecord {
   name: string;
   group?: string | undefined;
   enrolledAt: number;
-  /** The release in its last report. Absent until it has reported to a sponsor of 0.7.0 or later. */
+  /** The release that it ran at its last contact. Absent if that was with a sponsor before 0.7.0. */
   release?: string | undefined;
   standing: VolunteerStanding;
   /** Why it is suspended, as a clause. */
@@ -97,7 +97,7 @@ export function digestJobOptions({ params }: Pick<JobRecord, 'params'>): string 
 }
 
 /**
- * Lists the volunteers that are not revoked, each with the release that it last reported, from a store of any release.
+ * Lists the volunteers that are not revoked, each with its last known release, from a store of any release.
  * Sponsors before 0.7.0 did not store that release, so it is then undefined.
  */
 export async function listVolunteerVersions(
@@ -196,7 +196,7 @@ export class VolunteerRegistry {
    * Redeems an invitation. A machine that is enrolled already gets its record and uses up nothing.
    * @throws `sponsor/bad-invitation`, `sponsor/revoked`
    */
-  enrol(peer: string, secret: string, wantedName: string): Promise<VolunteerRecord> {
+  enrol(peer: string, secret: string, wantedName: string, release: string): Promise<VolunteerRecord> {
     return this.mutex.take('invitations', async () => {
       const known = this.get(peer);
       if (known?.standing === 'revoked') throw sponsorErrors('revoked', { name: known.name });
@@ -209,7 +209,7 @@ export class VolunteerRegistry {
       const volunteer: VolunteerRecord = {
         ...{ peer, name: this.findFreeName(wantedName), group: invitation.group, enrolledAt: this.deps.clock.now() },
         ...{ standing: 'active', hasPassed: false, isCheckOwed: false, storeId: this.options.storeId },
-        ...{ checks: 0, jobs: 0, coreSeconds: 0 },
+        ...{ release, checks: 0, jobs: 0, coreSeconds: 0 },
       };
       await this.deps.store.commit([toRow(`invitation/${hash}`, used), toRow(`volunteer/${peer}`, volunteer)]);
       this.invitations.set(hash, used);

@@ -60,7 +60,7 @@ export function buildVolunteerOutcome(
   for (const content of Object.values(reported.outputs)) assertPlainContent(content);
   const { attempt, exitCode, matchedRules, commandLine, stdout, stderr, stdoutBlob, stderrBlob } = reported;
   const { outputs, toolVersion, found, programs, message } = reported;
-  // A volunteer of 0.5.0 lets such a run succeed.
+  // A volunteer fails such a run itself, but is not trusted to.
   const missing = findMissingProgram(commandLine, stderr);
   if (missing?.isInPipeline) throw reject('a program of its pipeline could not be started');
   // The volunteer's clock may be wrong, so only the run's length is taken from it.

@@ -20,6 +20,7 @@ import {
 } from '../../../protocol/runtime/lifecycle.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
+import { OLDEST_SUPPORTED_PEER_VERSION } from '../../../protocol/wire/versions.js';
 import type { JobPoolSide } from '../lending/job-side.js';
 import type { JobSlotLender } from '../lending/lender.js';
 import type { TrackedJob } from '../queue/tracked.js';
@@ -28,7 +29,7 @@ import type { ComparedRun, RunMachine } from '../rules/result-comparison.js';
 import { VolunteerAssigner } from './assigner.js';
 import { ResultAudits } from './audits.js';
 import { VolunteerChecks } from './checks.js';
-import { checkVolunteerRelease } from './compatibility.js';
+import { checkVolunteerRelease, describeOutdatedVolunteer, isOutdatedRelease } from './compatibility.js';
 import { sponsorErrors } from './errors.js';
 import { type VolunteerClient, VolunteerPresence } from './presence.js';
 import { VolunteerProbes } from './probes.js';
@@ -69,7 +70,11 @@ export interface VolunteerSponsorOptions {
 export interface VolunteerStatus
   extends Pick<VolunteerRecord, 'peer' | 'name' | 'group' | 'enrolledAt' | 'checks' | 'jobs' | 'coreSeconds'> {
   standing: VolunteerStanding;
-  /** Why it gets no jobs, if it is suspended or paused. */
+  /** The release that it ran at its last contact, if that is known. */
+  release: string | undefined;
+  /** Whether that release is too old to be admitted. */
+  isOutdated: boolean;
+  /** Why it gets no jobs, if it is suspended, outdated or paused. */
   reason: string | undefined;
   isConnected: boolean;
   cores: number;
@@ -160,28 +165,52 @@ export class VolunteerSponsor implements LifecycleService {
     return this.registry.get(peer) !== undefined || this.registry.openInvitations().length > 0;
   }
 
-  /** @throws `sponsor/bad-invitation`, `sponsor/revoked` */
-  async enrol(peer: string, secret: string, wantedName: string): Promise<string> {
-    const { name } = await this.registry.enrol(peer, secret, wantedName);
+  /** Returns the release that a volunteer ran at its last contact, if that is known. */
+  releaseOf(peer: string): string | undefined {
+    return this.presence.get(peer)?.report.release ?? this.registry.get(peer)?.release;
+  }
+
+  /** @throws `sponsor/outdated` */
+  requireSupported(release: string | undefined): asserts release is string {
+    if (release === undefined || isOutdatedRelease(release))
+      throw sponsorErrors('outdated', { sponsor: this.options.release, oldest: OLDEST_SUPPORTED_PEER_VERSION });
+  }
+
+  /** @throws `sponsor/outdated`, `sponsor/bad-invitation`, `sponsor/revoked` */
+  async enrol(peer: string, secret: string, wantedName: string, release: string | undefined): Promise<string> {
+    this.requireSupported(release);
+    const { name } = await this.registry.enrol(peer, secret, wantedName, release);
     await this.activate();
     this.deps.side.logger.info({ volunteer: name, peer }, 'a volunteer has enrolled');
     return name;
   }
 
-  /** @throws `sponsor/copied`, and `sponsor/not-enrolled` as do the other calls of a volunteer */
+  /**
+   * An outdated volunteer gets an ordinary response too, so that it shows the reason, ends its runs, and still learns of
+   * a revocation and of the files that it must delete.
+   * @throws `sponsor/copied`, and `sponsor/not-enrolled` as do the other calls of a volunteer
+   */
   report(peer: string, report: VolunteerReport): VolunteerReportResponse {
-    const { name, standing, reason, jobs, coreSeconds } = this.requireEnrolled(peer);
+    const { name, standing, reason, jobs, coreSeconds, release: stored } = this.requireEnrolled(peer);
     if (this.presence.isTaken(peer, report)) throw sponsorErrors('copied', { name });
     const { release } = this.options;
     const mismatch = checkVolunteerRelease(report, release);
     if (standing !== 'revoked') this.presence.hear(peer, { ...report, pause: mismatch ?? report.pause });
+    if (standing !== 'revoked' && stored !== report.release)
+      this.background.run("storing a volunteer's release", () =>
+        this.registry.update(peer, () => ({ release: report.release })),
+      );
+    const isOutdated = isOutdatedRelease(report.release);
+    if (isOutdated)
+      for (const { claim, run } of this.runs.list(peer))
+        if (run.result === undefined) this.runs.takeBack(claim, `the volunteer ${name} must be upgraded`);
     if ((mismatch ?? report.pause) === undefined) this.probes.startIfDue(peer);
     return {
       standing,
       release,
       ...(this.deps.isDraining() && { isDraining: true }),
-      reason: standing === 'suspended' ? reason : mismatch,
-      obsolete: standing === 'active' ? this.runs.reconcile(peer, report) : report.runs,
+      reason: standing === 'suspended' && !isOutdated ? reason : mismatch,
+      obsolete: standing === 'active' && !isOutdated ? this.runs.reconcile(peer, report) : report.runs,
       filesRevision: this.registry.filesRevision,
       given: { jobs, coreSeconds },
     };
@@ -226,8 +255,12 @@ export class VolunteerSponsor implements LifecycleService {
       .list()
       .map(({ peer, name, group, enrolledAt, standing, reason, checks, jobs, coreSeconds, audits = [] }) => {
         const report = standing === 'revoked' ? undefined : present.get(peer);
+        const release = this.releaseOf(peer);
+        const isOutdated = standing !== 'revoked' && release !== undefined && isOutdatedRelease(release);
+        const remedy = isOutdated ? describeOutdatedVolunteer(release, this.options.release) : undefined;
         return {
-          ...{ peer, name, group, enrolledAt, standing, reason: standing === 'suspended' ? reason : report?.pause },
+          ...{ peer, name, group, enrolledAt, standing, release, isOutdated },
+          reason: standing === 'suspended' ? [reason, remedy].filter(Boolean).join('; ') : (remedy ?? report?.pause),
           ...{ isConnected: report !== undefined, cores: report?.slots ?? 0, running: running.get(peer) ?? 0 },
           ...{ checks, jobs, coreSeconds, barredTools: barred.get(peer) ?? [] },
           ...{ doubtedTools: this.registry.listDoubtedTools(peer), isAudited: audits.length > 0 },
@@ -235,9 +268,9 @@ export class VolunteerSponsor implements LifecycleService {
       });
   }
 
-  /** Counts the volunteers that are connected and not suspended. */
+  /** Counts the volunteers that are connected, and neither suspended nor outdated. */
   summary(): { connected: number; cores: number; running: number } {
-    const active = this.list().filter(({ isConnected, standing }) => isConnected && standing === 'active');
+    const active = this.list().filter((one) => one.isConnected && one.standing === 'active' && !one.isOutdated);
     const sum = (key: 'cores' | 'running') => active.reduce((total, one) => total + one[key], 0);
     return { connected: active.length, cores: sum('cores'), running: sum('running') };
   }

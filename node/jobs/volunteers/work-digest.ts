@@ -76,7 +76,7 @@ async function describeWork(
     ...listLentJobInputFiles(records).map(({ blob }) => blobs.path(blob)),
     ...rowFields.filter((field) => isAbsolute(field)),
   ]);
-  // Volunteers of 0.5.0 do not set `isVarying`, which does not change the run.
+  // `isVarying` does not change the run.
   const compared = { ...work, command: { ...work.command, isVarying: undefined } };
   const portable = JSON.stringify(compared, (_key, value: unknown) =>
     typeof value === 'string' ? mask(value) : value,

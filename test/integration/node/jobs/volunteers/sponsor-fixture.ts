@@ -4,6 +4,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as realPause } from 'node:timers/promises';
 import { getDeclaredRunOutputs } from '../../../../../node/jobs/dispatch/prepared-run.js';
+import { VOLUNTEER_FEATURES } from '../../../../../node/jobs/volunteers/compatibility.js';
 import type { VolunteerClient } from '../../../../../node/jobs/volunteers/presence.js';
 import { getCheckedToolKey } from '../../../../../node/jobs/volunteers/registry.js';
 import { VolunteerSponsor } from '../../../../../node/jobs/volunteers/sponsor.js';
@@ -133,7 +134,7 @@ export class SponsorFixture {
     { slots = 1, group }: { slots?: number; group?: string } = {},
   ): Promise<PlayedVolunteer> {
     const { secret } = await this.sponsor.registry.invite({ machines: 1, expiresAt: this.clock.now() + 60_000, group });
-    await this.sponsor.enrol(peer, secret, peer);
+    await this.sponsor.enrol(peer, secret, peer, '1');
     const volunteer = { peer, slots, isSilent: false, runs: new Map() };
     this.volunteers.set(peer, volunteer);
     return volunteer;
@@ -164,6 +165,7 @@ export class SponsorFixture {
     const named = [...runs].map(([job, { attempt }]) => ({ job, attempt }));
     return this.sponsor.report(peer, {
       release: '1',
+      features: VOLUNTEER_FEATURES,
       slots,
       memoryMb: 8000,
       roomBytes: 1e9,

@@ -405,7 +405,9 @@ describe('an invitation', () => {
     const { sponsor, clock } = await SponsorFixture.create();
     const invite = () => sponsor.registry.invite({ machines: 2, expiresAt: clock.now() + 1000 });
     const [used, withdrawn, expired] = [await invite(), await invite(), await invite()];
-    const names = await Promise.allSettled(['a', 'a', 'b', 'c'].map((peer) => sponsor.enrol(peer, used.secret, 'pc')));
+    const names = await Promise.allSettled(
+      ['a', 'a', 'b', 'c'].map((peer) => sponsor.enrol(peer, used.secret, 'pc', '1')),
+    );
     expect(names.map((one) => (one.status === 'fulfilled' ? one.value : one.reason.code))).toEqual([
       'pc',
       'pc',
@@ -413,9 +415,9 @@ describe('an invitation', () => {
       'sponsor/bad-invitation',
     ]);
     await sponsor.registry.withdraw(withdrawn.id);
-    await expect(sponsor.enrol('c', withdrawn.secret, 'pc')).rejects.toThrow('withdrawn');
+    await expect(sponsor.enrol('c', withdrawn.secret, 'pc', '1')).rejects.toThrow('withdrawn');
     clock.advance(1000);
-    await expect(sponsor.enrol('c', expired.secret, 'pc')).rejects.toThrow('expired');
+    await expect(sponsor.enrol('c', expired.secret, 'pc', '1')).rejects.toThrow('expired');
     expect([sponsor.admits('a'), sponsor.admits('c')]).toEqual([true, false]);
   });
 
@@ -426,6 +428,6 @@ describe('an invitation', () => {
     at.options.storeId = 'restored';
     await at.crashAndRestart();
     expect(at.report(pc)).toMatchObject({ standing: 'suspended', reason: expect.stringContaining('backup') });
-    await expect(at.sponsor.enrol('other', secret, 'other')).rejects.toThrow('backup');
+    await expect(at.sponsor.enrol('other', secret, 'other', '1')).rejects.toThrow('backup');
   });
 });

@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
-import { checkVolunteerRelease, VOLUNTEER_FEATURES } from '../../../../../node/jobs/volunteers/compatibility.js';
+import { checkSponsorRelease, checkVolunteerRelease, VOLUNTEER_FEATURES } from '../../../../../node/jobs/volunteers/compatibility.js';
 import { checkWorkDigest, matchVolunteerProgram } from '../../../../../node/jobs/volunteers/work-digest.js';
 import { computeVolunteerToolDigest } from '../../../../../node/toolbox/tool-digest.js';
 import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
@@ -66,10 +66,19 @@ function createJob(extension = 'bed', more: Partial<LentJobAccountData['job']> =
 }
 
 it('admits another release unless it differs in what every job needs', () => {
-  expect(checkVolunteerRelease(withRevised('sniffing'), '0.5.0')).toBeUndefined();
-  expect(checkVolunteerRelease(withRevised('unheard-of'), '0.5.0')).toBeUndefined();
-  expect(checkVolunteerRelease(withRevised('run'), '0.5.0')).toContain('its owner must install');
-  expect(checkVolunteerRelease({ release: '0.4.0' }, '0.5.0')).toContain('runs 0.5.0; its owner must upgrade');
+  expect(checkVolunteerRelease(withRevised('sniffing'), '0.7.0')).toBeUndefined();
+  expect(checkVolunteerRelease(withRevised('unheard-of'), '0.7.0')).toBeUndefined();
+  expect(checkVolunteerRelease(withRevised('run'), '0.7.0')).toContain('its owner must install');
+  expect(checkVolunteerRelease({ release: '0.7.0' }, '0.7.0')).toBeDefined();
+});
+
+it('neither side works with a release before the oldest supported one, whatever its features', () => {
+  const check = (release: string) => checkVolunteerRelease({ release, features: VOLUNTEER_FEATURES }, '0.7.0');
+  expect(check('0.5.0')).toContain('upgrade it to 0.6.0, or directly to 0.7.0');
+  expect(check('0.6.0')).toBeUndefined();
+  expect(checkSponsorRelease('0.5.0')).toContain('must upgrade that node');
+  expect(checkSponsorRelease(undefined)).toContain('an unknown release');
+  expect(checkSponsorRelease('0.6.0')).toBeUndefined();
 });
 
 it.each([
