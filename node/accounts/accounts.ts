@@ -64,7 +64,6 @@ import { accountErrors } from './errors.js';
 import { type AccountScanFilter, HomeAccountScanner } from './homed-accounts.js';
 import type { InstitutionRoleGroupQuotaLogs } from './institution/institutions.js';
 import type { RoleGroupQuotaStore } from './institution/rights.js';
-import { RowBackedRoleGroupQuotaStore } from './institution/row-rights.js';
 import { Quotas } from './quotas.js';
 import { UserRoleAndGroupService } from './roles.js';
 import { ToolCredentials } from './tool-credentials/tool-credentials.js';
@@ -73,7 +72,6 @@ import { UserLookup } from './user-lookup.js';
 import { type PasswordAttempt, PasswordRules, type SignInSite } from './vouching/password-rules.js';
 import { VouchedUsers } from './vouching/vouched-users.js';
 
-/** Programs written against 0.2.0 omit the guards, so each is checked for at run time. */
 export interface AccountsDeps extends Pick<SignUpAndSignInGuardDeps, 'audit' | 'isOwnUser'> {
   /** Returns this node's storage limit for a user of another institution. Null for its own users or if unlimited. */
   hostedQuota: (account: string) => number | null;
@@ -99,9 +97,9 @@ export interface AccountsDeps extends Pick<SignUpAndSignInGuardDeps, 'audit' | '
   isOutdated: (account: string) => boolean;
   /** Whether the node or its network has imported a Galaxy server. */
   hasImports?: () => boolean;
-  /** Storage for roles, groups and quotas. Defaults to rows in the node's local store. */
-  rights?: RoleGroupQuotaStore;
-  institutions: InstitutionRoleGroupQuotaLogs | undefined;
+  /** Storage for roles, groups and quotas. */
+  rights: RoleGroupQuotaStore;
+  institutions: InstitutionRoleGroupQuotaLogs;
   log?: Logger;
   hasher?: PasswordHasher | undefined;
 }
@@ -109,7 +107,7 @@ export interface AccountsDeps extends Pick<SignUpAndSignInGuardDeps, 'audit' | '
 export interface AccountsOptions {
   passwordHashing: PasswordHashingOptions;
   sessionHours: number;
-  /** Restrictions on sign-up and sign-in. Programs written against 0.1.0 omit them, and then anyone may sign up. */
+  /** Restrictions on sign-up and sign-in. */
   rules: SignUpAndSignInRules;
 }
 
@@ -159,10 +157,10 @@ export class Accounts implements LifecycleService {
     this.viewerLinks = new ViewerLinks({ ...deps, trust, mustBeHere: (account) => this.mustBeHere(account) });
     this.admins = new Admins({ store, clock });
     this.admission = new SignUpAndSignInGuard(deps, options.rules);
-    this.rights = deps.rights ?? new RowBackedRoleGroupQuotaStore(store);
-    this.roles = new UserRoleAndGroupService({ ...deps, rights: this.rights });
+    this.rights = deps.rights;
+    this.roles = new UserRoleAndGroupService(deps);
     this.courseRoles = new CourseRoles({ ...deps, roles: this.roles });
-    this.quotas = new Quotas({ ...deps, rights: this.rights, roles: this.roles });
+    this.quotas = new Quotas({ ...deps, roles: this.roles });
     this.usage = new DiskQuotaChecker({ ...deps, quotas: this.quotas });
     this.visitors = new AnonymousUsers({
       ...deps,
@@ -294,7 +292,7 @@ export class Accounts implements LifecycleService {
     session: SessionIdentity,
     whenHere: WaitUntilAccountServedHere = this.mustBeHere,
   ): Promise<AccountView | undefined> {
-    if (this.deps.isErased?.(session.account)) return undefined;
+    if (this.deps.isErased(session.account)) return undefined;
     if (session.visitor) return this.visitors.viewOf(session);
     await whenHere(session.account);
     const view = await this.deps.accountLog.view(session.account);
@@ -419,10 +417,6 @@ export class Accounts implements LifecycleService {
     });
   }
 
-  async setCurrentHistory(account: string, history: string | null): Promise<void> {
-    await this.append(account, 'account.updated', { id: account, currentHistory: history });
-  }
-
   setDeleted(account: string, deleted: boolean): Promise<void> {
     return this.administration.setDeleted(account, deleted);
   }
@@ -434,7 +428,7 @@ export class Accounts implements LifecycleService {
   /** Refreshes the roles, groups and quotas of this node's institution and of the user's institution. */
   async refreshRights(account: string | undefined): Promise<void> {
     const { institutions } = this.deps;
-    await Promise.all([institutions?.refresh(), account && institutions?.refresh(account)]);
+    await Promise.all([institutions.refresh(), account && institutions.refresh(account)]);
   }
 
   /** Applies key and session revocations that this node missed for the account. */
@@ -544,7 +538,7 @@ export class Accounts implements LifecycleService {
    * @throws `accounts/outdated-node`
    */
   requireCurrent(account: string): void {
-    if (this.deps.isOutdated?.(account)) throw accountErrors('outdated-node');
+    if (this.deps.isOutdated(account)) throw accountErrors('outdated-node');
   }
 
   private readonly mustBeHere: WaitUntilAccountServedHere = async (account) => {
@@ -584,11 +578,6 @@ export class Accounts implements LifecycleService {
     payload: LogEntryPayload<T>,
   ): Promise<void> {
     await this.deps.accountLog.append(account, () => [createDraftEntry(type, payload)]);
-  }
-
-  /** @deprecated Kept for programs written against 0.1.0. Use `view.usage()`. */
-  usageOf(view: AccountView): { bytes: number; tags: string[] } {
-    return view.usage();
   }
 }
 

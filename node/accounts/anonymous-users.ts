@@ -227,7 +227,7 @@ export class AnonymousUsers implements LifecycleService {
   /** Drops anonymous accounts without datasets after an idle hour, and purges the others when their cookies expire. */
   async forgetOld(): Promise<void> {
     this.moveAll();
-    const now = (this.deps.expiryClock ?? this.deps.clock).now();
+    const now = this.deps.expiryClock.now();
     for (const [account, { seenAt, goesTo }] of [...this.rows]) {
       if (goesTo !== undefined || now - seenAt < HOUR_MS) continue;
       const hasMade = await this.ownsDatasets(account);

@@ -166,14 +166,9 @@ export const accountErrors = defineErrors('accounts', {
     say: 'The user has no API key with the id {id}.',
     mend: 'List the keys with `GET /api/users/current/api_keys`.',
   },
-  'keys-kept': {
-    kind: 'conflict',
-    say: 'Your password was changed, but your API keys are still valid, because your home node runs an older version.',
-    mend: 'Sign in, and delete your key under Preferences > Manage Galaxy API Key, which revokes all of them.',
-  },
   'older-home': {
     kind: 'conflict',
-    say: "The user's home node, {home}, runs a version that does not accept changes from other nodes; nothing was changed.",
+    say: "The user's home node, {home}, runs a version that does not support this change; nothing was changed.",
     mend: 'Upgrade that node, or move the account to this node with `galaxy-coordinator rehome`.',
   },
   'outdated-node': {

@@ -50,7 +50,6 @@ export class HeldAccountLeases implements AccountLogWriteLeaseSource, LifecycleS
        */
       isOwn: (account: string) => boolean;
       /** Whether the account was erased. An erased account has no lease and is never granted one. */
-      /** Programs written against 0.2.0 omit this. */
       isErased: (account: string) => boolean;
     },
   ) {}
@@ -64,7 +63,7 @@ export class HeldAccountLeases implements AccountLogWriteLeaseSource, LifecycleS
   }
 
   current(account: string): AccountLogWriteLease | undefined {
-    if (this.deps.isErased?.(account)) return undefined;
+    if (this.deps.isErased(account)) return undefined;
     const lease = this.held.get(account);
     if (lease !== undefined) return lease;
     if (this.gone.has(account) || !this.deps.isOwn(account)) return undefined;
@@ -84,7 +83,7 @@ export class HeldAccountLeases implements AccountLogWriteLeaseSource, LifecycleS
 
   /** Returns the highest known lease epoch of the account, or -1 if there is none. */
   knownEpoch(account: string): number {
-    if (this.deps.isErased?.(account)) return Number.POSITIVE_INFINITY;
+    if (this.deps.isErased(account)) return Number.POSITIVE_INFINITY;
     return Math.max(
       this.held.get(account)?.epoch ?? -1,
       this.gone.get(account)?.epoch ?? -1,

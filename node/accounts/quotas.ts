@@ -4,7 +4,6 @@
  * A user's limit is the largest `=` quota assigned to the user or the user's groups (or else the default), adjusted by
  * all `+` and `-` quotas.
  */
-import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { accountErrors } from './errors.js';
 import { type DefaultQuotaUserKind, pickDefaultQuota, selectApplicableQuotas } from './institution/quota-choice.js';
 import {
@@ -18,7 +17,6 @@ import {
   type RoleGroupQuotaStore,
 } from './institution/rights.js';
 import { appendIdToName } from './institution/rights-entries.js';
-import { RowBackedRoleGroupQuotaStore } from './institution/row-rights.js';
 import { assertRoleGroupQuotaNameAvailable, type UserRoleAndGroupService } from './roles.js';
 
 export { getPersonalQuotaName, PERSONAL_QUOTA_DESCRIPTION } from './institution/rights.js';
@@ -32,13 +30,12 @@ export class Quotas {
 
   constructor(
     private readonly deps: {
-      store: KeyValueStore;
       ids: { next(): string };
       roles: Pick<UserRoleAndGroupService, 'groupsOf'>;
-      rights?: RoleGroupQuotaStore;
+      rights: RoleGroupQuotaStore;
     },
   ) {
-    this.rights = deps.rights ?? new RowBackedRoleGroupQuotaStore(deps.store);
+    this.rights = deps.rights;
   }
 
   start(): Promise<void> {

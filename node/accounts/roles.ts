@@ -5,7 +5,6 @@
  */
 
 import { LruCache } from '../../protocol/runtime/lru-cache.js';
-import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { accountErrors } from './errors.js';
 import {
   buildUserRemovalChanges,
@@ -15,7 +14,6 @@ import {
   type RoleGroupQuotaSnapshot,
   type RoleGroupQuotaStore,
 } from './institution/rights.js';
-import { RowBackedRoleGroupQuotaStore } from './institution/row-rights.js';
 
 export type Role = RoleGroupOrQuota<'role'>;
 export type UserGroup = RoleGroupOrQuota<'group'>;
@@ -28,8 +26,8 @@ export class UserRoleAndGroupService {
   /** The roles of each account, cached for as long as the snapshot is current. */
   private readonly roleCache = new WeakMap<RoleGroupQuotaSnapshot, LruCache<string, ReadonlySet<string>>>();
 
-  constructor(private readonly deps: { store: KeyValueStore; ids: { next(): string }; rights?: RoleGroupQuotaStore }) {
-    this.rights = deps.rights ?? new RowBackedRoleGroupQuotaStore(deps.store);
+  constructor(private readonly deps: { ids: { next(): string }; rights: RoleGroupQuotaStore }) {
+    this.rights = deps.rights;
   }
 
   start(): Promise<void> {

@@ -13,7 +13,7 @@ export class DiskQuotaChecker {
     private readonly deps: {
       accountLog: Pick<AccountLog, 'view'>;
       quotas: Pick<Quotas, 'limitOf'>;
-      institutions: Pick<InstitutionRoleGroupQuotaLogs, 'refresh'> | undefined;
+      institutions: Pick<InstitutionRoleGroupQuotaLogs, 'refresh'>;
       hostedQuota: (account: string) => number | null;
     },
   ) {}
@@ -27,7 +27,7 @@ export class DiskQuotaChecker {
   /** Returns the lower of the quota from the user's institution and this node's quota for hosted users. */
   limitFor(account: string, kind: 'registered' | 'unregistered'): number | undefined {
     const own = this.deps.quotas.limitOf(account, kind);
-    const hosted = this.deps.hostedQuota?.(account) ?? undefined;
+    const hosted = this.deps.hostedQuota(account) ?? undefined;
     return hosted === undefined ? own : Math.min(hosted, own ?? hosted);
   }
 
@@ -36,7 +36,7 @@ export class DiskQuotaChecker {
    * @throws `accounts/over-quota`, `log/read-only`
    */
   async requireRoom(account: string, more = 0): Promise<void> {
-    await this.deps.institutions?.refresh(account);
+    await this.deps.institutions.refresh(account);
     const view = await this.deps.accountLog.view(account);
     assertAccountWritable(view);
     const limit = this.limitOf(view);
@@ -45,12 +45,4 @@ export class DiskQuotaChecker {
     if (bytes + more <= limit && bytes < limit) return;
     throw accountErrors('over-quota', { used: formatGalaxySize(bytes), limit: formatGalaxySize(limit) });
   }
-}
-
-export function getAccountUsedBytes(view: AccountView): number {
-  return view.usage().bytes;
-}
-
-export function listAccountTags(view: AccountView): string[] {
-  return view.usage().tags;
 }

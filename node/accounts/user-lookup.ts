@@ -33,7 +33,7 @@ export class UserLookup {
   /** Whether a user was erased, or purged according to the local copy of the account log. */
   async isRemoved(account: string): Promise<boolean> {
     return (
-      this.deps.isErased?.(account) ||
+      this.deps.isErased(account) ||
       isAccountPurged(await this.deps.accountLog.view(account, { inPassing: true, kinds: ['account'] }))
     );
   }

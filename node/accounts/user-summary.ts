@@ -38,10 +38,10 @@ export function summarizeUserStorage(accounts: Source, view: AccountView): UserS
 
 /** Summarises all users, largest storage use first. Reads two rows per account, so do not poll it. */
 export async function listUserStorageSummaries(
-  accounts: Source & Pick<Accounts, 'homed'> & Partial<Pick<Accounts, 'remote'>>,
+  accounts: Source & Pick<Accounts, 'homed' | 'remote'>,
 ): Promise<UserStorageSummary[]> {
   const users: UserStorageSummary[] = [];
-  for await (const { record, tally } of accounts.homed.users(await accounts.remote?.fetchAll())) {
+  for await (const { record, tally } of accounts.homed.users(await accounts.remote.fetchAll())) {
     const user =
       tally?.bytes === undefined
         ? summarizeUserStorage(accounts, await accounts.homed.view(record.id))

@@ -41,12 +41,12 @@ const explainArgs = z.object({ job: z.string().regex(/^[0-9a-f]{16}$/, 'must be 
 export function createJobCliCommandHandlers(deps: {
   jobs: Pick<JobManager, 'local' | 'routeOf' | 'lendingOf' | 'idleMembers'>;
   viewWith(job: string): Promise<AccountView | undefined>;
-  /** The volunteers of an unfinished job, by attempt. Programs written against 0.4.0 omit this key and those below. */
-  volunteerNamesOf: ((job: string) => Record<number, string> | undefined) | undefined;
-  resolveId: JobAdminDeps['resolveId'] | undefined;
+  /** The volunteers of an unfinished job, by attempt. */
+  volunteerNamesOf(job: string): Record<number, string> | undefined;
+  resolveId: JobAdminDeps['resolveId'];
   /** Names the account's preferred node, unless that is this node. */
-  findPreferredNode: ((account: string) => Promise<string | undefined>) | undefined;
-  publishedResults: { isEnabled: boolean } | undefined;
+  findPreferredNode(account: string): Promise<string | undefined>;
+  publishedResults: { isEnabled: boolean };
 }) {
   return {
     'job-explain': async (
@@ -55,7 +55,7 @@ export function createJobCliCommandHandlers(deps: {
       signal?: AbortSignal,
     ): Promise<JobExplanation> => {
       const { job: given } = parseControlCommandArguments(explainArgs, args);
-      const job = (await deps.resolveId?.(given, 'job')) ?? given;
+      const job = await deps.resolveId(given, 'job');
       const view = await deps.viewWith(job);
       const record = view?.get('job', job);
       if (view === undefined || record === undefined) throw jobErrors('not-found', { job });
@@ -66,12 +66,12 @@ export function createJobCliCommandHandlers(deps: {
       const route = isUploadJob(record) ? null : deps.jobs.routeOf(view, record);
       const lending = deps.jobs.lendingOf(job);
       const place = describeJobPlace(record, local, 'this node')?.text ?? null;
-      const preferred = state === 'queued' && route ? await deps.findPreferredNode?.(view.account) : undefined;
+      const preferred = state === 'queued' && route ? await deps.findPreferredNode(view.account) : undefined;
       const idleMembers = (await deps.jobs.idleMembers?.ofJob(job, signal)) ?? null;
-      const reuse = explainReuse(record, deps.publishedResults?.isEnabled === true).map(withoutControlCharacters);
+      const reuse = explainReuse(record, deps.publishedResults.isEnabled).map(withoutControlCharacters);
       const text = [
         `Job ${job}, ${tool} ${toolVersion}: ${state}${reason === '' || reason === state ? '' : ` (${reason})`}`,
-        ...describeAttempts(record, deps.volunteerNamesOf?.(job)),
+        ...describeAttempts(record, deps.volunteerNamesOf(job)),
         ...(outcome && place ? [place] : []),
         ...(outcome ? formatResourcesUsed(outcome.metrics ?? {}) : []),
         ...(route === null

@@ -2,15 +2,14 @@
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Accounts } from '../accounts/accounts.js';
 
-/** Programs written against 0.2.0 may omit `heldByLogin`. */
-export type NamedAccountSource = Pick<Accounts, 'byLogin'> & Partial<Pick<Accounts, 'heldByLogin'>>;
+export type NamedAccountSource = Pick<Accounts, 'byLogin' | 'heldByLogin'>;
 
 /** @throws `directory/away` if the account is not on this node either */
 export async function findNamedAccount(accounts: NamedAccountSource, login: string): Promise<string | undefined> {
   try {
     return (await accounts.byLogin(login))?.account;
   } catch (error) {
-    const held = isDomainError(error, 'directory/away') ? await accounts.heldByLogin?.(login) : undefined;
+    const held = isDomainError(error, 'directory/away') ? await accounts.heldByLogin(login) : undefined;
     if (held === undefined) throw error;
     return held;
   }

@@ -22,8 +22,8 @@ export interface PoolCommandDeps {
   /** The key of this node's host for volunteers. */
   signer: Signer;
   lending(): { offload: boolean; lend: boolean; isMember: boolean };
-  /** Returns undefined on a standalone node. Programs written against 0.5.0 omit this key. */
-  surveyIdleMembers: ((signal?: AbortSignal) => Promise<IdleMemberReport> | undefined) | undefined;
+  /** Returns undefined on a standalone node. */
+  surveyIdleMembers(signal?: AbortSignal): Promise<IdleMemberReport> | undefined;
   setOption(name: string, value: unknown): Promise<unknown>;
   store: Pick<KeyValueStore, 'iterate'>;
   accountLog: Pick<AccountLog, 'view'>;
@@ -67,7 +67,7 @@ export function createPoolCommandHandlers(deps: PoolCommandDeps) {
   });
   return {
     'pool-status': async (_args?: unknown, _progress?: unknown, signal?: AbortSignal): Promise<PoolStatus> => {
-      const idleMembers = await deps.surveyIdleMembers?.(signal);
+      const idleMembers = await deps.surveyIdleMembers(signal);
       return { ...(await status()), ...(idleMembers && { idleMembers }) };
     },
     'pool-suspect-jobs': async (): Promise<PoolSuspectJobs> => {

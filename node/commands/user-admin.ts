@@ -27,7 +27,6 @@ export interface UserAdminCommandDeps {
   ldap?: Pick<LdapService, 'check' | 'confirmOwner'> | undefined;
   /** True for a stopped member, which cannot know whether its accounts have moved to other nodes. */
   mayHaveMoved?: boolean;
-  /** Programs written against earlier releases omit it. */
   personalSources?: Pick<PersonalSources, 'reassign'> | undefined;
 }
 

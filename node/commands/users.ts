@@ -75,8 +75,7 @@ export interface UserCreateAndPasswordCommands {
 }
 
 export function createUserCommandHandlers(
-  accounts: Pick<Accounts, 'byLogin' | 'signUp' | 'isAdmin' | 'grantAdmin' | 'changePassword'> &
-    Partial<Pick<Accounts, 'remote' | 'keys'>>,
+  accounts: Pick<Accounts, 'byLogin' | 'signUp' | 'isAdmin' | 'grantAdmin' | 'changePassword' | 'remote' | 'keys'>,
 ): UserCreateAndPasswordCommands {
   return {
     async 'user-create'(args) {
@@ -95,15 +94,15 @@ export function createUserCommandHandlers(
       const found = await accounts.byLogin(login);
       if (found === undefined) throw nodeCliCommandErrors('no-user', { login });
       const { remote } = accounts;
-      await remote?.requireInCharge(found.account);
-      if (remote && (await remote.has(found.account))) {
+      await remote.requireInCharge(found.account);
+      if (await remote.has(found.account)) {
         await sendAdminActionToHome(remote, found.account, { type: 'set-password', password });
         if (revokeKeys) await sendAdminActionToHome(remote, found.account, { type: 'revoke-keys' });
       } else {
         await accounts.changePassword(found.account, { password });
-        if (revokeKeys) await accounts.keys?.revokeAll(found.account);
+        if (revokeKeys) await accounts.keys.revokeAll(found.account);
       }
-      return { changed: true, validKeys: (await accounts.keys?.list(found.account))?.length ?? 0 };
+      return { changed: true, validKeys: (await accounts.keys.list(found.account)).length };
     },
   };
 }
@@ -114,7 +113,7 @@ export interface PasswordResetLinkCommands {
 }
 
 export function createPasswordResetLinkCommands(
-  accounts: Pick<Accounts, 'byLogin'> & Partial<Pick<Accounts, 'remote'>>,
+  accounts: Pick<Accounts, 'byLogin' | 'remote'>,
   passwords: Pick<PasswordResetLinks, 'issue'>,
 ): PasswordResetLinkCommands {
   return {
@@ -123,8 +122,8 @@ export function createPasswordResetLinkCommands(
       const found = await accounts.byLogin(login);
       if (found === undefined) throw nodeCliCommandErrors('no-user', { login });
       const { remote } = accounts;
-      await remote?.requireInCharge(found.account);
-      if (remote && (await remote.has(found.account)))
+      await remote.requireInCharge(found.account);
+      if (await remote.has(found.account))
         return sendAdminActionToHome(remote, found.account, { type: 'password-link' });
       return passwords.issue(found.account);
     },

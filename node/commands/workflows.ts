@@ -17,8 +17,8 @@ import { nodeCliCommandErrors, parseControlCommandArguments } from './users.js';
 export interface CliUserSession {
   /** The node's URL as seen from this machine. */
   url: string;
-  /** The base URL for links that users open. Older nodes do not send it. */
-  siteUrl?: string;
+  /** The base URL for links that users open. */
+  siteUrl: string;
   username: string;
   /** The session token. `csrf` is needed to sign out again. */
   token: string;

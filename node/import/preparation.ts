@@ -46,7 +46,7 @@ export async function withPreparedImport<T>(
   signal: AbortSignal,
   work: (prepared: PreparedImport) => Promise<T>,
 ): Promise<T> {
-  assertKnownKinds(request.accept ?? {});
+  assertKnownKinds(request.accept);
   await assertRightNode(deps, request);
   await assertPermittedToRead(request.file);
   const settings = await readGalaxyServerSettings(request.file, request);

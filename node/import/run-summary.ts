@@ -52,8 +52,7 @@ export async function summariseImportRun(deps: GalaxyImportDeps, run: CompletedI
   if (!settings.requiresSignIn)
     await readIfIntact('published items', run.note, async () => Object.assign(shared, await countOpenItems(database)));
   const differences = { ...report.differences, ...(changed.length > 0 && { 'table-changed': changed.length }) };
-  // Programs written against 0.4.0 give no `accept`.
-  const { accept = {} } = request;
+  const { accept } = request;
   const unaccepted = listUnacceptedDifferences(differences, accept);
   const unsettled = Object.entries(report.differences).map(([kind, count]) => `${count} × ${kind}`);
   const missing = unsettled.length > 0 && `Some data ${isDryRun ? 'would be' : 'is'} missing: ${unsettled.join(', ')}.`;

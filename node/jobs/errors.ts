@@ -1,7 +1,5 @@
 /** Job errors, worded for the user who submitted the job. */
 import { defineErrors } from '../../protocol/runtime/errors.js';
-// Registers `jobs/not-accessible`, which code written for earlier releases creates with `jobErrors`.
-import '../data/sharing/job-access-error.js';
 
 export const jobErrors = defineErrors('jobs', {
   'queue-full': {

@@ -12,8 +12,8 @@ export interface JobManagerOptions {
   peerId: string;
   queueMax: number;
   coresPerJob: number;
-  /** The threads of a tool that can use several. Programs written against 0.5.0 omit this, which means one. */
-  threadsPerJob: number | undefined;
+  /** The threads of a tool that can use several. */
+  threadsPerJob: number;
   memoryMbPerJob: number;
   /** Default enforced core limit per job. If omitted, `coresPerJob` is passed to the tool but not enforced. */
   coresMax?: number | undefined;

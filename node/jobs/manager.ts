@@ -65,7 +65,6 @@ import { findRequestedDownloads } from './submit/conversions.js';
 import { listUploadSourcePaths, PastedTextSpool } from './submit/spool.js';
 import { JobSubmitter } from './submit/submitter.js';
 
-/** Programs written against 0.2.0 omit the guards, so each is checked for at run time. */
 export interface JobManagerDeps
   extends Omit<JobRouterDeps, 'executor'>,
     Pick<CollectionOperationRunnerDeps, 'datatypes'>,

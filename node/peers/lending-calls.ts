@@ -21,6 +21,7 @@ import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import type { JobSlotLender } from '../jobs/lending/lender.js';
 import type { JobSlotLenderClient } from '../jobs/lending/lent-jobs.js';
+import { PREVIOUS_RELEASE_SLOT_FIELDS } from './previous-release.js';
 
 export class JobLendingRpcEndpoint implements JobSlotLenderClient {
   constructor(
@@ -39,7 +40,10 @@ export class JobLendingRpcEndpoint implements JobSlotLenderClient {
     lender: Pick<JobSlotLender, 'slot' | 'offer' | 'recall' | 'isOver'> & Partial<Pick<JobSlotLender, 'reviewConsent'>>,
   ): Promise<void> {
     await serveCalls(this.deps, 'lending', [
-      defineRpcHandler(queryJobSlotAvailabilityCall, async (request, { peer }) => lender.slot(peer, request)),
+      defineRpcHandler(queryJobSlotAvailabilityCall, async (request, { peer }) => {
+        const response = lender.slot(peer, request);
+        return 'refusal' in response ? response : { ...response, ...PREVIOUS_RELEASE_SLOT_FIELDS };
+      }),
       defineRpcHandler(offerJobCall, async (offer, { peer }) => {
         const refusal = await lender.offer(peer, offer);
         return refusal === undefined ? {} : { refusal };

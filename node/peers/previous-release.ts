@@ -14,6 +14,9 @@ export function getPreviousReleaseActionFields({ type }: AdminActionOnUser): Rec
   return type === 'revoke-access' ? { networkSessionsEnded: true } : {};
 }
 
+/** Part of the response to `slot`. Without them, a home of 0.6.0 offers no job that needs resources or a site's datatypes. */
+export const PREVIOUS_RELEASE_SLOT_FIELDS = { hasResources: true, readsDatatypes: true } as const;
+
 /** Part of the response to `choosePassword`. Without it, a node of 0.6.0 tells the user that the API keys remain. */
 export function getPreviousReleasePasswordFields(revokesKeys: boolean): { areKeysRevoked: boolean } {
   return { areKeysRevoked: revokesKeys };

@@ -28,6 +28,4 @@ export interface ToolWrapperWarning {
   message: string;
   /** A suggested fix, if the wrapper's author needs to act. */
   mend?: string;
-  /** Whether jobs get other results than in an earlier release. The node then logs the warning as it loads the tool. */
-  changesResults?: boolean;
 }

@@ -153,7 +153,6 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
   let catalogue = installed;
   let loading: Promise<void> | undefined;
   /** Each installation loads all tools again, which must not repeat their warnings. */
-  const warned = new Set<string>();
   const loadDeps: LoadDeps = {
     cache: await ToolWrapperLoadCache.open(log, options.cache, {
       writes: options.keepsCache ?? true,
@@ -177,14 +176,6 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     installed = next;
     catalogue = mergeAddedTools(installed, added);
     for (const problem of next.problems) log.warn({ ...problem }, 'failed to load a tool');
-    for (const { id, notes } of [...next.versions.values()].flat()) {
-      for (const { changesResults, ...note } of notes) {
-        const key = `${id} ${note.message}`;
-        if (!changesResults || warned.has(key)) continue;
-        warned.add(key);
-        log.warn({ tool: id, ...note }, 'a default of a tool has changed');
-      }
-    }
     log.debug({ tools: next.versions.size, problems: next.problems.length }, 'tools loaded');
   }
 

@@ -1,7 +1,6 @@
 /** Galaxy's workflow refactoring actions. The editor uses them for upgrades, and scripts for other changes. */
 import { z } from 'zod';
 import type { JsonObject } from '../../protocol/account/entry.js';
-import { runAtOnce } from '../../protocol/runtime/event-loop-yielder.js';
 import { createBadStepError, formatStepName } from './check.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
 import { WorkflowStepRefactorer } from './editing/step-changes.js';
@@ -253,9 +252,4 @@ export function* generateRefactoredFile(
     yield;
   }
   return { ...done, steps: Object.fromEntries(steps.entries()) };
-}
-
-/** @deprecated Kept for programs written against 0.2.0. Does not yield. */
-export function applyRefactorActions(...given: Parameters<typeof generateRefactoredFile>): JsonObject {
-  return runAtOnce(generateRefactoredFile(...given));
 }

@@ -32,6 +32,7 @@ import { NodeKey } from '../../protocol/trust/identity.js';
 import { issueLease } from '../../protocol/trust/lease.js';
 import { deriveEntityId } from '../../protocol/wire/ids.js';
 import { NO_JOB_GUARDS } from '../fixtures/node/no-guards.js';
+import { createFileSourceGuards } from '../fixtures/node/standalone-guards.js';
 import { isNeverErased } from '../support/open-guards.js';
 import { createDefaultIsolation } from './default-isolation.js';
 import { type MetricTimings, measureDispatchBaseline, timeStoreCommit, WARM_UP_JOBS } from './floor.js';
@@ -272,6 +273,7 @@ async function withJobs<T>(
   const jobs = new JobManager(
     {
       ...NO_JOB_GUARDS,
+      ...createFileSourceGuards(key.peerId),
       log: accountLog,
       store,
       leases,

@@ -76,7 +76,7 @@ export async function runWorkflow(
   const client = new GalaxyApiClient(session.url);
   client.useSession(session.token);
   try {
-    return await new WorkflowRunner(client, wish, telling, signal).run(session.siteUrl ?? session.url);
+    return await new WorkflowRunner(client, wish, telling, signal).run(session.siteUrl);
   } catch (error) {
     throw signal.aborted ? signal.reason : toCommandError(error);
   } finally {

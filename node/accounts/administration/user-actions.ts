@@ -40,7 +40,7 @@ export async function runAdminActionOnUser<A extends AdminActionOnUser>(
 }
 
 /**
- * Sets a user's password as an administrator. Two actions are sent, because an older home node would ignore a new field.
+ * Sets a user's password as an administrator.
  * @throws the errors of `runAdminActionOnUser`
  */
 export async function resetUserPassword(

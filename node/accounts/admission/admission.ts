@@ -31,7 +31,7 @@ export interface SignUpAndSignInGuardDeps {
   accountLog: Pick<AccountLog, 'append'>;
   clock: Clock;
   audit: Pick<AuditLog, 'record'> | undefined;
-  /** Whether the user signed up at this institution. Programs written against 0.2.0 omit this, and then every user did. */
+  /** Whether the user signed up at this institution. */
   isOwnUser: (account: string) => boolean;
 }
 
@@ -88,9 +88,7 @@ export class SignUpAndSignInGuard {
    * institution's provider and no address in its domains.
    */
   private rulesFor(account: string | undefined): SignUpAndSignInRules {
-    return account === undefined || (this.deps.isOwnUser?.(account) ?? true)
-      ? this.rules
-      : OPEN_SIGN_UP_AND_SIGN_IN_RULES;
+    return account === undefined || this.deps.isOwnUser(account) ? this.rules : OPEN_SIGN_UP_AND_SIGN_IN_RULES;
   }
 
   private async save(account: string, action: string, preferences: JsonObject): Promise<void> {

@@ -33,7 +33,6 @@ export interface AccountApiKeysDeps {
   random: Random;
   sealer: Pick<SecretCipher, 'seal' | 'open'>;
   mustBeHere: WaitUntilAccountServedHere;
-  /** Programs written against 0.2.0 omit this. */
   isErased: (account: string) => boolean;
   /** Whether the node or its network has imported a Galaxy server. */
   hasImports?: () => boolean;
@@ -158,7 +157,7 @@ export class AccountApiKeys {
   ): Promise<{ account: string; view: AccountView } | undefined> {
     const hash = hashApiKey(key);
     const account = this.mayBeImported(key) ? await this.findImported(hash) : accountOfApiKey(key);
-    if (account === undefined || this.deps.isErased?.(account)) return undefined;
+    if (account === undefined || this.deps.isErased(account)) return undefined;
     // On the home node the account log is enough to validate a key. Otherwise the directory must know the key.
     const isKnown = this.known.get(hash) === account || hasAccountLeaseFromCoordinator(this.deps.leases, account);
     if (!isKnown) {

@@ -42,8 +42,10 @@ export interface HomeNodePasswordResetClient {
 }
 
 export interface PasswordResetLinksDeps {
-  accounts: Pick<Accounts, 'byLogin' | 'record' | 'isHome' | 'changePassword' | 'signedIn'> &
-    Partial<Pick<Accounts, 'admission' | 'keys' | 'passwordRules'>>;
+  accounts: Pick<
+    Accounts,
+    'byLogin' | 'record' | 'isHome' | 'changePassword' | 'signedIn' | 'admission' | 'keys' | 'passwordRules'
+  >;
   mail: Pick<OutgoingMailQueue, 'isOn' | 'send'>;
   leases: AccountLogWriteLeaseSource;
   signer: Signer;
@@ -66,7 +68,7 @@ export class PasswordResetLinks {
     const { leases, signer, clock, url } = this.deps;
     const { passwordHash, deleted } = await this.deps.accounts.record(account);
     if (deleted) throw accountErrors('deleted');
-    await this.deps.accounts.passwordRules?.require(account, 'set');
+    await this.deps.accounts.passwordRules.require(account, 'set');
     const lease = leases.current(account);
     const token = signToken(signer, KIND, {
       account,
@@ -92,9 +94,9 @@ export class PasswordResetLinks {
   async mailTo(account: string): Promise<void> {
     const { accounts, mail, clock } = this.deps;
     const { email, username, deleted } = await accounts.record(account);
-    if (deleted || accounts.admission?.allowsPassword(account) === false) return;
+    if (deleted || !accounts.admission.allowsPassword(account)) return;
     try {
-      await accounts.passwordRules?.require(account, 'mail');
+      await accounts.passwordRules.require(account, 'mail');
     } catch (error) {
       if (isDomainError(error) && error.kind === 'forbidden') return;
       throw error;
@@ -119,7 +121,7 @@ export class PasswordResetLinks {
 
   /**
    * Sets a new password using a reset token, and signs the user in.
-   * @throws `accounts/bad-link`, `accounts/invalid`, `accounts/elsewhere`, `accounts/keys-kept`
+   * @throws `accounts/bad-link`, `accounts/invalid`, `accounts/elsewhere`
    */
   async choose(token: string, password: string, confirm?: string | null, revokesKeys = false): Promise<SignInResult> {
     const { accounts, elsewhere, log } = this.deps;
@@ -135,7 +137,7 @@ export class PasswordResetLinks {
     const isValid = isTrusted && !deleted && payload.until > this.deps.clock.now();
     if (!isValid || payload.replaces !== digest(passwordHash)) throw accountErrors('bad-link');
     await accounts.changePassword(account, { password, ...(confirm === undefined ? {} : { confirm }) });
-    if (revokesKeys) await accounts.keys?.revokeAll(account);
+    if (revokesKeys) await accounts.keys.revokeAll(account);
     log.info({ account, revokesKeys }, 'password changed with a reset link');
     return accounts.signedIn(account, 'password-link');
   }

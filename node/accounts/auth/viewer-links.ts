@@ -121,7 +121,7 @@ export class ViewerLinks {
   ): Promise<{ grant: ViewerGrant; view: AccountView } | undefined> {
     const { clock, accountLog } = this.deps;
     const grant = tokenSchema.safeParse(JSON.parse(this.unseal('viewer link', account, token) ?? 'null')).data;
-    if (!grant || grant.expiresAt <= clock.now() || this.deps.isErased?.(account)) return undefined;
+    if (!grant || grant.expiresAt <= clock.now() || this.deps.isErased(account)) return undefined;
     await whenHere(account);
     const view = await accountLog.view(account);
     const record = view.get('account', account);

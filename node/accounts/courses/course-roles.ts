@@ -9,7 +9,7 @@ import type { Role, UserRoleAndGroupService } from '../roles.js';
 import { getCourseState, isParticipant } from './rules.js';
 
 export interface CourseRolesDeps {
-  institutions: Pick<InstitutionRoleGroupQuotaLogs, 'id' | 'idOf' | 'idDefining' | 'loaded' | 'onChange'> | undefined;
+  institutions: Pick<InstitutionRoleGroupQuotaLogs, 'id' | 'idOf' | 'idDefining' | 'loaded' | 'onChange'>;
   roles: Pick<UserRoleAndGroupService, 'get'>;
   clock: Pick<Clock, 'now'>;
 }
@@ -19,12 +19,12 @@ export class CourseRoles {
   private readonly open = new Map<string, CourseRecord[]>();
 
   constructor(private readonly deps: CourseRolesDeps) {
-    deps.institutions?.onChange((log) => this.open.delete(log));
+    deps.institutions.onChange((log) => this.open.delete(log));
   }
 
   /** Lists the roles from this institution's courses. `access` selects those that count for more than job routing. */
   of(account: string, use: 'routing' | 'access'): Role[] {
-    const courses = this.listAttended(this.deps.institutions?.id, account);
+    const courses = this.listAttended(this.deps.institutions.id, account);
     const ids = new Set(
       courses.filter(({ grantsAccess }) => grantsAccess || use === 'routing').map(({ role }) => role),
     );
@@ -34,7 +34,6 @@ export class CourseRoles {
   /** Whether a course gives the user a role that the data of `owner` requires. */
   grants(account: string, role: string, owner = account): boolean {
     const { institutions, roles } = this.deps;
-    if (institutions === undefined) return false;
     const log = institutions.idDefining(role, owner);
     return (
       this.listAttended(log, account).some((course) => course.grantsAccess && course.role === role) &&
@@ -45,7 +44,7 @@ export class CourseRoles {
   }
 
   private listAttended(log: string | undefined, account: string): CourseRecord[] {
-    const view = log === undefined ? undefined : this.deps.institutions?.loaded(log);
+    const view = log === undefined ? undefined : this.deps.institutions.loaded(log);
     if (view === undefined) return [];
     const now = this.deps.clock.now();
     const open =

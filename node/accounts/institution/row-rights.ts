@@ -1,9 +1,8 @@
 /**
  * Roles, groups and quotas as rows of the node's store: id → JSON, in the namespaces `role`, `group` and `quota`. This
- * is the format of 0.2.0. It also serves programs that construct `Roles` or `Quotas` without an institution's log.
+ * is the format of 0.2.0.
  */
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
-import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import {
   buildRoleGroupQuotaSnapshot,
   ROLE_GROUP_QUOTA_KINDS,
@@ -12,7 +11,6 @@ import {
   type RoleGroupQuotaChange,
   type RoleGroupQuotaKind,
   type RoleGroupQuotaSnapshot,
-  type RoleGroupQuotaStore,
 } from './rights.js';
 
 /** Reads all roles, groups and quotas from store rows. `prefix` is prepended to the three namespaces. */
@@ -31,38 +29,4 @@ export async function readRoleGroupQuotaRows(
 export function toRoleGroupQuotaStoreOp({ kind, id: key, after }: RoleGroupQuotaChange, prefix = ''): KeyValueWriteOp {
   const ns = prefix + kind;
   return after === undefined ? { ns, key, delete: true } : { ns, key, value: JSON.stringify(after) };
-}
-
-export class RowBackedRoleGroupQuotaStore implements RoleGroupQuotaStore {
-  private rights: RoleGroupQuotaSnapshot = buildRoleGroupQuotaSnapshot(() => []);
-  private readonly writing = new Semaphore(1);
-
-  constructor(private readonly store: KeyValueStore) {}
-
-  async start(): Promise<void> {
-    this.rights = await readRoleGroupQuotaRows(this.store);
-  }
-
-  own(): RoleGroupQuotaSnapshot {
-    return this.rights;
-  }
-
-  of(): RoleGroupQuotaSnapshot {
-    return this.rights;
-  }
-
-  defining(): RoleGroupQuotaSnapshot {
-    return this.rights;
-  }
-
-  nodeOf(): undefined {
-    return undefined;
-  }
-
-  update(decide: (own: RoleGroupQuotaSnapshot) => RoleGroupQuotaChange[]): Promise<void> {
-    return this.writing.run(async () => {
-      await this.store.commit(decide(this.rights).map((change) => toRoleGroupQuotaStoreOp(change)));
-      this.rights = await readRoleGroupQuotaRows(this.store);
-    });
-  }
 }

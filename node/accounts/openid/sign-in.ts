@@ -61,8 +61,10 @@ export class OpenIdSignIn {
     private readonly deps: {
       openId: OpenIdClient;
       identities: LinkedIdentities;
-      accounts: Pick<Accounts, 'isHome' | 'signedIn' | 'record' | 'byLogin' | 'signUp'> &
-        Partial<Pick<Accounts, 'admission' | 'revokeAccess' | 'changePassword'>>;
+      accounts: Pick<
+        Accounts,
+        'isHome' | 'signedIn' | 'record' | 'byLogin' | 'signUp' | 'admission' | 'revokeAccess' | 'changePassword'
+      >;
       /**
        * Encrypts the OpenID sign-in state with the network-wide key, because the browser may return to a different
        * node.
@@ -120,7 +122,7 @@ export class OpenIdSignIn {
     if (emailError !== undefined) throw emailError;
     const existing = await accounts.byLogin(email);
     if (existing !== undefined) return (await this.migrate(existing, claims)) ?? { what: 'has-account', email };
-    accounts.admission?.require({ action: 'sign-up', email, source: sourceOf(claims) });
+    accounts.admission.require({ action: 'sign-up', email, source: sourceOf(claims) });
     const { idToken: _, ...known } = claims;
     const sealedClaims = this.sealState({ claims: known });
     return { what: 'new', keep: sealedClaims, token: tokenOf(sealedClaims) };
@@ -172,12 +174,12 @@ export class OpenIdSignIn {
     claims: OpenIdClaims,
   ): Promise<OpenIdSignInOutcome | undefined> {
     const { accounts, identities, clock } = this.deps;
-    if (!accounts.isHome(account) || accounts.admission?.allowsPassword(account) !== false) return undefined;
+    if (!accounts.isHome(account) || accounts.admission.allowsPassword(account)) return undefined;
     const isProven = claims.emailVerified && claims.email.toLowerCase() === email.toLowerCase();
     if (!isProven || (await identities.hasAny(account))) throw accountErrors('identity-not-linked');
     if ((await accounts.record(account)).deleted) throw accountErrors('deleted');
-    await accounts.changePassword?.(account, { password: randomHex(this.deps.random, 32) });
-    await accounts.revokeAccess?.(account);
+    await accounts.changePassword(account, { password: randomHex(this.deps.random, 32) });
+    await accounts.revokeAccess(account);
     await accounts.admission.setVerified(account);
     await identities.link(account, claims);
     // Wait briefly, because the revocation also covers sessions issued in the same millisecond.

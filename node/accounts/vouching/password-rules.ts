@@ -154,7 +154,7 @@ export class PasswordRules {
     const { institutions, accountLog } = this.deps;
     const { email = '', username = '' } = (await accountLog.view(account)).get('account', account) ?? {};
     const owner = await this.describe({ account, email, username });
-    const user = institutions?.loaded(institutions.idOf(account))?.get('vouchedUser', account);
+    const user = institutions.loaded(institutions.idOf(account))?.get('vouchedUser', account);
     for (const [field, what, check] of NAME_CHECKS) {
       const typed = change[field];
       if (typed === undefined || typed.trim().toLowerCase() === owner[field].toLowerCase()) continue;
@@ -170,7 +170,7 @@ export class PasswordRules {
   /** Whether this node's copy of the institution's log says that the user has not been vouched for in time. */
   isOverdue(account: string, now: number): boolean {
     const { institutions } = this.deps;
-    return now >= (institutions?.loaded(institutions.idOf(account))?.get('vouchedUser', account)?.lapsesAt ?? Infinity);
+    return now >= (institutions.loaded(institutions.idOf(account))?.get('vouchedUser', account)?.lapsesAt ?? Infinity);
   }
 
   /** Returns an overdue user if the access has really lapsed. It does not while no node could renew it. */
@@ -178,7 +178,7 @@ export class PasswordRules {
     const owner = await this.describe({ account, email: '', username: '' });
     if (!owner.isVouched) return undefined;
     // The user may have signed in at another node a moment ago.
-    await this.deps.institutions?.refresh(account, 0);
+    await this.deps.institutions.refresh(account, 0);
     return this.isOverdue(account, now) ? owner : undefined;
   }
 
@@ -205,13 +205,13 @@ export class PasswordRules {
   private async describe(known: LoginNames & { account: string; origin?: string | undefined }): Promise<LoginOwner> {
     const { institutions, accounts } = this.deps;
     const { account, email, username, origin } = known;
-    if (origin === undefined) await institutions?.affiliations.learn(account);
-    const log = origin === undefined ? institutions?.idOf(account) : institutions?.idOfNode(origin);
-    const isOwn = log === institutions?.id;
+    if (origin === undefined) await institutions.affiliations.learn(account);
+    const log = origin === undefined ? institutions.idOf(account) : institutions.idOfNode(origin);
+    const isOwn = log === institutions.id;
     const site = this.sites().find(({ institution }) => getInstitutionRoleGroupQuotaLogId(institution) === log);
     // Once no node signs in for the institution, its users can get passwords, or they would be locked out for ever.
     const isServed = log !== undefined && (site !== undefined || (isOwn && accounts.vouched.isOffered));
-    const state = isServed ? (await institutions?.view(log))?.get('vouchedUser', account)?.state : undefined;
+    const state = isServed ? (await institutions.view(log))?.get('vouchedUser', account)?.state : undefined;
     const isVouched = state === 'expected' || state === 'active' || state === 'suspended';
     return { account, email, username, isOwn, isVouched, site: isVouched ? site : undefined };
   }

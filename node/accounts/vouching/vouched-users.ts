@@ -87,7 +87,7 @@ export class VouchedUsers {
 
   /** Returns the record of a user of this institution. */
   get(account: string): VouchedUser | undefined {
-    return this.deps.institutions?.loaded()?.get('vouchedUser', account);
+    return this.deps.institutions.loaded()?.get('vouchedUser', account);
   }
 
   /** Whether an account belongs to this identity, and the source still knows the person. */
@@ -257,14 +257,9 @@ export class VouchedUsers {
   private async open(account: string): Promise<SignInResult> {
     const { accounts, audit } = this.deps;
     if (!accounts.isHome(account)) {
-      try {
-        const { home, handOff } = await sendAdminActionToHome(accounts.remote, account, { type: 'sign-in' });
-        await audit?.record({ type: 'sign-in', actor: account, via: 'institution' });
-        return { account, home, here: accounts.isHome(account), ...(handOff === undefined ? {} : { handOff }) };
-      } catch (error) {
-        if (!isDomainError(error, 'accounts/older-home')) throw error;
-        await accounts.remote.recall(account);
-      }
+      const { home, handOff } = await sendAdminActionToHome(accounts.remote, account, { type: 'sign-in' });
+      await audit?.record({ type: 'sign-in', actor: account, via: 'institution' });
+      return { account, home, here: accounts.isHome(account), ...(handOff === undefined ? {} : { handOff }) };
     }
     if ((await accounts.record(account)).deleted) throw accountErrors('deleted');
     return accounts.signedIn(account, 'institution');

@@ -1,7 +1,6 @@
 /**
  * Reads the members of a zip or tar output in memory, within size limits. The zip directory is parsed in this file
- * because `listArchiveMembersSync` and `checkAssertions` were released as synchronous functions, and `yauzl` is
- * asynchronous.
+ * because assertions are checked synchronously, and `yauzl` is asynchronous.
  */
 import { inflateRawSync } from 'node:zlib';
 import { IncrementalTarHeaderParser, TAR_BLOCK_BYTES } from '../../formats/archives/tar.js';

@@ -30,7 +30,7 @@ export function buildDatasetCopyDraft(
   if (dataset.isWithheld) return undefined;
   assertCopyOpen(source, dataset);
   // In these two moves, the new account succeeds the old one.
-  const changesOwner = !to.sharesJob && !['anonymous-takeover', 'library-transfer'].includes(to.derivation?.kind);
+  const changesOwner = !to.sharesJob && !['anonymous-takeover', 'library-transfer'].includes(to.derivation.kind);
   const stored = withDeferredSource(source, dataset.id, getDatasetContent(source, dataset), { changesOwner });
   const content = stored && applyPeekCorrections(resolveDatasetExtension(dataset.extension, stored), stored);
   const decided = content
@@ -40,8 +40,7 @@ export function buildDatasetCopyDraft(
       : undefined;
   if (decided === undefined) return undefined;
   const { genomeBuild, info, annotation, tags, visible, deleted } = dataset;
-  // Programs written against 0.3.0 name no derivation.
-  const derivation = to.derivation ?? { kind: 'dataset-copy', user: source.account, defaults: undefined };
+  const { derivation } = to;
   const access = deriveDatasetAccess(derivation, [{ view: source, record: dataset }], to.history) ?? dataset.access;
   const isIntoLibrary = derivation.kind === 'library-addition' || derivation.kind === 'library-transfer';
   const control = deriveCopyControl(source, dataset, derivation.user);

@@ -1,8 +1,5 @@
 /** Error definitions for datasets, collections and uploads. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
-// This import registers the `datasets/not-seen` error, which programs written for earlier releases create with
-// `datasetErrors`.
-import '../../formats/datatypes/inspection-error.js';
 
 export const datasetErrors = defineErrors('datasets', {
   'build-taken': {
@@ -55,7 +52,7 @@ export const datasetErrors = defineErrors('datasets', {
   'library-copy-open': {
     kind: 'unavailable',
     say: 'Your permissions were saved, but a copy in a data library could not be updated and keeps its former permissions.',
-    mend: "Save the permissions again later. The library's node must be running, with version 0.3.0 or later.",
+    mend: "Save the permissions again later. The library's node must be running.",
   },
   'not-accessible': {
     kind: 'forbidden',

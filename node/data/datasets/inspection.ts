@@ -7,7 +7,6 @@
 import { type DatasetContent, getPrimaryFile, type RecomputedMetadata } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { DatasetRecord } from '../../../protocol/account/records.js';
-import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { Datatypes, FileLineCountingLimits } from '../../formats/datatypes/datatypes.js';
 import { getBaseExtension } from '../../formats/datatypes/datatypes.js';
 import { stripCompressionSuffix } from '../../formats/datatypes/inspect.js';
@@ -15,7 +14,7 @@ import { COMPRESSION_HEAD_BYTES, detectCompression, readLeadingFileBytes } from 
 import { datasetErrors } from './errors.js';
 
 export interface DatasetInspectionDeps {
-  datatypes: Pick<Datatypes, 'inspect'>;
+  datatypes: Pick<Datatypes, 'get' | 'inspect'>;
 }
 
 type Compression = 'gzip' | 'bzip2' | 'xz' | 'none';
@@ -94,12 +93,4 @@ export function buildRecomputedMetadataFields(
   // In a log entry, null removes a field.
   const cleared = Object.keys(record.metadata).map((field) => [field, null]);
   return { inspected, ...(cleared.length > 0 ? { metadata: Object.fromEntries(cleared) } : {}) };
-}
-
-/** Detects the datatype of a blob, which must be stored on this node. */
-export function sniffBlobDatatype(
-  { blobs, datatypes }: { blobs: Pick<BlobStore, 'path'>; datatypes: Pick<Datatypes, 'sniff'> },
-  blob: string,
-): Promise<string> {
-  return datatypes.sniff(blobs.path(blob));
 }

@@ -1,8 +1,3 @@
-/**
- * Index rows, with the fields by which history items are filtered and sorted. A row is small and does not reference the
- * dataset's record, so one can be cached for every item.
- */
-import type { DatasetContentFile } from '../../../protocol/account/entries.js';
 import type { DatasetTraits, HistoryItemSummariesByKind } from '../../../protocol/account/item-summary.js';
 import { type CollectionRecord, getHistoryItemNumber } from '../../../protocol/account/records.js';
 import { type BlobSuffixAndSize, toBlobSuffixesAndSizes } from '../../../protocol/log/blob-size-total.js';
@@ -42,8 +37,6 @@ export interface HistoryIndexDatasetRow extends Row {
   copiedFrom: string | undefined;
   original: string;
   hasFiles: boolean;
-  /** @deprecated Kept for programs written against 0.2.0. Only rows that are built from records have it. */
-  files?: readonly DatasetContentFile[];
   /** The blobs that count towards the history's size. A purged dataset has none. */
   blobs: readonly BlobSuffixAndSize[] | undefined;
 }
@@ -91,7 +84,6 @@ export function toHistoryIndexDatasetRow(facts: ComputedDatasetState): HistoryIn
     copiedFrom: record.isWithheld ? undefined : record.copiedFrom,
     original: facts.sharedId,
     hasFiles: files.length > 0,
-    files,
     blobs: toBlobSuffixesAndSizes(files),
   };
 }

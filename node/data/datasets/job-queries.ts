@@ -1,13 +1,10 @@
 /** Filters, sorts and pages a user's jobs. */
 
-import type { JsonObject } from '../../../protocol/account/entry.js';
 import { type AccountView, getLastChangeTime, type JobRecord } from '../../../protocol/account/records.js';
-import { MaterialisedAccountView } from '../../../protocol/log/view.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { EXPORT_HISTORY_TOOL_ID, IMPORT_HISTORY_TOOL_ID } from '../model-store/import-job.js';
 import { compareJobRowsOldestFirst, getSortedJobIndex, type JobIndexRow, toJobIndexRow } from './job-rows.js';
 import type { JobState } from './job-state.js';
-import { normalizeJobInputs, hasMatchingInputs as ranWithIn } from './same-inputs.js';
 
 export interface JobQuery {
   states?: readonly string[] | undefined;
@@ -155,10 +152,4 @@ export function compileJobSearch(
       ).flatMap((value) => value?.toLowerCase() ?? []);
       return values.some((value) => (isWhole ? value === text : value.includes(text)));
     });
-}
-
-/** Whether the job ran with the given inputs, comparing ids only: a copy of a dataset does not match. */
-export function hasSameInputIds(job: Pick<JobRecord, 'params'>, inputs: JsonObject): boolean {
-  const nothing = new MaterialisedAccountView('');
-  return ranWithIn(nothing, job, normalizeJobInputs(nothing, inputs));
 }

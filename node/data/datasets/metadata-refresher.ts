@@ -291,7 +291,7 @@ export async function findUnfitIndex(
   view: AccountView,
   record: DatasetRecord | undefined,
   blobs: Pick<BlobStore, 'path'>,
-  datatypes?: DatatypeFinder,
+  datatypes: DatatypeFinder,
 ): Promise<string | undefined> {
   const subject = subjectOf({ datatypes }, view, record);
   return subject && (await checkStoredFile(subject, blobs)) === false ? subject.wanted?.name : undefined;
@@ -301,7 +301,7 @@ export async function findUnfitIndex(
 export function findAbsentIndex(
   view: AccountView,
   record: DatasetRecord | undefined,
-  datatypes?: DatatypeFinder,
+  datatypes: DatatypeFinder,
 ): string | undefined {
   const subject = subjectOf({ datatypes }, view, record);
   return subject?.wanted?.use === 'index' && findStoredFile(subject) === undefined ? subject.wanted.name : undefined;

@@ -107,15 +107,14 @@ export async function statFileSourcePath(location: FileSourceLocation<FolderFile
 export async function* streamFileFromFolderSource(
   location: FileSourceLocation<FolderFileSource>,
   { bytesMax, signal, onSize, onProgress }: Omit<UrlDownloadOptions, 'privateHosts'>,
-  /** Programs written against 0.2.0 omit it. */
-  clock: Clock | undefined,
+  clock: Clock,
 ): AsyncGenerator<Buffer> {
   const uri = formatFileSourceUri(location.source, location.path);
   const { file, stat: opened } = await openFileInFolderSource(location);
   try {
     if (opened.size > bytesMax) throw downloadTooLargeError(bytesMax);
     await onSize?.(opened.size);
-    if (clock) await awaitQuietPeriod(clock, opened.mtimeMs, signal);
+    await awaitQuietPeriod(clock, opened.mtimeMs, signal);
     await requireUnchangedFile(file, uri, opened);
     for await (const chunk of readFileChunks(file, uri, { start: 0, end: opened.size }, opened)) {
       signal.throwIfAborted();

@@ -59,16 +59,6 @@ export type { HistoryListQuery };
 export type HistoryChange = Omit<LogEntryPayload<'history.updated'>, 'id'>;
 
 const DEFAULT_NAME = 'Unnamed history';
-const OPEN_ACCESS: UserDataAccessSettings = {
-  rolesOf: () => new Set(),
-  admitsVisitors: true,
-  isUnconfirmed: () => false,
-  isReadById: () => false,
-  isLocalOnly: () => false,
-  isForeign: () => false,
-  onRead: undefined,
-  findUnsharedPageIds: () => [],
-};
 
 export class Histories {
   /** Reads and changes the sharing settings and permissions of histories and their datasets. */
@@ -81,8 +71,7 @@ export class Histories {
   private readonly community: UserDataAccessSettings;
 
   constructor(private readonly deps: HistoriesDeps) {
-    // Programs written against 0.1.0 omit `community`.
-    this.community = deps.community ?? OPEN_ACCESS;
+    this.community = deps.community;
     this.items = new AccessCheckedItemLookup(new SharedItemOwnerLookup(deps), this.community);
     this.polls = new HistoryPanelPolls(deps);
     this.imports = new HistoryImports(deps);
@@ -397,15 +386,11 @@ export class Histories {
   }
 
   /** Lists the histories of all users, for administrators. */
-  async everyones(
+  everyones(
     query: HistoryListQuery,
     isWithheld: (account: string) => boolean,
   ): Promise<{ histories: HistoryWithOwner[]; total: number }> {
-    // Programs written against 0.4.0 omit `isWithheld`, and may pass a log without `census`.
-    const isShown = (account: string) => !isWithheld?.(account);
-    if (this.deps.log.census !== undefined) return listAllHistories(this.deps, query, isShown);
-    const shown = (await this.shareables.all()).filter(({ account }) => isShown(account));
-    return this.refreshAndSelect(shown, query);
+    return listAllHistories(this.deps, query, (account) => !isWithheld(account));
   }
 
   count(view: AccountView): number {
@@ -470,12 +455,6 @@ export class Histories {
       [...new Set(ids)].flatMap((id) => drafts(requireOwnHistory(now, id), now)),
     );
     return ids.map((id) => requireOwnHistory(view, id));
-  }
-
-  /** @deprecated Kept for programs written against 0.1.0. Use `retag`. */
-  async addTags(account: string, id: string, tags: readonly string[]): Promise<HistoryRecord> {
-    await this.retag(account, 'history', id, (before) => [...new Set([...before, ...tags])]);
-    return requireOwnHistory(await this.deps.log.view(account), id);
   }
 }
 

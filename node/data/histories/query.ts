@@ -11,8 +11,7 @@ type FieldAccessor<T> =
   | { kind: 'texts'; of: (item: T) => readonly string[] }
   | { kind: 'flag'; of: (item: T) => boolean }
   | { kind: 'number'; of: (item: T) => number }
-  /** A timestamp field. `slackMs`, which programs written against 0.3.0 may set, is subtracted from lower limits. */
-  | { kind: 'time'; of: (item: T) => number; slackMs?: number };
+  | { kind: 'time'; of: (item: T) => number };
 
 export type ListFilterAndSortField<T> = FieldAccessor<T> & {
   /** Allowed filter values, for fields where Galaxy rejects any others. */
@@ -92,8 +91,7 @@ function compileOne<T>(fields: ListFilterAndSortFields<T>, filter: string, value
       // The history panel's search sends seconds since 1970.
       const at = /^-?\d+(?:\.\d+)?$/.test(value.trim()) ? Math.round(Number(value) * 1000) : parseTimestampToMs(value);
       if (at === undefined) throw badFilter(`"${value}" is not a valid date or time`);
-      const bound = operation === 'ge' || operation === 'gt' ? at - (field.slackMs ?? 0) : at;
-      return (item) => compare(operation, field.of(item), [bound]);
+      return (item) => compare(operation, field.of(item), [at]);
     }
     case 'text':
       return (item) => matches(operation, field.of(item) ?? '', wanted);

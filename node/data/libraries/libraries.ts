@@ -476,7 +476,7 @@ export class DataLibraryService {
 
   private rejectLocalOnly(source: AccountView | undefined, library: AccountView): void {
     const { isLocalOnly } = this.deps.community;
-    if (source && isLocalOnly?.(source.account) && !isLocalOnly(library.account)) throw dataLibraryErrors('local-only');
+    if (source && isLocalOnly(source.account) && !isLocalOnly(library.account)) throw dataLibraryErrors('local-only');
   }
 
   private async write(
@@ -543,18 +543,6 @@ export function getLibraryFolderPath(view: AccountView, folder: LibraryFolderRec
     at = above;
   }
   return path;
-}
-
-/** Groups an account's library folders by the id of their parent folder. */
-export function groupFoldersByParent(view: AccountView): Map<string, LibraryFolderRecord[]> {
-  const found = new Map<string, LibraryFolderRecord[]>();
-  for (const folder of view.list('libraryFolder')) {
-    if (folder.parent === undefined) continue;
-    const known = found.get(folder.parent);
-    if (known) known.push(folder);
-    else found.set(folder.parent, [folder]);
-  }
-  return found;
 }
 
 function rejectDeleted({ view, library, folder }: LibraryFolderWithAccountView): void {

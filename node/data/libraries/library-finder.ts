@@ -23,7 +23,7 @@ export interface MultiAccountLibraryServices {
 }
 
 export interface DataLibraryFinderDeps {
-  log: Pick<AccountLog, 'view'> & Partial<Pick<AccountLog, 'listedFor'>>;
+  log: Pick<AccountLog, 'view' | 'listedFor'>;
   libraryHost?: MultiAccountLibraryServices | undefined;
 }
 
@@ -50,7 +50,7 @@ export class DataLibraryFinder {
 
   private async listed(): Promise<{ id: string; account: string }[]> {
     const listed = [];
-    for await (const one of this.deps.log.listedFor?.(PUBLISHED_RECORDS_INDEX_KEY, 'library') ?? []) {
+    for await (const one of this.deps.log.listedFor(PUBLISHED_RECORDS_INDEX_KEY, 'library')) {
       listed.push(one);
     }
     return listed;
@@ -91,7 +91,7 @@ export class DataLibraryFinder {
   private async partsOf(library: string, holder: string): Promise<AccountView[]> {
     const { log } = this.deps;
     const accounts = new Set([holder]);
-    for await (const { account } of log.listedFor?.(library, 'libraryLink') ?? []) accounts.add(account);
+    for await (const { account } of log.listedFor(library, 'libraryLink')) accounts.add(account);
     const parts: AccountView[] = [];
     for (const account of accounts) {
       const part = await log.view(account);

@@ -93,18 +93,6 @@ export async function planArchiveMembers(
   return yielder.run(serializeItems(view, history, selected, options, run));
 }
 
-/** @deprecated Kept for programs written against earlier releases. It has only the peeks that are in the log. */
-export function* buildHistoryArchiveMembers(
-  view: AccountView,
-  history: HistoryRecord,
-  items: readonly ComputedHistoryItemState[],
-  facts: (id: string) => ComputedDatasetState,
-  options: ArchiveMemberOptions,
-  run?: InvocationExportData,
-): Generator<void, ExportArchiveFile[]> {
-  return yield* serializeItems(view, history, yield* selectItems(view, items, facts, options), options, run);
-}
-
 function* serializeItems(
   view: AccountView,
   history: HistoryRecord,

@@ -56,8 +56,7 @@ export interface UserRequestingDataAccess {
 export type IncompleteAnswerMarker = (cause: 'limit' | 'unconfirmed' | 'proxied') => void;
 
 /**
- * The node-level roles and settings that access decisions need in addition to the owner's account log. Programs written
- * against 0.2.0 omit the guards, so each is checked for at run time.
+ * The node-level roles and settings that access decisions need in addition to the owner's account log.
  */
 export interface UserDataAccessSettings {
   /**
@@ -68,7 +67,7 @@ export interface UserDataAccessSettings {
   isUnconfirmed(role: string, owner: string): boolean;
   /** Whether anonymous users may read items that are published or shared by link. */
   admitsVisitors: boolean;
-  /** Whether knowing an id is enough to read this owner's unrestricted data, as in 0.2.0 (`sharing.readById`). */
+  /** Whether knowing an id is enough to read this owner's unrestricted data (`sharing.readById`). */
   isReadById(owner: string): boolean;
   isLocalOnly(account: string): boolean;
   /** Whether the user belongs to another institution than this node. */
@@ -94,7 +93,7 @@ export function isReadBlockedByDataPlacement(
   owner: string,
   policy: Pick<UserDataAccessSettings, 'isLocalOnly'>,
 ): boolean {
-  if (!policy.isLocalOnly?.(owner)) return reader.hasForbiddenProxy?.(owner) ?? false;
+  if (!policy.isLocalOnly(owner)) return reader.hasForbiddenProxy?.(owner) ?? false;
   return reader.view ? !policy.isLocalOnly(reader.view.account) : !isAdminInside(reader);
 }
 
@@ -115,22 +114,20 @@ export function getSharingLinkKey({ id = '', slug }: Pick<SharingFields, 'slug'>
 }
 
 /** Whether an id is enough. The ids of an imported server are in papers and scripts, and may be guessable. */
-function isReadById(owner: string | AccountView, policy: Pick<UserDataAccessSettings, 'isReadById'>): boolean {
-  if (typeof owner === 'string') return policy.isReadById?.(owner);
-  return policy.isReadById?.(owner.account) && listImportedServers(getOwnerView(owner)).length === 0;
+function isReadById(owner: AccountView, policy: Pick<UserDataAccessSettings, 'isReadById'>): boolean {
+  return policy.isReadById(owner.account) && listImportedServers(getOwnerView(owner)).length === 0;
 }
 
 /**
- * Whether the reader may read a history, page, visualization or workflow. `ownedBy` is the owner's view; programs
- * written against 0.3.0 pass the account's id.
+ * Whether the reader may read a history, page, visualization or workflow. `ownedBy` is the owner's view.
  */
 export function mayRead(
   reader: UserRequestingDataAccess,
-  ownedBy: string | AccountView,
+  ownedBy: AccountView,
   record: SharingFields & { id?: string },
   policy: Pick<UserDataAccessSettings, 'admitsVisitors' | 'isReadById' | 'isLocalOnly' | 'rolesOf'>,
 ): boolean {
-  const owner = typeof ownedBy === 'string' ? ownedBy : ownedBy.account;
+  const owner = ownedBy.account;
   if (isReadBlockedByDataPlacement(reader, owner, policy)) return false;
   if (reader.admin || reader.view?.account === owner) return true;
   if (record.deleted || record.purged) return false;
@@ -477,6 +474,6 @@ export function hasRole(
 ): boolean {
   if (role === account || view.get('role', role)?.users.includes(account)) return true;
   if (!policy.rolesOf(account, view.account).has(role)) return false;
-  if (policy.isUnconfirmed?.(role, view.account)) throw remoteAccountReadErrors('rights-unconfirmed');
+  if (policy.isUnconfirmed(role, view.account)) throw remoteAccountReadErrors('rights-unconfirmed');
   return true;
 }

@@ -30,7 +30,7 @@ export interface LibraryDatasetCopyRestrictor {
 }
 
 export interface DatasetCopyAccessPropagatorDeps {
-  log: Pick<AccountLog, 'append' | 'view'> & Partial<Pick<AccountLog, 'listedFor'>>;
+  log: Pick<AccountLog, 'append' | 'view' | 'listedFor'>;
   libraryHost: MultiAccountLibraryServices | undefined;
   changes?: BulkAccountLogWriter;
   otherHomes: (() => OtherNodeSharedItemAccess) | undefined;

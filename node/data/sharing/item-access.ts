@@ -119,7 +119,7 @@ export class AccessCheckedItemLookup {
 
   /** Whether the account's data must stay at its institution. */
   isLocalOnly(account: string): boolean {
-    return this.policy.isLocalOnly?.(account) ?? false;
+    return this.policy.isLocalOnly(account);
   }
 
   mayRead(reader: UserRequestingDataAccess, view: AccountView, dataset: DatasetRecord): boolean {

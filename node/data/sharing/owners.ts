@@ -49,10 +49,7 @@ export interface OwnerSearchOptions {
   onIncomplete?: (like?: string) => void;
 }
 
-/**
- * Access to the items of accounts whose home is another node. Programs written against 0.2.0 omit `confirm`,
- * `isForbidden` and `currentAmong`.
- */
+/** Access to the items of accounts whose home is another node. */
 export interface OtherNodeSharedItemAccess {
   /**
    * Looks up in the network which account owns an entity id.
@@ -155,19 +152,19 @@ export class SharedItemOwnerLookup {
     if (others?.ownersShowing && named === undefined) onIncomplete();
     const publishers = (named ?? []).filter((id) => !isRoleGroupQuotaLogId(id));
     const [fetched] = await Promise.all([
-      named && others?.currentAmong?.(publishers),
+      named && others?.currentAmong(publishers),
       named && libraryHost?.refresh(named.filter(isRoleGroupQuotaLogId)),
       others?.ownersShowing ? undefined : this.refreshPublished(),
     ]);
     const all = await new DataLibraryFinder(this.deps).all();
     const owners = new Set(all.map(({ account }) => account).filter((id) => !isRoleGroupQuotaLogId(id)));
     // The logs are fetched by now, but their checks may have expired while the libraries were opened.
-    const current = await others?.currentAmong?.([...owners], LAST_CHECK_WAIT_MS);
+    const current = await others?.currentAmong([...owners], LAST_CHECK_WAIT_MS);
     if (reader?.view) current?.add(reader.view.account);
     const isConfirmed = ({ account, institution }: MultiLogDataLibraryView) =>
       !libraryHost?.isUnconfirmed(institution) && (isRoleGroupQuotaLogId(account) || (current?.has(account) ?? true));
     const isMissed = (owner: string, library?: MultiLogDataLibraryView) =>
-      !others?.isForbidden?.(owner) && maySee(owner, library);
+      !others?.isForbidden(owner) && maySee(owner, library);
     if (all.some((one) => !isConfirmed(one) && isMissed(one.account, one))) onIncomplete();
     if (publishers.some((id) => !owners.has(id) && !fetched?.has(id) && isMissed(id))) onIncomplete();
     return all.filter(isConfirmed);
@@ -180,7 +177,7 @@ export class SharedItemOwnerLookup {
   async viewOf(account: string, reader?: ItemReader): Promise<AccountView> {
     const others = this.deps.otherHomes?.();
     const readsAll = reader?.admin || reader?.view?.account === account;
-    if (!isRoleGroupQuotaLogId(account)) await (others?.confirm?.(account, { readsAll }) ?? others?.refresh(account));
+    if (!isRoleGroupQuotaLogId(account)) await others?.confirm(account, { readsAll });
     await this.deps.refreshRights?.(account);
     return this.deps.log.view(account);
   }
@@ -243,13 +240,13 @@ export class SharedItemOwnerLookup {
     const all = await this.listLocally(kind, audience);
     const listed = all.filter(({ account }) => current.has(account));
     const isInDoubt =
-      named === undefined || all.some(({ account }) => !current.has(account) && !others.isForbidden?.(account));
+      named === undefined || all.some(({ account }) => !current.has(account) && !others.isForbidden(account));
     if (isInDoubt && listed.length === 0 && !isPart) throw remoteAccountReadErrors('unconfirmed');
     if (named === undefined) onIncomplete();
     const held = new Set(all.map(({ account }) => account));
     const unfetched = (named ?? []).filter((account) => !held.has(account)).map((account) => ({ account }));
     for (const one of [...unfetched, ...all]) {
-      if (current.has(one.account) || others.isForbidden?.(one.account) || !(await maySee(one))) continue;
+      if (current.has(one.account) || others.isForbidden(one.account) || !(await maySee(one))) continue;
       onIncomplete();
       break;
     }

@@ -160,8 +160,8 @@ export class ItemSharingService<K extends ShareableItemKind> {
   /** Removes the local-only items that the reader cannot open, because a list reveals names, annotations and tags. */
   private filterLocalOnly<T extends { account: string }>(found: T[], reader: string | undefined): T[] {
     const { community } = this.deps;
-    if (reader !== undefined && community.isLocalOnly?.(reader)) return found;
-    return found.filter(({ account }) => !community.isLocalOnly?.(account));
+    if (reader !== undefined && community.isLocalOnly(reader)) return found;
+    return found.filter(({ account }) => !community.isLocalOnly(account));
   }
 
   /** Lists all users' shareable items of this kind, for administrators. */

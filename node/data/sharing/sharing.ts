@@ -207,7 +207,7 @@ export class HistorySharingService {
     const target =
       owner instanceof MultiLogDataLibraryView ? { log: libraries.editing(owner, reader.view?.account) } : this.deps;
     const isForeign =
-      owner instanceof MultiLogDataLibraryView ? libraries.isForeign(owner) : community.isForeign?.(owner.account);
+      owner instanceof MultiLogDataLibraryView ? libraries.isForeign(owner) : community.isForeign(owner.account);
     const manager = { ...reader, admin: reader.admin && !isForeign };
     const view = await getBulkAccountLogWriter(target).write(owner.account, {
       name: 'changing the permissions of a dataset',
@@ -217,7 +217,7 @@ export class HistorySharingService {
         if (!mayManagePermissions(manager, now, record, community)) throw datasetErrors('not-manageable');
         const { access = [] } = change;
         const control = getCopyControl(now, record);
-        const isInCharge = control && reader.admin && !community.isForeign?.(control.owner);
+        const isInCharge = control && reader.admin && !community.isForeign(control.owner);
         const opensNothing = !isPublic && isClosingChange(now.account, record, change);
         if (!isInCharge && !opensNothing && !mayLiftControl(now, record, reader.view?.account ?? ''))
           throw controlledCopyErrors('not-manager', { name: record.name, what: 'change its permissions' });

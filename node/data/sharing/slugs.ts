@@ -3,12 +3,7 @@
  * assigns a slug within one append.
  */
 import { listRecordGroup, type RecordGrouping } from '../../../protocol/account/record-groups.js';
-import {
-  type AccountView,
-  SHAREABLE_ITEM_KINDS,
-  type ShareableItemKind,
-  type SharingFields,
-} from '../../../protocol/account/records.js';
+import { type AccountView, SHAREABLE_ITEM_KINDS, type ShareableItemKind } from '../../../protocol/account/records.js';
 
 export const SLUG_CHARS_MAX = 255;
 const CHARS_MAX = 200;
@@ -63,14 +58,4 @@ export function createSlugLookup(
   id: string,
 ): { has(slug: string): boolean } {
   return { has: (slug) => listItemsWithSlug(view, kind, slug).some((other) => other.id !== id) };
-}
-
-/** Returns the slugs used by the owner's other items of this kind. */
-export function getOtherItemSlugs(view: AccountView, kind: ShareableItemKind, id: string): Set<string> {
-  const taken = new Set<string>();
-  for (const other of view.list(kind)) {
-    const { slug, deleted } = other as SharingFields;
-    if (other.id !== id && slug && !deleted) taken.add(slug);
-  }
-  return taken;
 }

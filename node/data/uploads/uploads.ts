@@ -414,9 +414,4 @@ export class Uploads implements LifecycleService {
     const seconds = this.deps.clock.now() / 1000;
     await utimes(path, seconds, seconds);
   }
-
-  /** @deprecated Kept for programs written against 0.1.0. Use `underWay()`. */
-  get inProgress(): number {
-    return this.underWay().left;
-  }
 }

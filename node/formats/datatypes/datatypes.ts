@@ -50,12 +50,12 @@ export interface DatasetFileInspectionResult {
   validation?: DatatypeValidationResult;
 }
 
-/** Programs written against earlier releases may give no registry, or one that only inspects. */
-export type DatatypeFinder = Partial<Pick<Datatypes, 'get' | 'inspect'>> | undefined;
+/** Undefined where a site's own datatypes are not known. */
+export type DatatypeFinder = Pick<Datatypes, 'get'> | undefined;
 
 /** Returns the extension under which the tables of metadata, indexes and previews know a datatype. */
 export function getBaseExtension(datatypes: DatatypeFinder, extension: string): string {
-  return datatypes?.get?.(extension)?.base ?? extension;
+  return datatypes?.get(extension)?.base ?? extension;
 }
 
 export interface Datatypes {

@@ -111,7 +111,6 @@ export interface JobDispatcherOptions extends JobRunCompletionHandlerOptions {
 export interface JobDispatcherEvents extends DispatchedJobCallbacks {
   /** Whether the job is still ready to run. */
   mayRun(item: TrackedJob, view: AccountView): boolean;
-  /** Programs written against 0.2.0 omit this. */
   verifyInputs(item: TrackedJob): Promise<boolean>;
 }
 
@@ -374,7 +373,7 @@ export class JobDispatcher {
       if (tool && usesDataTables(tool) && (await this.deps.tables.untilCurrent?.(listUsedTableNames(tool))) === false)
         return decideNextDispatchStep(item, { is: 'tables late' });
       const fileSources = item.note.fetch && (await this.router.fileSourcesOf(view, job, item.note.fetch));
-      const isIntact = (await this.events.verifyInputs?.(item)) !== false;
+      const isIntact = await this.events.verifyInputs(item);
       // Re-check readiness, because the inputs may have changed while large files were being hashed.
       if (!isIntact || !this.events.mayRun(item, view))
         return decideNextDispatchStep(item, { is: 'noted', start: 'refused' });
@@ -442,21 +441,6 @@ export class JobDispatcher {
       this.deps.logger.info(data, 'job not started: failed to record its start');
       return 'failed';
     }
-  }
-
-  /** @deprecated Kept for programs written against 0.1.0. Use `intake.open`. */
-  open(): void {
-    this.intake.open();
-  }
-
-  /** @deprecated Kept for programs written against 0.1.0. Use `intake.stop`. */
-  stopTaking(options?: { keepUploads?: boolean }): void {
-    this.intake.stop(options);
-  }
-
-  /** @deprecated Kept for programs written against 0.1.0. Use `intake.resume`. */
-  resumeTaking(): void {
-    this.intake.resume();
   }
 }
 

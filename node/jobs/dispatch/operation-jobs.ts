@@ -16,7 +16,6 @@ export interface CollectionOperationJobsDeps extends CollectionOperationRunnerDe
     move(item: TrackedJob, phase: JobPhase, reason: string): void;
     forget(item: TrackedJob): void;
     wake(jobs: Iterable<string>): void;
-    /** Programs written against 0.2.0 omit this and `mayOperate`. */
     verifyInputs(item: TrackedJob): Promise<boolean>;
     mayOperate(item: TrackedJob): Promise<boolean>;
   };
@@ -72,7 +71,7 @@ export class CollectionOperationJobs {
       details: { job: item.job },
       pass: async () => {
         try {
-          if (isFirst || (await keeper.mayOperate?.(item))) await this.perform(item);
+          if (isFirst || (await keeper.mayOperate(item))) await this.perform(item);
         } catch (error) {
           isFirst = false;
           keeper.move(item, 'waiting', 'the outputs could not be saved yet');
@@ -92,7 +91,7 @@ export class CollectionOperationJobs {
     const { keeper, dispatcher, queue } = this.deps;
     keeper.move(item, 'ending', BUILDING);
     try {
-      if ((await keeper.verifyInputs?.(item)) === false) return;
+      if (!(await keeper.verifyInputs(item))) return;
       await this.operator.perform(item.account, item.job, item.attempt + 1, [queue.forget(item.job)]);
       keeper.forget(item);
     } catch (error) {

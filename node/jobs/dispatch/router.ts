@@ -4,7 +4,6 @@ import { type AccountView, getDatasetContent, type JobRecord } from '../../../pr
 import type { JobResources, JobSlotAvailabilityRequest } from '../../../protocol/calls/lending.js';
 import type { FileSourceCatalog } from '../../data/file-sources/catalog.js';
 import {
-  filterAllowedFileSources,
   hasPersonalUris,
   listSourceUris,
   type OfferedFileSource,
@@ -41,12 +40,11 @@ import { fitBorrowedDestination } from './borrowed-destination.js';
 export interface JobRouterDeps {
   /** The routing rules, if any are configured. */
   routing?: JobRoutingRules;
-  /** The names of an account's roles and groups at this node. Programs written against 0.2.0 omit this. */
+  /** The names of an account's roles and groups at this node. */
   belongsTo: (account: string, use?: 'routing') => { roles: string[]; groups: string[]; isAdmin?: boolean };
-  /** Programs written against earlier releases omit it, and pass the sources in the limits. */
-  fileSourceCatalog: Pick<FileSourceCatalog, 'sourcesFor' | 'places'> | undefined;
+  fileSourceCatalog: Pick<FileSourceCatalog, 'sourcesFor' | 'places'>;
   /** Whether a PeerId is that of this node, or of another node of its institution. */
-  isInstitutionNode: ((peer: string) => boolean) | undefined;
+  isInstitutionNode: (peer: string) => boolean;
   executor: { slots(): number };
 }
 
@@ -201,11 +199,9 @@ export class JobRouter {
     job: JobRecord,
     items: readonly SpooledUploadItem[],
   ): Promise<OfferedFileSource[]> {
-    const { fileSourceCatalog: catalog, belongsTo } = this.deps;
+    const { fileSourceCatalog: catalog } = this.deps;
     // An upload into a library is stored in the library's account.
     const account = job.library?.uploader ?? view.account;
-    if (!catalog)
-      return filterAllowedFileSources(this.options.limits.fileSources ?? [], belongsTo?.(account) ?? { groups: [] });
     const deferred = Object.values(job.outputs).flatMap((id) => view.get('dataset', id)?.derivedFrom ?? []);
     const sources = await catalog.sourcesFor(
       account,
@@ -226,18 +222,18 @@ export class JobRouter {
     deferred: string | undefined,
   ): Promise<BareUriPlace | undefined> {
     const { fileSourceCatalog: catalog, isInstitutionNode } = this.deps;
-    const isForeign = (node: string) => isInstitutionNode?.(node) === false;
+    const isForeign = (node: string) => !isInstitutionNode(node);
     const recorded = [...new Set(items.flatMap(({ sourceNode }) => sourceNode ?? []))];
     if (recorded.length > 0) return recorded.some(isForeign) ? 'elsewhere' : 'here';
     if (deferred === undefined) return undefined;
-    return catalog?.places?.findOwnerPlace(items[0]?.sourceOwner ?? getSourceOwner(view, deferred), view.account);
+    return catalog.places?.findOwnerPlace(items[0]?.sourceOwner ?? getSourceOwner(view, deferred), view.account);
   }
 
   private buildRoutingInput(view: AccountView, job: JobRecord, note: TrackedJob['note'] | undefined): JobRoutingInput {
     const { account } = view;
     const { email = '', username = '' } = view.get('account', account) ?? {};
     const { toolbox, blobs, tables } = this.deps;
-    const { roles = [], groups = [], isAdmin = false } = this.deps.belongsTo?.(account, 'routing') ?? {};
+    const { roles, groups, isAdmin = false } = this.deps.belongsTo(account, 'routing');
     const contentsOf = (instead?: DownloadLookup) =>
       listJobInputDatasets(view, job, instead).map(({ dataset }) => dataset && getDatasetContent(view, dataset));
     const given = contentsOf();

@@ -11,7 +11,7 @@ import type {
   AccountLogEntriesAppliedEvent,
   AccountLogWriteLeaseSource,
 } from '../../../protocol/log/account-log.js';
-import { type Clock, systemClock } from '../../../protocol/runtime/clock.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -55,9 +55,8 @@ export class DeletedOutputsJobCanceller implements LifecycleService {
   deleted(account: string, items: readonly DeletedHistoryItemRef[]): void {
     // Only the account's home node may cancel its jobs.
     if (items.length === 0 || this.deps.leases.current(account) === undefined) return;
-    // Programs written against 0.2.0 omit `clock`.
     this.background.retry(TASK_NAME, {
-      clock: this.deps.clock ?? systemClock,
+      clock: this.deps.clock,
       details: { account },
       attempt: async () => {
         if (this.deps.leases.current(account) === undefined) return;

@@ -89,8 +89,6 @@ export interface JobRunSupervisorOptions {
   path: string;
   /** Variables, of which each batch system gets the one that selects its cluster. */
   batchVariables?: Readonly<Record<string, string | undefined>>;
-  /** @deprecated Use `batchVariables`. */
-  slurmConf?: string | undefined;
 }
 
 type Runners = Record<JobDestination['runner'], JobRunner>;
@@ -126,7 +124,7 @@ export class JobRunSupervisor {
     private readonly options: JobRunSupervisorOptions,
   ) {
     const { clock, runners, freeBytes = getFreeDiskBytes } = deps;
-    const { path, slurmConf, batchVariables = { SLURM_CONF: slurmConf } } = options;
+    const { path, batchVariables = {} } = options;
     const createBatchRunner = (id: BatchSystemId) => {
       const exec = createCommandExecutor({ PATH: path, ...pickBatchVariables(batchVariables, [id]) });
       return new BatchSystemJobRunner({ clock, system: BATCH_DRIVERS[id].create(exec) });

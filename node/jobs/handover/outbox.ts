@@ -29,7 +29,7 @@ import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop
 import { mapOutputs } from '../../data/datasets/outcome-size.js';
 import { jobErrors } from '../errors.js';
 import { JOB_DB_NAMESPACES } from '../namespaces.js';
-import { listDiscoveredBlobIds, readDiscoveredOutputList } from '../outputs/discovered-list.js';
+import { listDiscoveredFiles, readDiscoveredOutputList } from '../outputs/discovered-list.js';
 import { buildOutcomeWithoutRun } from '../outputs/outcome.js';
 import { assignOutcomeRank } from '../rules/ranked-outcome.js';
 import { recordOutcome } from './outcome-entries.js';
@@ -161,7 +161,7 @@ export class JobOutcomeOutbox implements LifecycleService {
     // Evict a failed read from the cache, so that the next request retries.
     const found = await readDiscoveredOutputList(this.deps.blobs, outcome).catch(() => void this.files.delete(outcome));
     const named = getReferencedBlobs(createDraftEntry('job.outcome', outcome)).map(({ blob }) => blob);
-    return new Set([...named, ...listDiscoveredBlobIds(found)]);
+    return new Set([...named, ...listDiscoveredFiles(found).map(({ blob }) => blob)]);
   }
 
   /**

@@ -48,7 +48,7 @@ export class OffloadedJobConsole {
   constructor(private readonly deps: OffloadedJobConsoleDeps) {}
 
   /**
-   * Returns as much of the range as the lender sends in time, which is nothing if it is unreachable or runs 0.3.0.
+   * Returns as much of the range as the lender sends in time, which is nothing if it is unreachable.
    * Returns undefined if the job is not in a lent slot.
    */
   async read(job: string, log: 'stdout' | 'stderr', range: JobConsoleTextRange): Promise<string | undefined> {

@@ -197,7 +197,7 @@ export class IdleMemberSurvey {
 
   /** Sends the offloader's query. The offloader's cache of rejections is neither read nor changed. */
   private async ask(member: Member, kind: WaitingJobKind, signal: AbortSignal): Promise<PoolingObstacle[]> {
-    const { item, view, job, resources, datatypes } = kind;
+    const { item, view, job, resources } = kind;
     const { side, volunteerRules } = this.deps;
     const getVolunteerConsent = async () =>
       volunteerRules && (await volunteerRules.whyNot(view, job, member.peerId)) === undefined
@@ -208,9 +208,9 @@ export class IdleMemberSurvey {
       { ...this.deps, refusals, lent: { getVolunteerConsent }, bytesPerSecond: () => undefined },
       this.options,
     );
-    const query = queries.build(job, listInputFiles(view, job), resources, datatypes);
+    const query = queries.build(job, listInputFiles(view, job), resources);
     try {
-      const asking = queries.ask(item, member, query, signal, item.lane === 'remote');
+      const asking = queries.ask(item, member, query, signal);
       const { whyNot } = await raceWithAbortSignal(asking, signal);
       return whyNot === undefined ? [] : [describeJobRejection(whyNot, this.getRemedyContext(kind))];
     } catch (error) {

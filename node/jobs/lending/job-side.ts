@@ -36,7 +36,7 @@ export interface JobPoolSide extends JobOffloadCheckDeps {
   logger: Logger;
 }
 
-/** Recovery, and programs written against earlier releases, also get the tracker. */
+/** Recovery also gets the tracker. */
 export interface JobManagerPartsForLending extends JobPoolSide {
   keeper: JobTracker;
   across: Pick<MovedAccountJobHandover, 'reclaim'>;

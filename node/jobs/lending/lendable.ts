@@ -276,7 +276,8 @@ function checkInputs(deps: JobOffloadCheckDeps, view: AccountView, job: JobRecor
   if (job.credentials) return "the job uses its owner's credentials";
   if (listSelectedTexts(job.params, true, hasUrlSecret).length > 0)
     return 'a parameter is a URL that may contain a secret';
-  if (job.validates) return "the job's outputs must be validated, which an older node would not do";
+  // A lender may pass the job to a volunteer, whose validation is not trusted.
+  if (job.validates) return "the job's outputs must be validated on this node";
   const inputs = listJobInputDatasets(view, job);
   if (inputs.length > DATA_ITEMS_PER_LENT_JOB_MAX) return TOO_MANY;
   if (inputs.some(({ dataset }) => dataset && getDatasetContent(view, dataset)?.linked)) {

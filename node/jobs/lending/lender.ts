@@ -116,8 +116,6 @@ export class JobSlotLender implements LifecycleService {
       ...room,
       lackingBytes: this.missingBytes(query.files),
       toolDigest: getLocalToolDigest(this.deps.side, query),
-      ...(query.resources && { hasResources: true }),
-      ...(query.needsDatatypes && { readsDatatypes: true }),
     };
   }
 
@@ -270,10 +268,8 @@ export class JobSlotLender implements LifecycleService {
     const why = checkToolOffloadable(side, id, toolVersion);
     if (why !== undefined) return refuse('tool', why);
     const tool = side.toolbox.tool(id, toolVersion);
-    // A home node that sends no digests runs an earlier release, whose bundled tools differ despite equal versions.
-    const isOtherRelease = toolDigest === undefined && query.toolCode === undefined && tool?.bundled;
     const own = getLocalToolDigest(side, query);
-    if (isOtherRelease || own === undefined || !tool || !hasToolDigest(tool, toolDigest ?? own))
+    if (own === undefined || !tool || !hasToolDigest(tool, toolDigest ?? own))
       return refuse('tool', LENDER_TOOL_MISMATCH_MESSAGE);
     try {
       if (tool !== undefined) side.programs?.refuse(tool);

@@ -126,7 +126,7 @@ export function describePlacementObstacle(reason: string, owner: string): Poolin
   };
 }
 
-/** Interprets a rejection of all jobs. Rejections carry no code, so this relies on the wording of 0.5.0 and later. */
+/** Interprets a rejection of all jobs. Rejections carry no code, so this relies on their wording. */
 export function describeNodeRejection(reason: string): PoolingObstacle {
   if (reason.includes('(jobs.lend)')) return LEND_OFF;
   if (reason.endsWith('did not respond')) return UNREACHABLE;

@@ -33,7 +33,6 @@ import { JobLendingRejectionCache } from './refusals.js';
 import { RequiredOffloads, type RequiredOffloadsDeps } from './required-offloads.js';
 import { LenderSlotQueries, QUERIED_PEERS_MAX } from './slot-queries.js';
 
-/** Programs written against 0.2.0 omit `whyNotPlaced`. */
 export interface JobOffloaderDeps extends Pick<RequiredOffloadsDeps, 'whyNotPlaced' | 'nodesWith'> {
   side: JobPoolSide;
   line: JobSlotLenderClient;
@@ -191,7 +190,7 @@ export class JobOffloader implements LifecycleService {
       ...listInputMakers(view, job),
     ]);
     const files = listLentJobInputFiles(packed.records);
-    const query = this.queries.build(job, files, getRequestedResources(route.destination), packed.records.datatypes);
+    const query = this.queries.build(job, files, getRequestedResources(route.destination));
     const responses = await Promise.all(open.map((peer) => this.queries.ask(item, peer, query, limit)));
     if (item.phase !== 'waiting' || side.queue.findReachedLimit(route.destination.claim)) return;
     router.place(item, route.destination);
@@ -234,7 +233,7 @@ export class JobOffloader implements LifecycleService {
       this.packed.set(item, records);
     }
     const files = records === undefined ? [] : listLentJobInputFiles(records);
-    const query = this.queries.build(job, files, getRequestedResources(item.destination), records?.datatypes);
+    const query = this.queries.build(job, files, getRequestedResources(item.destination));
     const responses = await Promise.all(open.map((peer) => this.queries.ask(item, peer, query, signal)));
     // Estimate the wait again, because the queue may have advanced while the peers responded.
     const now = this.estimates.waitOf(item);

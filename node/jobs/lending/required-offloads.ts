@@ -102,7 +102,7 @@ export class RequiredOffloads {
     const isWaiting = () => side.needs.waiting.has(item) || (item.lane === 'remote' && side.queue.has(item.job));
     const nodes = institution === undefined ? undefined : listInstitutionNodes(this.deps.peers.list(), institution);
     if (institution !== undefined && nodes !== undefined) {
-      const whyNotPlaced = (peer: string) => this.deps.whyNotPlaced?.(item.account, peer);
+      const whyNotPlaced = (peer: string) => this.deps.whyNotPlaced(item.account, peer);
       const why = 'why' in packed ? packed.why : findLastingObstacle(side, job, nodes, whyNotPlaced);
       if (why !== undefined && isWaiting()) return this.fail(item, formatUnlendableJobMessage(institution, why));
       if (nodes.length === 0) {
@@ -121,11 +121,8 @@ export class RequiredOffloads {
       job,
       listLentJobInputFiles(packed.records),
       getRequestedResources(destination, true),
-      packed.records.datatypes,
     );
-    const responses = await Promise.all(
-      open.map((peer) => this.deps.queries.ask(item, peer, query, signal, nodes !== undefined)),
-    );
+    const responses = await Promise.all(open.map((peer) => this.deps.queries.ask(item, peer, query, signal)));
     const { to, reasons } = chooseLenderForUnrunnableJob([...responses, ...closed], listPastLenders(job));
     item.lending = reasons;
     if (to === undefined) return responses.some((one) => 'of' in one && one.of === 'job') ? 'rejected' : 'no lender';

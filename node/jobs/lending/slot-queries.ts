@@ -39,7 +39,6 @@ export class LenderSlotQueries {
     job: JobRecord,
     files: JobSlotAvailabilityRequest['files'],
     resources: JobResources | undefined,
-    datatypes?: readonly unknown[],
   ): JobSlotAvailabilityRequest {
     const { tool, toolVersion, toolCode, references } = job;
     return {
@@ -50,7 +49,6 @@ export class LenderSlotQueries {
       references,
       resources,
       files,
-      ...(datatypes && { needsDatatypes: true }),
     };
   }
 
@@ -68,7 +66,7 @@ export class LenderSlotQueries {
       const { peerId, name } = peer;
       const whyNot =
         checkLenderEligibility(peer, this.options.maySendTo, had.includes(peerId)) ??
-        this.deps.whyNotPlaced?.(account, peerId) ??
+        this.deps.whyNotPlaced(account, peerId) ??
         this.deps.side.cooldowns.whyNot(peerId, job.tool) ??
         this.deps.refusals.whyNot(peerId, job);
       if (whyNot === undefined) open.push(peer);
@@ -84,7 +82,6 @@ export class LenderSlotQueries {
     { peerId: peer, name, spareCores }: JobSlotLenderCandidate,
     query: JobSlotAvailabilityRequest,
     signal: AbortSignal,
-    isRemoteOnly = false,
   ) {
     const consent = spareCores ? await this.deps.lent.getVolunteerConsent(item, peer) : {};
     let response = await this.deps.line
@@ -94,25 +91,13 @@ export class LenderSlotQueries {
         this.deps.side.logger.debug({ peer, err: error }, 'failed to query a peer for a free slot');
         return { refusal: { of: 'node', reason: 'it does not lend slots or did not respond' } };
       });
-    // Reject a lender without a matching tool digest (earlier releases send none). If this node lacks the tool, any
-    // digest passes.
+    // Reject a lender without a matching tool digest. If this node lacks the tool, any digest passes.
     if (
       !('refusal' in response) &&
       (response.toolDigest === undefined || response.toolDigest !== (query.toolDigest ?? response.toolDigest))
     ) {
       response = { refusal: { of: 'tool', reason: LENDER_TOOL_MISMATCH_MESSAGE } };
     }
-    const { cores = 1, mayShareCores, gpus = 0 } = query.resources ?? {};
-    if (
-      !('refusal' in response) &&
-      !response.hasResources &&
-      ((cores > 1 && !mayShareCores) || gpus > 0 || isRemoteOnly)
-    )
-      response = {
-        refusal: { of: 'job', reason: "it runs an earlier version, which cannot confirm the job's resources" },
-      };
-    if (!('refusal' in response) && query.needsDatatypes && !response.readsDatatypes)
-      response = { refusal: { of: 'job', reason: "it runs an earlier version, which lacks a site's own datatypes" } };
     if (!('refusal' in response)) {
       this.deps.refusals.forget(peer);
       return {

@@ -41,14 +41,6 @@ export function isDiscoveredOutputListEmpty(list: DiscoveredOutputList): boolean
   return datasets.length === 0 && [collections, files, said].every((one) => Object.keys(one).length === 0);
 }
 
-/**
- * Returns the ids of all blobs in the list.
- * @deprecated Use `listDiscoveredFiles`.
- */
-export function listDiscoveredBlobIds(list: DiscoveredOutputList | undefined): string[] {
-  return listDiscoveredFiles(list).map(({ blob }) => blob);
-}
-
 /** Returns all blobs that a list of discovered outputs refers to, with their sizes. */
 export function listDiscoveredFiles(list: DiscoveredOutputList | undefined): { blob: string; size: number }[] {
   if (list === undefined) return [];

@@ -117,7 +117,7 @@ export class PublishedResults {
   }
 
   isDeclared({ tool, toolVersion }: Pick<JobRecord, 'tool' | 'toolVersion'>): boolean {
-    return this.options.repeatableTools?.includes(`${stripToolIdVersion(tool)}/${toolVersion}`) === true;
+    return this.options.repeatableTools.includes(`${stripToolIdVersion(tool)}/${toolVersion}`);
   }
 
   /** Returns a matching result, or else a reason for each history that was searched. */

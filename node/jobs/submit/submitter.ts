@@ -155,7 +155,7 @@ export class JobSubmitter {
         reason: `this request would create ${submissions.length} jobs instead of one.`,
       });
     }
-    await this.deps.requireRoom?.(account);
+    await this.deps.requireRoom(account);
     const view = await this.deps.log.view(account);
     const running = submissions.filter(({ known }) => known === undefined);
     const checked = waitsForPrograms ? { ...this.deps, programs: undefined } : this.deps;
@@ -231,7 +231,7 @@ export class JobSubmitter {
     const count = fetch.items.length;
     if (count === 0 && !fetch.collections?.length) throw jobErrors('nothing-to-upload');
     if (count > UPLOAD_ITEMS_MAX) throw jobErrors('too-many-files', { count, max: UPLOAD_ITEMS_MAX });
-    await this.deps.requireRoom?.(account);
+    await this.deps.requireRoom(account);
     const release = this.deps.queue.reserve(1);
     const job = this.deps.ids.next();
     let spooled: string[] = [];

@@ -39,8 +39,7 @@ export async function linkFileAsDataset(
   deps: LinkFileAsDatasetDeps,
   item: UploadJobFileSpec,
   sources: readonly OfferedFileSource[],
-  /** Programs written against 0.2.0 omit it. */
-  clock: Clock | undefined,
+  clock: Clock,
 ): Promise<JobRunOutputResult> {
   const { output, link, remote } = item;
   if (link === undefined || remote === undefined) throw new Error('the upload item has no file to link');

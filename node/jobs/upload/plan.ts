@@ -78,7 +78,7 @@ export async function resolveUpload(
       ...(isDeferred[index] ? { isDeferred: true } : {}),
       // The job may start at another home, or long after it was deferred.
       ...(listSourceUris([one]).some(isBareUri) && { sourceNode: identity.peerId }),
-      // Pasted and downloaded data has no file name. Programs of version 0.1.0 expect the dataset's name in its place.
+      // Pasted and downloaded data has no file name. The dataset's name takes its place.
       ...(name ? { createdFrom: removeSourceSecrets(item.createdFrom ?? (own || name), item.source) } : {}),
       ...(isLinked[index] ? { link: { node: identity.peerId, nodeName: identity.name.slice(0, 255) } } : {}),
       ...(place ? { place: placeOf(place, name) } : {}),

@@ -39,15 +39,6 @@ export class PythonInterpreterStepBudget {
     if (this.spent > this.stepsMax)
       throw new RegexStepLimitError(`a regular expression takes too many steps (the limit is ${this.stepsMax})`);
   }
-
-  /** @deprecated Kept for programs written against 0.1.0. It had no effect there either. */
-  attribute(): undefined {}
-
-  /** @deprecated Kept for programs written against 0.1.0. It had no effect there either. */
-  size(): void {}
-
-  /** @deprecated Kept for programs written against 0.1.0. It had no effect there either. */
-  fits(): void {}
 }
 
 /** A regex match. `group` takes a name or number, and returns '' for a group that did not match. */

@@ -161,12 +161,9 @@ function attempt(findings: LintFindingCollector, file: string, work: () => unkno
   }
 }
 
-/** Adds a loader warning. One that does not change results is omitted if its line already has a finding. */
-function addNote(
-  findings: LintFindingCollector,
-  { file, line, message, mend, changesResults }: ToolWrapperWarning,
-): void {
-  if (!changesResults && findings.has({ file, line })) return;
+/** Adds a loader warning, unless its line already has a finding. */
+function addNote(findings: LintFindingCollector, { file, line, message, mend }: ToolWrapperWarning): void {
+  if (findings.has({ file, line })) return;
   if (mend !== undefined) {
     findings.add('warning', 'no-effect', { file, line }, message, mend);
     return;

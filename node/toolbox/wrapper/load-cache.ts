@@ -32,7 +32,6 @@ const note = z.strictObject({
   line: z.number(),
   message: text,
   mend: text.optional(),
-  changesResults: z.boolean().optional(),
 });
 
 const headFields = z.looseObject({

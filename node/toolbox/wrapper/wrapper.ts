@@ -8,7 +8,6 @@ import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
 import type { ToolFormAndCommandDefinition, ToolMetadata } from '../loaded.js';
 import { isCollectionOperationId } from '../operation-ids.js';
 import { getProvidedMetadataFileName, parseOutputs } from '../outputs/output-xml.js';
-import { listChangedDefaults } from '../parameters/changed-defaults.js';
 import { parseInputs } from '../parameters/parameter-xml.js';
 import type { ToolWrapperWarning } from '../problem.js';
 import { parseCredentialServices } from '../requirements/credentials.js';
@@ -108,8 +107,6 @@ export function readTool(
   if (!command && action === 'command') throw invalidWrapperError('the tool has no <command>', root);
   const body = parseBody(expanded, command, rules, notes, options.check);
   body.hooks = hooks;
-  const readsJson = childElement(childElement(root, 'configfiles'), 'inputs') !== undefined;
-  notes.push(...listChangedDefaults(body.inputs, readsJson));
   if (isExpression) body.expression = expressionOf(root, body);
   const head = parseMetadata(root, action, rules, notes, options.file);
   if (root.attributes.tool_type === INTERACTIVE_TOOL_TYPE) {

@@ -5,7 +5,6 @@
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput } from '../../../protocol/account/records.js';
-import { runAtOnce } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { LoadedToolParameter } from '../../toolbox/loaded.js';
 import { createParameterFinder } from '../../toolbox/parameters/finder.js';
 import { createToolRequestInterpreterBudget } from '../../toolbox/parameters/scope.js';
@@ -86,11 +85,6 @@ export function* generateParameterValidation(
   const more = problems.length > PROBLEMS_SHOWN_MAX ? `; and ${problems.length - PROBLEMS_SHOWN_MAX} more` : '';
   const reason = `${problems.slice(0, PROBLEMS_SHOWN_MAX).join('; ')}${more}.${buildToolInstallHint(check.toInstall)}`;
   throw invocationErrors('cannot-run', { reason: reason.replace(/\.$/, '') });
-}
-
-/** Runs `generateParameterValidation` without yielding, as programs written against 0.2.0 expect. */
-export function validateWorkflowParameters(...given: Parameters<typeof generateParameterValidation>): void {
-  runAtOnce(generateParameterValidation(...given));
 }
 
 /** Every step in the order of `flattenWorkflowSteps`, with its state as far as that is known before any job has run. */

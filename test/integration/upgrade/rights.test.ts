@@ -2,8 +2,7 @@
 
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { Quotas } from '../../../node/accounts/quotas.js';
-import { UserRoleAndGroupService } from '../../../node/accounts/roles.js';
+import { readRoleGroupQuotaRows } from '../../../node/accounts/institution/row-rights.js';
 import { type NodeCore, openNodeCore } from '../../../node/app/core.js';
 import { NODE_DATA_FOLDER_MIGRATIONS } from '../../../node/app/migrations.js';
 import { writeJoinedNetworkRecord } from '../../../node/network/network-record.js';
@@ -129,15 +128,15 @@ it.each(['standalone', 'just joined', 'member'])(
     if (state === 'member') await node.run(async () => {});
 
     await node.afterUndo(async (store) => {
-      const deps = { store, ids: { next: () => toHexEntityId(77) } };
-      const roles = new UserRoleAndGroupService(deps);
-      const quotas = new Quotas({ ...deps, roles });
-      await Promise.all([roles.start(), quotas.start()]);
-      expect(roles.list({ deleted: false })).toEqual([kept, purged]);
-      expect(quotas.limitOf(ADA)).toBe(7);
-      await roles.change(kept.id, { users: [BEN] });
-      await roles.remove(purged.id);
-      await roles.create(role('new', [ADA]));
+      const rows = await readRoleGroupQuotaRows(store);
+      expect([...rows.role.values()]).toEqual([kept, purged]);
+      expect([...rows.quota.values()]).toMatchObject([{ amount: 7, defaultFor: 'registered' }]);
+      const added = { ...purged, id: toHexEntityId(77), name: 'new' };
+      await store.commit([
+        { ns: 'role', key: kept.id, value: JSON.stringify({ ...kept, users: [BEN] }) },
+        { ns: 'role', key: purged.id, delete: true },
+        { ns: 'role', key: added.id, value: JSON.stringify(added) },
+      ]);
     });
 
     await node.run(async ({ accounts: { roles, quotas } }) => {

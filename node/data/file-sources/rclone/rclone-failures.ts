@@ -44,7 +44,7 @@ const RULES: [pattern: RegExp, name: RcloneFailure['name'], reason?: string][] =
   ],
   [/\b507 Insufficient|insufficient_space|quota ?(exceeded|limit)/i, 'full', 'the disk or quota on its server is full'],
   [/no space left|(^|: )[45]52 /im, 'full', 'the disk or quota on its server is full'],
-  // Version 0.4.0 released this as `full`, which a response to a listing or a new folder shows.
+  // A response to a listing or a new folder shows this as `full`.
   [/\b413 (Request Entity|Payload|Content) Too Large|file too large/i, 'full', SIZE_REJECTED],
   // SFTP has no status for a full disk, and vsftpd and WebDAV servers written in Go give these for any failure to write.
   [

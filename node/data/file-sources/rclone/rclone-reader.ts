@@ -90,7 +90,7 @@ export async function* readRemoteFile(
   if ((size ?? 0) > bytesMax) throw downloadTooLargeError(bytesMax);
   await onSize?.(size);
   const requireUnchanged = (current: RemoteEntry | undefined) => {
-    // Version 0.4.0 released this as `unreadable`, after which an export compares the file again.
+    // After `unreadable`, an export compares the file again.
     if (current === undefined || getFileVersion(current) !== getFileVersion(found))
       throw fileSourceErrors('unreadable', { uri, reason: 'it changed while being read' });
   };

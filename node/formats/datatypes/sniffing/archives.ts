@@ -41,11 +41,6 @@ export function isMeryl(sample: SniffedFileSample): boolean {
   return isTar(sample) && sample.members.filter(({ name }) => name.endsWith('.merylIndex')).length === 64;
 }
 
-export function isVisium(sample: SniffedFileSample): boolean {
-  const hasFolder = sample.members.some(({ name }) => /^spatial\/?$/.test(name));
-  return isTar(sample) && hasFolder && sample.members.filter(({ name }) => name.endsWith('matrix.h5')).length === 2;
-}
-
 const isZip = (sample: SniffedFileSample) => sample.packing === 'zip';
 
 /** Creates a sniffer for zip archives that contain all of these files. */

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { accountErrors } from '../../../../node/accounts/errors.js';
 import { ArchiveOmissions } from '../../../../node/data/exports/omissions.js';
-import { buildHistoryArchiveMembers } from '../../../../node/data/model-store/export.js';
+import { planArchiveMembers } from '../../../../node/data/model-store/export.js';
 import type { HistoryRecord } from '../../../../protocol/account/records.js';
 import { closeTestApis, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 import { openToolApi } from './tool-api.js';
@@ -135,14 +135,13 @@ it.each([
   const facts = (one: string) => datasets.get(view, one);
   const omissions = new ArchiveOmissions({ ignoresErrors: false });
   const options = { includeFiles: true, includeDeleted: false, includeHidden: false, omissions, places: undefined };
-  Array.from(
-    buildHistoryArchiveMembers(
-      view,
-      view.get('history', history) as HistoryRecord,
-      [id, converted].map(facts),
-      facts,
-      options,
-    ),
+  await planArchiveMembers(
+    datasets.peeks,
+    view,
+    view.get('history', history) as HistoryRecord,
+    [id, converted].map(facts),
+    facts,
+    options,
   );
   expect(omissions.isLossy).toBe(isByUser);
 });

@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import type { Accounts } from '../../../../node/accounts/accounts.js';
 import { createUserCommandHandlers, type UserCreateAndPasswordCommands } from '../../../../node/commands/users.js';
 
 const ada = { email: 'ada@example.org', username: null, password: 'some password' };
@@ -24,6 +25,8 @@ beforeEach(() => {
       admins.add(account);
     },
     changePassword: async () => {},
+    // Creating a user uses neither.
+    ...({} as Pick<Accounts, 'keys' | 'remote'>),
   });
 });
 

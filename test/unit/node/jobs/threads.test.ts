@@ -30,7 +30,12 @@ interface Machine {
  * @throws The reason why the job cannot run
  */
 function provision(tool: string, { slots = 62, threads = 4, coresMax, lentSlots, resources, routing }: Machine = {}) {
-  const deps = { routing, executor: { slots: () => slots }, toolbox: { tool: (id: string) => TOOLS[id] } };
+  const deps = {
+    routing,
+    belongsTo: () => ({ roles: [], groups: [] }),
+    executor: { slots: () => slots },
+    toolbox: { tool: (id: string) => TOOLS[id] },
+  };
   const options = { cores: coresMax ?? 1, threads, memoryMb: 1000, limits: { walltimeMs: null, coresMax } };
   const router = new JobRouter(deps as never, options as never);
   if (lentSlots) router.lentSlots = () => lentSlots;

@@ -5,7 +5,7 @@ import { describeVolunteers, sumVolunteers, type VolunteerSource } from '../../.
 function sourceOf(...machines: Partial<VolunteerStatus>[]): VolunteerSource {
   const idle = { peer: '', name: '', enrolledAt: 0, standing: 'active', reason: undefined, isConnected: true } as const;
   const counts = { cores: 4, running: 0, checks: 1, jobs: 10, barredTools: [], coreSeconds: 1800 };
-  const doubts = { doubtedTools: [], isAudited: false };
+  const doubts = { doubtedTools: [], isAudited: false, release: undefined, isOutdated: false };
   return {
     list: () => machines.map((machine) => ({ ...idle, ...counts, ...doubts, ...machine })),
     summary: () => ({ connected: 2, cores: 8, running: 3 }),

@@ -381,7 +381,6 @@ it('history stats do not collect ids until the ids are read', async () => {
   onTestFinished(removeTestLogs);
   const { view, activity, clock, apply } = createFixture();
   apply(datasetCreated(toHexEntityId(0xc0), 1, { content: singleFileContent('a-blob') }), 1);
-  // As a program written against 0.1.0 does, this passes no access settings.
   const histories = new Histories({
     log: (await openTestLog()).log,
     ids: { next: () => '' },

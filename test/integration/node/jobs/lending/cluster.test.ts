@@ -114,14 +114,6 @@ describe('a job with several cores', () => {
     const pair = await createPair(3);
     await explanation(pair, (await pair.waiting()).job, '2 cores instead of 3');
   });
-
-  it('is not sent to a lender that ignores resources, as 0.3.0 does', async () => {
-    const pair = await createPair(2);
-    const slot = pair.lender.slot.bind(pair.lender);
-    pair.lender.slot = (peer, query) => slot(peer, { ...query, resources: undefined });
-    await explanation(pair, (await pair.waiting()).job, 'cannot confirm');
-    expect(pair.offers).toEqual([]);
-  });
 });
 
 describe('a job that is routed to an institution', () => {

@@ -140,7 +140,7 @@ describe('a job that would wait for a slot', () => {
     expect(pair.offers).toEqual([]);
   });
 
-  it('is not offered to a lender that answers without a tool digest, as 0.2.0 does', async () => {
+  it('is not offered to a lender that answers without a tool digest', async () => {
     const pair = await LendingNodePair.create();
     pair.lender.slot = () => ({ lackingBytes: 0 });
     await waitForExplanation(pair, (await pair.waiting()).job, 'could change the result');

@@ -20,7 +20,7 @@ interface Thing {
 const FIELDS: ListFilterAndSortFields<Thing> = {
   name: { kind: 'text', of: (thing) => thing.name, order: 'asc' },
   n: { kind: 'number', of: (thing) => thing.n, order: 'dsc' },
-  at: { kind: 'time', of: (thing) => thing.at, slackMs: 1000 },
+  at: { kind: 'time', of: (thing) => thing.at },
   on: { kind: 'flag', of: (thing) => thing.on },
   tag: { kind: 'texts', of: (thing) => thing.tags },
   kind: { kind: 'text', of: () => 'a', values: ['a', 'b'] },
@@ -44,8 +44,8 @@ it('applies each filter operator', () => {
     ['tag', 'y', true],
     ['tag-contains', 'z', false],
     ['kind-in', 'a,b', true],
-    ['at-ge', '2026-01-01T00:00:01', true],
-    ['at-ge', '2026-01-01T00:00:01.001Z', false],
+    ['at-ge', '2026-01-01T00:00:00', true],
+    ['at-ge', '2026-01-01T00:00:00.001Z', false],
     ['at-le', '2025-12-31T23:59:59.999', false],
   ];
   for (const [q, qv, expected] of cases) expect([q, qv, matches(q, qv)]).toEqual([q, qv, expected]);

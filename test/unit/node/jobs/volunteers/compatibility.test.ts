@@ -2,7 +2,11 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
-import { checkSponsorRelease, checkVolunteerRelease, VOLUNTEER_FEATURES } from '../../../../../node/jobs/volunteers/compatibility.js';
+import {
+  checkSponsorRelease,
+  checkVolunteerRelease,
+  VOLUNTEER_FEATURES,
+} from '../../../../../node/jobs/volunteers/compatibility.js';
 import { checkWorkDigest, matchVolunteerProgram } from '../../../../../node/jobs/volunteers/work-digest.js';
 import { computeVolunteerToolDigest } from '../../../../../node/toolbox/tool-digest.js';
 import { createToolbox } from '../../../../../node/toolbox/toolbox.js';

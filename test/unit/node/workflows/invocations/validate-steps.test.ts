@@ -1,8 +1,9 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Toolbox, ToolParameterDataLookup } from '../../../../../node/toolbox/tool.js';
-import { validateWorkflowParameters } from '../../../../../node/workflows/invocations/validate-steps.js';
+import { generateParameterValidation } from '../../../../../node/workflows/invocations/validate-steps.js';
 import type { JsonObject } from '../../../../../protocol/account/entry.js';
 import type { AccountView } from '../../../../../protocol/account/records.js';
+import { runAtOnce } from '../../../../../protocol/runtime/event-loop-yielder.js';
 import { createCollectionToolbox, removeCollectionTools } from '../../../../fixtures/node/api/collection-tools.js';
 import {
   buildTestWorkflow,
@@ -34,14 +35,14 @@ it.each([
   ['text for a numeric parameter', one, { 1: { lineNum: 'many' } }],
   ['an invalid value in a subworkflow', whole, { 1: { '1|lineNum': 'many' } }],
 ])('rejects %s, naming the step', (_what, definition, parameters: { [step: string]: JsonObject }) => {
-  expect(() => validateWorkflowParameters(toolbox, view, context, definition, parameters)).toThrow(
+  expect(() => runAtOnce(generateParameterValidation(toolbox, view, context, definition, parameters))).toThrow(
     /step 2 \("top"\) has an invalid value for "Select first" \(lineNum\): .*many/,
   );
 });
 
 it('accepts a valid value, and names a requested value that would have no effect', () => {
   const check = (requested: JsonObject) => () =>
-    validateWorkflowParameters(toolbox, view, context, one, { 1: requested });
+    runAtOnce(generateParameterValidation(toolbox, view, context, one, { 1: requested }));
   expect(check({ lineNum: '3' })).not.toThrow();
   expect(check({ unheard: 1 })).toThrow('was given a value for the unknown parameter "unheard"');
   expect(check({ input: { src: 'hda', id: 'x' } })).toThrow('both a connection and a run-time value for "input"');
