@@ -1,13 +1,20 @@
 /** What a volunteer's key can do at a member of a network, and what happens to a volunteer whose results are wrong. */
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { afterAll, beforeAll, expect } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished } from 'vitest';
 import { z } from 'zod';
 import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
 import type { PoolInvitation, PoolStatus } from '../../node/commands/pool.js';
+import { VOLUNTEER_FEATURES } from '../../node/jobs/volunteers/compatibility.js';
 import { encodeBlobRequest, readBlobGetReply, readBlobHaveReply } from '../../protocol/blobs/frames.js';
 import { isBlobId } from '../../protocol/blobs/manifest.js';
-import { enrolVolunteerCall, VOLUNTEER_SOCKET_PATH } from '../../protocol/calls/volunteer.js';
+import {
+  enrolVolunteerCall,
+  reportVolunteerCall,
+  VOLUNTEER_SOCKET_PATH,
+  volunteerGaveUpCall,
+  volunteerResultCall,
+} from '../../protocol/calls/volunteer.js';
 import { describeSponsorProgramsCall, requestVolunteerBundleCall } from '../../protocol/calls/volunteer-supply.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
@@ -67,6 +74,24 @@ function put(path: string, text: string): void {
 
 const readStatus = async () => (await sendControlCommand(node.folder, 'pool-status', {})) as PoolStatus;
 
+function findStoredBlob(): string {
+  const paths = readdirSync(join(node.folder, 'blobs'), { recursive: true, encoding: 'utf8' });
+  return paths.map((path) => basename(path)).find(isBlobId) ?? '';
+}
+
+/** Returns the host of a volunteer whose calls the test makes. */
+async function enrolPlayedVolunteer(name: string): Promise<P2pHost> {
+  const { url, sponsor, secret } = parseVolunteerInvitation(invitation);
+  const played = await createLibp2pHost(
+    { key: await NodeKey.generate(), gate: { admits: () => true }, log: silentLogger, clock: systemClock },
+    { listen: [], announce: [], gossip: false, dht: false },
+  );
+  await played.start();
+  await played.connect(sponsor, [toWebSocketAddress(url + VOLUNTEER_SOCKET_PATH)], limit());
+  await callPeer(played, sponsor, enrolVolunteerCall, { secret, name, release: packageVersion() });
+  return played;
+}
+
 beforeAll(async () => {
   put('tools/copy.xml', WRAPPER);
   put('node-bin/copier', '#!/bin/sh\ncat "$1"\n');
@@ -79,16 +104,9 @@ beforeAll(async () => {
   ]);
   await network.join('uppsala');
   ada = await createApiFixtureUser({ url: node.ready.url, folder: node.folder }, 'ada');
-  const terms = { machines: 2, validMs: 3_600_000, url: node.ready.url };
+  const terms = { machines: 3, validMs: 3_600_000, url: node.ready.url };
   ({ invitation } = (await sendControlCommand(node.folder, 'pool-invite', terms)) as PoolInvitation);
-  const { url, sponsor, secret } = parseVolunteerInvitation(invitation);
-  host = await createLibp2pHost(
-    { key: await NodeKey.generate(), gate: { admits: () => true }, log: silentLogger, clock: systemClock },
-    { listen: [], announce: [], gossip: false, dht: false },
-  );
-  await host.start();
-  await host.connect(sponsor, [toWebSocketAddress(url + VOLUNTEER_SOCKET_PATH)], limit());
-  await callPeer(host, sponsor, enrolVolunteerCall, { secret, name: 'curious', release: packageVersion() });
+  host = await enrolPlayedVolunteer('curious');
 });
 
 afterAll(async () => {
@@ -102,7 +120,9 @@ test("a volunteer's key opens no peer call but its own six, and no other protoco
   const rng = new SeededRng(1);
   const served: string[] = [];
   for (const call of (await loadProtocolDefinitions()).calls) {
-    const request = generateSchemaSample(call.request, rng, sampleHints);
+    const sample = generateSchemaSample(call.request, rng, sampleHints);
+    // A made-up release would get the volunteer refused.
+    const request = call === reportVolunteerCall ? { ...(sample as object), release: packageVersion() } : sample;
     // Without the schema, a sample that breaks a refinement is sent too.
     const code = await callPeer(host, sponsor, { ...call, request: z.unknown() }, request).then(
       () => 'ok',
@@ -126,6 +146,40 @@ test("a volunteer's key opens no peer call but its own six, and no other protoco
   expect(open).toEqual(['blob', 'volunteer']);
 });
 
+test('while a volunteer reports an outdated release, its other calls and its blob streams are refused', async () => {
+  const { sponsor } = parseVolunteerInvitation(invitation);
+  const played = await enrolPlayedVolunteer('outdated');
+  onTestFinished(() => played.stop());
+  const idle = { slots: 1, memoryMb: 1000, roomBytes: 0, runs: [], pause: 'it is played' };
+  const report = (release: string) =>
+    callPeer(played, sponsor, reportVolunteerCall, { ...idle, release, features: [...VOLUNTEER_FEATURES] });
+  const askForBlob = async () => {
+    const stream = await played.openStream(sponsor, LIBP2P_PROTOCOLS.blob, limit());
+    await writeFrame(stream, encodeBlobRequest({ kind: 'have', ids: [findStoredBlob()] }));
+    return readBlobHaveReply(new FrameReader(stream), 1);
+  };
+
+  expect((await report('0.5.0')).reason).toContain('must upgrade it to 0.6.0');
+  const rng = new SeededRng(1);
+  for (const call of [
+    describeSponsorProgramsCall,
+    requestVolunteerBundleCall,
+    volunteerGaveUpCall,
+    volunteerResultCall,
+  ]) {
+    const request = generateSchemaSample(call.request, rng, sampleHints);
+    const calling = callPeer(played, sponsor, { ...call, request: z.unknown(), response: z.unknown() }, request);
+    await expect(calling, call.name).rejects.toMatchObject({ code: 'sponsor/outdated' });
+  }
+  await expect(askForBlob()).rejects.toThrow();
+
+  expect((await report('0.6.0')).reason).toBeUndefined();
+  const tool = { kind: 'tool', id: 'copy', version: '1', digest: 'a'.repeat(64) } as const;
+  const asking = callPeer(played, sponsor, requestVolunteerBundleCall, tool);
+  await expect(asking).rejects.toMatchObject({ code: 'bundle/not-probed' });
+  await askForBlob();
+});
+
 test('the members do not admit it', async () => {
   for (const { peerId, addresses } of [{ ...node.ready, addresses: (await node.status()).addresses }, coordinator]) {
     expect(addresses).not.toEqual([]);
@@ -135,10 +189,7 @@ test('the members do not admit it', async () => {
 
 test("it can neither read a user's file nor learn that the node has it", async () => {
   const { sponsor } = parseVolunteerInvitation(invitation);
-  const names = readdirSync(join(node.folder, 'blobs'), { recursive: true, encoding: 'utf8' }).map((path) =>
-    basename(path),
-  );
-  const id = names.find(isBlobId) ?? '';
+  const id = findStoredBlob();
   const ask = async (request: Parameters<typeof encodeBlobRequest>[0]) => {
     const stream = await host.openStream(sponsor, LIBP2P_PROTOCOLS.blob, limit());
     await writeFrame(stream, encodeBlobRequest(request));
