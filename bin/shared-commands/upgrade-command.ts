@@ -4,7 +4,7 @@
  */
 import { type Command, Option } from 'commander';
 import { systemClock } from '../../protocol/runtime/clock.js';
-import { DATA_FOLDER_FORMAT_VERSION, DataFolder, type DataFolderKind } from '../../protocol/runtime/data-folder.js';
+import { DataFolder, type DataFolderKind, UNGATED_FORMAT_VERSION } from '../../protocol/runtime/data-folder.js';
 import { randomHex, systemRandom } from '../../protocol/runtime/random.js';
 import { dataFolderUpgradeErrors } from '../../protocol/runtime/store/migrations/errors.js';
 import type { DataFolderMigration } from '../../protocol/runtime/store/migrations/migration.js';
@@ -78,13 +78,14 @@ export function addDataFolderUpgradeCommand<T>(
 async function check(folder: DataFolder, migrations: readonly DataFolderMigration[]): Promise<CommandOutput> {
   const { getPendingMigrations, listRollbackCopies, getKeyValueStoreSizeBytes, LEVELDB_FOLDER_NAME } = await load();
   const pending = getPendingMigrations({ folder, migrations });
-  const format = (pending[0]?.to ?? DATA_FOLDER_FORMAT_VERSION + 1) - 1;
+  const format = pending[0] === undefined ? folder.info.format : pending[0].to - 1;
+  const programFormat = Math.max(format, UNGATED_FORMAT_VERSION);
   const steps = pending.flatMap(({ forward }) => forward.map(({ doing }) => doing));
   const bytes = getKeyValueStoreSizeBytes(folder.file(LEVELDB_FOLDER_NAME));
   const copies = listRollbackCopies(folder);
   const pid = DataFolder.running(folder.path)?.pid ?? null;
   const due = [
-    `${folder.path} has format ${format}. This version will upgrade it to format ${DATA_FOLDER_FORMAT_VERSION} at its next start:`,
+    `${folder.path} has format ${format}. This version will upgrade it to format ${programFormat} at its next start:`,
     ...[`copying the store (${formatBytes(bytes)} at most)`, ...steps].map((step) => `  ${step}`),
     ...(pid === null ? [] : [`Process ${pid} is using the folder. Nothing changes until it has stopped.`]),
   ];
@@ -92,7 +93,7 @@ async function check(folder: DataFolder, migrations: readonly DataFolderMigratio
   return {
     result: {
       format,
-      programFormat: DATA_FOLDER_FORMAT_VERSION,
+      programFormat,
       isDue: pending.length > 0,
       steps,
       storeBytes: bytes,
@@ -111,7 +112,7 @@ async function clean(folder: DataFolder): Promise<CommandOutput> {
   if (
     formats.store !== formats.folder ||
     isMigrationRollbackInProgress(folder) ||
-    (isRunning && formats.folder < DATA_FOLDER_FORMAT_VERSION)
+    (isRunning && formats.folder < UNGATED_FORMAT_VERSION)
   ) {
     throw dataFolderUpgradeErrors('unfinished', { folder: folder.path });
   }
@@ -133,6 +134,7 @@ async function change(
     findRollbackCopy,
     levelStoreFactory,
     createLogger,
+    GATED_FORMAT_MIGRATION,
   } = await load();
   const { kind } = folder.info;
   const bars = new Bars();
@@ -155,7 +157,7 @@ async function change(
       return { result: done, lines: [`${folder.path} has format ${done.to}, which is up to date.`] };
     }
     const copy = findRollbackCopy(folder, done.from);
-    const older = migrations.find(({ to }) => to === done.from)?.versionBefore;
+    const older = [...migrations, GATED_FORMAT_MIGRATION].find(({ to }) => to === done.from)?.versionBefore;
     const restored = [
       'Data written since the upgrade is no longer in the store.',
       'A node in a network gets its accounts back from the other nodes. Start it while the coordinator runs the newer version.',

@@ -7,7 +7,12 @@ import { z } from 'zod';
 import { formatCoordinatorVersionWarning } from '../../node/status/version-text.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
-import { DATA_FOLDER_FORMAT_VERSION, DataFolder, type DataFolderKind } from '../../protocol/runtime/data-folder.js';
+import {
+  DATA_FOLDER_FORMAT_VERSION,
+  DataFolder,
+  type DataFolderKind,
+  UNGATED_FORMAT_VERSION,
+} from '../../protocol/runtime/data-folder.js';
 import { describeError, sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
@@ -73,7 +78,7 @@ async function versions(kind: DataFolderKind, folder: string): Promise<{ result:
   const running =
     DataFolder.running(folder)?.control === undefined ? undefined : await queryRunningVersion(kind, folder);
   const lines = [
-    `This version writes data format ${DATA_FOLDER_FORMAT_VERSION} and works with peers of version ${OLDEST_SUPPORTED_PEER_VERSION} or later.`,
+    `This version reads data formats up to ${DATA_FOLDER_FORMAT_VERSION} and works with peers of version ${OLDEST_SUPPORTED_PEER_VERSION} or later.`,
   ];
   if (format === null)
     lines.push(
@@ -81,7 +86,7 @@ async function versions(kind: DataFolderKind, folder: string): Promise<{ result:
     );
   else
     lines.push(
-      `${folder} has format ${format}${format < DATA_FOLDER_FORMAT_VERSION ? '; this version would upgrade it' : ''}.`,
+      `${folder} has format ${format}${format < UNGATED_FORMAT_VERSION ? '; this version would upgrade it' : ''}.`,
     );
   if (running !== undefined) {
     const restart =
@@ -91,7 +96,8 @@ async function versions(kind: DataFolderKind, folder: string): Promise<{ result:
   const result = {
     version,
     oldestPeerVersion: OLDEST_SUPPORTED_PEER_VERSION,
-    programFormat: DATA_FOLDER_FORMAT_VERSION,
+    // The format in which a start leaves the folder.
+    programFormat: Math.max(format ?? 0, UNGATED_FORMAT_VERSION),
     folder,
     format,
     runningVersion: running?.version ?? null,

@@ -22,6 +22,7 @@ import {
 import { dirname, join, resolve } from 'node:path';
 import { z } from 'zod';
 import { defineErrors, isDomainError } from './errors.js';
+import { packageVersion } from './package.js';
 import {
   getFolderInode,
   getProcessStartTime,
@@ -96,10 +97,14 @@ export const dataFolderErrors = defineErrors('folder', {
 });
 
 /**
- * The data folder's format version. Each increase needs a migration in node/app/migrations.ts and
- * coordinator/app/migrations.ts.
+ * The format of new folders, and of older ones after the migrations at startup (node/app/migrations.ts and
+ * coordinator/app/migrations.ts). The previous release reads it too.
  */
-export const DATA_FOLDER_FORMAT_VERSION = 3;
+export const UNGATED_FORMAT_VERSION = 3;
+/** The format of a folder whose release gate is open (store/migrations/gated-format.ts). */
+export const GATED_FORMAT_VERSION = 4;
+/** The newest format that this program reads. */
+export const DATA_FOLDER_FORMAT_VERSION = GATED_FORMAT_VERSION;
 const BOOTS_BEGAN_MS = Date.UTC(2024, 0, 1);
 
 const folderFile = z.object({
@@ -114,6 +119,10 @@ const folderFile = z.object({
   /** The number of starts, which is used to detect a cloned folder. */
   boot: z.number().int().nonnegative(),
   createdAt: z.string(),
+  /** The release that created the folder. Releases before 0.7.0 drop the field when they start, so it shows that none has. */
+  createdWith: z.string().optional(),
+  /** The open release gate. Only a folder of the gated format has it. */
+  releaseGate: z.object({ release: z.string(), token: z.string().optional() }).optional(),
   /** Whether the folder was recreated from an existing key, so that only other peers know the key's earlier state. */
   fromKey: z.boolean().optional(),
   /** For a folder created as a standby: the signed coordinator list that enrolled this machine. */
@@ -157,7 +166,12 @@ export class DataFolder {
   static create(path: string, info: Omit<DataFolderIdentity, 'format' | 'boot'>): DataFolder {
     const folder = resolve(path);
     if (readInfo(folder) !== undefined) throw dataFolderErrors('already-initialised', { folder, kind: info.kind });
-    const complete: DataFolderIdentity = { ...info, format: DATA_FOLDER_FORMAT_VERSION, boot: 0 };
+    const complete: DataFolderIdentity = {
+      createdWith: packageVersion(),
+      ...info,
+      format: UNGATED_FORMAT_VERSION,
+      boot: 0,
+    };
     makeFolder(folder);
     writeDurably(folder, 'folder.json', `${JSON.stringify(complete, null, 2)}\n`);
     return new DataFolder(folder, complete);
@@ -263,11 +277,15 @@ export class DataFolder {
     return next;
   }
 
-  /** Writes the folder's format version. Only store/migrations/upgrade.ts should call this. */
-  setFormat(format: number): void {
-    const next: DataFolderIdentity = { ...(readInfo(this.path) ?? this.info), format };
-    writeDurably(this.path, 'folder.json', `${JSON.stringify(next, null, 2)}\n`);
-    this.info.format = format;
+  /**
+   * Writes the folder's format version together with its release gate. The gate on disk stays unless another is given,
+   * or the format is one without a gate. Only store/migrations/ should call this.
+   */
+  setFormat(format: number, gate?: DataFolderIdentity['releaseGate']): void {
+    const stored = readInfo(this.path) ?? this.info;
+    const releaseGate = format < GATED_FORMAT_VERSION ? undefined : (gate ?? stored.releaseGate);
+    writeDurably(this.path, 'folder.json', `${JSON.stringify({ ...stored, format, releaseGate }, null, 2)}\n`);
+    Object.assign(this.info, { format, releaseGate });
   }
 
   /** Records the control socket's path in the lock file, so that CLI commands can find it. */

@@ -213,7 +213,7 @@ describe('starting a node', () => {
     const file = join(folder, 'folder.json');
     const text = readFileSync(file, 'utf8');
     writeFileSync(file, JSON.stringify({ ...JSON.parse(text), format: 99, unheardOf: true }));
-    await expectStartFailure(folder, /was written by a newer version \(format 99; this program reads up to 3\)/);
+    await expectStartFailure(folder, /was written by a newer version \(format 99; this program reads up to 4\)/);
     writeFileSync(file, text.slice(0, 40));
     await expectStartFailure(folder, /folder\.json is damaged: it is not JSON/);
     writeFileSync(file, text);

@@ -131,8 +131,9 @@ export class SnapshotWriter {
       wasRunning: source.isRunning,
       path: folder.path,
       uid: (await stat(folder.path)).uid,
-      folder: backupSnapshotSchema.shape.folder.parse(tryParseJsonBytes(await readFile(folder.file('folder.json')))),
+      // Read before `folder.json`, which a running program raises first, so that the store is never the newer one.
       storeFormat: readDatabaseFormatVersion(folder.file(LEVELDB_FOLDER_NAME)),
+      folder: backupSnapshotSchema.shape.folder.parse(tryParseJsonBytes(await readFile(folder.file('folder.json')))),
       bucket,
       tables: { ...tables, ...lists },
       chain: isChained ? { fullAt, storeId, cursor, checkedTable: this.newestTable, tail } : undefined,

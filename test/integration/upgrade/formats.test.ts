@@ -1,12 +1,16 @@
 /** Changing the format of a real data folder of version 0.1.0, in both directions, with a crash at every step. */
+import { randomBytes } from 'node:crypto';
 import fs, { cpSync, existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import fsPromises from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { coordinatorMigrations } from '../../../coordinator/app/migrations.js';
 import { NODE_DATA_FOLDER_MIGRATIONS } from '../../../node/app/migrations.js';
-import { DATA_FOLDER_FORMAT_VERSION, DataFolder } from '../../../protocol/runtime/data-folder.js';
+import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
+import { DataFolder, UNGATED_FORMAT_VERSION } from '../../../protocol/runtime/data-folder.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
+import { raiseToGatedFormat } from '../../../protocol/runtime/store/migrations/gated-format.js';
 import {
   type DataFolderMigration,
   selectPendingMigrations,
@@ -158,9 +162,9 @@ const ENTRIES = /^log\.(entry|segment|position|journal)\0/;
 const LEDGER = /^ledger\.(blobs|confirmed|index|sets|holders)\0/;
 
 describe('the list of migrations', () => {
-  it('of each program leads from format 1 to that of the program without a gap', () => {
+  it('of each program leads from format 1 to that of a new folder without a gap', () => {
     for (const list of [NODE_DATA_FOLDER_MIGRATIONS, coordinatorMigrations({ 'repository.s3.endpoint': null })]) {
-      expect(selectPendingMigrations(list, { folder: 1, store: 1 })?.at(-1)?.to).toBe(DATA_FOLDER_FORMAT_VERSION);
+      expect(selectPendingMigrations(list, { folder: 1, store: 1 })?.at(-1)?.to).toBe(UNGATED_FORMAT_VERSION);
     }
   });
 
@@ -257,7 +261,7 @@ describe('an upgrade', () => {
   });
 
   it.each([
-    ['4\n', /store was written by a newer version \(format 4; this program reads up to 3\)/],
+    ['5\n', /store was written by a newer version \(format 5; this program reads up to 4\)/],
     ['two', /FORMAT is damaged: it does not contain a format number/],
   ])('rejects a store whose FORMAT file contains %j, and changes nothing', async (format, message) => {
     const path = copyOf(NEW);
@@ -277,6 +281,162 @@ it('the migration to format 3 and back, killed at any point, can be repeated and
     await thereAndBack(depsOf(path));
     expect(await contentsOf(path, ENTRIES)).toEqual(matching(before, ENTRIES));
   }
+});
+
+describe('the gated format', () => {
+  const GATE = { release: '0.7.0', token: 'signed' };
+  const UNGATED = join(scratch.path, 'ungated');
+  const raise = (folder: DataFolder, gate = GATE) => raiseToGatedFormat({ folder, clock, logger: silentLogger }, gate);
+
+  /** Raises the format as a running program does, and then stores a row that the previous release must not see. */
+  async function runAndRaise({ folder, stores }: DataFolderUpgradeDeps): Promise<void> {
+    const store = await stores.open(folder.file('store'));
+    await raise(folder);
+    await store.commit([LATER]);
+    await store.close();
+  }
+
+  beforeAll(async () => {
+    cpSync(OLD, UNGATED, { recursive: true });
+    await upgradeDataFolder(depsOf(UNGATED, ALL));
+    rmSync(join(UNGATED, 'upgrade'), { recursive: true });
+  });
+
+  it('is recorded with the gate, stays through later starts, and is copied only once', async () => {
+    const deps = depsOf(copyOf(UNGATED), ALL);
+    const { folder } = deps;
+    const { boot } = folder.countStart();
+    await runAndRaise(deps);
+    expect(folder.info).toMatchObject({ format: 4, releaseGate: GATE });
+    expect(DataFolder.open(folder.path, 'node').info).toMatchObject({ format: 4, releaseGate: GATE, boot });
+    expect(listRollbackCopies(folder)).toMatchObject([{ format: 3, isOvertaken: true }]);
+    const copy = hashFilesInFolder(folder.file('upgrade'));
+    await raise(folder, { ...GATE, token: 'newer' });
+    expect(await upgradeDataFolder(deps)).toEqual({ from: 4, to: 4 });
+    expect(folder.countStart()).toMatchObject({ format: 4, releaseGate: { token: 'newer' } });
+    expect(hashFilesInFolder(folder.file('upgrade'))).toEqual(copy);
+  });
+
+  it('needs no copy in a folder that no earlier release has run, or whose store is elsewhere', async () => {
+    const { kind, peerId, storeId, createdAt } = DataFolder.open(OLD, 'node').info;
+    const fresh = DataFolder.create(join(scratch.path, 'never-older'), { kind, peerId, storeId, createdAt });
+    await runAndRaise(depsOf(fresh.path));
+    expect([readFormatVersions(fresh), listRollbackCopies(fresh)]).toEqual([{ folder: 4, store: 4 }, []]);
+    const { folder } = depsOf(copyOf(UNGATED));
+    rmSync(folder.file('store'), { recursive: true });
+    await raise(folder);
+    expect([folder.info.format, ...['store', 'upgrade'].filter((name) => existsSync(folder.file(name)))]).toEqual([4]);
+  });
+
+  it.each(['linked', 'copied'])('copies a store that is being written and compacted, with %s tables', async (how) => {
+    const { folder } = depsOf(copyOf(UNGATED));
+    const store = await openStore(folder.file('store'));
+    let acknowledged = 0;
+    const writeNext = async () => {
+      // Scattered keys make LevelDB merge its tables.
+      const key = `${acknowledged % 7}/${acknowledged}`;
+      await store.commit([
+        { ns: 'load', key, value: randomBytes(128 * 1024) },
+        { ns: 'admin', key: 'count', value: String(acknowledged + 1) },
+      ]);
+      acknowledged += 1;
+    };
+    while (acknowledged < 150) await writeNext();
+    if (how === 'copied') {
+      vi.spyOn(fs, 'linkSync').mockImplementation(() => {
+        throw new Error('EXDEV: cross-device link not permitted');
+      });
+      syncBuiltinESMExports();
+    }
+    let isRaised = false;
+    const load = Promise.all([
+      store.compact?.([]),
+      (async () => {
+        while (!isRaised || acknowledged < 200) await writeNext();
+      })(),
+    ]);
+    while (acknowledged < 160) await yieldToEventLoop();
+    const atStart = acknowledged;
+    await raise(folder).finally(() => {
+      isRaised = true;
+    });
+    await load;
+    await store.close();
+
+    const copy = await openStore(folder.file('upgrade/format-3/store'));
+    const count = Number(Buffer.from((await copy.get('admin', 'count')) ?? []).toString());
+    const numbers: number[] = [];
+    for await (const [key] of copy.iterate('load')) numbers.push(Number(key.split('/')[1]));
+    await copy.close();
+    expect(count).toBeGreaterThanOrEqual(atStart);
+    expect(numbers.sort((a, b) => a - b)).toEqual(Array.from({ length: count }, (_, index) => index));
+  });
+
+  it('starts its copy again if a compaction deletes a table that it has not linked yet', async () => {
+    const { folder } = depsOf(copyOf(UNGATED));
+    const store = await openStore(folder.file('store'));
+    await store.commit([LATER]);
+    const real = fsPromises.copyFile;
+    vi.spyOn(fs, 'linkSync').mockImplementationOnce(() => {
+      throw new Error('EXDEV: cross-device link not permitted');
+    });
+    let isGone = false;
+    vi.spyOn(fsPromises, 'copyFile').mockImplementationOnce(async (source, target) => {
+      await store.compact?.([]);
+      isGone = !existsSync(source);
+      await real(source, target);
+    });
+    syncBuiltinESMExports();
+    await raise(folder);
+    await store.close();
+    expect(isGone).toBe(true);
+    expect(await contentsOf(folder.file('upgrade/format-3'))).toEqual(await contentsOf(folder.path));
+  });
+
+  it('is not reached without space for the copy, and the attempt can be repeated', async () => {
+    const deps = depsOf(copyOf(UNGATED));
+    const store = await openStore(deps.folder.file('store'));
+    vi.spyOn(fsPromises, 'writeFile').mockRejectedValueOnce(new Error('ENOSPC: no space left on device'));
+    syncBuiltinESMExports();
+    await expect(raise(deps.folder)).rejects.toMatchObject({ code: 'upgrade/no-copy-made' });
+    expect([deps.folder.info.releaseGate, fs.readdirSync(deps.folder.file('upgrade'))]).toEqual([undefined, []]);
+    expect(readFormatVersions(deps.folder)).toEqual({ folder: 3, store: 3 });
+    await raise(deps.folder);
+    await store.close();
+    expect(readFormatVersions(deps.folder)).toEqual({ folder: 4, store: 4 });
+  });
+
+  it('killed at any point leaves format 3, or format 4 with its gate and a copy that can be restored', async () => {
+    const rows = await contentsOf(copyOf(UNGATED));
+    for (const path of await collectCrashStates(UNGATED, runAndRaise)) {
+      const { format, releaseGate } = DataFolder.open(path, 'node').info;
+      expect(releaseGate).toEqual(format === 4 ? GATE : undefined);
+      const started = depsOf(copyOf(path), ALL);
+      const { store } = readFormatVersions(started.folder);
+      expect(await upgradeDataFolder(started)).toEqual({ from: format, to: format });
+      expect(readFormatVersions(started.folder)).toEqual({ folder: format, store: format });
+      if (format === 3) expect(store).toBe(3);
+      else {
+        expect(await restorePreUpgradeCopy(depsOf(path, ALL), NEW_STORE_ID)).toEqual({
+          from: 4,
+          to: 3,
+          isRestored: true,
+        });
+        expect(listRollbackCopies(DataFolder.open(path, 'node')).map((copy) => copy.format)).toEqual([3, 4]);
+      }
+      expect(DataFolder.open(path, 'node').info).not.toHaveProperty('releaseGate');
+      expect(await contentsOf(path)).toEqual(rows);
+    }
+  });
+
+  it('of a coordinator is not undone from the copy', async () => {
+    const path = copyOf(UNGATED);
+    const info = { ...DataFolder.open(path, 'node').info, kind: 'coordinator' };
+    writeFileSync(join(path, 'folder.json'), JSON.stringify(info));
+    const deps = { ...depsOf(UNGATED), folder: DataFolder.open(path, 'coordinator') };
+    await runAndRaise(deps);
+    await expect(restorePreUpgradeCopy(deps, NEW_STORE_ID)).rejects.toMatchObject({ code: 'upgrade/would-forget' });
+  });
 });
 
 describe('a rollback', () => {

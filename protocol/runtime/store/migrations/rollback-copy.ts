@@ -1,5 +1,5 @@
 /**
- * Rollback copies of a closed store, taken before a format change. Each is in `upgrade/format-N/`, with `store/`,
+ * Rollback copies of the store, taken before a format change. Each is in `upgrade/format-N/`, with `store/`,
  * `folder.json` and `copy.json`. LevelDB's tables are immutable, so they are hard-linked where possible, which is fast
  * and initially needs no space. A copy is renamed into place when complete.
  */
@@ -16,12 +16,16 @@ import {
   rmSync,
   statSync,
 } from 'node:fs';
+import { copyFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { yieldToEventLoop } from '../../clock.js';
 import { type DataFolder, dataFolderErrors, makeFolder, writeDurably } from '../../data-folder.js';
 import { describeError, isDomainError } from '../../errors.js';
+import { fsyncPath } from '../../folders.js';
+import { getOldestLiveLogNumber, readLiveLevelDbTableSizes } from '../leveldb-table.js';
 import { assertStoreIntact } from '../store.js';
+import { writeLevelDbChecksumFile } from '../store-check.js';
 import { dataFolderUpgradeErrors } from './errors.js';
 import { LEVELDB_FOLDER_NAME, writeDatabaseFormatVersion } from './store-format.js';
 
@@ -30,11 +34,14 @@ const METADATA_FILE = 'copy.json';
 /** Marker file that exists while a rollback copy is being restored. It contains the copy's format. */
 const RESTORE_MARKER = 'putting-back';
 const TABLE = /^\d+\.(?:ldb|sst)$/;
+const LOG = /^\d+\.log$/;
+/** Each attempt handles only the tables that are new since the last one, so few are needed. */
+const ONLINE_COPY_ATTEMPTS_MAX = 100;
 const COPY_NAME = /^format-([1-9]\d{0,8})$/;
 
 const metadataSchema = z.object({
   takenAt: z.number(),
-  /** Whether the format change has finished, so that the live store may have newer data than this copy. */
+  /** Whether the live store may have newer data than this copy, because the format change has finished or ran online. */
   isOvertaken: z.boolean(),
 });
 
@@ -55,21 +62,51 @@ function getCopyPath(folder: Folder, format: number): string {
  * Creates a rollback copy of the closed store, replacing any earlier copy of that format.
  * @throws `upgrade/no-copy-made`
  */
-export async function createRollbackCopy(
+export function createRollbackCopy(
   folder: Folder,
   format: number,
   now: number,
   progress: ByteProgressCallback,
 ): Promise<void> {
+  return writeCopy(folder, format, { takenAt: now, isOvertaken: false }, async (store) => {
+    await clone(folder.file(LEVELDB_FOLDER_NAME), store, progress);
+    assertStoreIntact(store, { mustExist: true });
+  });
+}
+
+/**
+ * Like `createRollbackCopy`, for a store that this process has open and is writing. The copy has every commit that was
+ * acknowledged before the call. It is outdated from the start, because the writes go on.
+ * @throws `upgrade/no-copy-made`
+ */
+export function createOnlineRollbackCopy(
+  folder: Folder,
+  format: number,
+  now: number,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  return writeCopy(folder, format, { takenAt: now, isOvertaken: true }, async (store) => {
+    await cloneOpenStore(folder.file(LEVELDB_FOLDER_NAME), store, signal);
+    // Verifying the tables' checksums would stall a running server.
+    assertStoreIntact(store, { mustExist: true, tables: false });
+    writeLevelDbChecksumFile(store);
+  });
+}
+
+async function writeCopy(
+  folder: Folder,
+  format: number,
+  metadata: z.output<typeof metadataSchema>,
+  fillStore: (store: string) => Promise<void>,
+): Promise<void> {
   const path = getCopyPath(folder, format);
   const tempPath = `${path}.tmp`;
   try {
     rmSync(tempPath, { recursive: true, force: true });
-    await clone(folder.file(LEVELDB_FOLDER_NAME), join(tempPath, LEVELDB_FOLDER_NAME), progress);
+    await fillStore(join(tempPath, LEVELDB_FOLDER_NAME));
     writeDatabaseFormatVersion(join(tempPath, LEVELDB_FOLDER_NAME), format);
-    assertStoreIntact(join(tempPath, LEVELDB_FOLDER_NAME), { mustExist: true });
     writeDurably(tempPath, 'folder.json', readFileSync(folder.file('folder.json')));
-    writeDurably(tempPath, METADATA_FILE, JSON.stringify({ takenAt: now, isOvertaken: false }));
+    writeDurably(tempPath, METADATA_FILE, JSON.stringify(metadata));
     remove(path);
     renameSync(tempPath, path);
     sync(folder.file(COPIES));
@@ -178,6 +215,55 @@ async function clone(from: string, to: string, progress: ByteProgressCallback): 
     await yieldToEventLoop();
   }
   sync(to);
+}
+
+/**
+ * Clones a store that LevelDB is changing. A manifest, the tables that it names and the logs that it leaves to be
+ * replayed are what a crash would leave. Any other table may be half written, and is left out.
+ */
+async function cloneOpenStore(from: string, to: string, signal: AbortSignal | undefined): Promise<void> {
+  makeFolder(to);
+  const cloned = new Set<string>();
+  for (let attempt = 0; attempt < ONLINE_COPY_ATTEMPTS_MAX; attempt++) {
+    try {
+      const state = readOpenStore(from);
+      if (state === undefined) continue;
+      for (const name of state.tables.filter((table) => !cloned.has(table))) {
+        signal?.throwIfAborted();
+        const [source, target] = [join(from, name), join(to, name)];
+        if (!tryLink(source, target)) await copyFile(source, target).then(() => fsyncPath(target));
+        cloned.add(name);
+        await yieldToEventLoop();
+      }
+      const live = new Set(state.tables);
+      for (const name of listFiles(to)) if (!live.has(name)) rmSync(join(to, name));
+      for (const [name, bytes] of state.files) await writeFile(join(to, name), bytes, { flush: true });
+      return await fsyncPath(to);
+    } catch (error) {
+      // A compaction has deleted a file since the manifest was read.
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT' || !existsSync(to)) throw error;
+    }
+  }
+  throw new Error('its files kept changing, or one of them is missing');
+}
+
+/** Reads an open store's changing files, and names its tables. Returns undefined if the manifest changed meanwhile. */
+function readOpenStore(store: string): { files: Map<string, Buffer>; tables: string[] } | undefined {
+  const read = (name: string) => readFileSync(join(store, name));
+  const current = read('CURRENT');
+  const manifestName = current.toString('latin1').trim();
+  const manifest = read(manifestName);
+  const tables = readLiveLevelDbTableSizes(manifest);
+  if (tables === undefined) throw new Error(`the file ${manifestName} is damaged`);
+  const oldestLog = getOldestLiveLogNumber(manifest);
+  // A log is complete before the next one exists, so only the newest that is listed can end in a torn write.
+  const logs = listFiles(store).filter((name) => LOG.test(name) && Number.parseInt(name, 10) >= oldestLog);
+  const files = new Map(logs.map((name) => [name, read(name)]));
+  if (!read(manifestName).equals(manifest) || !read('CURRENT').equals(current)) return undefined;
+  return {
+    files: files.set(manifestName, manifest).set('CURRENT', current),
+    tables: [...tables.keys()].map((number) => `${String(number).padStart(6, '0')}.ldb`),
+  };
 }
 
 function tryLink(source: string, target: string): boolean {

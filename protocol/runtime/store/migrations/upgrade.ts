@@ -8,7 +8,7 @@
  * other containers.
  */
 import type { Clock } from '../../clock.js';
-import { DataFolder } from '../../data-folder.js';
+import { DataFolder, GATED_FORMAT_VERSION } from '../../data-folder.js';
 import { describeError } from '../../errors.js';
 import type { Logger } from '../../logging/logger.js';
 import { type KeyValueStore, type KeyValueStoreFactory, levelStoreFactory } from '../store.js';
@@ -57,6 +57,16 @@ export interface DataFolderFormatChange {
 
 const LOG_EVERY_MS = 5000;
 
+/** Describes the change that gated-format.ts makes, for restoring its copy. No program runs it at startup. */
+export const GATED_FORMAT_MIGRATION: DataFolderMigration = {
+  to: GATED_FORMAT_VERSION,
+  versionBefore: '0.6.0',
+  forward: [],
+  back: [],
+  filesAway: async () => [],
+  obstacles: async () => [],
+};
+
 /**
  * Runs all pending migrations on a data folder.
  * @throws `upgrade/…`, `folder/newer`, or store errors
@@ -66,6 +76,11 @@ export async function upgradeDataFolder(baseDeps: DataFolderUpgradeDeps): Promis
   const { folder, log } = deps;
   await finishPendingMigrationRollback(folder, bytes(deps, 'restoring the rollback copy'));
   const formats = readFormatVersions(folder);
+  // The gated format has no steps, so a crash can leave nothing but the store's FORMAT behind.
+  if (formats.folder === GATED_FORMAT_VERSION && formats.store === GATED_FORMAT_VERSION - 1) {
+    await withStore(deps, async () => writeDatabaseFormatVersion(folder.file(LEVELDB_FOLDER_NAME), formats.folder));
+    formats.store = formats.folder;
+  }
   const from = Math.min(formats.folder, formats.store);
   const pending = getPendingMigrations(deps);
   for (const migration of pending) {
@@ -151,7 +166,7 @@ export async function restorePreUpgradeCopy(
 ): Promise<DataFolderFormatChange & { isRestored: boolean }> {
   const deps = withProgress(baseDeps);
   const { folder, stores, clock } = deps;
-  const migration = getLastMigration(deps);
+  const migration = getLastMigration({ ...deps, migrations: [...deps.migrations, GATED_FORMAT_MIGRATION] });
   const change = { from: migration.to, to: migration.to - 1 };
   const copy = findRollbackCopy(folder, change.to);
   if (copy === undefined) throw dataFolderUpgradeErrors('no-copy', { folder: folder.path, format: change.to });
@@ -164,8 +179,10 @@ export async function restorePreUpgradeCopy(
     if (folder.info.kind === 'coordinator') throw dataFolderUpgradeErrors('would-forget');
     assertNoBlockers(folder, change, await migration.filesAway(folder));
   }
-  if (copy.isOvertaken && !isMigrationInProgress(migration, readFormatVersions(folder)))
-    await copyStore(deps, change.from);
+  // An interrupted restore has saved the current store already, and may have replaced it since.
+  const isSaved =
+    isMigrationInProgress(migration, readFormatVersions(folder)) && findRollbackCopy(folder, change.from) !== undefined;
+  if (copy.isOvertaken && !isSaved) await copyStore(deps, change.from);
   else await withStore(deps, async () => {});
   // Change the store id first, so that the old data never appears under the current id.
   if (copy.isOvertaken) folder.beginAnew(storeId, clock.now());

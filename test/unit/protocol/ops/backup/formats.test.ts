@@ -6,6 +6,7 @@ import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { ControlSocketServer } from '../../../../../protocol/runtime/control.js';
 import { DataFolder } from '../../../../../protocol/runtime/data-folder.js';
 import { silentLogger as log } from '../../../../../protocol/runtime/logging/logger.js';
+import { raiseToGatedFormat } from '../../../../../protocol/runtime/store/migrations/gated-format.js';
 import {
   readFormatVersions,
   writeDatabaseFormatVersion,
@@ -42,6 +43,19 @@ describe('a backup', () => {
     await site.backup();
     await site.restore();
     expect(readFormatVersions(open(site.restored))).toEqual({ folder: 2, store: 1 });
+  });
+
+  it('of a running program whose gate opens meanwhile is restored with format 4 and the gate', async () => {
+    const site = new BackupFixture();
+    await (await site.start()).put('a file');
+    const releaseGate = { release: '0.7.0', token: 'signed' };
+    site.during('copying keys, tools and other files', () =>
+      raiseToGatedFormat({ folder: open(site.data), clock: systemClock, logger: log }, releaseGate),
+    );
+    await site.backup();
+    await site.restore();
+    expect(readFormatVersions(open(site.restored))).toEqual({ folder: 4, store: 4 });
+    expect(open(site.restored).info.releaseGate).toEqual(releaseGate);
   });
 
   it('excludes rollback copies and usage tables, and includes tools installed from a Tool Shed', async () => {
