@@ -5,6 +5,9 @@
  * builds either set. Only the adapters (peers/, http/, dashboard/) depend on libp2p or HTTP.
  */
 
+import { ReleaseGate } from '../protocol/releases/gate.js';
+import { raiseToGatedFormat } from '../protocol/runtime/store/migrations/gated-format.js';
+import type { ReleaseGateStatus } from './members/gate-blockers.js';
 import { openBlobStore } from '../protocol/blobs/blob-store.js';
 import { standbyErrors } from '../protocol/calls/standby.js';
 import { createBackupHandlers } from '../protocol/ops/backup/service.js';
@@ -149,6 +152,12 @@ export interface Coordinator {
   /** Lists the accounts whose e-mail domain only another institution names. */
   affiliations(): Promise<DoubtfulAffiliations>;
   status(): CoordinatorStatus;
+  releaseGate(): ReleaseGateStatus;
+  /**
+   * Opens the release gate despite absent machines.
+   * @throws `release/still-running`, `standby/no-authority`
+   */
+  openReleaseGate(): Promise<ReleaseGateStatus>;
   /**
    * Adds a standby and returns the signed coordinator list for its data folder.
    * @throws `standby/exists`
@@ -193,7 +202,12 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
 
   async function compose(): Promise<Coordinator> {
     const seat = await CoordinatorRoleAndListTracker.open({ store: opened, signer: key, clock, random }, folder.info);
-    const commonDeps = { seat, key, createHost, clock, log };
+    const releaseGate = new ReleaseGate({
+      stored: folder.info.releaseGate,
+      persist: (gate) => raiseToGatedFormat({ folder, clock, logger: log }, gate),
+      isStandalone: () => false,
+    });
+    const commonDeps = { seat, key, releaseGate, network: options.networkName, createHost, clock, log };
     const build = (): Promise<ActiveOrStandbyServices> =>
       createCoordinatorRole(options, {
         ...deps,
@@ -251,6 +265,8 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
       locate: async (who, at) => setNodeLocation(active().core, who, at),
       affiliations: async () => listDoubtfulAffiliations(active().core),
       status: () => roles.current.status(),
+      releaseGate: () => active().core.gateOpener.status(),
+      openReleaseGate: async () => active().core.gateOpener.force(),
       addStandby: async (institution) => ({ roster: await addStandbyToCoordinatorList(active().core, institution) }),
       removeStandby: async () => removeStandby(active().core),
       promote: () => roles.promote(),

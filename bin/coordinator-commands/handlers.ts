@@ -68,6 +68,8 @@ function currentHandlers(coordinator: Coordinator, finish: () => void): Record<s
     'dashboard-sign-out': async () => ({ sessions: await coordinator.dashboard.signOutAll() }),
     peers: async ({ all }) => coordinator.peers(all === true),
     status: async () => ({ ...coordinator.status() }),
+    gate: async () => ({ ...coordinator.releaseGate() }),
+    'gate-open': async () => ({ ...(await coordinator.openReleaseGate()) }),
     'usage-refresh': () => coordinator.parts.usage.refresh(),
     revoke: async (args) => {
       const { who, reason } = parse(revokeArgs, args);

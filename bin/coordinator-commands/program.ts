@@ -1,4 +1,5 @@
 /** This folder holds the commands of `galaxy-coordinator`, one file per subject. This file builds the command tree. */
+import { addReleaseGateCommand } from './gate.js';
 import { Command } from 'commander';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { type CommandGroups, groupCommands } from '../cli/help/command-groups.js';
@@ -28,7 +29,7 @@ const HELP_GROUPS: CommandGroups = {
   'Manage members': ['invite', 'invitations', 'withdraw', 'revoke', 'locate', 'rehome', 'affiliations', 'receipt'],
   'Watch the network': ['peers', 'dashboard', 'report', 'query'],
   'Prepare for failures': ['backup', 'restore', 'storage', 'standby', 'promote', 'entrance'],
-  Upgrade: ['version', 'upgrade'],
+  Upgrade: ['version', 'upgrade', 'gate'],
 };
 
 export function createCoordinatorProgram(): Command {
@@ -65,6 +66,7 @@ Example:
     (await import('../../coordinator/app/migrations.js')).coordinatorMigrations(options),
   );
   addVersionCommand(program, 'coordinator', readCoordinatorOptions);
+  addReleaseGateCommand(program);
   addDrainReceiptCommands(program);
   addCoordinatorBackupCommands(program);
   addCoordinatorStorageCommands(program);

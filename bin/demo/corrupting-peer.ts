@@ -2,6 +2,7 @@
  * A member that serves corrupt data, used only by the demo. It joins with a real invitation and speaks the real
  * protocols, but flips one bit in every large write.
  */
+import { OLDEST_SUPPORTED_PEER_VERSION } from '../../protocol/wire/versions.js';
 import { createReadStream, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { readJoinedNetworkRecord } from '../../node/network/network-record.js';
@@ -38,7 +39,7 @@ export class CorruptDataDemoPeer {
     const store = await openStore(join(folder, 'store'));
     const key = await loadOrCreateNodeKey(join(folder, 'node.key'));
     const listen = [`/ip4/${address}/tcp/0`];
-    await joinNetwork({ key, store, clock, log }, invitation, { listen, announce: [], publicUrl: null }, () => {});
+    await joinNetwork({ key, store, clock, log }, invitation, { listen, announce: [], publicUrl: null, oldest: OLDEST_SUPPORTED_PEER_VERSION }, () => {});
     const record = await readJoinedNetworkRecord(store);
     if (record === undefined) throw new Error('no network record was stored after joining');
     const blobs = await openBlobStore(

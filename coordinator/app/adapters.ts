@@ -7,7 +7,6 @@ import type { Server } from 'node:http';
 import { createFastTunnels } from '../../protocol/blobs/fast-channel.js';
 import { BlobUseReader } from '../../protocol/log/blob-uses.js';
 import {
-  findOldestSupportedPeerVersion,
   ImportedServerWatcher,
   listStoredImportedServers,
 } from '../../protocol/log/imported-servers.js';
@@ -19,7 +18,6 @@ import type { LifecycleService, ServiceLifecycleManager } from '../../protocol/r
 import { stripPeerIdsFromAddresses } from '../../protocol/trust/coordinator-list.js';
 import { KeyedSemaphore, serveHttpTunnelStream, TunnelAgent } from '../../protocol/wire/http-tunnel.js';
 import { LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS } from '../../protocol/wire/limits.js';
-import { OLDEST_SUPPORTED_PEER_VERSION } from '../../protocol/wire/versions.js';
 import { createPublicPageRoutes } from '../dashboard/pages.js';
 import { BrowserLatencyProbePlanner } from '../http/first-visit.js';
 import { CoordinatorHttpGateway } from '../http/gateway.js';
@@ -156,7 +154,7 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
       heads,
       reports,
       erasures,
-      findOldestVersion: () => findOldestSupportedPeerVersion(core.store),
+      releaseGate: core.releaseGate,
       hasImports: () => imports.hasAny,
       signer: key,
       clock,
@@ -164,7 +162,6 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
     },
     core.live.follow(() => ({
       network,
-      versionMin: OLDEST_SUPPORTED_PEER_VERSION,
       requireReachableUrl: options.requireReachableUrl,
       redialMs: options['liveness.redialMs'],
       networkUrl,
@@ -185,6 +182,7 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
       }),
   });
   lifecycle.add('fast tunnels', { start: () => fastTunnels.serve() });
+  lifecycle.add('release check', core.releaseCheck);
   lifecycle.add('network', host);
   lifecycle.add('gossip', {
     start: async () => {
@@ -198,6 +196,7 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
     lobby: stripPeerIdsFromAddresses(lobby.addresses()),
   });
   lifecycle.add('roster', { start: () => core.seat.publish(network, terms.term, getAddresses()) });
+  lifecycle.add('release gate', core.gateOpener);
   lifecycle.add('member search', new UnregisteredNodeDialer(core));
   // Stop the adapters before their hosts, so that the shutdown is not mistaken for a crash.
   lifecycle.add('doors', {
@@ -263,7 +262,8 @@ async function serveCalls(
     {
       lobby,
       host,
-      findOldestVersion: () => findOldestSupportedPeerVersion(core.store),
+      releaseGate: core.releaseGate,
+      openGateIfReady: () => core.gateOpener.openIfReady(),
       standbyAddresses: () => seat.partner?.addresses ?? [],
       invitations,
       members,

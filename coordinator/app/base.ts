@@ -3,6 +3,7 @@
  * geolocation.
  */
 
+import type { ReleaseGate } from '../../protocol/releases/gate.js';
 import type { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import { AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
 import type { DuckDbRunner } from '../../protocol/ops/usage/engine.js';
@@ -40,6 +41,7 @@ export interface CoordinatorCoreDeps {
   random: Random;
   fetch: typeof fetch;
   createHost: P2pHostFactory;
+  releaseGate: ReleaseGate;
   openBlobs: typeof openBlobStore;
   /** The open store, which the caller closes. */
   opened: KeyValueStore;

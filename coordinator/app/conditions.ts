@@ -1,4 +1,5 @@
 /** Assembles the one list of what is wrong in the network (members/conditions.ts) from the coordinator's services. */
+import { findReleaseRefusal } from '../../protocol/releases/refusal.js';
 import { readBackupStatus } from '../../protocol/ops/backup/record.js';
 import { formatFailingTask } from '../../protocol/runtime/logging/task-monitor.js';
 import {
@@ -30,7 +31,7 @@ export function listNetworkConditions(
   failures: NodeFailureSource,
   completeness = core.gapFiller.status(),
 ): NetworkCondition[] {
-  const ofNodes = core.registry.list().flatMap((peer) => listPeerConditions(peer, failures));
+  const ofNodes = core.registry.list().flatMap((peer) => listPeerConditions(core, peer, failures));
   return sortConditions([...ofNodes, ...listCoordinatorConditions(core, completeness)]);
 }
 
@@ -51,7 +52,16 @@ export function previewRevocation(
   return { peerId, name, losses: listRevocationLosses(toOperatorNodeListEntry(peer), facts) };
 }
 
-function listPeerConditions(peer: CoordinatorPeerView, failures: NodeFailureSource): NetworkCondition[] {
+/** Judges the version of the node's latest connection or, if it has made none, of its last registration. */
+function findVersionRefusal({ releaseCheck, releaseGate }: CoordinatorCore, { record }: CoordinatorPeerView) {
+  const { version, oldest } = releaseGate.statement;
+  const known = releaseCheck.get(record.peerId);
+  if (known?.refusal !== undefined || (known === undefined && record.version === '')) return known?.refusal;
+  const node = { name: record.name, version: known?.version ?? record.version };
+  return findReleaseRefusal({ name: 'The coordinator', version, oldest }, node);
+}
+
+function listPeerConditions(core: CoordinatorCore, peer: CoordinatorPeerView, failures: NodeFailureSource): NetworkCondition[] {
   const { peerId, joinedAt } = peer.record;
   const { failedAt, hasStopped = false } = peer.url;
   const withheldAgeMs = peer.load?.withheldAgeMs;
@@ -63,6 +73,7 @@ function listPeerConditions(peer: CoordinatorPeerView, failures: NodeFailureSour
     withheldSince: withheldAgeMs === undefined ? undefined : (peer.lastHeardAt ?? 0) - withheldAgeMs,
     urlFailure: failedAt === undefined ? undefined : { since: failedAt, hasStopped },
     failure: text === null ? undefined : { text, since: failures.problemSince(peerId) },
+    refusal: peer.presence === 'alive' ? undefined : findVersionRefusal(core, peer),
   });
 }
 

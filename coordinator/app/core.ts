@@ -3,6 +3,8 @@
  * This file builds the core (all services except the adapters), each service once and in start order.
  */
 
+import type { ReleaseCheck } from '../../protocol/releases/check.js';
+import { ReleaseGateOpener } from './gate-opener.js';
 import type { BlobScrubber } from '../../protocol/blobs/scrub.js';
 import type { BlobGarbageCollector } from '../../protocol/deletion/deletion.js';
 import type { AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
@@ -68,7 +70,8 @@ import {
 
 /** The coordinator's core services, which the adapters and commands use. */
 export interface CoordinatorCore
-  extends Pick<CoordinatorCoreDeps, 'folder' | 'key' | 'log' | 'clock' | 'random' | 'createHost' | 'election'> {
+  extends Pick<CoordinatorCoreDeps, 'folder' | 'key' | 'log' | 'clock' | 'random' | 'createHost' | 'election' | 'releaseGate'> {
+  network: string;
   /** The current option values. Live options are updated in place. */
   options: CoordinatorOptions;
   live: LiveCoordinatorOptions;
@@ -100,6 +103,8 @@ export interface CoordinatorCore
   terms: CoordinatorRestoreDetector;
   host: P2pHost;
   lobby: P2pHost;
+  releaseCheck: ReleaseCheck;
+  gateOpener: ReleaseGateOpener;
   forwarding: AccountLogToHomeForwarder;
   repository: CoordinatorDataRepository;
   /** The usage tables, and the named reports on them. */
@@ -175,6 +180,10 @@ export async function createCoordinatorCore(
     ...access,
     host: hosts.host,
     lobby: hosts.lobby,
+    network: base.network,
+    releaseGate: base.releaseGate,
+    releaseCheck: hosts.releaseCheck,
+    gateOpener: new ReleaseGateOpener({ ...base, ...services }),
     ...storage,
     usage,
     reminders,

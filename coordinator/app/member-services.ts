@@ -3,6 +3,7 @@
  * `later` gives access to services that are built afterwards, and must not be called during construction.
  */
 
+import { ReleaseCheck } from '../../protocol/releases/check.js';
 import { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
 import { copyAccountLogCall } from '../../protocol/calls/handover.js';
 import { indirectProbeCall } from '../../protocol/calls/members.js';
@@ -252,8 +253,13 @@ export async function createCoordinatorLibp2pHosts(
   const relay = options['network.relay']
     ? { admits: membersOnly.admits, bytesPerSecond: () => options['network.relayBytesPerSecond'] }
     : undefined;
+  const nameOf = (peer: string) => members.get(peer)?.credential.name;
+  const releaseCheck = new ReleaseCheck(
+    { gate: base.releaseGate, host: (): P2pHost => host, nameOf, clock, log },
+    { network: base.network, coordinator: key.peerId },
+  );
   const host = await createHost(
-    { ...hostDeps, gate, relay },
+    { ...hostDeps, gate, check: releaseCheck, relay },
     {
       listen: options['network.listen'],
       announce: options['network.announce'],
@@ -268,7 +274,7 @@ export async function createCoordinatorLibp2pHosts(
     { ...hostDeps, gate: allowAllPeersGate },
     { listen: options['lobby.listen'], announce: options['lobby.announce'], gossip: false, dht: false },
   );
-  return { host, fastLane, lobby };
+  return { host, releaseCheck, fastLane, lobby };
 }
 
 /** Creates the services that react when a member is lost, unreachable or draining. */

@@ -2,6 +2,7 @@
  * Builds the standby: a repository under the standby's own PeerId, and the services that keep it in sync. It erases,
  * evicts and deletes data like any other holder, and asks the active coordinator what may be deleted.
  */
+import { ReleaseCheck } from '../../protocol/releases/check.js';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
@@ -62,8 +63,12 @@ export async function createStandbyCoordinatorServices(
   const base = await openCoordinatorSharedResources(options, deps);
   const { lifecycle, folder, key, seat, clock, random, log } = base;
   await rm(join(folder.path, USAGE_STATS_FOLDER), { recursive: true, force: true });
+  const check = new ReleaseCheck(
+    { gate: base.releaseGate, host: (): P2pHost => host, nameOf: () => undefined, clock, log },
+    { network: base.network, coordinator: key.peerId },
+  );
   const host = await base.createHost(
-    { key: await seat.key(), gate: createSinglePeerGate(key.peerId), log, clock },
+    { key: await seat.key(), gate: createSinglePeerGate(key.peerId), check, log, clock },
     {
       listen: options['network.listen'],
       announce: stripPeerIdsFromAddresses(options['network.announce']),
@@ -79,6 +84,7 @@ export async function createStandbyCoordinatorServices(
     new NodeAccountLogAndBlobFetcher({ host, fastLane, repository, clock, log }),
   );
   const { eviction, deletion, scrub } = createCleaners(base, host, repository, sources);
+  lifecycle.add('release check', check);
   lifecycle.add('network', host);
   const directory = new StandbyAccountDirectoryReplica({ ...base, host });
   const follower = lifecycle.add(

@@ -1,5 +1,6 @@
 /** Status reports about the coordinator and its nodes, for the operator and for the public. */
 
+import type { ReleaseGateStatus } from '../members/gate-blockers.js';
 import type { BlobScrubStatus } from '../../protocol/blobs/scrub.js';
 import type { BlobGarbageCollectionStatus } from '../../protocol/deletion/deletion.js';
 import type { AccountRebuildStatus } from '../../protocol/log/rebuild-monitor.js';
@@ -44,6 +45,8 @@ export interface CoordinatorStatus extends Partial<BackupStatus> {
   notice: string | null;
   /** The standby's status, or null if there is no standby. Included only for the operator. */
   standby?: StandbyStatus | null;
+  /** Included only for the operator, and not by a standby. */
+  releaseGate?: ReleaseGateStatus;
   /** Status of the IP location database. Included only for the operator. */
   geo?: GeoDatabaseStatus;
   /** The accounts whose records are being rebuilt after a change of version. Included only for the operator. */
@@ -87,6 +90,7 @@ export function getCoordinatorStatus(
           ...readBackupStatus(core.folder.path),
           completeness: core.gapFiller.status(),
           standby: getStandbyStatusSeenByActive(core),
+          releaseGate: core.gateOpener.status(),
           geo: core.geoStatus(),
           accountRebuilds: repository.accountRebuilds(),
           failingTasks: core.log.tasks?.listFailing() ?? [],

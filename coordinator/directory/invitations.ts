@@ -149,7 +149,7 @@ export class NodeInvitationService implements LifecycleService {
    * @throws `join/unknown-invitation`, `join/used-invitation`, `join/expired-invitation`, `join/already-member`,
    * `join/revoked`, `coordinator/numbers-exhausted`
    */
-  async redeem(secret: string, peerId: string): Promise<RedeemedInvitation> {
+  async redeem(secret: string, peerId: string, checkJoiner?: () => Promise<void>): Promise<RedeemedInvitation> {
     const key = hashInvitationSecret(secret);
     // Also lock the PeerId, so that presenting two invitations concurrently cannot yield two node numbers.
     return this.locks.take([key, peerId], async () => {
@@ -172,6 +172,8 @@ export class NodeInvitationService implements LifecycleService {
         throw networkJoinErrors('already-member', { name: member.name });
       }
       await this.deps.requireAuthority();
+      // Only the holder of a valid invitation gets this far, and a rejection leaves the invitation unused.
+      await checkJoiner?.();
       const { number: nodeNumber, op } = this.deps.counters.nextNodeNumber();
       const { token } = issueMemberCredential(
         this.deps.signer,

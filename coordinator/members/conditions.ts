@@ -14,6 +14,7 @@ export type NetworkConditionCode =
   | 'node-stopped'
   | 'node-away'
   | 'node-not-started'
+  | 'node-refused'
   | 'data-stranded'
   | 'node-full'
   | 'node-failing'
@@ -48,6 +49,8 @@ export interface NodeConditionFacts {
   urlFailure: { since: number; hasStopped: boolean } | undefined;
   /** The commands and background tasks that fail at the node. */
   failure: { text: string; since: number | undefined } | undefined;
+  /** Why the node's version is refused. */
+  refusal: { message: string; mend: string } | undefined;
 }
 
 type NodeCondition = Omit<NetworkCondition, 'node'>;
@@ -102,8 +105,11 @@ function listRunningConditions({ row, fullSince, withheldSince, urlFailure }: No
   return found;
 }
 
-function describeAbsence({ row, joinedAt }: NodeConditionFacts): NodeCondition {
+function describeAbsence({ row, joinedAt, refusal }: NodeConditionFacts): NodeCondition {
   const { name, state, presence, stop, awayUntilMs, lastHeardMs, reason } = row;
+  if (refusal !== undefined) {
+    return { code: 'node-refused', severity: 'warning', cause: refusal.message, sinceMs: lastHeardMs, remedy: refusal.mend };
+  }
   if (state === 'joined') {
     return {
       code: 'node-not-started',

@@ -36,6 +36,8 @@ export function findVersionIncompatibility(
       : { code: 'coordinator-version', data, reason: `it needs a coordinator of version ${data.needed}` };
   }
   for (const member of members) {
+    // A member that is refused anyway keeps nobody out.
+    if (findVersionMismatch(member, coordinator) !== undefined) continue;
     // Fast path for equal versions: after a coordinator start, every node is compared with every other.
     const mismatch = member.version === node.version ? undefined : findVersionMismatch(node, member);
     if (mismatch === undefined) continue;

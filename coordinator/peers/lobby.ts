@@ -3,9 +3,12 @@
  * a node joins or learns why it is being rejected. All other hosts drop non-members before stream multiplexing.
  */
 
+import type { ReleaseGate } from '../../protocol/releases/gate.js';
+import { findReleaseRefusal } from '../../protocol/releases/refusal.js';
+import { releaseErrors } from '../../protocol/releases/errors.js';
+import { createPreformattedError, describeError } from '../../protocol/runtime/errors.js';
 import { joinCall, ownNodeRevocationStatusCall } from '../../protocol/calls/join.js';
 import { networkJoinErrors } from '../../protocol/calls/join-errors.js';
-import { nodeRegistrationErrors } from '../../protocol/calls/register-errors.js';
 import { PEER_ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
@@ -13,9 +16,8 @@ import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
-import { OLDEST_SUPPORTED_PEER_VERSION } from '../../protocol/wire/versions.js';
+import { compareVersions } from '../../protocol/wire/versions.js';
 import type { NodeInvitationService } from '../directory/invitations.js';
-import { findVersionIncompatibility } from '../members/versions.js';
 import type { NodeReachabilityChecker } from './reachability.js';
 
 /** Maximum characters of the member list in a join response, which leaves space for the other fields. */
@@ -30,8 +32,9 @@ export interface JoinRequestHandlerDeps {
    * yet.
    */
   standbyAddresses?(): string[];
-  /** Returns the oldest version that a member may run, which an import raises. */
-  findOldestVersion?(): Promise<string>;
+  releaseGate: Pick<ReleaseGate, 'oldest'>;
+  /** Opens the release gate if no machine holds it up. */
+  openGateIfReady(): Promise<void>;
   invitations: NodeInvitationService;
   members: NodeMembershipList;
   reachability: NodeReachabilityChecker;
@@ -46,12 +49,9 @@ export async function serveJoinRequests(
   const join = defineRpcHandler(joinCall, async (request, { peer, signal }) => {
     if (request.network !== options.network) throw networkJoinErrors('wrong-network');
     // Check the version first, so that a rejection does not use up the invitation.
-    const unfit = findVersionIncompatibility(request, {
-      version: packageVersion(),
-      oldest: (await deps.findOldestVersion?.()) ?? OLDEST_SUPPORTED_PEER_VERSION,
-    });
-    if (unfit !== undefined) throw nodeRegistrationErrors(unfit.code, unfit.data);
-    const redeemed = await deps.invitations.redeem(request.secret, peer).catch((error: unknown) => {
+    checkVersion(request, deps.releaseGate.oldest);
+    const requireGate = () => requireGateFor(request, deps);
+    const redeemed = await deps.invitations.redeem(request.secret, peer, requireGate).catch((error: unknown) => {
       deps.log.warn({ peer, err: error }, 'join request rejected');
       throw error;
     });
@@ -83,4 +83,21 @@ export async function serveJoinRequests(
     return { revocation: deps.members.revocationTokenOf(peer) ?? null };
   });
   await serveCalls({ host: deps.lobby, clock: deps.clock, log: deps.log }, 'join', [join, standing]);
+}
+
+type JoiningVersion = { version: string; oldest?: string | undefined };
+
+function checkVersion({ version, oldest }: JoiningVersion, oldestAdmitted: string): void {
+  const own = { name: 'The coordinator', version: packageVersion(), oldest: oldestAdmitted };
+  const refusal = findReleaseRefusal(own, { name: 'This node', version, oldest });
+  if (refusal === undefined) return;
+  // An older node does not know the code, and shows only the message.
+  throw createPreformattedError({ code: refusal.code, data: refusal.data, message: describeError(refusal), mend: '' });
+}
+
+/** Turns away a node with data that some member could misread. */
+async function requireGateFor({ oldest }: JoiningVersion, deps: JoinRequestHandlerDeps): Promise<void> {
+  const isUnmet = () => oldest !== undefined && compareVersions(oldest, deps.releaseGate.oldest) > 0;
+  if (isUnmet()) await deps.openGateIfReady();
+  if (isUnmet()) throw releaseErrors('gate-shut', { name: 'This node', needed: oldest });
 }

@@ -11,7 +11,7 @@ import {
 } from '../../protocol/calls/join.js';
 import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { describeError } from '../../protocol/runtime/errors.js';
+import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
@@ -80,6 +80,8 @@ export class NodeReachabilityChecker {
       await runWithTimeout(this.deps.clock, DIAL_MS, signal, (limit) => host.connect(peerId, addresses, limit));
       return { ok: true, reason: 'dialled back' };
     } catch (error) {
+      // The host of a joining node serves no protocol.
+      if (isDomainError(error, 'release/unstated')) return { ok: true, reason: 'dialled back' };
       return { ok: false, reason: describeError(error).slice(0, 500) };
     }
   }

@@ -3,6 +3,7 @@
  * This file serves `/galaxy/register/1`, each node's long-lived stream to the coordinator.
  */
 
+import type { ReleaseGate } from '../../protocol/releases/gate.js';
 import { tryFetchMemberList } from '../../protocol/calls/fetch-members.js';
 import {
   type CoordinatorAccountCommand,
@@ -86,8 +87,7 @@ export interface NodeRegistrationServerDeps {
   heads: Pick<NodeAccountLogPositionTracker, 'observe'>;
   reports: Pick<NodeToCoordinatorLogWatermarks, 'observe' | 'wantedAt'>;
   erasures: Pick<CoordinatorAccountErasureService, 'news'>;
-  /** Returns the oldest version that a member may run, which an import raises. It replaces `versionMin`. */
-  findOldestVersion?(): Promise<string>;
+  releaseGate: Pick<ReleaseGate, 'oldest'>;
   /** Whether the repository records an imported Galaxy server. */
   hasImports(): boolean;
   signer: Signer;
@@ -97,7 +97,6 @@ export interface NodeRegistrationServerDeps {
 
 export interface NodeRegistrationServerOptions {
   network: string;
-  versionMin: string;
   requireReachableUrl: boolean;
   redialMs: number;
   networkUrl: () => string;
@@ -334,7 +333,7 @@ export class NodeRegistrationServer {
       {
         nowMs: arrivedAtMs,
         graceMs: MEMBER_CREDENTIAL_GRACE_MS,
-        versionMin: (await this.deps.findOldestVersion?.()) ?? this.options.versionMin,
+        versionMin: this.deps.releaseGate.oldest,
         version: packageVersion(),
         members: getOtherNodeVersions(registry.list(), peer),
         requireReachableUrl: this.options.requireReachableUrl,

@@ -3,6 +3,8 @@
  * that wrongly believes it is active finds out without disturbing connections to the real coordinator.
  */
 
+import { ReleaseCheck } from '../../protocol/releases/check.js';
+import type { ReleaseGate } from '../../protocol/releases/gate.js';
 import { exchangeCoordinatorListCall } from '../../protocol/calls/standby.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
@@ -30,6 +32,8 @@ const DIAL_CONCURRENCY = 64;
 export interface CoordinatorListPollDeps {
   seat: CoordinatorRoleAndListTracker;
   key: Pick<Signer, 'peerId'>;
+  network: string;
+  releaseGate: ReleaseGate;
   createHost: P2pHostFactory;
   clock: Clock;
   log: Logger;
@@ -48,16 +52,21 @@ export async function readVotingMembers(store: Pick<KeyValueStore, 'iterate'>): 
  * only while active, under the coordinator's PeerId.
  */
 export async function pollCoordinatorLists(
-  { seat, key, createHost, clock, log }: CoordinatorListPollDeps,
-  members: readonly Pick<PeerRecord, 'peerId' | 'addresses'>[],
+  { seat, key, network, releaseGate, createHost, clock, log }: CoordinatorListPollDeps,
+  members: readonly Pick<PeerRecord, 'peerId' | 'name' | 'addresses'>[],
   signal?: AbortSignal,
   visitMember?: (host: P2pHost, peer: string, signal: AbortSignal) => Promise<void>,
 ): Promise<Set<string>> {
   const targets = [{ peerId: key.peerId, addresses: seat.partner?.addresses ?? [] }, ...members];
   const answered = new Set<string>();
   const dialLimit = new Semaphore(DIAL_CONCURRENCY);
+  const nameOf = (peer: string) => members.find(({ peerId }) => peerId === peer)?.name;
+  const check = new ReleaseCheck(
+    { gate: releaseGate, host: (): P2pHost => host, nameOf, clock, log },
+    { network, coordinator: key.peerId },
+  );
   const host = await createHost(
-    { key: await seat.key(), gate: allowAllPeersGate, log, clock },
+    { key: await seat.key(), gate: allowAllPeersGate, check, log, clock },
     { listen: [], announce: [], gossip: false, dht: false },
   );
   const ask = async ({ peerId: peer, addresses }: (typeof targets)[number], limit: AbortSignal) => {
@@ -72,12 +81,14 @@ export async function pollCoordinatorLists(
     }
   };
   try {
+    await check.start();
     await host.start();
     await runWithTimeout(clock, SURVEY_MS, signal, (limit) =>
       Promise.all(targets.map((one) => dialLimit.run(() => ask(one, limit)))),
     );
   } finally {
     await host.stop();
+    await check.stop();
   }
   return answered;
 }

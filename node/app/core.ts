@@ -4,6 +4,8 @@
  * create`, `join`) use only the core; a running node builds its other services around it.
  */
 
+import { ReleaseGate } from '../../protocol/releases/gate.js';
+import { raiseToGatedFormat } from '../../protocol/runtime/store/migrations/gated-format.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { fitBlobIndexToMemory } from '../../protocol/blobs/blob-index.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
@@ -176,6 +178,8 @@ export interface NodeCore {
   /** The issuers whose sessions this node accepts. */
   sessionTrust: () => TrustedSessionTokenIssuers;
   membership: OwnNetworkJoinState;
+  /** Guards everything that the previous release would misread. */
+  releaseGate: ReleaseGate;
   /** Whether the user signed up at this node's institution, regardless of the account's current home node. */
   isOwnUser: (account: string) => boolean;
   gate: DrainIncomingDataGate;
@@ -255,6 +259,11 @@ export async function openNodeCore(
     const { unclaimed, ...ownership } = await openOwnership(base, storage);
     if (options.rehearsal && ownership.membership.record)
       throw importRunErrors('rehearsal', { action: 'be a member of a network' });
+    const releaseGate = new ReleaseGate({
+      stored: folder.info.releaseGate,
+      persist: (gate) => raiseToGatedFormat({ folder, clock, logger }, gate),
+      isStandalone: () => ownership.membership.record === undefined,
+    });
     const data = await openData(base, storage, { ...ownership, unclaimed });
     const isOwn = (account: string) =>
       isOwnInstitutionUser(account, {
@@ -276,6 +285,7 @@ export async function openNodeCore(
       ...ownership,
       ...data,
       ...accounts,
+      releaseGate,
       isOwnUser: isOwn,
       adminFiles: new AdminFiles(),
     };

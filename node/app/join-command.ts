@@ -17,7 +17,7 @@ const JOIN_STEPS = 5;
  * @throws the errors of `joinNetwork`, `import/rehearsal`
  */
 export async function joinNetworkAndSaveRecord(
-  { key, store, options, runtime, neighbours }: NodeCore,
+  { key, store, options, runtime, neighbours, releaseGate }: NodeCore,
   line: string,
   onProgress: ControlCommandProgressCallback,
   signal?: AbortSignal,
@@ -33,6 +33,7 @@ export async function joinNetworkAndSaveRecord(
       announce: options['network.announce'],
       listening: neighbours.isAlone ? undefined : neighbours.now.addresses(),
       publicUrl: options.publicUrl === 'listen' ? null : options.publicUrl,
+      oldest: releaseGate.oldest,
     },
     onProgress,
     signal,

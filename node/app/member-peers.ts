@@ -84,6 +84,7 @@ export function createNodePeerNetwork(
       random: runtime.random,
       log: runtime.logger,
       createHost: runtime.createHost,
+      releaseGate: core.releaseGate,
       accountLog: log,
       blobs,
       published: deps.domain.heldBundles,

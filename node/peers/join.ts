@@ -7,7 +7,6 @@
 import { joinCall, ownNodeRevocationStatusCall, type PublicUrlReachability } from '../../protocol/calls/join.js';
 import { listPeerSocketAddresses } from '../../protocol/calls/peer-sockets.js';
 import { PEER_ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
-import { findOldestSupportedPeerVersion } from '../../protocol/log/imported-servers.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { defineErrors, getErrorMessage } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
@@ -71,6 +70,8 @@ export async function joinNetwork(
     listen: readonly string[];
     announce: readonly string[];
     publicUrl: string | null;
+    /** The oldest version that this node accepts in a peer. */
+    oldest: string;
     /** The addresses that this node already listens on, if it is a running member. */
     listening?: readonly string[] | undefined;
   },
@@ -112,7 +113,7 @@ export async function joinNetwork(
         network: invitation.network,
         secret: invitation.secret,
         version: packageVersion(),
-        oldest: await findOldestSupportedPeerVersion(store),
+        oldest: about.oldest,
         addresses: (about.listening ?? lobby.addresses()).slice(0, PEER_ADDRESSES_MAX),
         publicUrl: about.publicUrl,
       };

@@ -19,7 +19,8 @@ import {
 } from '../../protocol/calls/register.js';
 import { PEER_ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { findOldestSupportedPeerVersion } from '../../protocol/log/imported-servers.js';
+import { ReleaseCheck } from '../../protocol/releases/check.js';
+import type { ReleaseGate } from '../../protocol/releases/gate.js';
 import { ANNOUNCED_ACCOUNT_LOG_PARTNERS_MAX } from '../../protocol/membership/announcement.js';
 import { getLivenessTimeouts } from '../../protocol/membership/liveness.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -85,6 +86,7 @@ export interface NodePeerNetworkDeps {
   random: Random;
   log: Logger;
   createHost: P2pHostFactory;
+  releaseGate: ReleaseGate;
   accountLog: AccountLog;
   blobs: BlobStore;
   published?: ServableExternalBlobs | undefined;
@@ -190,13 +192,15 @@ export class NodePeerNetwork implements LifecycleService {
       ? { admits: membersOnly.admits, bytesPerSecond: () => options.relayBytesPerSecond ?? null }
       : undefined;
     const circuits = { lastResort: record.coordinator };
+    const nameOf = (peer: string) => members.get(peer)?.credential.name;
+    const check = new ReleaseCheck({ gate: deps.releaseGate, host: (): P2pHost => host, nameOf, clock, log }, record);
     const host = await sampleLagDuring(clock, () =>
       deps.createHost(
-        { key, gate: faults.around(connecting), relay, log, clock },
+        { key, gate: faults.around(connecting), check, relay, log, clock },
         { listen, announce, fastLane, circuits, gossip: true, dht: true, peersMax: TRACKED_PEERS_MAX },
       ),
     );
-    const network: NodePeerNetwork = new NodePeerNetwork(deps, options, members, admitting, host, faults);
+    const network: NodePeerNetwork = new NodePeerNetwork(deps, options, members, admitting, host, faults, check);
     return network;
   }
 
@@ -207,6 +211,7 @@ export class NodePeerNetwork implements LifecycleService {
     private readonly admitting: PeerConnectionGate,
     connected: P2pHost,
     private readonly faults: GameDayFaultInjector,
+    private readonly releaseCheck: ReleaseCheck,
   ) {
     const { clock, random, log, record, info, lineage } = deps;
     this.members = members;
@@ -373,9 +378,8 @@ export class NodePeerNetwork implements LifecycleService {
         checkTerm: (from) => this.coordinators.accept(from),
         hasStandby,
         hello: async (requestedStart) => {
-          const oldest = await findOldestSupportedPeerVersion(deps.store);
           await lineage.announce();
-          return { ...this.hello(requestedStart), oldest };
+          return this.hello(requestedStart);
         },
         digest: () => ({
           ...withoutAge(deps.digest()),
@@ -439,6 +443,7 @@ export class NodePeerNetwork implements LifecycleService {
     this.lifecycle.add('coordinators', this.coordinators);
     this.lifecycle.add('protocols', { start: () => this.serve() });
     this.lifecycle.add('comparing members', this.background);
+    this.lifecycle.add('release check', this.releaseCheck);
     this.lifecycle.add('host', this.host);
     this.lifecycle.add('gate', this.createRevocationEnforcer());
     this.lifecycle.add('faults', this.faults);
@@ -496,6 +501,7 @@ export class NodePeerNetwork implements LifecycleService {
       ...(witness === undefined ? {} : { witness }),
       roster: this.coordinators.roster?.token,
       version: packageVersion(),
+      oldest: this.deps.releaseGate.oldest,
       publicUrl: options.publicUrl,
       addresses: host.addresses().slice(0, PEER_ADDRESSES_MAX),
       capacityBytes: options.capacityBytes,

@@ -41,7 +41,6 @@ import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { type MessageChannel, openChannel } from '../../protocol/wire/channel.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
-import { compareVersions } from '../../protocol/wire/versions.js';
 import { EarlyHeartbeats } from './early-heartbeats.js';
 import { nodeRegistrationClientErrors } from './registration-errors.js';
 import { isCopiedFolderRejection, RejectionTracker } from './rejection-tracker.js';
@@ -298,12 +297,10 @@ export class NodeRegistrationClient implements LifecycleService {
       limit = startDeadline(withPatience(clock), isHurried ? deadlineMs : BUSY_COORDINATOR_MS, signal);
       const cancelFallback = isHurried ? () => {} : withPatience(clock).after(deadlineMs, () => this.fallBack());
       stop.push(cancelFallback);
-      let oldest: string | undefined;
       const greet = async (requestedStart?: string): Promise<[Channel, CoordinatorToNodeMessage | undefined]> => {
         const opened = await openChannel(host, coordinator, nodeRegistrationChannel, limit.signal, clock);
         channel = opened;
         const hello = await this.deps.hello(requestedStart);
-        oldest = hello.oldest;
         await opened.send({
           kind: 'hello',
           time: clock.now(),
@@ -325,8 +322,7 @@ export class NodeRegistrationClient implements LifecycleService {
       if (first?.kind !== 'welcome')
         throw nodeRegistrationClientErrors('lost', { reason: 'the coordinator did not confirm the registration' });
       await this.deps.checkTerm(first);
-      // Only the first release states no version.
-      this.checkVersion(first.version ?? '0.1.0', oldest);
+      this.remoteVersion = first.version;
       this.rejections.noteWelcome();
       this.isWelcome = true;
       if (first.hasImports) this.deps.onImports?.();
@@ -381,18 +377,11 @@ export class NodeRegistrationClient implements LifecycleService {
     try {
       await raceWithAbortSignal(dial, dialling.signal);
     } catch (error) {
+      if (isDomainError(error) && error.code.startsWith('release/')) throw this.noteRejection(error);
       if (!dialling.signal.aborted) throw error;
     } finally {
       this.dialling = undefined;
     }
-  }
-
-  /** Throws if the coordinator is too old for this node, in case the coordinator has ignored the hello's `oldest`. */
-  private checkVersion(version: string, oldest: string | undefined): void {
-    this.remoteVersion = version;
-    if (oldest === undefined || compareVersions(version, oldest) >= 0) return;
-    const data = { version, needed: oldest };
-    throw this.refusedBy({ kind: 'refused', code: 'register/coordinator-version', data, message: '' });
   }
 
   /**
@@ -452,9 +441,13 @@ export class NodeRegistrationClient implements LifecycleService {
     this.background.run('disconnect from the coordinator', async () => host.disconnect?.(coordinator));
   }
 
-  /** Converts the coordinator's rejection to an error, and stores it for display until a registration succeeds. */
   private refusedBy({ code, data, message }: Extract<CoordinatorToNodeMessage, { kind: 'refused' }>): DomainError {
-    const problem = this.rejections.noteRejection(errorFromCode(code, data, message));
+    return this.noteRejection(errorFromCode(code, data, message));
+  }
+
+  /** Stores a rejection for display until a registration succeeds. */
+  private noteRejection(rejection: DomainError): DomainError {
+    const problem = this.rejections.noteRejection(rejection);
     this.listeners.tell(false);
     if (isCopiedFolderRejection(problem)) this.deps.onClone(problem);
     return problem;

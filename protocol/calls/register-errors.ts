@@ -1,5 +1,6 @@
 /** Errors of `/galaxy/register/1`. Admission decisions (coordinator/members/admission.ts) use these codes. */
 import { defineErrors } from '../runtime/errors.js';
+import { UPGRADE_PATHS } from '../wire/versions.js';
 
 export const nodeRegistrationErrors = defineErrors('register', {
   'not-a-member': {
@@ -55,7 +56,7 @@ export const nodeRegistrationErrors = defineErrors('register', {
   'member-version': {
     kind: 'bad-request',
     say: '{name} runs version {version}; this node requires its peers to run {needed} or later.',
-    mend: 'Have that node upgraded first. Until then, run the previous version on this node.',
+    mend: `${UPGRADE_PATHS} Until then, run the previous version on this node.`,
   },
   'no-reachable-url': {
     kind: 'bad-request',

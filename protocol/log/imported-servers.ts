@@ -7,7 +7,6 @@ import type { StampedAccountRecord } from '../account/patch.js';
 import type { LifecycleService } from '../runtime/lifecycle.js';
 import { type KeyValueStore, parseStoredJson } from '../runtime/store/store.js';
 import { isRoleGroupQuotaLogId } from '../trust/institution.js';
-import { FIRST_VERSION_THAT_SERVES_IMPORTS, OLDEST_SUPPORTED_PEER_VERSION } from '../wire/versions.js';
 import type { AccountLog } from './account-log.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, getAccountRecordDbKey, keyRangeUnder } from './namespaces.js';
 
@@ -53,10 +52,4 @@ export class ImportedServerWatcher implements LifecycleService {
   async stop(): Promise<void> {
     this.unsubscribe?.();
   }
-}
-
-/** Returns the oldest version that a peer may run. Versions that cannot serve imported accounts are out after an import. */
-export async function findOldestSupportedPeerVersion(store: Store): Promise<string> {
-  const servers = await listStoredImportedServers(store);
-  return servers.length > 0 ? FIRST_VERSION_THAT_SERVES_IMPORTS : OLDEST_SUPPORTED_PEER_VERSION;
 }

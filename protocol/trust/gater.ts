@@ -1,6 +1,5 @@
 /**
- * Connection gating by PeerId, applied before stream multiplexing. Connections are gated as a whole, because gating
- * individual protocols with middleware breaks gossip after a reconnect.
+ * Connection gating by PeerId. It applies before stream multiplexing, so that a stranger can open no stream.
  */
 
 import type { Clock } from '../runtime/clock.js';

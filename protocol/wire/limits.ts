@@ -5,6 +5,7 @@
 
 export const LIBP2P_PROTOCOLS = {
   join: '/galaxy/join/1',
+  release: '/galaxy/release/1',
   members: '/galaxy/members/1',
   register: '/galaxy/register/1',
   directory: '/galaxy/directory/1',
@@ -51,6 +52,14 @@ export const LIBP2P_PROTOCOL_LIMITS: Record<ProtocolName, Libp2pProtocolLimits> 
     outboundStreamsMax: 4,
     deadlineMs: 15_000,
     callsPerMinuteMax: 30,
+  },
+  release: {
+    messageBytesMax: 16 * KiB,
+    inboundStreamsMax: 8,
+    outboundStreamsMax: 8,
+    // The receiver of a gate's token copies its store before it responds.
+    deadlineMs: 60_000,
+    callsPerMinuteMax: 600,
   },
   members: {
     messageBytesMax: 1 * MiB,

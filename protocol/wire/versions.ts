@@ -4,7 +4,11 @@
  */
 
 /** The oldest supported peer version. A release may raise it to the previous release at most. */
-export const OLDEST_SUPPORTED_PEER_VERSION = '0.1.0';
+export const OLDEST_SUPPORTED_PEER_VERSION = '0.6.0';
+/** The version that every machine must run before the release gate opens (protocol/releases/gate.ts). */
+export const GATED_RELEASE = '0.7.0';
+/** What to do about a machine that is older than `OLDEST_SUPPORTED_PEER_VERSION`. */
+export const UPGRADE_PATHS = `Either upgrade every older machine to ${OLDEST_SUPPORTED_PEER_VERSION}, or back up, stop all nodes, and upgrade the coordinator, its standby and then the nodes to ${GATED_RELEASE}.`;
 /**
  * The first release. It reports no minimum peer version, and its coordinator does not report its own version either.
  */

@@ -14,6 +14,7 @@ import type {
   GossipValidationResult,
   InboundP2pStreamHandler,
   P2pHost,
+  PeerConnectionCheck,
   PeerConnectionGate,
 } from '../../protocol/runtime/p2p/host.js';
 import { p2pHostErrors } from '../../protocol/runtime/p2p/host-errors.js';
@@ -73,9 +74,10 @@ export class SimNetwork {
    * `notifiesPeers()`.
    */
   hosts(machine: string, alive: AbortSignal, notifiesPeers: () => boolean): P2pHostFactory {
-    return async ({ key, gate, clock, relay }, { announce, listen, circuits }) => {
+    return async ({ key, gate, check, clock, relay }, { announce, listen, circuits }) => {
       const host = new SimHost(this, machine, clock, key.peerId, gate, { announce, listen });
       host.relay = relay;
+      host.check = check;
       host.usesRelays = circuits !== undefined;
       alive.addEventListener('abort', () => host.die(notifiesPeers()), { once: true });
       return host;
@@ -175,6 +177,8 @@ export class SimHost implements P2pHost {
   private readonly dials = new SharedDials((peer, addresses) => this.dialAnyRoute(peer, addresses));
   private readonly own: string[];
   relay: CircuitRelayPolicy | undefined;
+  /** All simulated machines run one release, so the check only spreads the gate's token, and holds up no stream. */
+  check: PeerConnectionCheck | undefined;
   usesRelays = false;
   /** When the relay has forwarded everything that it has received. */
   private forwardedAt = 0;
@@ -367,6 +371,7 @@ export class SimHost implements P2pHost {
     if (before === undefined) this.connections.set(peerId, [end]);
     else before.push(end);
     if (before === undefined) this.notify(peerId, true);
+    this.check?.run(peerId, end.connection).catch(() => {});
   }
 
   disconnected(end: LinkEnd): void {

@@ -6,6 +6,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { Clock } from '../clock.js';
+import type { DomainError } from '../errors.js';
 
 /** A custom DHT protocol id, so that nodes never join other libp2p networks. */
 export const DHT_PROTOCOL = '/galaxy/kad/1.0.0';
@@ -157,7 +158,7 @@ export interface P2pHost {
   /**
    * Connects to a peer if necessary. `addresses` may be empty for a known peer. TCP addresses are preferred to those
    * from `toWebSocketAddress`, and those to `ANY_RELAY_ADDRESS`. Resolves only after the peer has admitted this node.
-   * @throws `host/unreachable`, `host/refused`, `host/stopped`
+   * @throws `host/unreachable`, `host/refused`, `host/stopped`, or the refusal of the `PeerConnectionCheck`
    */
   connect(peer: string, addresses: readonly string[], signal: AbortSignal): Promise<void>;
   /**
@@ -191,7 +192,7 @@ export interface P2pHost {
    */
   openStream(peer: string, protocol: string, signal: AbortSignal): Promise<P2pByteStream>;
   handle(protocol: string, limits: ConcurrentP2pStreamLimits, handler: InboundP2pStreamHandler): Promise<void>;
-  /** Subscribes to connect and disconnect events, including brief connections that the peer then rejects. */
+  /** Subscribes to connect and disconnect events. The peer may still reject a connection that is reported. */
   onPeer(listener: (event: { peer: string; connected: boolean }) => void): () => void;
   /** Subscribes to a gossip topic. Messages are signed, at most 16 KiB, and validated before they are forwarded. */
   subscribe(
@@ -217,6 +218,19 @@ export interface P2pHost {
 /** Decides whether a peer may connect, before any stream can be opened. See docs/design/trust.md. */
 export interface PeerConnectionGate {
   admits(peer: string): boolean;
+}
+
+/**
+ * Checks each new connection before it is used. Until it has passed, the peer does not count as connected, and no stream
+ * of any other protocol is served or opened, gossip and the DHT included.
+ */
+export interface PeerConnectionCheck {
+  /** The protocol that is served while the check runs. */
+  readonly protocol: string;
+  /** Resolves with the reason why the peer is refused, or with undefined. If it rejects, the connection is closed. */
+  run(peer: string, connection: P2pConnection): Promise<DomainError | undefined>;
+  /** Responds to a stream of a refused peer with the reason. */
+  explain(stream: P2pByteStream, refusal: DomainError): Promise<void>;
 }
 
 export interface CircuitRelayPolicy {

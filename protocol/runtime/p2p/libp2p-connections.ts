@@ -4,6 +4,7 @@ import { peerIdFromString } from '@libp2p/peer-id';
 import { type Cancel, type Clock, systemClock } from '../clock.js';
 import { LruCache } from '../lru-cache.js';
 import { CIRCUIT_HOP, CIRCUIT_STOP } from './circuit-messages.js';
+import type { Libp2pAdmission } from './libp2p-admission.js';
 import { Libp2pKeepAlive } from './libp2p-keep-alive.js';
 import { type Libp2pServices, lacksGossipStream, resumeGossip } from './libp2p-node.js';
 import { getRouteKind, isBetterRoute, type PeerRouteKind } from './routes.js';
@@ -16,8 +17,10 @@ const RETIRE_AFTER_MS = 10_000;
 const RESUME_GOSSIP_AFTER_MS = 1000;
 /** Longer than the steps of a handshake may take. */
 const CHECK_GOSSIP_AFTER_MS = 75_000;
-/** The protocols that libp2p runs by itself on every connection. */
-const HOUSEKEEPING = /^\/(ipfs|meshsub|galaxy\/kad)\//;
+/** Time for a refused peer to open a stream and read the reason. A node retries its registration every 10 s. */
+const CLOSE_REFUSED_AFTER_MS = 30_000;
+/** The protocols that run on every connection, whether it is used or not. */
+const HOUSEKEEPING = /^\/(ipfs|meshsub|galaxy\/(kad|release))\//;
 
 export class Libp2pConnections {
   readonly keepAlive: Libp2pKeepAlive;
@@ -27,13 +30,15 @@ export class Libp2pConnections {
 
   constructor(
     private readonly node: Libp2p<Libp2pServices>,
+    readonly admission: Libp2pAdmission,
     private readonly clock: Clock,
   ) {
     const isIdle = (connection: Connection) => this.routeOf(connection) === 'tcp' && isUnused(connection);
     // Sockets answer in real time, like the rest of libp2p, whichever clock the host was given.
     this.keepAlive = new Libp2pKeepAlive({ clock: systemClock, isIdle });
-    node.addEventListener('connection:open', ({ detail: opened }) => {
-      this.keepAlive.watch(opened);
+    node.addEventListener('connection:open', ({ detail: opened }) => this.keepAlive.watch(opened));
+    admission.refused.add((refused) => this.later(CLOSE_REFUSED_AFTER_MS, () => refused.abort(new Error('refused'))));
+    admission.passed.add((opened) => {
       this.ensureGossip(opened);
       for (const older of node.getConnections(opened.remotePeer))
         if (isBetterRoute(this.routeOf(opened), this.routeOf(older))) this.retire(older, opened);
@@ -61,11 +66,13 @@ export class Libp2pConnections {
     return this.node.getConnections(this.peerIds.getOrMake(peer, () => peerIdFromString(peer)));
   }
 
-  /** Returns the oldest usable connection of the best kind. */
+  /** Returns the oldest usable connection of the best kind, among those that have passed their check. */
   best(peer: string): Connection | undefined {
     let best: Connection | undefined;
-    for (const one of this.all(peer))
-      if (isUsable(one) && (best === undefined || isBetterRoute(this.routeOf(one), this.routeOf(best)))) best = one;
+    for (const one of this.all(peer)) {
+      if (!isUsable(one) || !this.admission.has(one)) continue;
+      if (best === undefined || isBetterRoute(this.routeOf(one), this.routeOf(best))) best = one;
+    }
     return best;
   }
 

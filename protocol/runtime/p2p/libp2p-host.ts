@@ -9,10 +9,9 @@ import type { Connection, Libp2p, Stream } from '@libp2p/interface';
 import { CID } from 'multiformats/cid';
 import { create as createDigest } from 'multiformats/hashes/digest';
 import type { Clock } from '../clock.js';
-import { asError, getErrorMessage, sanitiseForDisplay } from '../errors.js';
+import { asError, type DomainError, getErrorMessage, sanitiseForDisplay } from '../errors.js';
 import { refuseUpgrade } from '../http/web-sockets.js';
 import { raceWithAbortSignal, runWithTimeout } from '../waiting/deadline.js';
-import { Listeners } from '../waiting/listeners.js';
 import { withPatience } from '../waiting/loop-lag.js';
 import { TlsFastChannelTransport } from './channel-sockets.js';
 import { CircuitRelay } from './circuit-relay.js';
@@ -29,6 +28,7 @@ import type {
   P2pHostStats,
 } from './host.js';
 import { p2pHostErrors } from './host-errors.js';
+import { Libp2pAdmission } from './libp2p-admission.js';
 import { Libp2pCircuits } from './libp2p-circuits.js';
 import { isUsable, Libp2pConnections } from './libp2p-connections.js';
 import { Libp2pDialler } from './libp2p-dialler.js';
@@ -78,7 +78,7 @@ interface YamuxStream extends ResizableYamuxStream {
 export async function createLibp2pHost(deps: Libp2pHostDeps, options: Libp2pHostOptions): Promise<P2pHost> {
   const roundTrips: RoundTrips = new WeakMap();
   const connectionsTo = (peer: string) =>
-    connections
+    host.connections
       .all(peer)
       .filter(isUsable)
       .map((connection) => ({
@@ -88,13 +88,15 @@ export async function createLibp2pHost(deps: Libp2pHostDeps, options: Libp2pHost
       }));
   const lanes = options.fastLane ? new TlsFastChannelTransport({ clock: deps.clock, connectionsTo }) : undefined;
   const node: Libp2p<Libp2pServices> = await createLibp2pNode(deps, options, lanes?.sort.bind(lanes));
-  const connections = new Libp2pConnections(node, deps.clock);
-  return new Libp2pHost(node, connections, lanes, roundTrips, deps, options);
+  const host: Libp2pHost = new Libp2pHost(node, lanes, roundTrips, deps, options);
+  return host;
 }
 
 class Libp2pHost implements P2pHost {
   readonly peerId: string;
   readonly clock: Clock;
+  readonly connections: Libp2pConnections;
+  private readonly admission: Libp2pAdmission;
   private readonly open = new Set<MuxedStream>();
   private readonly wrappedConnections = new WeakMap<Connection, P2pConnection>();
   /** Reads the time of a connection's ping, which is known even if this host has opened no stream. Negative until then. */
@@ -103,7 +105,6 @@ class Libp2pHost implements P2pHost {
   private readonly dials = new SharedDials((peer, addresses) =>
     runWithTimeout(this.clock, DIAL_MS, undefined, (limit) => this.dial(peer, addresses, limit)),
   );
-  private readonly peerListeners = new Listeners<{ peer: string; connected: boolean }>();
   private readonly deliveries = new Map<string, (from: string, bytes: Uint8Array) => void>();
   private readonly topicCounts = new Map<string, GossipTopicCounters>();
   private readonly dhtCounts: DhtOperationCounts = { provides: { ok: 0, failed: 0 }, lookups: { found: 0, none: 0 } };
@@ -116,7 +117,6 @@ class Libp2pHost implements P2pHost {
 
   constructor(
     private readonly node: Libp2p<Libp2pServices>,
-    private readonly connections: Libp2pConnections,
     readonly lanes: TlsFastChannelTransport | undefined,
     private readonly roundTrips: RoundTrips,
     private readonly deps: Libp2pHostDeps,
@@ -124,12 +124,19 @@ class Libp2pHost implements P2pHost {
   ) {
     this.peerId = deps.key.peerId;
     this.clock = withPatience(deps.clock);
+    const { gate, check } = deps;
+    this.admission = new Libp2pAdmission({
+      node,
+      gate,
+      check: check && ((connection) => check.run(connection.remotePeer.toString(), this.wrapConnection(connection))),
+    });
+    const connections = new Libp2pConnections(node, this.admission, deps.clock);
+    this.connections = connections;
     this.windows = new YamuxReceiveWindowSizer(deps.clock);
     this.relay = deps.relay && new CircuitRelay(this, deps.relay);
     this.circuits = options.circuits && new Libp2pCircuits(node, this, { gate: deps.gate, ...options.circuits });
     this.dialler = new Libp2pDialler({ node, connections, circuits: this.circuits, clock: this.clock });
-    node.addEventListener('peer:connect', (event) => this.emitPeerEvent(event.detail.toString(), true));
-    node.addEventListener('peer:disconnect', (event) => this.emitPeerEvent(event.detail.toString(), false));
+    this.onPeer((change) => deps.log.debug(change, 'peer connection changed'));
     this.gossip?.addEventListener('message', (event) => {
       const message = event.detail;
       if (message.type === 'signed') this.deliveries.get(message.topic)?.(message.from.toString(), message.data);
@@ -193,23 +200,28 @@ class Libp2pHost implements P2pHost {
     for (const connection of this.connections.all(peer)) {
       if (!isUsable(connection)) connection.abort(new Error('half closed'));
     }
-    let connection: Connection;
+    // A second connection would be checked like the one that is still being checked, or that was refused.
+    let connection = this.isConnected(peer) ? undefined : this.connections.all(peer).find(isUsable);
     try {
-      connection = await raceWithAbortSignal(this.dialler.dial(routes), signal);
+      connection ??= await raceWithAbortSignal(this.dialler.dial(routes), signal);
     } catch (cause) {
       throw this.unreachable(peer, cause, signal);
     }
+    let refusal: DomainError | undefined;
     try {
       const probe = await connection.newStream(ADMITTED_PROBE, { signal });
       await probe.close();
+      refusal = await raceWithAbortSignal(this.admission.findRefusal(connection), signal);
       // The probe's answer can still be read after the peer has closed the connection.
-      if (!this.isConnected(peer)) throw new Error('the peer closed the connection');
+      if (refusal === undefined && !this.isConnected(peer)) throw new Error('the peer closed the connection');
     } catch (cause) {
       // A peer that is only slow keeps its connection, which took a handshake.
       if (signal.aborted) throw this.unreachable(peer, cause, signal);
       connection.abort(new Error('not admitted'));
+      if (this.isConnected(peer)) return;
       throw p2pHostErrors('refused', { peer }, { cause });
     }
+    if (refusal !== undefined) throw refusal;
   }
 
   async improveRoute(peer: string, addresses: readonly string[], signal: AbortSignal): Promise<void> {
@@ -241,7 +253,7 @@ class Libp2pHost implements P2pHost {
   }
 
   connectedPeers(): string[] {
-    return this.node.getPeers().map(String);
+    return this.admission.peers();
   }
 
   isConnected(peer: string): boolean {
@@ -285,9 +297,14 @@ class Libp2pHost implements P2pHost {
       (stream, connection) => {
         const ended = new AbortController();
         const wrapped = this.wrap(stream, connection, () => ended.abort(new Error('the stream was closed')));
-        const handled = this.handleOne(wrapped, (given) =>
-          handler(given, ended.signal, this.wrapConnection(connection)),
-        );
+        const handled = this.handleOne(wrapped, async (given) => {
+          const { check } = this.deps;
+          if (check !== undefined && protocol !== check.protocol && !this.admission.has(connection)) {
+            const refusal = await this.admission.findRefusal(connection);
+            if (refusal !== undefined) return check.explain(given, refusal);
+          }
+          return handler(given, ended.signal, this.wrapConnection(connection));
+        });
         const run: Promise<void> = handled.finally(() => this.handling.delete(run));
         this.handling.add(run);
       },
@@ -311,7 +328,7 @@ class Libp2pHost implements P2pHost {
   }
 
   onPeer(listener: (event: { peer: string; connected: boolean }) => void): () => void {
-    return this.peerListeners.add(listener);
+    return this.admission.peerChanges.add(listener);
   }
 
   subscribe(
@@ -379,7 +396,7 @@ class Libp2pHost implements P2pHost {
     for (const [topic, counts] of this.topicCounts) {
       topics[topic] = { ...counts, subscribers: this.requireGossip().getSubscribers(topic).length };
     }
-    const peers = this.node.getPeers().length;
+    const peers = this.connectedPeers().length;
     const lanes = this.lanes && { ...this.lanes.counts, open: this.lanes.open };
     const table = dht && { ...this.dhtCounts, peers: routingTableSize(dht) };
     return { peers, streams: this.open.size, topics, dht: table, lanes, relay: this.relay && { ...this.relay.counts } };
@@ -425,11 +442,6 @@ class Libp2pHost implements P2pHost {
     });
     if (!wrapped.closed) this.open.add(wrapped);
     return wrapped;
-  }
-
-  private emitPeerEvent(peer: string, connected: boolean): void {
-    this.deps.log.debug({ peer, connected }, 'peer connection changed');
-    this.peerListeners.tell({ peer, connected });
   }
 
   private unreachable(peer: string, cause: unknown, signal: AbortSignal): unknown {

@@ -2,8 +2,7 @@
  * Configures the js-libp2p node behind a `Host`: TCP, Noise and yamux, plus gossipsub and a private Kademlia DHT for
  * members. Only the files named libp2p-* import libp2p.
  * All hosts use the same yamux windows, because differing initial windows reset streams, as do windows larger than
- * libp2p's read buffer. Peers are admitted by PeerId before multiplexing, because per-protocol middleware breaks gossip
- * after a reconnect.
+ * libp2p's read buffer. Peers are admitted by PeerId before multiplexing, so that a stranger can open no stream.
  */
 import '../polyfill.js';
 import type { Server, Socket } from 'node:net';
@@ -18,6 +17,7 @@ import type {
   Logger as Libp2pLogger,
   PrivateKey,
   ServiceMap,
+  StreamMiddleware,
   Upgrader,
 } from '@libp2p/interface';
 import { type KadDHT, kadDHT, passthroughMapper } from '@libp2p/kad-dht';
@@ -29,7 +29,7 @@ import { createLibp2p, type ServiceFactoryMap } from 'libp2p';
 import { type Clock, systemClock } from '../clock.js';
 import type { Logger } from '../logging/logger.js';
 import { runWithTimeout } from '../waiting/deadline.js';
-import { type CircuitRelayPolicy, DHT_PROTOCOL, type GossipValidationResult, type PeerConnectionGate } from './host.js';
+import { type CircuitRelayPolicy, DHT_PROTOCOL, type GossipValidationResult, type PeerConnectionCheck, type PeerConnectionGate } from './host.js';
 import { coalesceSocketWrites, type Libp2pTcpConnectionInternals } from './joined-writes.js';
 import { RECEIVE_WINDOW_BYTES_GUARANTEED, RECEIVE_WINDOW_BYTES_MIN } from './receive-windows.js';
 
@@ -37,6 +37,8 @@ export interface Libp2pHostDeps {
   /** The host's identity key. Typed structurally, because this layer cannot import protocol/trust. */
   key: { readonly peerId: string; readonly privateKey: PrivateKey };
   gate: PeerConnectionGate;
+  /** If given, a connection that has passed the gate must also pass this check. */
+  check?: PeerConnectionCheck | undefined;
   log: Logger;
   clock: Clock;
   /** If given, the host relays connections between its peers. */
@@ -135,9 +137,14 @@ const silent = Object.assign(() => {}, { error: () => {}, trace: () => {}, enabl
 export const silentLibp2pLogger: Libp2pLogger = silent;
 const silentComponents: ComponentLogger = { forComponent: () => silent };
 
+interface Libp2pInternals {
+  upgrader: Upgrader;
+  registrar: { getMiddleware(protocol: string): StreamMiddleware[] };
+}
+
 export interface Libp2pServices extends ServiceMap {
-  /** Gives access to the upgrader, which adds encryption and multiplexing to a connection. */
-  internals: { upgrader: Upgrader };
+  /** Gives access to the upgrader, which adds encryption and multiplexing to a connection, and to the registrar. */
+  internals: Libp2pInternals;
   gossip?: GossipSub;
   dht?: KadDHT;
 }
@@ -220,7 +227,7 @@ function sharedTcp(sort: InboundSocketRouter): ReturnType<typeof tcp> {
 
 function servicesFor(options: Libp2pHostOptions): ServiceFactoryMap<Libp2pServices> {
   const services = {
-    internals: ({ upgrader }: { upgrader: Upgrader }) => ({ upgrader }),
+    internals: ({ upgrader, registrar }: Libp2pInternals) => ({ upgrader, registrar }),
     // Gossip and the DHT never use a connection on which this exchange has failed.
     identify: identify({ timeout: HANDSHAKE_MS }),
     ping: ping({ maxInboundStreams: 16, maxOutboundStreams: 16 }),
