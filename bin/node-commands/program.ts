@@ -26,6 +26,7 @@ import { addJobCommands } from './job-commands.js';
 import { addJoinCommands } from './join.js';
 import { addNodeShutdownCommands } from './leave.js';
 import { NODE_CONFIG_SPEC } from './node-source.js';
+import { addPeersCommand } from './peers.js';
 import { addPoolCommands } from './pool-commands.js';
 import { addNodeInitAndStartCommands } from './start.js';
 import { addStatusCommand } from './status.js';
@@ -36,7 +37,7 @@ import { addVolunteerCommands } from './volunteer.js';
 import { addWorkflowCommands } from './workflow-commands.js';
 
 const HELP_GROUPS: CommandGroups = {
-  'Run a node': ['init', 'start', 'stop', 'status', 'doctor', 'config', 'service'],
+  'Run a node': ['init', 'start', 'stop', 'status', 'peers', 'doctor', 'config', 'service'],
   'Volunteer this machine, without running a node': ['volunteer'],
   'Join or leave a network': ['join', 'rejoin', 'can-stop', 'away', 'drain'],
   'Manage users': ['user', 'course', 'copy', 'audit'],
@@ -71,6 +72,7 @@ Example:
   addNodeInitAndStartCommands(program, readNodeOptions);
   addJoinCommands(program, readNodeOptions);
   addStatusCommand(program, readNodeOptions);
+  addPeersCommand(program, readNodeOptions);
   addDoctorCommand(
     program,
     'node',

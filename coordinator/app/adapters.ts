@@ -30,7 +30,7 @@ import { serveToolCatalogRpc } from '../peers/catalog.js';
 import { serveBlobDeletionRpc } from '../peers/deletion.js';
 import { serveAccountDirectoryRpc } from '../peers/directory.js';
 import { createErasureCallHandlers } from '../peers/erasure.js';
-import { relayHeartbeats, relayMembershipChanges } from '../peers/gossip.js';
+import { relayMembershipChanges } from '../peers/gossip.js';
 import { serveCoordinatorNodeDrainRpc } from '../peers/handover.js';
 import { serveJoinRequests } from '../peers/lobby.js';
 import { UnregisteredNodeDialer } from '../peers/member-search.js';
@@ -184,12 +184,7 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
   lifecycle.add('fast tunnels', { start: () => fastTunnels.serve() });
   lifecycle.add('release check', core.releaseCheck);
   lifecycle.add('network', host);
-  lifecycle.add('gossip', {
-    start: async () => {
-      relayHeartbeats({ host, members, clock }, { network });
-      relayMembershipChanges({ host, members, clock }, { network });
-    },
-  });
+  lifecycle.add('gossip', { start: async () => relayMembershipChanges({ host, members, clock }, { network }) });
   lifecycle.add('lobby', lobby);
   const getAddresses = () => ({
     addresses: stripPeerIdsFromAddresses(host.addresses()),

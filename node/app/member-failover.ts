@@ -1,13 +1,16 @@
 /** Builds the services for proxying and fallback routing (network/failover/). Part of the composition root. */
 
 import { createFastTunnels } from '../../protocol/blobs/fast-channel.js';
+import { isBusy } from '../../protocol/membership/heartbeats.js';
 import { AccountProxyNodePolicy } from '../../protocol/placement/proxies.js';
+import { rankFallbackEntrances } from '../network/failover/choose-route.js';
 import { CoordinatorOutageUserRouter, type NodeToNodeHttpProxyServices } from '../network/failover/fallback-router.js';
 import { AccountProxyTargetSelector } from '../network/failover/proxy-routes.js';
 import type { AccountHomeManager } from '../network/homes/homes.js';
 import type { JoinedNetworkRecord } from '../network/network-record.js';
 import { FallbackUserRoutingRpcEndpoint } from '../peers/fallback-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
+import { lacksHeartbeats } from '../peers/previous-release.js';
 import type { NodeCore } from './core.js';
 import type { NodeFeatureServices } from './services.js';
 
@@ -37,7 +40,8 @@ export function createProxyAndFallbackRouting(deps: ProxyAndFallbackRoutingDeps)
   const { clock, random, logger } = core.runtime;
   const { jobs, scheduler, uploads } = deps.domain;
   const { coordinator, credential } = deps.record;
-  const { host, peers, lanes, registration, directory } = deps.network;
+  const { host, peers, lanes, registration, directory, detection } = deps.network;
+  const isMemberBusy = (peer: string) => isBusy(detection.getHeartbeat(peer));
   const calls = new FallbackUserRoutingRpcEndpoint({
     host,
     fastTunnels: createFastTunnels({ host, clock, random, log: logger }),
@@ -67,6 +71,12 @@ export function createProxyAndFallbackRouting(deps: ProxyAndFallbackRoutingDeps)
     accountNamed: (login) => core.accounts.heldByLogin(login),
     locate: (account) => directory.locate(account),
     livenessOf: (peer) => peers.liveness(peer),
+    // A member that ignores the load would choose another temporary home than the others.
+    isBusy: () =>
+      isMemberBusy(key.peerId) &&
+      !peers
+        .statuses()
+        .some(({ peerId, routable }) => routable && lacksHeartbeats(detection.get(peerId)?.announcement)),
     whyNotHosted: async (account) => {
       await core.placement.learn(account);
       return core.placement.whyNotHome(account, key.peerId);
@@ -108,10 +118,13 @@ export function createProxyAndFallbackRouting(deps: ProxyAndFallbackRoutingDeps)
     tunnel: calls.tunnel,
     nameOf: (peer) => peers.nameOf(peer),
     entrances: () => {
-      // List the log partners first as entrances, because they know the login names of this node's users however large
-      // the network is.
-      const near = [...deps.logPartners().flatMap((peer) => peers.status(peer) ?? []), ...peers.statuses()];
-      const urls = near.flatMap(({ routable, publicUrl }) => (routable && publicUrl ? [publicUrl] : []));
+      const partners = deps.logPartners();
+      const nodes = peers
+        .statuses()
+        .flatMap(({ peerId, routable, publicUrl: url }) =>
+          routable && url ? { url, isLogPartner: partners.includes(peerId), isBusy: isMemberBusy(peerId) } : [],
+        );
+      const urls = rankFallbackEntrances(nodes).map(({ url }) => url);
       return [...new Set(urls)].slice(0, ENTRANCES_MAX).map((url) => url.replace(/\/$/, ''));
     },
     standsInFor: (account) => {

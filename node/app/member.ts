@@ -306,6 +306,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
       routeTo: (peer) => network.peers.routeTo(peer),
       relay: this.deps.core.options['network.relay'] ? network.host.figures?.()?.relay : undefined,
       livenessOf: (peer) => network.peers.liveness(peer),
+      heartbeatOf: (peer) => network.detection.getHeartbeat(peer),
       unfetched: separate.listUnfetched().map(({ peer, ...rest }) => ({ ...rest, name: nameOf(peer) })),
       waitingFor: (account) => [
         ...this.services.waiting

@@ -175,7 +175,6 @@ function currentLoad({ core, domain: { jobs, volunteers }, replication, drain }:
     freeBytes: blobs.usage().freeBytes,
     roomBytes: blobs.room(),
     atRiskBytes: atRisk.bytes,
-    atRiskAgeMs: atRisk.oldestAgeMs,
     withheldAgeMs: options['replication.paused'] && atRisk.bytes > 0 ? atRisk.oldestAgeMs : undefined,
     localOnlyBytes: localOnly?.bytes,
     volunteers: helping.connected > 0 ? helping : undefined,

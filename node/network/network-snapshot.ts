@@ -1,5 +1,6 @@
 /** Types that describe a member node's view of its network, for status pages and metrics. */
 import type { PeerStatus } from '../../protocol/calls/register.js';
+import type { MemberHeartbeat } from '../../protocol/membership/heartbeats.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
 import type { CircuitRelayCounters, FastChannelCounters } from '../../protocol/runtime/p2p/host.js';
 import type { PeerRouteKind } from '../../protocol/runtime/p2p/routes.js';
@@ -33,6 +34,7 @@ export interface PeerNetworkStatusSnapshot {
   repair?: ReplicaRepairStatus;
   /** Returns a peer's liveness, as reported by the coordinator or, while that is down, by the members. */
   livenessOf?: (peer: string) => Liveness | undefined;
+  heartbeatOf: (peer: string) => MemberHeartbeat | undefined;
   routeTo?: (peer: string) => PeerRouteKind | undefined;
   /** What this node relays for other members. Absent unless it has agreed to. */
   relay?: CircuitRelayCounters | undefined;

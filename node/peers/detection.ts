@@ -1,18 +1,17 @@
 /**
  * Runs failure detection among the members (protocol/membership/detector.ts): probes over open connections, gossip of
- * changes, and pairwise state exchange. `KnownMemberNodes` uses the result while the coordinator is down; otherwise the
- * coordinator's view applies.
+ * changes, pairwise state exchange, and heartbeats. `KnownMemberNodes` uses the result while the coordinator is down;
+ * otherwise the coordinator's view applies.
  */
 import {
   decodeMembershipGossip,
   encodeMembershipGossip,
-  isSignificantFreeSpaceChange,
-  issueMembershipAnnouncement,
   type MemberNodeAnnouncement,
   membershipGossipTopic,
   verifyMemberAnnouncement,
 } from '../../protocol/membership/announcement.js';
 import {
+  type SignedAnnouncement,
   SignedNodeAnnouncementStore,
   syncNodeAnnouncementsCall,
 } from '../../protocol/membership/announcement-store.js';
@@ -21,11 +20,11 @@ import {
   FailureDetector,
   type FailureDetectorAction,
   LIVENESS_PROBE_TIMEOUT_MS,
-  type NodeLivenessAnnouncement,
 } from '../../protocol/membership/detector.js';
+import { getHeartbeatIntervalMs, type MemberHeartbeat } from '../../protocol/membership/heartbeats.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
 import { type Cancel, type Clock, sleep } from '../../protocol/runtime/clock.js';
-import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
+import { describeError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { GossipValidationResult, P2pHost } from '../../protocol/runtime/p2p/host.js';
@@ -37,8 +36,11 @@ import type { Signer } from '../../protocol/trust/identity.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { callPeer, defineRpcHandler, type RpcHandler } from '../../protocol/wire/rpc.js';
 import type { PeerConnectionManager } from './contacts.js';
+import { HeartbeatExchange } from './heartbeats.js';
+import { type OwnAnnouncedNodeStatus, OwnAnnouncementSigner } from './own-announcement.js';
+import { lacksHeartbeats } from './previous-release.js';
 
-/** The libp2p ping protocol, which members of every version support. It is used if the host has no cheaper way. */
+/** The libp2p ping protocol, which is used if the host has no cheaper way. */
 const PING = '/ipfs/ping/1.0.0';
 const PING_BYTES = 32;
 /** Timeout of a ping. Generous, because a late response still counts and the detector applies its own deadline. */
@@ -46,8 +48,6 @@ const PING_WAIT_MS = 40 * LIVENESS_PROBE_TIMEOUT_MS;
 /** Shorter, because a peer accepts only a few ping streams at once. */
 const STREAM_PING_WAIT_MS = 10 * LIVENESS_PROBE_TIMEOUT_MS;
 const STATUS_POLL_MS = 1000;
-/** Minimum interval between announcements in which only the free space has changed. */
-const SPACE_EVERY_MS = 60_000;
 const LEAVE_TIMEOUT_MS = 500;
 const PEERS_NOTIFIED_OF_STOP = 3;
 /** Head start for gossip before a shutdown is announced by direct calls, whose receivers would gossip it again. */
@@ -56,15 +56,13 @@ const GOSSIP_FIRST_MS = 100;
 const EXCHANGE_PAGES_MAX = 40;
 const SYNC_SHARED_MS = 2000;
 
-export type OwnAnnouncedNodeStatus = Omit<MemberNodeAnnouncement, 'peer' | 'refutation' | 'sequence' | 'leaves'>;
-
 export interface FailureDetectionServiceDeps {
   host: Pick<
     P2pHost,
     'peerId' | 'clock' | 'subscribe' | 'publish' | 'openStream' | 'ping' | 'onPeer' | 'connectedPeers'
   >;
   signer: Signer;
-  members: Pick<NodeMembershipList, 'admits' | 'get' | 'onChange'>;
+  members: Pick<NodeMembershipList, 'admits' | 'get' | 'size' | 'onChange'>;
   contacts: Pick<PeerConnectionManager, 'onChosen' | 'onLost'>;
   clock: Clock;
   random: Random;
@@ -76,14 +74,14 @@ export interface FailureDetectionServiceDeps {
 export class FailureDetectionService implements LifecycleService {
   private readonly detector: FailureDetector;
   private readonly standings = new SignedNodeAnnouncementStore();
+  private readonly heartbeats: HeartbeatExchange;
+  private readonly signer: OwnAnnouncementSigner;
   private readonly background: BackgroundTasks;
   private readonly cancels: Cancel[] = [];
   private readonly listeners = new Listeners<string>();
   private readonly syncs = new Map<string, { at: number; isDone: Promise<boolean> }>();
-  private sequence = 0;
   private refutation = 0;
   private isLeaving = false;
-  private announced: { saying: OwnAnnouncedNodeStatus; token: string; at: number } | undefined;
 
   constructor(
     private readonly deps: FailureDetectionServiceDeps,
@@ -92,6 +90,18 @@ export class FailureDetectionService implements LifecycleService {
     this.background = new BackgroundTasks({ log: deps.log });
     const random = () => deps.random.float();
     this.detector = new FailureDetector({ self: deps.host.peerId, random }, deps.clock.monotonic());
+    this.signer = new OwnAnnouncementSigner(deps, options);
+    this.heartbeats = new HeartbeatExchange({
+      ...deps,
+      listSources: () => deps.host.connectedPeers().filter((peer) => this.servesHeartbeats(peer)),
+      verify: (token) => this.verify(token),
+      learn: (signed, from, accusations) => {
+        // Otherwise the accusations would be hearsay in every round, which would shorten the wait for a refutation.
+        if (!this.applyChange(signed)) return;
+        for (const one of accusations) this.applyEffects(this.detector.accused(from, one));
+      },
+      listAccusations: () => this.detector.accusations(),
+    });
   }
 
   async start(): Promise<void> {
@@ -129,10 +139,13 @@ export class FailureDetectionService implements LifecycleService {
     });
     const tick = () => this.applyEffects(this.detector.tick(clock.monotonic(), getOwnLagMs(clock)));
     this.background.repeat('detect failed peers', every(FAILURE_DETECTOR_TICK_MS, tick));
-    this.background.repeat(
-      'announce status changes',
-      every(STATUS_POLL_MS, () => this.announceIfChanged()),
-    );
+    const poll = () => {
+      this.announceIfDue();
+      const source = this.heartbeats.takeDueSource();
+      if (source !== undefined)
+        this.background.run('heartbeats', (signal) => this.heartbeats.fetchFrom(source, signal));
+    };
+    this.background.repeat('announce status changes', every(STATUS_POLL_MS, poll));
   }
 
   /** Stops failure detection and announces the shutdown, so that peers need not detect it. */
@@ -152,12 +165,11 @@ export class FailureDetectionService implements LifecycleService {
     const { host, clock } = this.deps;
     this.isLeaving = true;
     this.publishLater(this.announcement());
-    // Skip peers that are not known to be alive, since a broken connection can look open, and peers of an older
-    // version.
+    // Skip peers that are not known to be alive, since a broken connection can look open.
     const recipients = host.connectedPeers().filter((peer) => {
       if (this.deps.members.get(peer) === undefined) return false;
       const known = this.detector.get(peer);
-      return known === undefined || (known.liveness === 'alive' && known.word.silenceMs === undefined);
+      return known === undefined || known.liveness === 'alive';
     });
     if (recipients.length > PEERS_NOTIFIED_OF_STOP) await sleep(clock, GOSSIP_FIRST_MS);
     await Promise.all(recipients.slice(0, PEERS_NOTIFIED_OF_STOP).map((peer) => this.compare(peer, limit)));
@@ -171,36 +183,42 @@ export class FailureDetectionService implements LifecycleService {
     return known && { liveness: known.liveness, reason: known.reason, announcement: this.standings.get(peer) };
   }
 
-  getSignedAnnouncement(peer: string): { announcement: MemberNodeAnnouncement; token: string } | undefined {
+  getSignedAnnouncement(peer: string): SignedAnnouncement | undefined {
     return this.standings.getSigned(peer);
   }
 
-  /** Records a heartbeat from a peer of an older version, which sends no announcements. */
-  heard(heartbeat: Pick<NodeLivenessAnnouncement, 'peer' | 'boot' | 'sequence'> & { silenceMs: number }): void {
-    if (this.standings.get(heartbeat.peer)?.boot === heartbeat.boot) return;
-    this.applyEffects(this.detector.announced({ ...heartbeat, refutation: 0 }));
+  /** Returns the last heartbeat of a member, or of this node. A new one is not reported to the `onChange` listeners. */
+  getHeartbeat(peer: string): MemberHeartbeat | undefined {
+    return lacksHeartbeats(this.standings.get(peer)) ? undefined : this.heartbeats.get(peer);
   }
 
   onChange(listener: (peer: string) => void): Cancel {
     return this.listeners.add(listener);
   }
 
-  /**
-   * Returns the handler with which peers exchange liveness announcements and failure reports, served under
-   * `/galaxy/members/1`.
-   */
-  call(): RpcHandler {
-    return defineRpcHandler(syncNodeAnnouncementsCall, async ({ announcement, accusations, groups }, { peer }) => {
-      this.learn(announcement, true);
-      for (const one of accusations) this.applyEffects(this.detector.accused(peer, one));
-      const { announcements, hasMore } = this.standings.beyond(groups);
-      return { announcements: [this.own(), ...announcements], accusations: this.detector.accusations(), hasMore };
-    });
+  /** Returns the handlers of `/galaxy/members/1` with which peers exchange announcements, accusations and heartbeats. */
+  calls(): RpcHandler[] {
+    const sync = defineRpcHandler(
+      syncNodeAnnouncementsCall,
+      async ({ announcement, accusations, groups }, { peer }) => {
+        // The others may lack a change that came by a direct call.
+        if (this.learn(announcement)) this.publishLater(encodeMembershipGossip({ announcement }));
+        for (const one of accusations) this.applyEffects(this.detector.accused(peer, one));
+        const { announcements, hasMore } = this.standings.beyond(groups);
+        return { announcements: [this.own(), ...announcements], accusations: this.detector.accusations(), hasMore };
+      },
+    );
+    return [sync, this.heartbeats.call()];
+  }
+
+  private servesHeartbeats(peer: string): boolean {
+    return this.detector.get(peer)?.liveness === 'alive' && !lacksHeartbeats(this.standings.get(peer));
   }
 
   private forget(peer: string): void {
     this.detector.forget(peer);
     this.standings.forget(peer);
+    this.heartbeats.forget(peer);
     this.syncs.delete(peer);
   }
 
@@ -215,7 +233,7 @@ export class FailureDetectionService implements LifecycleService {
         if (accusation.peer !== host.peerId && members.get(accusation.peer) === undefined) return 'ignore';
         return this.detector.isAccusationNews(from, accusation) ? 'accept' : 'ignore';
       }
-      if (this.standings.has(change.announcement)) return 'ignore';
+      if (this.standings.find(change.announcement) !== undefined) return 'ignore';
       const announcement = verifyMemberAnnouncement(change.announcement, this.options.network);
       if (announcement.peer === host.peerId || members.get(announcement.peer) === undefined) return 'ignore';
       return this.detector.isNews(announcement) ? 'accept' : 'ignore';
@@ -228,23 +246,26 @@ export class FailureDetectionService implements LifecycleService {
     if (from === this.deps.host.peerId) return;
     const change = decodeMembershipGossip(bytes);
     if ('accusation' in change) this.applyEffects(this.detector.accused(from, change.accusation));
-    else this.learn(change.announcement, false);
+    else this.learn(change.announcement);
   }
 
-  /**
-   * Applies a peer's signed announcement. `shouldGossip` is set for one received by a direct call, which others may
-   * lack.
-   */
-  private learn(token: string, shouldGossip: boolean): void {
-    if (this.standings.has(token)) return;
-    const announcement = verifyMemberAnnouncement(token, this.options.network);
+  private verify(token: string): MemberNodeAnnouncement {
+    return this.standings.find(token) ?? verifyMemberAnnouncement(token, this.options.network);
+  }
+
+  private learn(token: string): boolean {
+    return this.applyChange({ announcement: this.verify(token), token });
+  }
+
+  /** Applies a peer's verified announcement if it has a change that this node lacks, and returns whether it has. */
+  private applyChange({ announcement, token }: SignedAnnouncement): boolean {
     const { members, host } = this.deps;
-    if (announcement.peer === host.peerId || members.get(announcement.peer) === undefined) return;
-    if (!this.detector.isNews(announcement)) return;
+    if (announcement.peer === host.peerId || members.get(announcement.peer) === undefined) return false;
+    if (!this.detector.isNews(announcement)) return false;
     this.standings.keep(announcement, token);
     this.applyEffects(this.detector.announced(announcement));
     this.notify(announcement.peer);
-    if (shouldGossip) this.publishLater(encodeMembershipGossip({ announcement: token }));
+    return true;
   }
 
   private applyEffects(effects: readonly FailureDetectorAction[]): void {
@@ -322,14 +343,12 @@ export class FailureDetectionService implements LifecycleService {
           signal,
           withPatience(clock),
         );
-        for (const token of announcements) this.learn(token, false);
+        for (const token of announcements) this.learn(token);
         for (const one of accusations) this.applyEffects(this.detector.accused(peer, one));
         // Stop if the response had no new announcements, because the same request would get the same response.
         if (!hasMore || this.standings.groups().join() === request.groups.join()) return true;
       }
     } catch (error) {
-      // Older versions do not support this call; their heartbeats show that they are alive.
-      if (isDomainError(error, 'wire/unknown-method')) return true;
       log.debug({ peer, reason: describeError(error) }, 'failed to exchange membership state with a peer');
     }
     return false;
@@ -342,37 +361,31 @@ export class FailureDetectionService implements LifecycleService {
     this.publishLater(this.announcement());
   }
 
-  private announceIfChanged(): void {
-    const { announced } = this;
-    const now = this.deps.saying();
-    if (announced !== undefined) {
-      const { freeBytes: announcedBytes, ...before } = announced.saying;
-      const { freeBytes, ...after } = now;
-      const isSame = JSON.stringify(before) === JSON.stringify(after);
-      const isOther =
-        isSignificantFreeSpaceChange(announcedBytes, freeBytes) &&
-        this.deps.clock.monotonic() - announced.at >= SPACE_EVERY_MS;
-      if (isSame && !isOther) return;
-    }
-    this.publishLater(this.announcement());
+  private announceIfDue(): void {
+    const { members, clock } = this.deps;
+    const status = this.deps.saying();
+    const due = this.signer.findDue(status, getHeartbeatIntervalMs(members.size) - STATUS_POLL_MS / 2);
+    if (due === 'change') this.publishLater(this.announcement());
+    else if (due === 'heartbeat')
+      this.heartbeats.keep(this.signer.signHeartbeat(status, { refutation: this.refutation }), clock.monotonic());
   }
 
-  /** Returns this node's latest signed announcement, which is refreshed within a second of any change. */
+  /** Returns this node's latest announced change, which is refreshed within a second. */
   private own(): string {
-    if (this.announced === undefined) this.announcement();
-    return (this.announced as { token: string }).token;
+    return (this.standings.getSigned(this.deps.host.peerId) ?? this.signChange()).token;
   }
 
   private announcement(): Uint8Array {
-    this.sequence += 1;
-    const saying = this.deps.saying();
-    const { sequence, refutation, isLeaving: leaves } = this;
-    const content = { network: this.options.network, ...saying, refutation, sequence, ...(leaves ? { leaves } : {}) };
-    const token = issueMembershipAnnouncement(this.deps.signer, content);
+    return encodeMembershipGossip({ announcement: this.signChange().token });
+  }
+
+  private signChange(): SignedAnnouncement {
+    const { refutation, isLeaving: leaves } = this;
+    const signed = this.signer.signChange(this.deps.saying(), { refutation, ...(leaves && { leaves }) });
     // Store this node's own announcement too, or its membership digest would never match those of its peers.
-    this.standings.keep({ peer: this.deps.host.peerId, ...content }, token);
-    this.announced = { saying, token, at: this.deps.clock.monotonic() };
-    return encodeMembershipGossip({ announcement: token });
+    this.standings.keep(signed.announcement, signed.token);
+    this.heartbeats.keep(signed, this.deps.clock.monotonic());
+    return signed;
   }
 
   private publishLater(bytes: Uint8Array): void {

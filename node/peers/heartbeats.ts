@@ -1,112 +1,107 @@
-/**
- * Sends and receives the periodic gossip heartbeats that older versions use instead of announcements (detection.ts).
- * With `onlyForOlder`, this node sends its own only while an older peer is serving.
- */
+/** Fetches the members' heartbeats from one connected member after another, and serves them in turn. */
+import type { MemberNodeAnnouncement, PeerFailureAccusation } from '../../protocol/membership/announcement.js';
+import type { SignedAnnouncement } from '../../protocol/membership/announcement-store.js';
 import {
-  decodeHeartbeat,
-  encodeHeartbeat,
-  type GossipHeartbeat,
-  gossipIntervalMs,
-  heartbeatTopic,
-  validateHeartbeat,
-} from '../../protocol/membership/heartbeat.js';
-import { PeerLivenessTable } from '../../protocol/membership/peer-table.js';
-import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
-import { sleep } from '../../protocol/runtime/clock.js';
-import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
+  fetchHeartbeatsCall,
+  getHeartbeatRoundMs,
+  HeartbeatTable,
+  type MemberHeartbeat,
+} from '../../protocol/membership/heartbeats.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { describeError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
+import type { Random } from '../../protocol/runtime/random.js';
+import { getOwnLagMs } from '../../protocol/runtime/waiting/loop-lag.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
+import { callPeer, defineRpcHandler, type RpcHandler } from '../../protocol/wire/rpc.js';
 
-export interface LegacyGossipHeartbeatsDeps {
-  host: Pick<P2pHost, 'subscribe' | 'publish' | 'peerId'>;
-  members: Pick<NodeMembershipList, 'admits' | 'list' | 'onChange' | 'get'>;
+/** A node with more lag fetches no heartbeats, which leaves its time to probes and users. */
+const FETCHING_LAG_MS_MAX = 4000;
+
+export interface HeartbeatExchangeDeps {
+  host: Pick<P2pHost, 'peerId' | 'clock' | 'openStream'>;
+  members: Pick<NodeMembershipList, 'get' | 'size'>;
   clock: Clock;
+  random: Random;
   log: Logger;
-  /** Returns this node's current status for a heartbeat. */
-  digest: () => Omit<GossipHeartbeat, 'peerId' | 'sequence' | 'sentAt'>;
-  /** Called for each heartbeat from a peer of an older version, which sends no announcements. */
-  onOlder?: (digest: GossipHeartbeat) => void;
+  /** Returns the connected members that can be asked for heartbeats. */
+  listSources(): string[];
+  /** @throws The errors of `verifyMemberAnnouncement` */
+  verify(token: string): MemberNodeAnnouncement;
+  /** Applies any change of status in a heartbeat, with the accusations that the peer `from` knows against its signer. */
+  learn(signed: SignedAnnouncement, from: string, accusations: PeerFailureAccusation[]): void;
+  listAccusations(): PeerFailureAccusation[];
 }
 
-const TICK_MS = 1000;
+export class HeartbeatExchange {
+  private readonly table = new HeartbeatTable();
+  /** The members that have been asked since all were last asked. */
+  private readonly asked = new Set<string>();
+  private nextRoundAt = Number.NEGATIVE_INFINITY;
 
-export class LegacyGossipHeartbeats implements LifecycleService {
-  readonly table: PeerLivenessTable;
-  private readonly background: BackgroundTasks;
-  private readonly cancels: Cancel[] = [];
-  private sequence = 0;
-  private publishedAt = Number.NEGATIVE_INFINITY;
+  constructor(private readonly deps: HeartbeatExchangeDeps) {}
 
-  constructor(
-    private readonly deps: LegacyGossipHeartbeatsDeps,
-    private readonly options: { network: string; onlyForOlder?: boolean },
-  ) {
-    this.background = new BackgroundTasks({ log: deps.log });
-    this.table = new PeerLivenessTable({ log: deps.log }, { tickMs: TICK_MS }, deps.clock.monotonic());
+  get(peer: string): MemberHeartbeat | undefined {
+    return this.table.get(peer, this.deps.clock.monotonic());
   }
 
-  async start(): Promise<void> {
-    const { host, members, clock } = this.deps;
-    host.subscribe(
-      heartbeatTopic(this.options.network),
-      (from, bytes) => {
-        const now = clock.now();
-        const admits = (peer: string) => members.admits(peer, now);
-        return validateHeartbeat(from, bytes, { admits, last: (peer) => this.table.last(peer), now }).verdict;
-      },
-      (from, bytes) => {
-        if (from === host.peerId) return;
-        const digest = decodeHeartbeat(bytes);
-        this.table.hear(digest, clock.monotonic());
-        if (!digest.announces) this.deps.onOlder?.(digest);
-      },
-    );
-    this.cancels.push(
-      members.onChange(({ peers }) => {
-        for (const peer of peers) if (members.get(peer) === undefined) this.table.forget(peer, 'no longer a member');
-      }),
-    );
-    this.background.repeat('publish heartbeats for older peers', {
-      clock,
-      pass: async (signal) => {
-        await sleep(clock, TICK_MS, signal);
-        this.tick();
-        return 'again' as const;
-      },
-    });
+  /** Records a member's heartbeat, which was signed no earlier than the monotonic time `signedAt`. */
+  keep(signed: SignedAnnouncement, signedAt: number): void {
+    const member = this.deps.members.get(signed.announcement.peer);
+    if (member !== undefined) this.table.keep({ ...signed, nodeNumber: member.credential.nodeNumber, signedAt });
   }
 
-  async stop(): Promise<void> {
-    for (const cancel of this.cancels.splice(0)) cancel();
-    await this.background.stop();
+  forget(peer: string): void {
+    this.table.forget(peer);
+    this.asked.delete(peer);
   }
 
-  /** Publishes a heartbeat immediately, for example when this node starts to leave. */
-  publish(): void {
-    const { host, clock } = this.deps;
-    this.publishedAt = clock.monotonic();
-    this.sequence += 1;
-    const digest: GossipHeartbeat = {
-      ...this.deps.digest(),
-      peerId: host.peerId,
-      sequence: this.sequence,
-      sentAt: clock.now(),
-    };
-    this.background.run('heartbeat', async () => {
-      try {
-        await host.publish(heartbeatTopic(this.options.network), encodeHeartbeat(digest));
-      } catch (error) {
-        // No retry is needed, because the next heartbeat supersedes this one.
-        this.deps.log.debug({ err: error }, 'failed to publish a heartbeat');
+  /** Starts the next round if it is due, and returns the member to ask in it. */
+  takeDueSource(): string | undefined {
+    const { clock, members, random } = this.deps;
+    const now = clock.monotonic();
+    if (now < this.nextRoundAt || getOwnLagMs(clock) >= FETCHING_LAG_MS_MAX) return undefined;
+    const sources = this.deps.listSources();
+    if (sources.every((peer) => this.asked.has(peer))) this.asked.clear();
+    const waiting = sources.filter((peer) => !this.asked.has(peer));
+    const source = waiting[Math.floor(random.float() * waiting.length)];
+    if (source === undefined) return undefined;
+    this.asked.add(source);
+    const roundMs = getHeartbeatRoundMs(members.size);
+    // The caller polls, so counting from the due time keeps the rate. Rounds that were missed are not made up.
+    this.nextRoundAt = (now - this.nextRoundAt < roundMs ? this.nextRoundAt : now) + roundMs;
+    return source;
+  }
+
+  async fetchFrom(source: string, signal: AbortSignal): Promise<void> {
+    const { host, clock, log } = this.deps;
+    // Ages count from the request, so that neither a slow response nor a pause of this process hides any time.
+    const askedAt = clock.monotonic();
+    try {
+      const request = { known: this.table.listKnown() };
+      const { heartbeats, accusations } = await callPeer(host, source, fetchHeartbeatsCall, request, signal);
+      for (const { announcement: token, ageMs } of heartbeats) {
+        const signed = { announcement: this.deps.verify(token), token };
+        const { peer } = signed.announcement;
+        if (peer === host.peerId) continue;
+        this.keep(signed, askedAt - ageMs);
+        const against = accusations.filter((accusation) => accusation.peer === peer);
+        this.deps.learn(signed, source, against);
       }
-    });
+    } catch (error) {
+      log.debug({ peer: source, reason: describeError(error) }, 'failed to fetch heartbeats from a peer');
+    }
   }
 
-  private tick(): void {
-    const now = this.deps.clock.monotonic();
-    this.table.tick(now);
-    if (this.options.onlyForOlder && !this.table.serving().some(({ announces }) => !announces)) return;
-    if (now - this.publishedAt >= gossipIntervalMs(this.deps.members.list().length) - TICK_MS / 2) this.publish();
+  call(): RpcHandler {
+    return defineRpcHandler(fetchHeartbeatsCall, async ({ known }) => {
+      const newer = this.table.listNewer(known, this.deps.clock.monotonic());
+      const signers = new Set(newer.map(({ peer }) => peer));
+      return {
+        heartbeats: newer.map(({ announcement, ageMs }) => ({ announcement, ageMs })),
+        accusations: this.deps.listAccusations().filter(({ peer }) => signers.has(peer)),
+      };
+    });
   }
 }

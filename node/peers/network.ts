@@ -22,7 +22,6 @@ import type { AccountLog } from '../../protocol/log/account-log.js';
 import { ReleaseCheck } from '../../protocol/releases/check.js';
 import type { ReleaseGate } from '../../protocol/releases/gate.js';
 import { ANNOUNCED_ACCOUNT_LOG_PARTNERS_MAX } from '../../protocol/membership/announcement.js';
-import { getLivenessTimeouts } from '../../protocol/membership/liveness.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { DataFolderIdentity } from '../../protocol/runtime/data-folder.js';
 import type { DomainError } from '../../protocol/runtime/errors.js';
@@ -52,7 +51,6 @@ import { CoordinatorListTracker } from './coordinators.js';
 import { FailureDetectionService } from './detection.js';
 import { dialOnDemand } from './dial-on-demand.js';
 import { GameDayFaultInjector } from './faults.js';
-import { LegacyGossipHeartbeats } from './heartbeats.js';
 import { checkOwnRevocation } from './join.js';
 import { EpochZeroLogWriterValidator } from './origin-check.js';
 import { KnownMemberNodes } from './peer-book.js';
@@ -74,10 +72,7 @@ import { CoordinatorFailoverRequestRetrier } from './takeover-wait.js';
 import { UnreportedAccountLogHeads } from './written-heads.js';
 
 /** The load and state that a node reports in each heartbeat. */
-export interface NodeHeartbeatLoadReport extends Omit<NodeHeartbeatFields, 'logPartners' | 'heads'> {
-  /** Age of the oldest data that is not safe, ms. */
-  atRiskAgeMs: number;
-}
+export type NodeHeartbeatLoadReport = Omit<NodeHeartbeatFields, 'logPartners' | 'heads'>;
 
 export interface NodePeerNetworkDeps {
   key: NodeKey;
@@ -158,7 +153,6 @@ export class NodePeerNetwork implements LifecycleService {
   readonly coordinators: CoordinatorListTracker;
   readonly directory: AccountDirectoryClient;
   readonly lanes: ReplicationTransport;
-  readonly heartbeats: LegacyGossipHeartbeats;
   readonly detection: FailureDetectionService;
   readonly host: P2pHost;
   readonly fastLane: FastTransferChannel;
@@ -257,7 +251,9 @@ export class NodePeerNetwork implements LifecycleService {
         random,
         log,
         saying: () => {
-          const { state, publicUrl, freeBytes, spareCores } = deps.digest();
+          const digest = deps.digest();
+          const { state, publicUrl, freeBytes, spareCores, slots, running, queued, atRiskBytes } = digest;
+          const freeSlots = Math.max(0, slots - (digest.slotsUsed ?? running));
           const addresses = host.addresses().slice(0, PEER_ADDRESSES_MAX);
           const { capacityBytes } = options;
           const lostAt = deps.blobs.folders?.lostAt;
@@ -276,6 +272,7 @@ export class NodePeerNetwork implements LifecycleService {
             ...(spareCores ? { spareCores } : {}),
             ...(lostAt ? { lostAt: Math.floor(lostAt) } : {}),
             version: packageVersion(),
+            load: { slots, freeSlots, running, queued, atRiskBytes },
           };
         },
       },
@@ -324,36 +321,6 @@ export class NodePeerNetwork implements LifecycleService {
       },
     });
     this.origins = new EpochZeroLogWriterValidator({ known: deps.originOf, directory: this.directory });
-    this.heartbeats = new LegacyGossipHeartbeats(
-      {
-        host,
-        members,
-        clock,
-        log,
-        onOlder: ({ peerId, boot, sequence }) => {
-          const silenceMs = getLivenessTimeouts(members.size).timeoutMs;
-          this.detection.heard({ peer: peerId, boot, sequence, silenceMs });
-        },
-        digest: () => {
-          const { state, slots, queued, running, freeBytes, atRiskBytes, atRiskAgeMs, publicUrl } = deps.digest();
-          return {
-            boot: info.boot,
-            state,
-            publicUrl,
-            location: this.record.location,
-            slots,
-            queued,
-            running,
-            freeBytes,
-            replicationLag: { bytes: atRiskBytes, ageMs: atRiskAgeMs },
-            version: packageVersion(),
-            hearsCoordinator: this.registration.registered,
-            announces: true,
-          };
-        },
-      },
-      { network: record.network, onlyForOlder: true },
-    );
     const onFound = () => this.registration.retryNow();
     this.coordinators = new CoordinatorListTracker({
       host: connected,
@@ -382,7 +349,7 @@ export class NodePeerNetwork implements LifecycleService {
           return this.hello(requestedStart);
         },
         digest: () => ({
-          ...withoutAge(deps.digest()),
+          ...deps.digest(),
           logPartners: deps.logPartners().slice(0, 8),
           heads: this.heads
             .take(HEARTBEAT_ACCOUNT_LOG_HEADS_MAX)
@@ -450,7 +417,6 @@ export class NodePeerNetwork implements LifecycleService {
     this.lifecycle.add('detection', this.detection);
     this.lifecycle.add('peer book', this.peers);
     this.lifecycle.add('lanes', this.lanes);
-    this.lifecycle.add('heartbeats', this.heartbeats);
     this.lifecycle.add('start gate', this.startGate);
     this.lifecycle.add('registration', this.registration);
     await sampleLagDuring(this.deps.clock, () => this.lifecycle.start());
@@ -602,12 +568,4 @@ export class NodePeerNetwork implements LifecycleService {
       await fetchMemberList(this.memberSyncDeps, this.record.coordinator);
     await this.deps.onRegistered(welcome);
   }
-}
-
-/** Removes the age of the at-risk data, which the heartbeat to the coordinator does not include. */
-function withoutAge({
-  atRiskAgeMs: _,
-  ...load
-}: NodeHeartbeatLoadReport): Omit<NodeHeartbeatLoadReport, 'atRiskAgeMs'> {
-  return load;
 }

@@ -38,7 +38,7 @@ export interface PeerProtocolServersDeps {
   rights: PeerAccessPolicy;
   placement: TransferDataPlacementRules;
   origins: Pick<EpochZeroLogWriterValidator, 'whyNot'>;
-  detection: Pick<FailureDetectionService, 'call'>;
+  detection: Pick<FailureDetectionService, 'calls'>;
   faults: Pick<GameDayFaultInjector, 'call'>;
   accountLog: AccountLog;
   blobs: BlobStore;
@@ -73,7 +73,7 @@ export async function servePeerProtocols(deps: PeerProtocolServersDeps): Promise
     defineRpcHandler(indirectProbeCall, async ({ peer }, { signal }) => ({
       reached: await probePeer(deps, peer, signal),
     })),
-    deps.detection.call(),
+    ...deps.detection.calls(),
     deps.faults.call(host),
   ]);
   await serveAccountLogProtocol({

@@ -2,9 +2,9 @@
  * What a node sends only for the sake of peers of 0.6.0. All of it can go once 0.6.0 is no longer supported.
  */
 import type { AdminActionOnUser } from '../../protocol/calls/administration.js';
-
 import type { LendingRejection } from '../../protocol/calls/lending.js';
 import { VOLUNTEER_SLOTS_MAX, type VolunteerJobKind } from '../../protocol/calls/volunteer.js';
+import type { MemberNodeAnnouncement } from '../../protocol/membership/announcement.js';
 
 /** Part of the hello. A member of 0.6.0 turns off failover to temporary homes while any member's hello lacks it. */
 export const PREVIOUS_RELEASE_HELLO_FIELDS = { readsGuests: true } as const;
@@ -34,4 +34,12 @@ export async function recognisePreviousVolunteer(
   const resources = { ...demand, gpus: 0, walltimeMs: null, outputBytesMax: null };
   const { refusal } = await probe({ tool: 'none', toolVersion: '0', resources });
   return refusal?.reason.endsWith(' of memory') ? '0.6.0' : undefined;
+}
+
+/**
+ * Whether a member may run 0.6.0, judging by its announcement. Such a member serves no heartbeats, and ignores the load
+ * when it chooses a temporary home.
+ */
+export function lacksHeartbeats(announcement: MemberNodeAnnouncement | undefined): boolean {
+  return announcement?.heartbeat === undefined;
 }

@@ -15,6 +15,7 @@ import type { StorageStatus } from '../../protocol/blobs/storage-status.js';
 import type { PeerStatus } from '../../protocol/calls/register.js';
 import type { BlobGarbageCollectionStatus } from '../../protocol/deletion/deletion.js';
 import type { AccountRebuildStatus } from '../../protocol/log/rebuild-monitor.js';
+import type { MemberHeartbeat } from '../../protocol/membership/heartbeats.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { FailingTask, TaskMonitor } from '../../protocol/runtime/logging/task-monitor.js';
@@ -82,6 +83,8 @@ export interface NodeStatusPeerEntry {
   onDemand: boolean;
   /** When a temporarily absent peer is expected back, in ms since 1970. */
   awayUntil?: number;
+  /** The node's last gossiped heartbeat, or null if there is none. Included only for administrators. */
+  heartbeat?: MemberHeartbeat | null;
   /** The peer's identity, capacity and load. Included only for administrators. */
   details?: {
     peerId: string;
@@ -318,8 +321,9 @@ export function buildNodeStatusPeerEntries(
     holders,
     statuses,
     livenessOf,
+    heartbeatOf,
     routeTo,
-  }: Pick<PeerNetworkStatusSnapshot, 'holders' | 'statuses' | 'livenessOf' | 'routeTo'>,
+  }: Pick<PeerNetworkStatusSnapshot, 'holders' | 'statuses' | 'livenessOf' | 'heartbeatOf' | 'routeTo'>,
   admin: boolean,
 ): NodeStatusPeerEntry[] {
   const byId = new Map(statuses.map((status) => [status.peerId, status]));
@@ -347,7 +351,7 @@ export function buildNodeStatusPeerEntries(
         liveness: kind === 'repository' ? (connected ? 'alive' : null) : (livenessOf?.(peer) ?? null),
         onDemand: !connected && reachable === true,
         ...(status?.awayUntil === undefined ? {} : { awayUntil: status.awayUntil }),
-        ...(admin && kind === 'node' ? { details } : {}),
+        ...(admin && kind === 'node' ? { heartbeat: heartbeatOf(peer) ?? null, details } : {}),
       };
     });
 }

@@ -20,6 +20,8 @@ const locationResponse = z.object({
        * temporary home. `holder`: only has the log.
        */
       role: z.enum(['home', 'stand-in', 'ready', 'holder']),
+      /** Set by a `ready` node whose heartbeat shows no free slot. Other `ready` nodes are then preferred. */
+      isBusy: z.boolean().optional(),
       /** The newest coordinator-issued lease that the node has seen for the account. */
       lease: signedTokenSchema,
       /** The account's new home, as known to a former home. The new home may not have written anything yet. */

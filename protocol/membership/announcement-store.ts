@@ -1,19 +1,18 @@
 /**
- * Stores each member's latest signed announcement. Peers reconcile their stores with the `standings` call of
+ * Stores each member's latest announced change. Peers reconcile their stores with the `standings` call of
  * `/galaxy/members/1`, because gossip can miss messages and a new node starts empty. The caller removes former members,
  * which limits the size.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
+import { ANNOUNCEMENT_CHARS_MAX, ANNOUNCEMENT_RESPONSE_CHARS_MAX } from '../wire/limits.js';
 import { defineCall } from '../wire/rpc.js';
 import { type MemberNodeAnnouncement, peerFailureAccusationSchema } from './announcement.js';
 
 /** Number of hash buckets that are compared separately, so that one change does not transfer the whole list. */
 export const NODE_ANNOUNCEMENT_SYNC_BUCKETS = 64;
-/** Maximum total length of the announcements in one response. */
-const RESPONSE_CHARS_MAX = 512 * 1024;
 
-const token = z.string().min(1).max(8192);
+const token = z.string().min(1).max(ANNOUNCEMENT_CHARS_MAX);
 const accusations = z.array(peerFailureAccusationSchema).max(2000);
 
 export const syncNodeAnnouncementsCall = defineCall({
@@ -34,7 +33,7 @@ export const syncNodeAnnouncementsCall = defineCall({
   }),
 });
 
-interface SignedAnnouncement {
+export interface SignedAnnouncement {
   announcement: MemberNodeAnnouncement;
   token: string;
 }
@@ -58,7 +57,7 @@ class Group {
 
 export class SignedNodeAnnouncementStore {
   private readonly heard = new Map<string, SignedAnnouncement>();
-  private readonly tokens = new Set<string>();
+  private readonly byToken = new Map<string, MemberNodeAnnouncement>();
   private readonly grouped = Array.from({ length: NODE_ANNOUNCEMENT_SYNC_BUCKETS }, () => new Group());
 
   get(peer: string): MemberNodeAnnouncement | undefined {
@@ -69,9 +68,9 @@ export class SignedNodeAnnouncementStore {
     return this.heard.get(peer);
   }
 
-  /** Whether this exact token is stored, in which case its signature need not be verified again. */
-  has(token: string): boolean {
-    return this.tokens.has(token);
+  /** Returns the content of this exact token if it is stored, in which case it need not be verified again. */
+  find(token: string): MemberNodeAnnouncement | undefined {
+    return this.byToken.get(token);
   }
 
   /** Stores an announcement. The caller must have checked that it is newer than the stored one. */
@@ -80,7 +79,7 @@ export class SignedNodeAnnouncementStore {
     const heard = { announcement, token };
     this.forget(peer);
     this.heard.set(peer, heard);
-    this.tokens.add(token);
+    this.byToken.set(token, announcement);
     this.grouped[groupOf(peer)]?.set(peer, heard);
   }
 
@@ -88,7 +87,7 @@ export class SignedNodeAnnouncementStore {
     const heard = this.heard.get(peer);
     if (heard === undefined) return;
     this.heard.delete(peer);
-    this.tokens.delete(heard.token);
+    this.byToken.delete(heard.token);
     this.grouped[groupOf(peer)]?.set(peer, undefined);
   }
 
@@ -103,7 +102,7 @@ export class SignedNodeAnnouncementStore {
     for (const [at, { digest, heard }] of this.grouped.entries()) {
       if (digest === groups[at]) continue;
       for (const { token } of heard.values()) {
-        if (chars + token.length > RESPONSE_CHARS_MAX) return { announcements, hasMore: true };
+        if (chars + token.length > ANNOUNCEMENT_RESPONSE_CHARS_MAX) return { announcements, hasMore: true };
         chars += token.length;
         announcements.push(token);
       }

@@ -1,7 +1,7 @@
 /**
- * Membership gossip messages. An announcement is a member's signed statement about itself, sent when it starts, stops,
- * changes state or address, or is suspected; any peer may relay it. An accusation reports that a member is not
- * responding. Only changes are gossiped, so a stable network is silent.
+ * Membership gossip messages. An announcement is a member's signed statement about itself, which any peer may relay. It
+ * is published when the member starts, stops, changes state or address, or is suspected, and is renewed in between as
+ * the member's heartbeat (heartbeats.ts). An accusation reports that a member is not responding.
  */
 import { z } from 'zod';
 import { networkNameSchema } from '../trust/credential.js';
@@ -9,13 +9,26 @@ import { peerIdSchema, type Signer } from '../trust/identity.js';
 import { signToken, verifySignedToken } from '../trust/signed.js';
 import { GOSSIP_MESSAGE_BYTES_MAX } from '../wire/limits.js';
 import { membershipGossipErrors } from './errors.js';
-import { NODE_STATES } from './heartbeat.js';
 
 const KIND = 'announcement';
 
 export const ANNOUNCED_ACCOUNT_LOG_PARTNERS_MAX = 16;
 
 const count = z.number().int().nonnegative();
+
+/** The states that a node reports for itself. Its liveness is determined by its peers (detector.ts). */
+const NODE_STATES = ['joining', 'serving', 'draining', 'drained'] as const;
+
+const loadSchema = z.object({
+  slots: count,
+  /** The slots that no running job takes. */
+  freeSlots: count,
+  running: count,
+  queued: count,
+  /** Bytes that the member has accepted but not yet fully replicated. */
+  atRiskBytes: count,
+});
+export type MemberLoad = z.output<typeof loadSchema>;
 
 const announcementSchema = z.object({
   network: networkNameSchema,
@@ -26,7 +39,7 @@ const announcementSchema = z.object({
    * number.
    */
   refutation: count.max(2 ** 40),
-  /** Increases with each announcement within one boot. */
+  /** Increases with each change within one boot. A heartbeat that only renews the load and free space repeats it. */
   sequence: count.max(2 ** 40),
   state: z.enum(NODE_STATES),
   /** Set if the process is shutting down cleanly, so that peers need not detect a failure. */
@@ -34,15 +47,17 @@ const announcementSchema = z.object({
   publicUrl: z.string().max(512).nullable(),
   addresses: z.array(z.string().min(1).max(512)).max(32),
   capacityBytes: count,
-  /** Free space. Announced again only after a significant change; see `isSignificantFreeSpaceChange`. */
+  /** Free space. Only a significant difference counts as a change; see `isSignificantFreeSpaceChange`. */
   freeBytes: count,
-  /** Cores that the member can lend besides its own slots. Absent if there are none, and in versions up to 0.3.0. */
+  /** Cores that the member can lend besides its own slots. Absent if there are none. */
   spareCores: count.optional(),
-  /** When the member last lost files with a disk. Peers then audit it. Absent if never, and in versions up to 0.3.0. */
+  /** When the member last lost files with a disk. Peers then audit it. Absent if never. */
   lostAt: count.max(Number.MAX_SAFE_INTEGER).optional(),
   version: z.string().min(1).max(64),
-  /** The member's up-to-date log partners, whose copies readers trust while it is down. Absent before 0.3.0. */
+  /** The member's up-to-date log partners, whose copies readers trust while it is down. */
   followers: z.array(peerIdSchema).max(ANNOUNCED_ACCOUNT_LOG_PARTNERS_MAX).optional(),
+  /** The member's load. `beat` increases with each announcement within one boot. A member of 0.6.0 omits it. */
+  heartbeat: loadSchema.extend({ beat: count.max(2 ** 40) }).optional(),
 });
 type AnnouncementPayload = z.output<typeof announcementSchema>;
 

@@ -65,11 +65,6 @@ export interface NodeLivenessAnnouncement {
   refutation: number;
   sequence: number;
   leaves?: boolean | undefined;
-  /**
-   * Maximum silence allowed for an older node, which sends heartbeats and cannot refute a suspicion of failure. Any
-   * message from it clears the suspicion.
-   */
-  silenceMs?: number | undefined;
 }
 
 export type FailureDetectorAction =
@@ -153,11 +148,7 @@ export class FailureDetector {
   announced(word: NodeLivenessAnnouncement): FailureDetectorAction[] {
     if (word.peer === this.options.self || !this.isNews(word)) return [];
     const before = this.members.get(word.peer);
-    const isRefuted =
-      before === undefined ||
-      word.boot > before.word.boot ||
-      word.refutation > before.word.refutation ||
-      word.silenceMs !== undefined;
+    const isRefuted = before === undefined || word.boot > before.word.boot || word.refutation > before.word.refutation;
     const member: Member = before ?? { word, liveness: 'alive', reason: '', suspicion: undefined, slowUntil: 0 };
     this.updateClaim(member, word);
     this.members.set(word.peer, member);
@@ -429,7 +420,7 @@ export class FailureDetector {
     const slow = cause === 'silent' ? this.slowness(member) : 0;
     const patience = least * (slow + ALONE_FACTOR - (ALONE_FACTOR - 1) * Math.min(1, agreed)) * this.timeoutFactor;
     const isOwnFault = cause === 'silent' && this.isCutOff;
-    return Math.max(isOwnFault ? CUT_OFF_FACTOR * patience : patience, member.word.silenceMs ?? 0);
+    return isOwnFault ? CUT_OFF_FACTOR * patience : patience;
   }
 
   /**

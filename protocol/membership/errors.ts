@@ -2,11 +2,6 @@
 import { defineErrors } from '../runtime/errors.js';
 
 export const membershipGossipErrors = defineErrors('membership', {
-  'malformed-digest': {
-    kind: 'untrusted',
-    say: 'A heartbeat cannot be read: {reason}.',
-    mend: 'The sender runs another version, or is faulty; its heartbeat is ignored.',
-  },
   'malformed-change': {
     kind: 'untrusted',
     say: 'A membership gossip message cannot be read: {reason}.',

@@ -232,8 +232,11 @@ export const QUEUED_RPC_CALLS_PER_PEER_MAX = 1000;
 export const PEER_MESSAGE_SEND_QUEUE_MAX = 256;
 /** Maximum size of a gossip message. */
 export const GOSSIP_MESSAGE_BYTES_MAX = 16 * KiB;
-/** Maximum size of an encoded gossip heartbeat. */
-export const GOSSIP_HEARTBEAT_BYTES_MAX = 2 * KiB;
+/** Maximum length of a member's announcement in a call, and of all announcements in one response. */
+export const ANNOUNCEMENT_CHARS_MAX = 8 * KiB;
+export const ANNOUNCEMENT_RESPONSE_CHARS_MAX = 512 * KiB;
+/** Maximum number of heartbeats in one response. The caller verifies the signature of each. */
+export const HEARTBEATS_PER_RESPONSE_MAX = 500;
 /** Maximum number of peers whose heartbeats or rate limits are tracked. */
 export const TRACKED_PEERS_MAX = 10_000;
 

@@ -17,6 +17,7 @@ export interface HomeNodeAtEpoch {
 export interface AccountLocationReport {
   peer: string;
   role: NonNullable<AccountLocationResponse['known']>['role'];
+  isBusy?: boolean | undefined;
   lease: HomeNodeAtEpoch & { account: string; token: string; origin?: string | undefined };
   movedTo?: HomeNodeAtEpoch | undefined;
 }
@@ -91,8 +92,8 @@ export function chooseServingNodeDuringOutage(
 }
 
 /**
- * Picks a member with the given role. Prefers those that know the newest lease, and spreads accounts evenly among them
- * by hash.
+ * Picks a member with the given role. Prefers those that know the newest lease, then those that are not busy, and
+ * spreads accounts evenly among them by hash.
  */
 function pickMember(
   reports: readonly AccountLocationReport[],
@@ -100,7 +101,18 @@ function pickMember(
 ): string | undefined {
   const rank = ({ lease, peer }: AccountLocationReport) =>
     createHash('sha256').update(`${lease.account} ${peer}`).digest();
+  const load = ({ isBusy }: AccountLocationReport) => (isBusy ? 1 : 0);
   return reports
     .filter(({ role }) => role === wanted)
-    .sort((a, b) => b.lease.epoch - a.lease.epoch || rank(a).compare(rank(b)))[0]?.peer;
+    .sort((a, b) => b.lease.epoch - a.lease.epoch || load(a) - load(b) || rank(a).compare(rank(b)))[0]?.peer;
+}
+
+/**
+ * Orders the nodes to which an open page can turn if its own node fails. Log partners come first, because they know the
+ * login names of this node's users however large the network is. In each group, nodes that are not busy come first.
+ */
+export function rankFallbackEntrances<T extends { isLogPartner: boolean; isBusy: boolean }>(nodes: readonly T[]): T[] {
+  return nodes.toSorted(
+    (a, b) => Number(b.isLogPartner) - Number(a.isLogPartner) || Number(a.isBusy) - Number(b.isBusy),
+  );
 }

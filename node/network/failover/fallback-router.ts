@@ -15,12 +15,14 @@ import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { raceWithAbortSignal, runWithTimeout, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import { checkLease } from '../../../protocol/trust/lease.js';
 import type { HttpProxyDeps } from '../../../protocol/wire/http-proxy.js';
 import { PeerRateLimiter } from '../../../protocol/wire/quota.js';
 import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import { accountHomeErrors } from '../homes/home-errors.js';
 import type { AccountServedHereGate } from '../homes/home-gate.js';
 import { ACCOUNT_ARRIVAL_WAIT_MS, type AccountHomeManager, type AccountHomeStatus } from '../homes/homes.js';
+import { type BusyReport, decideBusyReport } from './busy-reports.js';
 import {
   type AccountLocationSearchResult,
   type AccountProxyTargetNode,
@@ -74,6 +76,8 @@ export interface CoordinatorOutageUserRouterDeps extends AccountLocationSearchDe
   /** Asks the coordinator for the account's home node. The coordinator assigns a new one if necessary. */
   locate(account: string): Promise<{ home: string; serves: boolean }>;
   livenessOf: OutageServingNodeDecisionInput['livenessOf'];
+  /** Whether other nodes should be preferred to this one as temporary homes, because of its load. */
+  isBusy(): boolean;
   /** Returns the reason why placement rules forbid this node to serve the account, if they do. */
   whyNotHosted(account: string): Promise<string | undefined>;
 }
@@ -111,6 +115,7 @@ export class CoordinatorOutageUserRouter
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   private readonly routeCache = new LruCache<string, CachedRoute>(CACHED_ROUTES_MAX);
+  private readonly busyReports = new LruCache<string, BusyReport>(CACHED_ROUTES_MAX);
   private readonly searches = new Semaphore(CONCURRENT_SEARCHES_MAX, {
     max: SEARCHES_WAITING_MAX,
     full: () => fallbackUserRoutingErrors('busy'),
@@ -250,7 +255,18 @@ export class CoordinatorOutageUserRouter
     const mayHost = (await this.deps.whyNotHosted(account)) === undefined;
     const idle = mayHost && this.isNeeded && !this.deps.isLeaving() ? 'ready' : 'holder';
     const role = guests.isOpen(account) ? 'stand-in' : idle;
-    return { hearsCoordinator, known: { role, lease, movedTo: leases.movedTo(account) } };
+    const movedTo = leases.movedTo(account);
+    const isBusy =
+      role === 'ready' && this.reportBusy(account, movedTo?.home ?? checkLease(lease, { coordinator }).node);
+    return { hearsCoordinator, known: { role, lease, movedTo, ...(isBusy && { isBusy }) } };
+  }
+
+  private reportBusy(account: string, home: string): boolean {
+    const { clock, livenessOf, isBusy } = this.deps;
+    const current = { isBusy: isBusy(), isHomeAlive: livenessOf(home) === 'alive' };
+    const report = decideBusyReport(this.busyReports.get(account), current, clock.monotonic());
+    this.busyReports.set(account, report);
+    return report.isBusy;
   }
 
   private async accountOf(target: AccountIdOrLogin): Promise<string | undefined> {

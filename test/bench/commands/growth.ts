@@ -14,6 +14,7 @@ import {
   GROWTH_BENCH_PARTS,
   type GrowthBenchOptions,
 } from '../bench-grow.js';
+import { benchHeartbeats } from '../bench-heartbeats.js';
 import { benchImport, type ImportBenchOptions } from '../bench-import.js';
 import { benchLedger } from '../bench-ledger.js';
 import { benchMembers } from '../bench-members.js';
@@ -186,6 +187,17 @@ export function addGrowthBenchmarks(program: Command): void {
         { bench: 'members', machine, rows: await benchMembers({ runs, members, signal: interrupted.signal }) },
         options,
       );
+    });
+
+  addBenchmark(program, 'heartbeats', { runs: 1 })
+    .description("Compare a resting node's cost with release 0.6.0, and measure the age of heartbeats. Needs `ss`.")
+    .option('--members <count>', 'real nodes of each version', parseCount, 30)
+    .option('--seconds <count>', 'the length of each of the three measurements', parseCount, 90)
+    .addHelpText('after', '\nExample:\n  npm run bench -- heartbeats --members 4 --seconds 30')
+    .action(async (options: CommonOptions & { members: number; seconds: number }): Promise<void> => {
+      const machine = getBenchMachineInfo();
+      const rows = await benchHeartbeats({ ...options, say, signal: interrupted.signal });
+      printReport({ bench: 'heartbeats', machine, rows }, options);
     });
 
   addBenchmark(program, 'catalog', { runs: 21 })

@@ -25,6 +25,8 @@ const ANNOUNCEMENT_FIELDS = {
   ...{ capacityBytes: 2 ** 40, freeBytes: 2 ** 39, version: '1.0.0' },
 };
 
+const LOAD = { slots: 4, freeSlots: 4, running: 0, queued: 0, atRiskBytes: 0 };
+
 export interface ReceivedGossipMessage {
   from: string;
   bytes: Uint8Array;
@@ -95,7 +97,16 @@ export class MembershipBenchNode {
     });
     const { contacts } = this.book;
     this.detection = new FailureDetectionService(
-      { host, signer: self, members, contacts, clock, random, log, saying: () => ANNOUNCEMENT_FIELDS },
+      {
+        host,
+        signer: self,
+        members,
+        contacts,
+        clock,
+        random,
+        log,
+        saying: () => ({ ...ANNOUNCEMENT_FIELDS, load: LOAD }),
+      },
       { network },
     );
     // Mimic replication's use of the peer book: rank log partners on each change, and look up their failure domains
@@ -117,6 +128,7 @@ export class MembershipBenchNode {
         ...ANNOUNCEMENT_FIELDS,
         refutation: 0,
         sequence,
+        heartbeat: { beat: sequence, ...LOAD },
       });
       return { from: key.peerId, bytes: encodeMembershipGossip({ announcement }) };
     });

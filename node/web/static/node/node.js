@@ -127,6 +127,8 @@ const PEER_STATES = {
   unknown: ['', 'unknown'],
 };
 
+const HEARTBEAT_TITLES = ['Heartbeat', 'Jobs', 'Free slots', 'Free space', 'At risk'];
+
 function drawPeers({ network: joined, peers }) {
   setVisible('alone', !joined);
   setVisible('peers-part', Boolean(joined));
@@ -148,23 +150,22 @@ function drawPeers({ network: joined, peers }) {
   );
   const detailed = peers.some(({ details }) => details);
   renderIfChanged('peers-head', detailed, () =>
-    ['Institution', 'State', 'Connection', ...(detailed ? ['Slots', 'Free', 'Address'] : [])].map((title) =>
+    ['Institution', 'State', 'Connection', ...(detailed ? [...HEARTBEAT_TITLES, 'Address'] : [])].map((title) =>
       createElement('th', title, { scope: 'col' }),
     ),
   );
   renderIfChanged('peers-rows', peers, () =>
-    peers.map(({ name, kind, state, connected, liveness, onDemand, awayUntil, details }) => {
+    peers.map(({ name, kind, state, connected, liveness, onDemand, awayUntil, heartbeat, details }) => {
       const [colour, word] = PEER_STATES[state] ?? PEER_STATES.unknown;
       const more = details
         ? [
-            createElement('td', `${details.slots}`),
-            createElement('td', formatBytes(details.freeBytes)),
+            ...describeHeartbeat(heartbeat).map((text) => createElement('td', text)),
             createElement(
               'td',
               details.publicUrl ? createElement('a', details.publicUrl, { href: details.publicUrl }) : 'none',
             ),
           ]
-        : [createElement('td', ''), createElement('td', ''), createElement('td', '')];
+        : [createElement('td', '', { colSpan: HEARTBEAT_TITLES.length + 1 })];
       return createElement('tr', [
         createElement('td', kind === 'repository' ? 'The main repository' : name, { className: 'name' }),
         createElement('td', [createStatusDot(colour), word], { className: 'state' }),
@@ -173,6 +174,18 @@ function drawPeers({ network: joined, peers }) {
       ]);
     }),
   );
+}
+
+function describeHeartbeat(heartbeat) {
+  if (!heartbeat) return ['none', '–', '–', '–', '–'];
+  const { ageMs, running, queued, freeSlots, slots, freeBytes, atRiskBytes } = heartbeat;
+  return [
+    `${formatDuration(ageMs)} ago`,
+    `${running} running, ${queued} queued`,
+    `${freeSlots} of ${slots}`,
+    formatBytes(freeBytes),
+    formatBytes(atRiskBytes),
+  ];
 }
 
 function connection({ connected, liveness, onDemand, awayUntil }) {

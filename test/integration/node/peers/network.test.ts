@@ -92,7 +92,6 @@ async function startMember(
     running: 0,
     freeBytes: 1,
     atRiskBytes: 0,
-    atRiskAgeMs: 0,
   };
   const network = await NodePeerNetwork.create(
     {

@@ -98,14 +98,6 @@ describe('the failure detector', () => {
       },
       'left',
     ],
-    [
-      'treats any announcement from a version without accusations as a refutation',
-      ({ detector }) => {
-        detector.accused('c', accusation());
-        detector.announced(claim({ sequence: 2, silenceMs: 8000 }));
-      },
-      'alive',
-    ],
   ])('%s', (_, happens, liveness) => {
     const observer = new Observer();
     happens(observer);

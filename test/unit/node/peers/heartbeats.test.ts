@@ -1,161 +1,156 @@
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { LegacyGossipHeartbeats } from '../../../../node/peers/heartbeats.js';
-import { decodeHeartbeat, encodeHeartbeat, heartbeatTopic } from '../../../../protocol/membership/heartbeat.js';
-import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
-import type { P2pHost } from '../../../../protocol/runtime/p2p/host.js';
+import { describe, expect, it } from 'vitest';
+import { HeartbeatExchange } from '../../../../node/peers/heartbeats.js';
+import { type OwnAnnouncedNodeStatus, OwnAnnouncementSigner } from '../../../../node/peers/own-announcement.js';
+import { verifyMemberAnnouncement } from '../../../../protocol/membership/announcement.js';
+import { fetchHeartbeatsCall, getHeartbeatIntervalMs } from '../../../../protocol/membership/heartbeats.js';
+import { silentLogger as log } from '../../../../protocol/runtime/logging/logger.js';
+import { issueMemberCredential } from '../../../../protocol/trust/credential.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
-import type { NodeMembershipList } from '../../../../protocol/trust/members.js';
-import { TEST_NETWORK_NAME, TestCredentialIssuer } from '../../../fixtures/node/peers/fixture.js';
+import { NodeMembershipList } from '../../../../protocol/trust/members.js';
+import { defineRpcHandler, serveCalls } from '../../../../protocol/wire/rpc.js';
+import { SimRandom } from '../../../sim/random.js';
 import { ManualClock } from '../../../support/manual-clock.js';
+import { MemoryStore } from '../../../support/memory-store.js';
+import { MemoryNetwork } from '../../../support/memory-streams.js';
 
-type Subscribed = Parameters<P2pHost['subscribe']>;
+const network = 'test';
+const STATUS: OwnAnnouncedNodeStatus = {
+  ...{ boot: 1, state: 'serving', publicUrl: null, addresses: [] },
+  ...{ capacityBytes: 1e9, freeBytes: 1e9, version: '0.7.0' },
+  load: { slots: 2, freeSlots: 2, running: 0, queued: 0, atRiskBytes: 0 },
+};
+const CLAIM = { refutation: 0 };
+const { signal } = new AbortController();
 
-/** A fake gossip host that records published messages, and lets the test deliver messages from other peers. */
-class FakeGossip implements Pick<P2pHost, 'subscribe' | 'publish' | 'peerId'> {
-  subscribed: Subscribed | undefined;
-  readonly published: Uint8Array[] = [];
-  failing = false;
-
-  constructor(readonly peerId: string) {}
-
-  subscribe(...subscribed: Subscribed): void {
-    this.subscribed = subscribed;
-  }
-
-  async publish(topic: string, bytes: Uint8Array): Promise<void> {
-    if (this.failing) throw new Error('nobody listens');
-    expect(topic).toBe(this.subscribed?.[0]);
-    this.published.push(bytes);
-  }
-
-  /** Delivers a message from a peer if the validator accepts it, as gossipsub does. Returns the validation result. */
-  from(peer: string, bytes: Uint8Array): string {
-    const [, validate, deliver] = this.subscribed as Subscribed;
-    const result = validate(peer, bytes);
-    if (result === 'accept') deliver(peer, bytes);
-    return result;
-  }
+async function createMembers(count: number) {
+  const [clock, random, streams] = [new ManualClock(), new SimRandom('heartbeats'), new MemoryNetwork()];
+  const createKey = () => NodeKey.fromSeed(random.bytes(32));
+  const coordinator = await createKey();
+  const keys = await Promise.all(Array.from({ length: count }, createKey));
+  const members = new NodeMembershipList(
+    { store: new MemoryStore(), log },
+    { network, coordinator: coordinator.peerId, namespace: 'members' },
+  );
+  await members.merge(
+    keys.map(({ peerId }, nodeNumber) => {
+      const fields = { network, peerId, name: `Institution ${nodeNumber}`, nodeNumber, location: null };
+      return issueMemberCredential(coordinator, fields, clock.now()).token;
+    }),
+  );
+  const createNode = async (key: NodeKey) => {
+    const host = { ...streams.host(key.peerId), clock };
+    const signer = new OwnAnnouncementSigner({ signer: key, clock }, { network });
+    const exchange = new HeartbeatExchange({
+      ...{ host, members, clock, random, log },
+      listSources: () => keys.map(({ peerId }) => peerId).filter((peer) => peer !== key.peerId),
+      verify: (token) => verifyMemberAnnouncement(token, network),
+      learn: () => {},
+      listAccusations: () => [],
+    });
+    await serveCalls({ host, clock, log }, 'members', [exchange.call()]);
+    const beat = () => {
+      const signed = signer.signHeartbeat(STATUS, CLAIM);
+      exchange.keep(signed, clock.monotonic());
+      return signed.token;
+    };
+    return { peer: key.peerId, key, host, signer, exchange, beat };
+  };
+  return { clock, createKey, nodes: await Promise.all(keys.map(createNode)) };
 }
 
-describe('heartbeats', () => {
-  let clock: ManualClock;
-  let gossip: FakeGossip;
-  let members: NodeMembershipList;
-  let issuer: TestCredentialIssuer;
-  let own: NodeKey;
-  let other: NodeKey;
-  let heartbeats: LegacyGossipHeartbeats;
-
-  const state = () => ({
-    boot: 3,
-    state: 'serving' as const,
-    publicUrl: null,
-    location: null,
-    slots: 2,
-    queued: 0,
-    running: 0,
-    freeBytes: 1,
-    replicationLag: { bytes: 0, ageMs: 0 },
-    version: '1.0.0',
-    hearsCoordinator: true,
-  });
-  const digest = (sequence: number, peerId = other.peerId) =>
-    encodeHeartbeat({ ...state(), peerId, sequence, sentAt: clock.now() });
-  const turn = () => new Promise((resolve) => setImmediate(resolve));
-  const pass = async (ms: number) => {
-    for (let left = ms; left > 0; left -= 1000) {
-      clock.advance(1000);
-      await turn();
-    }
+async function createTrio() {
+  const { nodes, ...rest } = await createMembers(3);
+  type Member = (typeof nodes)[number];
+  const [origin, relay, reader] = nodes as [Member, Member, Member];
+  /** Lets the reader fetch from a relay that responds with this token, as if it were new. */
+  const receive = async (announcement: string) => {
+    const respond = async () => ({ heartbeats: [{ announcement, ageMs: 0 }], accusations: [] });
+    await serveCalls({ host: relay.host, clock: rest.clock, log }, 'members', [
+      defineRpcHandler(fetchHeartbeatsCall, respond),
+    ]);
+    await reader.exchange.fetchFrom(relay.peer, signal);
   };
+  return { ...rest, origin, relay, reader, receive };
+}
 
-  beforeEach(async () => {
-    clock = new ManualClock();
-    issuer = await TestCredentialIssuer.create();
-    [own, other] = [await NodeKey.generate(), await NodeKey.generate()];
-    members = await issuer.list(...[own, other].map((key, n) => issuer.credential(key, `node ${n}`, clock.now())));
-    gossip = new FakeGossip(own.peerId);
-    heartbeats = new LegacyGossipHeartbeats(
-      { host: gossip, members, clock, log: silentLogger, digest: state },
-      { network: TEST_NETWORK_NAME },
+describe("a node's own announcement", () => {
+  it('is a change when its status differs, and otherwise a heartbeat once in an interval', async () => {
+    const { clock, origin } = await createTrio();
+    const findDue = (change: Partial<OwnAnnouncedNodeStatus>) =>
+      origin.signer.findDue({ ...STATUS, ...change }, 10_000);
+    expect(findDue({})).toBe('change');
+    origin.signer.signChange(STATUS, CLAIM);
+    const busy = { load: { ...STATUS.load, freeSlots: 0 }, freeBytes: 1 };
+    expect([findDue({}), findDue(busy), findDue({ state: 'draining' })]).toEqual([undefined, undefined, 'change']);
+    clock.advance(10_000);
+    expect([findDue({}), findDue(busy)]).toEqual(['heartbeat', 'heartbeat']);
+    clock.advance(50_000);
+    expect([findDue({}), findDue(busy)]).toEqual(['heartbeat', 'change']);
+  });
+
+  it('keeps its sequence in a heartbeat, so that no member gossips that as a change', async () => {
+    const { signer } = (await createTrio()).origin;
+    const signed = [signer.signChange(STATUS, CLAIM), signer.signHeartbeat(STATUS, CLAIM)];
+    expect(signed.map(({ token }) => verifyMemberAnnouncement(token, network))).toMatchObject([
+      { sequence: 1, heartbeat: { beat: 1 } },
+      { sequence: 1, heartbeat: { beat: 2 } },
+    ]);
+  });
+});
+
+describe('a fetched heartbeat', () => {
+  it('includes its time at a relay in its age, whatever the wall clock does', async () => {
+    const { clock, origin, relay, reader } = await createTrio();
+    origin.beat();
+    clock.advance(2000);
+    await relay.exchange.fetchFrom(origin.peer, signal);
+    clock.setBy(-86_400_000);
+    clock.advance(3000);
+    await reader.exchange.fetchFrom(relay.peer, signal);
+    expect(reader.exchange.get(origin.peer)).toMatchObject({ ...STATUS.load, ageMs: 5000 });
+  });
+
+  it('does not become younger when it or an earlier one is replayed', async () => {
+    const { clock, origin, reader, receive } = await createTrio();
+    const [earlier, last] = [origin.beat(), origin.beat()];
+    await receive(last);
+    clock.advance(60_000);
+    for (const token of [last, earlier]) await receive(token);
+    expect(reader.exchange.get(origin.peer)?.ageMs).toBe(60_000);
+  });
+
+  it('is dropped if it was altered, or signed for another network or by a non-member', async () => {
+    const { clock, createKey, origin, reader, receive } = await createTrio();
+    const sign = (signer: NodeKey, name: string) =>
+      new OwnAnnouncementSigner({ signer, clock }, { network: name }).signHeartbeat(STATUS, CLAIM).token;
+    const [head, , signature] = origin.beat().split('.');
+    const [, body] = origin.beat().split('.');
+    const stranger = await createKey();
+    for (const token of [`${head}.${body}.${signature}`, sign(origin.key, 'other'), sign(stranger, network)])
+      await receive(token);
+    expect([origin.peer, stranger.peerId].map((peer) => reader.exchange.get(peer))).toEqual([undefined, undefined]);
+    await receive(origin.beat());
+    expect(reader.exchange.get(origin.peer)).toBeDefined();
+  });
+});
+
+it.each([2, 5, 30])('among %i members, no heartbeat gets three intervals old', async (count) => {
+  const { clock, nodes } = await createMembers(count);
+  const intervalMs = getHeartbeatIntervalMs(count);
+  const intervalSeconds = intervalMs / 1000;
+  let oldestMs = 0;
+  for (let second = 0; second < 5 * intervalSeconds; second++) {
+    for (const [index, { beat }] of nodes.entries()) if (second % intervalSeconds === index) beat();
+    await Promise.all(
+      nodes.map(async ({ exchange }) => {
+        const source = exchange.takeDueSource();
+        if (source !== undefined) await exchange.fetchFrom(source, signal);
+      }),
     );
-    await heartbeats.start();
-  });
-  afterEach(() => heartbeats.stop());
-
-  it("publish the node's status every two seconds with increasing sequence numbers, until stopped", async () => {
-    expect(gossip.subscribed?.[0]).toBe(heartbeatTopic(TEST_NETWORK_NAME));
-    await pass(10_000);
-    const published = gossip.published.map(decodeHeartbeat);
-    expect(published.map(({ sequence }) => sequence)).toEqual([1, 2, 3, 4, 5]);
-    expect(published[0]).toMatchObject({ peerId: own.peerId, boot: 3, state: 'serving', hearsCoordinator: true });
-    expect(published.map(({ sentAt }) => sentAt - (published[0]?.sentAt ?? 0))).toEqual([0, 2000, 4000, 6000, 8000]);
-    heartbeats.publish();
-    await turn();
-    expect(gossip.published).toHaveLength(6);
-    await heartbeats.stop();
-    await pass(10_000);
-    expect(gossip.published).toHaveLength(6);
-  });
-
-  it('are published only while an older node needs them, whose heartbeats are passed to `onOlder`', async () => {
-    await heartbeats.stop();
-    gossip = new FakeGossip(own.peerId);
-    const older: number[] = [];
-    heartbeats = new LegacyGossipHeartbeats(
-      {
-        ...{ host: gossip, members, clock, log: silentLogger },
-        digest: () => ({ ...state(), announces: true }),
-        onOlder: ({ sequence }) => older.push(sequence),
-      },
-      { network: TEST_NETWORK_NAME, onlyForOlder: true },
-    );
-    await heartbeats.start();
-    const newer = { ...state(), announces: true, peerId: other.peerId, sequence: 1, sentAt: clock.now() };
-    gossip.from(other.peerId, encodeHeartbeat(newer));
-    await pass(10_000);
-    expect(gossip.published).toEqual([]);
-    gossip.from(other.peerId, digest(2));
-    await pass(4000);
-    expect(older).toEqual([2]);
-    expect(gossip.published.map(decodeHeartbeat).map(({ announces }) => announces)).toEqual([true, true]);
-    await pass(60_000);
-    const { length } = gossip.published;
-    await pass(60_000);
-    expect(gossip.published).toHaveLength(length);
-  });
-
-  it('continue after a failed publish', async () => {
-    gossip.failing = true;
-    await pass(4000);
-    gossip.failing = false;
-    await pass(2000);
-    expect(gossip.published.map((bytes) => decodeHeartbeat(bytes).sequence)).toEqual([3]);
-  });
-
-  it('are accepted only from members, about the sender itself, and with a newer sequence number', async () => {
-    const nonMember = await NodeKey.generate();
-    expect(gossip.from(other.peerId, digest(1))).toBe('accept');
-    expect(gossip.from(other.peerId, digest(1))).toBe('ignore');
-    expect(gossip.from(nonMember.peerId, digest(1, nonMember.peerId))).toBe('ignore');
-    expect(gossip.from(other.peerId, digest(2, own.peerId))).toBe('reject');
-    expect(gossip.from(other.peerId, Buffer.from('rubbish'))).toBe('reject');
-    expect(heartbeats.table.snapshot(clock.monotonic()).map(({ peer }) => peer)).toEqual([other.peerId]);
-    // The node's own heartbeats can return from the mesh.
-    gossip.subscribed?.[2](own.peerId, digest(1, own.peerId));
-    expect(heartbeats.table.get(own.peerId)).toBeUndefined();
-  });
-
-  it('mark a silent peer suspect and then dead, and drop a revoked peer', async () => {
-    gossip.from(other.peerId, digest(1));
-    const seen = new Set<string | undefined>();
-    for (let second = 0; second < 30; second++) {
-      await pass(1000);
-      seen.add(heartbeats.table.get(other.peerId)?.liveness);
-    }
-    expect([...seen]).toEqual(['alive', 'suspect', 'dead']);
-    await members.merge([issuer.revocation(other, clock.now())]);
-    expect(heartbeats.table.get(other.peerId)).toBeUndefined();
-    expect(gossip.from(other.peerId, digest(2))).toBe('ignore');
-  });
+    clock.advance(1000);
+    if (second < 3 * intervalSeconds) continue;
+    const ages = nodes.flatMap(({ exchange }) => nodes.map(({ peer }) => exchange.get(peer)?.ageMs ?? Infinity));
+    oldestMs = Math.max(oldestMs, ...ages);
+  }
+  expect(oldestMs).toBeLessThan(3 * intervalMs);
 });

@@ -154,7 +154,7 @@ describe('metrics', () => {
   it('of the coordinator cover the node, the gateway, the repository, gossip and the DHT', async () => {
     const series = await eventually('gossip and the DHT know the node', async () => {
       const now = parseMetricSeries(await coordinatorText());
-      const subscribers = now['galaxy_gossip_subscribers{topic="/galaxy/testnet/heartbeat/1"}'];
+      const subscribers = now['galaxy_gossip_subscribers{topic="/galaxy/testnet/changes/1"}'];
       return subscribers === 1 && now.galaxy_dht_routing_table_peers === 1 && now;
     });
     expect(series).toMatchObject({

@@ -12,7 +12,7 @@ import {
   waitForDisconnect,
 } from '../../../../fixtures/protocol/runtime/p2p/fixture.js';
 
-const TOPIC = '/galaxy/test/heartbeat/1';
+const TOPIC = '/galaxy/test/changes/1';
 const hosts = new TestHostPool();
 
 afterEach(() => hosts.stop());

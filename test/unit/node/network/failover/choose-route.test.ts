@@ -1,7 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import { decideBusyReport } from '../../../../../node/network/failover/busy-reports.js';
 import {
   type AccountLocationReport,
   chooseServingNodeDuringOutage,
+  rankFallbackEntrances,
 } from '../../../../../node/network/failover/choose-route.js';
 import { searchMembersForAccount } from '../../../../../node/network/failover/search.js';
 import type { ReplicaHolder } from '../../../../../node/network/replication/holders.js';
@@ -54,9 +56,40 @@ describe('the route to an account while the coordinator is unreachable', () => {
     expect(new Set(chosen).size).toBe(3);
   });
 
+  it.each(['a', 'b', 'c'])('leads to %s if it is the only candidate that is not busy', (idle) => {
+    const reports = ['a', 'b', 'c'].map((peer) => ({ ...report(peer, 'ready'), isBusy: peer !== idle }));
+    expect(route(reports)).toMatchObject({ to: 'stand-in', peer: idle });
+  });
+
+  it('leads to a busy node that is the only candidate, knows a newer lease or already serves the account', () => {
+    const busy = (role: 'ready' | 'stand-in') => ({ ...report('a', role), isBusy: true });
+    expect(route([busy('ready')])).toMatchObject({ peer: 'a' });
+    expect(route([busy('ready'), report('b', 'ready', { epoch: 4 })])).toMatchObject({ peer: 'a' });
+    expect(route([busy('stand-in'), report('b', 'ready')])).toMatchObject({ peer: 'a' });
+  });
+
   it('does not exist if only leaving nodes have a copy', () => {
     expect(route([report('a', 'holder')]).to).toBe('nobody');
   });
+});
+
+describe("a candidate's report of its load", () => {
+  it.each([
+    { isHomeAlive: true, holdMs: 20_000 },
+    { isHomeAlive: false, holdMs: 120_000 },
+  ])('changes only after $holdMs ms without a query', ({ isHomeAlive, holdMs }) => {
+    const idle = { isBusy: false, isHomeAlive };
+    const first = decideBusyReport(undefined, { isBusy: true, isHomeAlive }, 0);
+    const second = decideBusyReport(first, idle, holdMs - 1);
+    expect([first.isBusy, second.isBusy]).toEqual([true, true]);
+    expect(decideBusyReport(second, idle, holdMs).isBusy).toBe(true);
+    expect(decideBusyReport(first, idle, holdMs).isBusy).toBe(false);
+  });
+});
+
+it('an open page is offered log partners first, and in each group the nodes that are not busy', () => {
+  const ranked = [true, false].flatMap((isLogPartner) => [false, true].map((isBusy) => ({ isLogPartner, isBusy })));
+  expect(rankFallbackEntrances(ranked.toReversed())).toEqual(ranked);
 });
 
 it('a search among a thousand members finds a log partner of the dead home node, and ignores a forged lease', async () => {

@@ -30,6 +30,7 @@ function createFixture() {
     registration: { registered: false, refusal: undefined },
     livenessOf: () => undefined,
     isLeaving: () => false,
+    isBusy: () => false,
   });
   return { clock, guests, detours };
 }

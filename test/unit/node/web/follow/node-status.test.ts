@@ -75,6 +75,8 @@ describe('the node status report', () => {
   });
 
   it('lists peers for all users, with load and addresses only for administrators', async () => {
+    const load = { slots: 4, freeSlots: 1, running: 2, queued: 0, atRiskBytes: 7 };
+    const heartbeat = { state: 'serving' as const, ...load, freeBytes: 900, ageMs: 4000 };
     fixture.facts.network = {
       name: 'eosc',
       url: 'https://net.example',
@@ -85,6 +87,7 @@ describe('the node status report', () => {
       holders: [holder('b', 'Freiburg'), holder('c', 'the main repository', 'repository'), holder('a', 'Brno')],
       statuses: [peerStatus('b')],
       livenessOf: (peer) => (peer === 'b' ? 'alive' : undefined),
+      heartbeatOf: (peer) => (peer === 'b' ? heartbeat : undefined),
       waitingFor: (of) => (of === account ? [{ name: 'Brno', changes: 3, what: '3 datasets' }] : []),
     };
     const report = (await get('/api/node/status')).json();
@@ -111,13 +114,21 @@ describe('the node status report', () => {
     ]);
     expect(report.waitingElsewhere).toEqual([{ name: 'Brno', changes: 3, what: '3 datasets' }]);
     await fixture.accounts.grantAdmin(account);
-    const details = (await get('/api/node/status')).json().peers[2].details;
-    expect(details).toMatchObject({ peerId: 'b', publicUrl: 'https://freiburg.example', slots: 4, running: 2 });
+    const [, brno, freiburg] = (await get('/api/node/status')).json().peers;
+    expect([brno.heartbeat, freiburg.heartbeat]).toEqual([null, heartbeat]);
+    expect(freiburg.details).toMatchObject({
+      peerId: 'b',
+      publicUrl: 'https://freiburg.example',
+      slots: 4,
+      running: 2,
+    });
   });
 
   it('lists at most 1000 peers', () => {
     const holders = Array.from({ length: 1500 }, (_, n) => holder(String(n), `institution ${n}`));
-    expect(buildNodeStatusPeerEntries({ holders, statuses: [] }, false)).toHaveLength(1000);
+    expect(buildNodeStatusPeerEntries({ holders, statuses: [], heartbeatOf: () => undefined }, false)).toHaveLength(
+      1000,
+    );
   });
 });
 

@@ -73,7 +73,7 @@ it('a host allows two connections per expected peer', async () => {
 
 describe('gossip', () => {
   it('continues after a peer has received all missed messages in one burst', async () => {
-    const topic = '/galaxy/test/heartbeat/1';
+    const topic = '/galaxy/test/changes/1';
     const start = async () => {
       const deps = { key: await NodeKey.generate(), gate: allowAllPeersGate };
       const options = { listen: ['/ip4/127.0.0.1/tcp/0'], announce: [], gossip: true, dht: false };

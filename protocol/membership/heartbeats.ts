@@ -1,0 +1,132 @@
+/**
+ * Heartbeats: a member signs its announcement again in each interval, with its current load, and members fetch the newer
+ * ones from each other in batches. Gossipsub would cost each member several messages and a second signature check for
+ * every heartbeat.
+ * Heartbeats only inform. Liveness is decided by detector.ts, so an old heartbeat cannot revive a member.
+ */
+import { z } from 'zod';
+import {
+  ANNOUNCEMENT_CHARS_MAX,
+  ANNOUNCEMENT_RESPONSE_CHARS_MAX,
+  HEARTBEATS_PER_RESPONSE_MAX,
+  TRACKED_PEERS_MAX,
+} from '../wire/limits.js';
+import { defineCall } from '../wire/rpc.js';
+import { type MemberLoad, type MemberNodeAnnouncement, peerFailureAccusationSchema } from './announcement.js';
+
+const INTERVAL_MS_MIN = 10_000;
+const INTERVAL_MS_PER_MEMBER = 1000;
+
+const count = z.number().int().nonnegative();
+
+export const fetchHeartbeatsCall = defineCall({
+  protocol: 'members',
+  name: 'heartbeats',
+  request: z.object({
+    /** The node number, boot and beat of each heartbeat that the caller has. */
+    known: z.array(z.tuple([count, count, count])).max(TRACKED_PEERS_MAX),
+  }),
+  response: z.object({
+    heartbeats: z
+      .array(z.object({ announcement: z.string().min(1).max(ANNOUNCEMENT_CHARS_MAX), ageMs: count }))
+      .max(HEARTBEATS_PER_RESPONSE_MAX),
+    /** The accusations against the signers, without which a caller would take a dead member that is new to it as alive. */
+    accusations: z.array(peerFailureAccusationSchema).max(HEARTBEATS_PER_RESPONSE_MAX),
+  }),
+});
+type KnownHeartbeats = z.output<typeof fetchHeartbeatsCall.request>['known'];
+
+/** A member's last heartbeat, as a peer list shows it. */
+export interface MemberHeartbeat extends MemberLoad, Pick<MemberNodeAnnouncement, 'state' | 'freeBytes'> {
+  /** An upper bound of the time since the member signed it. */
+  ageMs: number;
+}
+
+interface DatedHeartbeat {
+  announcement: MemberNodeAnnouncement;
+  token: string;
+  nodeNumber: number;
+  /** The earliest time at which it can have been signed, on this process's monotonic clock. */
+  signedAt: number;
+}
+
+/** Returns the time between a member's heartbeats. Each member thus verifies at most one heartbeat per second. */
+export function getHeartbeatIntervalMs(members: number): number {
+  return Math.max(INTERVAL_MS_MIN, members * INTERVAL_MS_PER_MEMBER);
+}
+
+/**
+ * Returns the time between a member's requests for heartbeats. Each round about doubles the members that have a
+ * heartbeat, and an interval has twice the rounds that this needs. A small network needs only one for each peer.
+ */
+export function getHeartbeatRoundMs(members: number): number {
+  const rounds = Math.min(members - 1, 2 * Math.log2(members));
+  return getHeartbeatIntervalMs(members) / (members > 1 ? rounds : 1);
+}
+
+/** Whether a heartbeat shows that a further job would have to wait at its member. */
+export function isBusy(heartbeat: MemberHeartbeat | undefined): boolean {
+  return heartbeat?.freeSlots === 0;
+}
+
+/** Each member's newest heartbeat of known age. The caller removes former members, which limits the size. */
+export class HeartbeatTable {
+  private readonly heartbeats = new Map<string, DatedHeartbeat>();
+
+  get(peer: string, now: number): MemberHeartbeat | undefined {
+    const dated = this.heartbeats.get(peer);
+    if (dated?.announcement.heartbeat === undefined) return undefined;
+    const { state, freeBytes } = dated.announcement;
+    const { beat: _, ...load } = dated.announcement.heartbeat;
+    return { state, ...load, freeBytes, ageMs: getAgeMs(dated, now) };
+  }
+
+  /** Stores a heartbeat if it is newer than the stored one. A repeated heartbeat therefore never becomes younger. */
+  keep(dated: DatedHeartbeat): void {
+    const { peer, boot, heartbeat } = dated.announcement;
+    if (heartbeat === undefined) return;
+    const stored = this.heartbeats.get(peer)?.announcement;
+    if (stored === undefined || isAfter([boot, heartbeat.beat], positionOf(stored))) this.heartbeats.set(peer, dated);
+  }
+
+  forget(peer: string): void {
+    this.heartbeats.delete(peer);
+  }
+
+  listKnown(): KnownHeartbeats {
+    return [...this.heartbeats.values()].map(({ nodeNumber, announcement }) => [
+      nodeNumber,
+      ...positionOf(announcement),
+    ]);
+  }
+
+  /** Returns the heartbeats that are newer than the `known` ones, as far as they fit in a response. */
+  listNewer(known: KnownHeartbeats, now: number): { peer: string; announcement: string; ageMs: number }[] {
+    const positions = new Map(known.map(([nodeNumber, ...position]) => [nodeNumber, position]));
+    const newer = [];
+    let chars = 0;
+    for (const [peer, dated] of this.heartbeats) {
+      const position = positions.get(dated.nodeNumber);
+      if (position !== undefined && !isAfter(positionOf(dated.announcement), position)) continue;
+      if (dated.token.length > ANNOUNCEMENT_CHARS_MAX) continue;
+      chars += dated.token.length;
+      if (chars > ANNOUNCEMENT_RESPONSE_CHARS_MAX || newer.length === HEARTBEATS_PER_RESPONSE_MAX) break;
+      newer.push({ peer, announcement: dated.token, ageMs: getAgeMs(dated, now) });
+    }
+    return newer;
+  }
+}
+
+type Position = readonly [boot: number, beat: number];
+
+function positionOf({ boot, heartbeat }: MemberNodeAnnouncement): Position {
+  return [boot, heartbeat?.beat ?? 0];
+}
+
+function isAfter([boot, beat]: Position, [otherBoot, otherBeat]: Position): boolean {
+  return boot > otherBoot || (boot === otherBoot && beat > otherBeat);
+}
+
+function getAgeMs({ signedAt }: DatedHeartbeat, now: number): number {
+  return Math.min(Number.MAX_SAFE_INTEGER, Math.ceil(now - signedAt));
+}
