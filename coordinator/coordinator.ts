@@ -5,15 +5,13 @@
  * builds either set. Only the adapters (peers/, http/, dashboard/) depend on libp2p or HTTP.
  */
 
-import { ReleaseGate } from '../protocol/releases/gate.js';
-import { raiseToGatedFormat } from '../protocol/runtime/store/migrations/gated-format.js';
-import type { ReleaseGateStatus } from './members/gate-blockers.js';
 import { openBlobStore } from '../protocol/blobs/blob-store.js';
 import { standbyErrors } from '../protocol/calls/standby.js';
 import { createBackupHandlers } from '../protocol/ops/backup/service.js';
 import type { HealthAndMetricsService } from '../protocol/ops/monitor/monitor.js';
 import type { DuckDbRunner } from '../protocol/ops/usage/engine.js';
 import type { UsageStatisticsService } from '../protocol/ops/usage/usage.js';
+import { ReleaseGate } from '../protocol/releases/gate.js';
 import { type Clock, systemClock } from '../protocol/runtime/clock.js';
 import type { ConfigSources } from '../protocol/runtime/config/config.js';
 import type { ControlCommandHandler } from '../protocol/runtime/control.js';
@@ -24,6 +22,7 @@ import { ensureTaskMonitor, type Logger } from '../protocol/runtime/logging/logg
 import { outgoingFetch } from '../protocol/runtime/outgoing/client.js';
 import { createDefaultLibp2pHost, type P2pHostFactory } from '../protocol/runtime/p2p/create-host.js';
 import { type Random, systemRandom } from '../protocol/runtime/random.js';
+import { raiseToGatedFormat } from '../protocol/runtime/store/migrations/gated-format.js';
 import { upgradeDataFolder } from '../protocol/runtime/store/migrations/upgrade.js';
 import type { KeyValueStore } from '../protocol/runtime/store/store.js';
 import { type KeyValueStoreFactory, levelStoreFactory } from '../protocol/runtime/store/store.js';
@@ -33,7 +32,7 @@ import type { CreateCoordinatorHttpServer } from './app/adapters.js';
 import { type DoubtfulAffiliations, listDoubtfulAffiliations } from './app/affiliations.js';
 import { previewRevocation } from './app/conditions.js';
 import { type EntranceNodeListEntry, listEntrances, setEntranceApproval } from './app/entrances.js';
-import { coordinatorMigrations } from './app/migrations.js';
+import { COORDINATOR_DATA_FOLDER_MIGRATIONS } from './app/migrations.js';
 import {
   inviteNode,
   previewRehome,
@@ -54,6 +53,7 @@ import type { NodeInvitationSummary } from './directory/invitations.js';
 import { CoordinatorRoleAndListTracker } from './directory/seat.js';
 import type { HomeNodeAssigner } from './homes/homes.js';
 import type { GeoIpDatabaseFileProvider } from './members/default-geo.js';
+import type { ReleaseGateStatus } from './members/gate-blockers.js';
 import type { MemberNodeRegistry } from './members/registry.js';
 import type { CoordinatorOptions, LiveCoordinatorOptions } from './options.js';
 import type { CoordinatorDataRepository } from './repository/repository.js';
@@ -187,7 +187,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
   const { folder, key, random = systemRandom, fetch: fetcher = outgoingFetch } = deps;
   const { createHost = createDefaultLibp2pHost, stores = levelStoreFactory, openBlobs = openBlobStore } = deps;
 
-  await upgradeDataFolder({ folder, migrations: coordinatorMigrations(options), stores, clock, log });
+  await upgradeDataFolder({ folder, migrations: COORDINATOR_DATA_FOLDER_MIGRATIONS, stores, clock, log });
   const storeFolder = folder.file('store');
   const opened = await stores.open(storeFolder, clock);
   const lifecycle = new ServiceLifecycleManager({ log });

@@ -17,7 +17,9 @@ import type { KnownMachine } from './outdated-machines.js';
 /** The states in which a node has no part in the network, or has not had one yet. */
 const OUTSIDE_STATES = ['joined', 'drained', 'revoked'];
 
-const peerListing = z.object({ peers: z.array(z.object({ name: z.string(), version: z.string(), state: z.string() })) });
+const peerListing = z.object({
+  peers: z.array(z.object({ name: z.string(), version: z.string(), state: z.string() })),
+});
 const nodeStatus = z.object({
   network: z.object({ coordinatorVersion: z.string().optional() }).nullable(),
   peers: z.array(z.object({ name: z.string(), details: z.object({ peerId: z.string() }).optional() })),
@@ -60,7 +62,9 @@ async function askNode(folder: DataFolder): Promise<KnownMachine[]> {
 async function askVolunteers(folder: DataFolder) {
   try {
     const { volunteers } = poolStatus.parse(await sendControlCommandWithTimeout(folder.path, 'pool-status'));
-    return volunteers.flatMap(({ name, standing, release }) => (standing === 'revoked' ? [] : { name, version: release }));
+    return volunteers.flatMap(({ name, standing, release }) =>
+      standing === 'revoked' ? [] : { name, version: release },
+    );
   } catch (error) {
     // The node is older than volunteers.
     if (isDomainError(error, 'control/unknown-command')) return [];
@@ -81,7 +85,9 @@ async function readNode(folder: DataFolder, store: KeyValueStore): Promise<Known
 }
 
 function listPeers(folder: DataFolder, nameOf: (peer: string) => string | undefined): KnownMachine[] {
-  const others = readPeerFile(folder.file(PEER_FILE_NAME), silentLogger).filter(({ peerId }) => peerId !== folder.info.peerId);
+  const others = readPeerFile(folder.file(PEER_FILE_NAME), silentLogger).filter(
+    ({ peerId }) => peerId !== folder.info.peerId,
+  );
   return toMembers(others.map(({ peerId, state, version }) => ({ name: nameOf(peerId) ?? peerId, state, version })));
 }
 

@@ -14,7 +14,9 @@ export interface KnownMachine {
 
 /** Returns the machines that are too old, or may be. */
 export function selectOutdatedMachines(machines: readonly KnownMachine[]): KnownMachine[] {
-  return machines.filter(({ version }) => version === null || compareVersions(version, OLDEST_SUPPORTED_PEER_VERSION) < 0);
+  return machines.filter(
+    ({ version }) => version === null || compareVersions(version, OLDEST_SUPPORTED_PEER_VERSION) < 0,
+  );
 }
 
 /** Describes the result of `selectOutdatedMachines`, as problems with their remedies. */
@@ -38,5 +40,7 @@ export function describeOutdatedMachines(machines: readonly KnownMachine[]): { p
       remedy: 'Ask their owners to check with `galaxy-node --version`.',
     },
   ];
-  return findings.flatMap(({ of, problem, remedy }) => (of.length > 0 ? { problem: `${problem} ${list(of)}.`, remedy } : []));
+  return findings.flatMap(({ of, problem, remedy }) =>
+    of.length > 0 ? { problem: `${problem} ${list(of)}.`, remedy } : [],
+  );
 }

@@ -4,7 +4,7 @@ import type { GateBlocker, ReleaseGateStatus } from '../../coordinator/members/g
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { addCommonFlags, type CommonCliFlags, printResult } from '../cli/options.js';
 import { promptConfirmation } from '../cli/prompt.js';
-import { runCommandAndExit } from '../cli/run.js';
+import { runInterruptible } from '../cli/run.js';
 import { sendCoordinatorCommand } from './source.js';
 
 type GateFlags = CommonCliFlags & { open?: boolean; yes?: boolean };
@@ -16,7 +16,7 @@ export function addReleaseGateCommand(program: Command): void {
     .option('--yes', 'with --open: do not ask for confirmation')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator gate\n  $ galaxy-coordinator gate --open\n')
     .action((flags: GateFlags) =>
-      runCommandAndExit(async (signal) => {
+      runInterruptible(async (signal) => {
         const send = async (command: string) => (await sendCoordinatorCommand(flags, command, {})) as ReleaseGateStatus;
         let status = await send('gate');
         if (flags.open && !status.isOpen) {
@@ -42,7 +42,8 @@ export function formatShutGate({ release, older }: ReleaseGateStatus): string {
 
 function formatGate(status: ReleaseGateStatus): string[] {
   const { release, isOpen, older } = status;
-  if (older.length === 0) return [isOpen ? `The release gate is open. Every machine needs ${release}.` : formatShutGate(status)];
+  if (older.length === 0)
+    return [isOpen ? `The release gate is open. Every machine needs ${release}.` : formatShutGate(status)];
   const heading = isOpen
     ? `The release gate is open. These machines are admitted only with ${release} or later:`
     : `The release gate is shut until these machines run ${release}:`;

@@ -1,5 +1,5 @@
 /** This folder holds the commands of `galaxy-coordinator`, one file per subject. This file builds the command tree. */
-import { addReleaseGateCommand } from './gate.js';
+
 import { Command } from 'commander';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { type CommandGroups, groupCommands } from '../cli/help/command-groups.js';
@@ -15,6 +15,7 @@ import { addCoordinatorConfigCommands } from './config.js';
 import { addDashboardCommands } from './dashboard.js';
 import { readStandbyEnrolmentFile } from './enrolment.js';
 import { addEntranceNodeCommands } from './entrances.js';
+import { addReleaseGateCommand } from './gate.js';
 import { addInviteCommands } from './invite.js';
 import { addRevokeAndRehomeCommands } from './members.js';
 import { addDrainReceiptCommands } from './receipt.js';
@@ -62,8 +63,11 @@ Example:
   addAffiliationsCommand(program);
   addEntranceNodeCommands(program);
   addStandbyCommands(program);
-  addDataFolderUpgradeCommand(program, 'coordinator', readCoordinatorOptions, async (options) =>
-    (await import('../../coordinator/app/migrations.js')).coordinatorMigrations(options),
+  addDataFolderUpgradeCommand(
+    program,
+    'coordinator',
+    readCoordinatorOptions,
+    async () => (await import('../../coordinator/app/migrations.js')).COORDINATOR_DATA_FOLDER_MIGRATIONS,
   );
   addVersionCommand(program, 'coordinator', readCoordinatorOptions);
   addReleaseGateCommand(program);

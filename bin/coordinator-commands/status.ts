@@ -1,6 +1,5 @@
 /** `galaxy-coordinator peers`, `status` and `stop`: show the state of the network, and stop the coordinator. */
 
-import { formatShutGate } from './gate.js';
 import type { Command } from 'commander';
 import type { CoordinatorStatus } from '../../coordinator/coordinator.js';
 import { describeCompleteness } from '../../coordinator/repository/completeness.js';
@@ -15,6 +14,7 @@ import { addCommonFlags, type CommonCliFlags, printResult } from '../cli/options
 import { runCommandAndExit } from '../cli/run.js';
 import { pollAndPrint } from '../cli/watch.js';
 import { formatConditions } from './condition-text.js';
+import { formatShutGate } from './gate.js';
 import { formatPeerTable } from './peer-table.js';
 import {
   formatCoordinatorStorageDamage,
@@ -72,7 +72,9 @@ function statusText(status: CoordinatorStatus): string[] {
       ? `${network}: standby`
       : `${network} at ${networkUrl}: ${pluralise(nodes, 'node')}, ${serving} serving`,
     ...(standby ? [formatStandbyStatus(standby)] : []),
-    ...(more.releaseGate?.isOpen === false && more.releaseGate.older.length > 0 ? [formatShutGate(more.releaseGate)] : []),
+    ...(more.releaseGate?.isOpen === false && more.releaseGate.older.length > 0
+      ? [formatShutGate(more.releaseGate)]
+      : []),
     formatCoordinatorStorageUsage(more.repository),
     ...(more.completeness ? [`Missing from the repository: ${describeCompleteness(more.completeness)}`] : []),
     ...(more.rebuild === null ? [] : [formatCoordinatorStorageRebuild(more.rebuild, more.now)]),

@@ -2,7 +2,7 @@
  * A member that serves corrupt data, used only by the demo. It joins with a real invitation and speaks the real
  * protocols, but flips one bit in every large write.
  */
-import { OLDEST_SUPPORTED_PEER_VERSION } from '../../protocol/wire/versions.js';
+
 import { createReadStream, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { readJoinedNetworkRecord } from '../../node/network/network-record.js';
@@ -17,6 +17,8 @@ import { systemRandom as random } from '../../protocol/runtime/random.js';
 import { openStore } from '../../protocol/runtime/store/store.js';
 import { allowAllPeersGate } from '../../protocol/trust/gater.js';
 import { loadOrCreateNodeKey } from '../../protocol/trust/identity.js';
+import { OLDEST_SUPPORTED_PEER_VERSION } from '../../protocol/wire/versions.js';
+import { echoReleases } from './stated-release.js';
 import { pause } from './waits.js';
 
 /** Writes of at least this size are treated as chunk data rather than protocol messages. */
@@ -39,7 +41,12 @@ export class CorruptDataDemoPeer {
     const store = await openStore(join(folder, 'store'));
     const key = await loadOrCreateNodeKey(join(folder, 'node.key'));
     const listen = [`/ip4/${address}/tcp/0`];
-    await joinNetwork({ key, store, clock, log }, invitation, { listen, announce: [], publicUrl: null, oldest: OLDEST_SUPPORTED_PEER_VERSION }, () => {});
+    await joinNetwork(
+      { key, store, clock, log },
+      invitation,
+      { listen, announce: [], publicUrl: null, oldest: OLDEST_SUPPORTED_PEER_VERSION },
+      () => {},
+    );
     const record = await readJoinedNetworkRecord(store);
     if (record === undefined) throw new Error('no network record was stored after joining');
     const blobs = await openBlobStore(
@@ -66,6 +73,7 @@ export class CorruptDataDemoPeer {
       whyNotGiven: async () => undefined,
     };
     await serveBlobs({ host: corruptingHost, blobs, access, clock, log }, { storeId: '0'.repeat(32) });
+    await echoReleases(host);
     await host.start();
     await host.connect(record.coordinator, record.addresses, createTimeoutSignal(WAIT_MS));
     await host.provide(blob, createTimeoutSignal(WAIT_MS));

@@ -30,6 +30,7 @@ import {
 } from './machine.js';
 import { checkOutgoingVariables } from './outgoing.js';
 import { assessProxyTrust } from './proxy.js';
+import { checkVersions } from './versions.js';
 
 type PeerListing = ReturnType<Coordinator['peers']>;
 
@@ -70,6 +71,7 @@ export async function createCoordinatorDoctorChecks(
     'trusted proxy': () => assessProxyTrust(options),
     certificate: () => status && checkCertificate(status.networkUrl),
     key: () => checkIdentityKey(folder),
+    versions: () => (probe.failure === undefined ? checkVersions(folder) : undefined),
     backup: () => assessOwnConditions('no-backup'),
     'background tasks': () => assessOwnConditions('task-failing'),
     'backup encryption': () => checkBackupEncryption(folder),

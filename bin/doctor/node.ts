@@ -55,6 +55,7 @@ import { checkRclone } from './rclone.js';
 import { assessReuse } from './reuse.js';
 import { checkStorageFolders } from './storage.js';
 import { checkConda, checkProgramVersions } from './tool-programs.js';
+import { checkVersions } from './versions.js';
 
 const FREE_SPACE_HINT =
   'Delete purged files now with `galaxy-node storage reclaim`, free other space, or add a disk with `galaxy-node storage add`. As a stopgap, lower storage.minFreeBytes.';
@@ -108,6 +109,7 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
     'trusted proxy': () => assessProxyTrust(effective),
     certificate: () => report && checkCertificate(report.node.url),
     key: () => checkIdentityKey(folder),
+    versions: () => (probe.failure === undefined ? checkVersions(folder) : undefined),
     'backup encryption': () => checkBackupEncryption(folder),
     'backup target': () => checkBackupTargets(folder),
     'backup damage': () => checkBackupDamage(folder.path),

@@ -1,8 +1,8 @@
 /** The check of both programs that names the machines which this version refuses. */
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { OLDEST_SUPPORTED_PEER_VERSION } from '../../protocol/wire/versions.js';
-import { listKnownMachines } from '../shared-commands/known-machines.js';
-import { describeOutdatedMachines, selectOutdatedMachines } from '../shared-commands/outdated-machines.js';
+import { listKnownMachines } from '../cli/known-machines.js';
+import { describeOutdatedMachines, selectOutdatedMachines } from '../cli/outdated-machines.js';
 import { createDoctorOkResult, createDoctorWarning, type DoctorCheckResult } from './findings.js';
 
 export async function checkVersions(folder: DataFolder): Promise<DoctorCheckResult | undefined> {

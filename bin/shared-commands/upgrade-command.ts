@@ -1,7 +1,8 @@
 /**
- * The `upgrade` command of both programs: previews, runs or undoes the data folder migration that startup would
- * perform.
+ * The `upgrade` command of both programs: previews or runs the data folder migration that startup would perform, or
+ * restores the copy from before it.
  */
+
 import { type Command, Option } from 'commander';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { DataFolder, type DataFolderKind, UNGATED_FORMAT_VERSION } from '../../protocol/runtime/data-folder.js';
@@ -15,6 +16,7 @@ import type {
 } from '../../protocol/runtime/store/migrations/upgrade.js';
 import { formatBytes, formatUtcDateTime } from '../../protocol/runtime/text/amounts.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import { describeOutdatedMachines, selectOutdatedMachines } from '../cli/outdated-machines.js';
 import { createProgressBar, type ProgressBar } from '../cli/progress.js';
 import { runCommandAndExit } from '../cli/run.js';
 
@@ -45,7 +47,7 @@ export function addDataFolderUpgradeCommand<T>(
   program: Command,
   kind: DataFolderKind,
   optionsOf: OptionsResolver<T>,
-  migrationsOf: (options: T) => Promise<readonly DataFolderMigration[]>,
+  migrationsOf: () => Promise<readonly DataFolderMigration[]>,
 ): void {
   addCommonFlags(program.command('upgrade'))
     .description(
@@ -54,19 +56,23 @@ export function addDataFolderUpgradeCommand<T>(
     .addOption(
       new Option('--check', 'show what an upgrade would do without changing anything').conflicts(['undo', 'clean']),
     )
-    .addOption(
-      new Option('--undo', 'return to the previous format, keeping data stored since the upgrade').conflicts('clean'),
-    )
+    .addOption(new Option('--undo', 'return to the previous format; needs --from-copy').conflicts('clean'))
     .option('--from-copy', 'with --undo: restore the copy of the store from before the upgrade')
     .option('--clean', 'delete the copies of the store saved by earlier upgrades')
-    .addHelpText('after', `\nExample:\n  $ galaxy-${kind} upgrade --check\n  $ galaxy-${kind} upgrade --undo\n`)
+    .addHelpText(
+      'after',
+      `\nExample:\n  $ galaxy-${kind} upgrade --check\n  $ galaxy-${kind} upgrade --undo --from-copy\n`,
+    )
     .action((flags: UpgradeFlags) =>
       runCommandAndExit(async () => {
         if (flags.fromCopy && !flags.undo)
           throw dataFolderUpgradeErrors('flags', { reason: '--from-copy requires --undo' });
-        const { options, folder: path } = optionsOf(flags);
+        const { folder: path } = optionsOf(flags);
         const folder = DataFolder.open(path, kind);
-        const migrations = await migrationsOf(options);
+        // Up to 0.6.0 this kept all data, so it must not restore the copy unasked.
+        if (flags.undo && !flags.fromCopy)
+          throw dataFolderUpgradeErrors('only-from-copy', { folder: path, found: folder.info.format });
+        const migrations = await migrationsOf();
         const act = flags.check ? check : flags.clean ? clean : change;
         const { result, lines } = await act(folder, migrations, flags);
         printResult(flags, { folder: path, ...result }, () => lines);
@@ -89,6 +95,9 @@ async function check(folder: DataFolder, migrations: readonly DataFolderMigratio
     ...[`copying the store (${formatBytes(bytes)} at most)`, ...steps].map((step) => `  ${step}`),
     ...(pid === null ? [] : [`Process ${pid} is using the folder. Nothing changes until it has stopped.`]),
   ];
+  const { listKnownMachines } = await import('../cli/known-machines.js');
+  const outdated = selectOutdatedMachines(await listKnownMachines(folder));
+  const warnings = describeOutdatedMachines(outdated).flatMap(({ problem, remedy }) => [problem, `  ${remedy}`]);
   const current = [`${folder.path} has format ${format}, which is up to date.`];
   return {
     result: {
@@ -99,8 +108,9 @@ async function check(folder: DataFolder, migrations: readonly DataFolderMigratio
       storeBytes: bytes,
       pid,
       copies,
+      outdated,
     },
-    lines: [...(pending.length > 0 ? due : current), ...copies.map(copyText)],
+    lines: [...(pending.length > 0 ? due : current), ...copies.map(copyText), ...warnings],
   };
 }
 
@@ -129,7 +139,6 @@ async function change(
 ): Promise<CommandOutput> {
   const {
     upgradeDataFolder,
-    downgradeDataFolder,
     restorePreUpgradeCopy,
     findRollbackCopy,
     levelStoreFactory,
@@ -150,8 +159,7 @@ async function change(
   };
   folder.lock(new Date().toISOString());
   try {
-    const undo = () =>
-      flags.fromCopy ? restorePreUpgradeCopy(deps, randomHex(systemRandom, 16)) : downgradeDataFolder(deps);
+    const undo = () => restorePreUpgradeCopy(deps, randomHex(systemRandom, 16));
     const done = { isRestored: false, ...(await (flags.undo ? undo() : upgradeDataFolder(deps))) };
     if (done.from === done.to) {
       return { result: done, lines: [`${folder.path} has format ${done.to}, which is up to date.`] };
@@ -160,7 +168,7 @@ async function change(
     const older = [...migrations, GATED_FORMAT_MIGRATION].find(({ to }) => to === done.from)?.versionBefore;
     const restored = [
       'Data written since the upgrade is no longer in the store.',
-      'A node in a network gets its accounts back from the other nodes. Start it while the coordinator runs the newer version.',
+      'A member gets its accounts back from the other nodes, once it runs a version that its network admits.',
     ];
     const lines = [
       `Converted ${folder.path} from format ${done.from} to format ${done.to}.`,

@@ -16,7 +16,7 @@ import {
 import { describeError, sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
-import { compareVersions, FIRST_RELEASE_VERSION, OLDEST_SUPPORTED_PEER_VERSION } from '../../protocol/wire/versions.js';
+import { compareVersions, OLDEST_SUPPORTED_PEER_VERSION } from '../../protocol/wire/versions.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { runCommandAndExit } from '../cli/run.js';
 import { formatPeerVersionSkew } from './peers-behind.js';
@@ -29,7 +29,8 @@ const nodeStatus = z.object({
   network: z.object({ coordinatorVersion: z.string().optional() }).nullable(),
 });
 const listing = z.object({
-  version: z.string().default(FIRST_RELEASE_VERSION),
+  // The first release does not state its version.
+  version: z.string().default('0.1.0'),
   peers: z.array(z.object({ name: z.string(), version: z.string(), state: z.string(), presence: z.string() })),
 });
 

@@ -6,10 +6,7 @@
 import type { Server } from 'node:http';
 import { createFastTunnels } from '../../protocol/blobs/fast-channel.js';
 import { BlobUseReader } from '../../protocol/log/blob-uses.js';
-import {
-  ImportedServerWatcher,
-  listStoredImportedServers,
-} from '../../protocol/log/imported-servers.js';
+import { ImportedServerWatcher, listStoredImportedServers } from '../../protocol/log/imported-servers.js';
 import type { UsageReportRunner } from '../../protocol/ops/usage/report.js';
 import { AccountProxyNodePolicy } from '../../protocol/placement/proxies.js';
 import { CHANGE_WAITS_PER_NODE_MAX } from '../../protocol/runtime/http/change-waits.js';

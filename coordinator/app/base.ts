@@ -3,7 +3,6 @@
  * geolocation.
  */
 
-import type { ReleaseGate } from '../../protocol/releases/gate.js';
 import type { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import { AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
 import type { DuckDbRunner } from '../../protocol/ops/usage/engine.js';
@@ -11,6 +10,7 @@ import { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
 import { EvictedLocalOnlyAccountLogs } from '../../protocol/placement/eviction.js';
 import { DataPlacementPolicy } from '../../protocol/placement/policy.js';
 import { SignedDataPlacementRules } from '../../protocol/placement/rules.js';
+import type { ReleaseGate } from '../../protocol/releases/gate.js';
 import { parseCidr } from '../../protocol/runtime/addresses.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';

@@ -1,6 +1,7 @@
 /** Assembles the one list of what is wrong in the network (members/conditions.ts) from the coordinator's services. */
-import { findReleaseRefusal } from '../../protocol/releases/refusal.js';
+
 import { readBackupStatus } from '../../protocol/ops/backup/record.js';
+import { findReleaseRefusal } from '../../protocol/releases/refusal.js';
 import { formatFailingTask } from '../../protocol/runtime/logging/task-monitor.js';
 import {
   listNodeConditions,
@@ -61,7 +62,11 @@ function findVersionRefusal({ releaseCheck, releaseGate }: CoordinatorCore, { re
   return findReleaseRefusal({ name: 'The coordinator', version, oldest }, node);
 }
 
-function listPeerConditions(core: CoordinatorCore, peer: CoordinatorPeerView, failures: NodeFailureSource): NetworkCondition[] {
+function listPeerConditions(
+  core: CoordinatorCore,
+  peer: CoordinatorPeerView,
+  failures: NodeFailureSource,
+): NetworkCondition[] {
   const { peerId, joinedAt } = peer.record;
   const { failedAt, hasStopped = false } = peer.url;
   const withheldAgeMs = peer.load?.withheldAgeMs;

@@ -3,8 +3,6 @@
  * This file builds the core (all services except the adapters), each service once and in start order.
  */
 
-import type { ReleaseCheck } from '../../protocol/releases/check.js';
-import { ReleaseGateOpener } from './gate-opener.js';
 import type { BlobScrubber } from '../../protocol/blobs/scrub.js';
 import type { BlobGarbageCollector } from '../../protocol/deletion/deletion.js';
 import type { AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
@@ -12,6 +10,7 @@ import type { UsageStatisticsService } from '../../protocol/ops/usage/usage.js';
 import type { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
 import type { EvictedLocalOnlyAccountLogs, LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
 import type { DataPlacementPolicy } from '../../protocol/placement/policy.js';
+import type { ReleaseCheck } from '../../protocol/releases/check.js';
 import type { Cidr } from '../../protocol/runtime/addresses.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { DataFolderStartHistory } from '../../protocol/runtime/store/lineage.js';
@@ -51,6 +50,7 @@ import type { CoordinatorWriteQuorumGuard } from '../standby/authority.js';
 import type { StandbyChangeFeeds } from '../standby/feed.js';
 import { AccountDirectoryChangeReplicator } from '../standby/second-machine.js';
 import { type CoordinatorCoreDeps, openCoordinatorSharedResources } from './base.js';
+import { ReleaseGateOpener } from './gate-opener.js';
 import {
   createCoordinatorLibp2pHosts,
   createHomeAssignmentServices,
@@ -70,7 +70,10 @@ import {
 
 /** The coordinator's core services, which the adapters and commands use. */
 export interface CoordinatorCore
-  extends Pick<CoordinatorCoreDeps, 'folder' | 'key' | 'log' | 'clock' | 'random' | 'createHost' | 'election' | 'releaseGate'> {
+  extends Pick<
+    CoordinatorCoreDeps,
+    'folder' | 'key' | 'log' | 'clock' | 'random' | 'createHost' | 'election' | 'releaseGate'
+  > {
   network: string;
   /** The current option values. Live options are updated in place. */
   options: CoordinatorOptions;

@@ -3,11 +3,11 @@
  * `later` gives access to services that are built afterwards, and must not be called during construction.
  */
 
-import { ReleaseCheck } from '../../protocol/releases/check.js';
 import { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
 import { copyAccountLogCall } from '../../protocol/calls/handover.js';
 import { indirectProbeCall } from '../../protocol/calls/members.js';
 import { readBackupStatus } from '../../protocol/ops/backup/record.js';
+import { ReleaseCheck } from '../../protocol/releases/check.js';
 import type { P2pHost, PeerConnectionGate } from '../../protocol/runtime/p2p/host.js';
 import { isOrWasCoordinatorMachine } from '../../protocol/trust/coordinator-list.js';
 import { allowAllPeersGate, createMembersOnlyGate } from '../../protocol/trust/gater.js';

@@ -2,7 +2,7 @@
  * Builds the standby: a repository under the standby's own PeerId, and the services that keep it in sync. It erases,
  * evicts and deletes data like any other holder, and asks the active coordinator what may be deleted.
  */
-import { ReleaseCheck } from '../../protocol/releases/check.js';
+
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
@@ -20,6 +20,7 @@ import { type HealthAndMetricsService, MONITOR_PATHS } from '../../protocol/ops/
 import { MetricsHttpServer } from '../../protocol/ops/monitor/monitor-port.js';
 import { USAGE_STATS_FOLDER } from '../../protocol/ops/usage/layout.js';
 import { LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
+import { ReleaseCheck } from '../../protocol/releases/check.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { toHttpListenError } from '../../protocol/runtime/p2p/listen.js';

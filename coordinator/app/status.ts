@@ -1,6 +1,5 @@
 /** Status reports about the coordinator and its nodes, for the operator and for the public. */
 
-import type { ReleaseGateStatus } from '../members/gate-blockers.js';
 import type { BlobScrubStatus } from '../../protocol/blobs/scrub.js';
 import type { BlobGarbageCollectionStatus } from '../../protocol/deletion/deletion.js';
 import type { AccountRebuildStatus } from '../../protocol/log/rebuild-monitor.js';
@@ -11,6 +10,7 @@ import type { PublicPeersPageData } from '../dashboard/pages.js';
 import { formatCoordinatorRestoreNotice } from '../directory/terms.js';
 import type { NetworkCondition } from '../members/conditions.js';
 import type { GeoDatabaseStatus } from '../members/default-geo.js';
+import type { ReleaseGateStatus } from '../members/gate-blockers.js';
 import { hasLeftLongAgo } from '../members/peer.js';
 import type { StatusAudience } from '../peers/commands.js';
 import type { RepositoryCompleteness } from '../repository/completeness.js';

@@ -23,7 +23,6 @@ import type {
   SignedCoordinatorList,
 } from '../../protocol/trust/coordinator-list.js';
 import {
-  getStandbyCoordinatorEntry,
   isNewerCoordinatorList,
   issueCoordinatorList,
   REMOVED_STANDBYS_LISTED_MAX,
@@ -302,19 +301,4 @@ export function isRestoredAsStandby(coordinator: string, key: string, value: Uin
   const { seat, isActive, roster } = storedSeat.parse(parseStoredJson(value));
   const seats = roster === undefined ? [] : verifyCoordinatorList(roster, { coordinator }).seats;
   return !isActive || seats.some((one) => one.seat !== seat);
-}
-
-/**
- * Returns the standby-related reasons that prevent a downgrade. Version 0.2.0 would always start as the active
- * coordinator.
- */
-export async function findCoordinatorDowngradeBlockers(store: KeyValueStore): Promise<string[]> {
-  const found = storedSeat.optional().parse(parseStoredJson(await store.get(COORDINATOR_STORE_NAMESPACES.meta, KEY)));
-  if (found?.roster === undefined) return [];
-  if (!found.isActive) return ['it is a standby, which the older version would run as a second coordinator'];
-  const coordinator = Buffer.from((await store.get(COORDINATOR_STORE_NAMESPACES.meta, 'peerId')) ?? []).toString(
-    'utf8',
-  );
-  const hasStandby = getStandbyCoordinatorEntry(verifyCoordinatorList(found.roster, { coordinator })) !== undefined;
-  return hasStandby ? ['it has a standby (start it, and run `galaxy-coordinator standby remove`)'] : [];
 }

@@ -7,8 +7,6 @@ import { z } from 'zod';
 import { type ToolOrReferenceFingerprint, withoutToolCodeFingerprint } from '../../protocol/account/catalog.js';
 import { ACCOUNT_TOOL_AND_DATA_NEEDS_MAX, type AccountToolAndDataNeedsReport } from '../../protocol/calls/catalog.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
-import type { MigrationStep } from '../../protocol/runtime/store/migrations/migration.js';
 import { type KeyValueStore, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
@@ -94,11 +92,3 @@ export class AccountToolAndReferenceNeedsStore {
     return Math.floor(this.deps.clock.now() / DAY_MS);
   }
 }
-
-/**
- * Downgrade step that deletes the stored requirements, which version 0.2.0 would leave behind when erasing an account.
- */
-export const dropAccountToolNeedsMigration: MigrationStep = {
-  doing: 'removing the lists of tools that accounts need',
-  run: ({ store }) => deleteRows(store, COORDINATOR_STORE_NAMESPACES.demands, {}),
-};

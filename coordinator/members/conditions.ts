@@ -108,7 +108,13 @@ function listRunningConditions({ row, fullSince, withheldSince, urlFailure }: No
 function describeAbsence({ row, joinedAt, refusal }: NodeConditionFacts): NodeCondition {
   const { name, state, presence, stop, awayUntilMs, lastHeardMs, reason } = row;
   if (refusal !== undefined) {
-    return { code: 'node-refused', severity: 'warning', cause: refusal.message, sinceMs: lastHeardMs, remedy: refusal.mend };
+    return {
+      code: 'node-refused',
+      severity: 'warning',
+      cause: refusal.message,
+      sinceMs: lastHeardMs,
+      remedy: refusal.mend,
+    };
   }
   if (state === 'joined') {
     return {

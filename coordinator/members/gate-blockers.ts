@@ -22,7 +22,10 @@ type Member = Pick<CoordinatorPeerView, 'presence'> & {
 };
 
 /** `standby` is undefined if the network has none. */
-export function listGateBlockers(members: readonly Member[], standby: Omit<GateBlocker, 'name'> | undefined): GateBlocker[] {
+export function listGateBlockers(
+  members: readonly Member[],
+  standby: Omit<GateBlocker, 'name'> | undefined,
+): GateBlocker[] {
   // A drained node counts until its process has exited, because it may still be fetching its receipt.
   const machines = members
     .filter(({ record, presence }) => record.state !== 'revoked' && presence !== 'left')

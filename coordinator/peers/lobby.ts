@@ -3,14 +3,14 @@
  * a node joins or learns why it is being rejected. All other hosts drop non-members before stream multiplexing.
  */
 
-import type { ReleaseGate } from '../../protocol/releases/gate.js';
-import { findReleaseRefusal } from '../../protocol/releases/refusal.js';
-import { releaseErrors } from '../../protocol/releases/errors.js';
-import { createPreformattedError, describeError } from '../../protocol/runtime/errors.js';
 import { joinCall, ownNodeRevocationStatusCall } from '../../protocol/calls/join.js';
 import { networkJoinErrors } from '../../protocol/calls/join-errors.js';
 import { PEER_ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
+import { releaseErrors } from '../../protocol/releases/errors.js';
+import type { ReleaseGate } from '../../protocol/releases/gate.js';
+import { findReleaseRefusal } from '../../protocol/releases/refusal.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
+import { createPreformattedError, describeError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { packageVersion } from '../../protocol/runtime/package.js';

@@ -3,7 +3,6 @@
  * This file serves `/galaxy/register/1`, each node's long-lived stream to the coordinator.
  */
 
-import type { ReleaseGate } from '../../protocol/releases/gate.js';
 import { tryFetchMemberList } from '../../protocol/calls/fetch-members.js';
 import {
   type CoordinatorAccountCommand,
@@ -15,6 +14,7 @@ import {
 } from '../../protocol/calls/register.js';
 import { nodeRegistrationErrors } from '../../protocol/calls/register-errors.js';
 import type { DataPlacementRuleExchange } from '../../protocol/placement/exchange.js';
+import type { ReleaseGate } from '../../protocol/releases/gate.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { asError, isDomainError, sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';

@@ -3,9 +3,9 @@
  * that wrongly believes it is active finds out without disturbing connections to the real coordinator.
  */
 
+import { exchangeCoordinatorListCall } from '../../protocol/calls/standby.js';
 import { ReleaseCheck } from '../../protocol/releases/check.js';
 import type { ReleaseGate } from '../../protocol/releases/gate.js';
-import { exchangeCoordinatorListCall } from '../../protocol/calls/standby.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';

@@ -4,8 +4,6 @@
  * create`, `join`) use only the core; a running node builds its other services around it.
  */
 
-import { ReleaseGate } from '../../protocol/releases/gate.js';
-import { raiseToGatedFormat } from '../../protocol/runtime/store/migrations/gated-format.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { fitBlobIndexToMemory } from '../../protocol/blobs/blob-index.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
@@ -21,6 +19,7 @@ import type { DuckDbRunner } from '../../protocol/ops/usage/engine.js';
 import { EvictedLocalOnlyAccountLogs } from '../../protocol/placement/eviction.js';
 import { DataPlacementPolicy } from '../../protocol/placement/policy.js';
 import { SignedDataPlacementRules } from '../../protocol/placement/rules.js';
+import { ReleaseGate } from '../../protocol/releases/gate.js';
 import { JumpResistantClock } from '../../protocol/runtime/cautious-clock.js';
 import { type Clock, systemClock } from '../../protocol/runtime/clock.js';
 import type { ConfigSources } from '../../protocol/runtime/config/config.js';
@@ -33,6 +32,7 @@ import { createLogger, type Logger } from '../../protocol/runtime/logging/logger
 import { createDefaultLibp2pHost, type P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
 import { type Random, randomHex, systemRandom } from '../../protocol/runtime/random.js';
 import { DataFolderStartHistory } from '../../protocol/runtime/store/lineage.js';
+import { raiseToGatedFormat } from '../../protocol/runtime/store/migrations/gated-format.js';
 import { upgradeDataFolder } from '../../protocol/runtime/store/migrations/upgrade.js';
 import { noteReleaseStart } from '../../protocol/runtime/store/older-run.js';
 import {

@@ -100,7 +100,7 @@ function listDrainWarnings(
   const warnings: string[] = [];
   const siblings = listHoldersWithinInstitution(record.name, holders.list());
   if (domain.institutionKeys.isInUse && !siblings.some(({ serving }) => serving)) warnings.push(LAST_KEYS_WARNING);
-  const older = network.peers.listOlderThan(packageVersion()).find(({ version }) => version !== undefined);
+  const older = network.peers.findOlderThan(packageVersion());
   if (older !== undefined)
     warnings.push(`accounts may move to a node with an older version, such as ${older.name} (${older.version})`);
   const volunteers = domain.volunteers.list().filter(({ standing }) => standing !== 'revoked');

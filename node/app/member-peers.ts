@@ -12,6 +12,7 @@ import type { AccountLogSyncWatermarkTracker } from '../network/deletion/log-wat
 import type { DrainIncomingDataGate } from '../network/drain/gate.js';
 import type { JoinedNetworkRecord } from '../network/network-record.js';
 import { writeJoinedNetworkRecord } from '../network/network-record.js';
+import { PEER_FILE_NAME } from '../network/peer-file.js';
 import type { ReplicationLedger } from '../network/replication/ledger.js';
 import type { ReplicationDurabilityTracker } from '../network/replication/replication.js';
 import type { WriteReplicationWaiter } from '../network/replication/second-holder.js';
@@ -96,7 +97,7 @@ export function createNodePeerNetwork(
       placement: () => self().placement,
       info,
       lineage: core.lineage,
-      peersFile: core.folder.file('peers.json'),
+      peersFile: core.folder.file(PEER_FILE_NAME),
       record,
       digest: () => {
         const { written, delivery } = listener() ?? {};

@@ -45,16 +45,3 @@ export class OfflineStandbyChangeBuffer {
     await this.start();
   }
 }
-
-/**
- * Blocks a downgrade while this node stores changes for the standby, because 0.2.0 would not return them after a
- * takeover.
- */
-export async function findStandbyChangeDowngradeBlockers(store: KeyValueStore): Promise<string[]> {
-  for await (const _ of store.iterate(NS, { limit: 1 })) {
-    return [
-      "it stores changes for the coordinator's standby (start the node, and let the standby catch up or remove it)",
-    ];
-  }
-  return [];
-}

@@ -19,9 +19,9 @@ import {
 } from '../../protocol/calls/register.js';
 import { PEER_ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
+import { ANNOUNCED_ACCOUNT_LOG_PARTNERS_MAX } from '../../protocol/membership/announcement.js';
 import { ReleaseCheck } from '../../protocol/releases/check.js';
 import type { ReleaseGate } from '../../protocol/releases/gate.js';
-import { ANNOUNCED_ACCOUNT_LOG_PARTNERS_MAX } from '../../protocol/membership/announcement.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { DataFolderIdentity } from '../../protocol/runtime/data-folder.js';
 import type { DomainError } from '../../protocol/runtime/errors.js';

@@ -3,11 +3,10 @@
  * While the coordinator is down, it combines the last known state, cached on disk, with the members' announcements.
  */
 
-import { existsSync, readFileSync, statSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
-import { z } from 'zod';
 import { listPeerSocketAddresses } from '../../protocol/calls/peer-sockets.js';
-import { type PeerStatus, peerStatusSchema } from '../../protocol/calls/register.js';
+import type { PeerStatus } from '../../protocol/calls/register.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { writeDurably } from '../../protocol/runtime/data-folder.js';
@@ -20,15 +19,12 @@ import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { COORDINATOR_STORAGE_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { TRACKED_PEERS_MAX } from '../../protocol/wire/limits.js';
-import { isMemberReadyFor } from '../../protocol/wire/versions.js';
+import { compareVersions } from '../../protocol/wire/versions.js';
+import { readPeerFile } from '../network/peer-file.js';
 import type { ReplicaHolder, ReplicaHolderList } from '../network/replication/holders.js';
 import { PeerConnectionManager } from './contacts.js';
 import type { FailureDetectionService } from './detection.js';
 import { NodeListScanThrottle } from './paced.js';
-
-/** Maximum size of `peers.json`. One peer's status takes about 500 bytes. */
-const FILE_BYTES_MAX = 16 * 2 ** 20;
-const peerFile = z.object({ peers: z.array(peerStatusSchema).max(TRACKED_PEERS_MAX) });
 
 /** The fields of a status whose change is worth saving. */
 const STABLE_FIELDS = ['peerId', 'state', 'addresses', 'publicUrl', 'signInUrl', 'capacityBytes', 'version'] as const;
@@ -93,7 +89,7 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
 
   async start(): Promise<void> {
     this.repository = this.deps.members.coordinator;
-    for (const status of this.readFile()) {
+    for (const status of readPeerFile(this.deps.file, this.deps.log)) {
       if (status.peerId !== this.deps.host.peerId) this.known.set(status.peerId, status);
     }
     this.saved = this.serializeStableFields();
@@ -174,13 +170,14 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
     return { ...base, state, routable, boot, addresses, capacityBytes, freeBytes, spareCores };
   }
 
-  /** Lists the other members that are not known to run at least this version. */
-  listOlderThan(version: string): { name: string; version: string | undefined }[] {
-    const { members, host } = this.deps;
-    return members
-      .list()
-      .filter(({ peerId }) => peerId !== host.peerId && !isMemberReadyFor(version, this.known.get(peerId)))
-      .map(({ peerId }) => ({ name: this.nameOf(peerId), version: this.known.get(peerId)?.version }));
+  /** Returns a member that is still part of the network, and is known to run an older version. */
+  findOlderThan(own: string): { name: string; version: string } | undefined {
+    for (const { peerId, state, version } of this.known.values()) {
+      if (version === undefined || ['joined', 'drained', 'revoked'].includes(state)) continue;
+      if (this.deps.members.get(peerId) && compareVersions(version, own) < 0)
+        return { name: this.nameOf(peerId), version };
+    }
+    return undefined;
   }
 
   /** Returns every address at which a member can be dialled: its own, its verified web address, and the relays. */
@@ -258,19 +255,6 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
    * Reads the cached peer list. A missing or invalid file is harmless: the coordinator resends the list, and peers dial
    * this node.
    */
-  private readFile(): PeerStatus[] {
-    const { file, log } = this.deps;
-    try {
-      if (statSync(file).size > FILE_BYTES_MAX) throw new Error('the file is too large');
-      return peerFile.parse(JSON.parse(readFileSync(file, 'utf8'))).peers;
-    } catch (error) {
-      const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT';
-      if (!isMissing)
-        log.warn({ file, reason: describeError(error) }, 'the list of peers cannot be read; starting without it');
-      return [];
-    }
-  }
-
   private save(): void {
     if (!this.isUpdated) return;
     this.isUpdated = false;

@@ -1,24 +1,15 @@
 /**
- * Migrates account logs between formats 1 and 2. Entries are never modified. Format 2 adds the record index and the
+ * Migrates account logs from format 1 to 2. Entries are never modified. Format 2 adds the record index and the
  * indexes of owners, shared items and blob references.
  */
 import { describeError, isDomainError } from '../runtime/errors.js';
 import type { MigrationStep } from '../runtime/store/migrations/migration.js';
 import { LEVELDB_FOLDER_NAME } from '../runtime/store/migrations/store-format.js';
-import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../runtime/store/store.js';
-import { checkLease } from '../trust/lease.js';
 import { loadAccountFromDisk } from './account-loader.js';
 import { ACCOUNT_LOG_DB_NAMESPACES } from './namespaces.js';
 import { AccountRebuildMonitor } from './rebuild-monitor.js';
-import { ACCOUNT_LOG_REDUCER_VERSION, REDUCER_NEEDS_REBUILD } from './reduce.js';
-import {
-  AccountLogRowParser,
-  accountLogSegmentRowSchema,
-  accountLogSummaryRowSchema,
-  createJsonPutOp,
-} from './rows.js';
-
-const BATCH_ROWS = 4096;
+import { ACCOUNT_LOG_REDUCER_VERSION } from './reduce.js';
+import { AccountLogRowParser, accountLogSummaryRowSchema } from './rows.js';
 
 export const buildAccountIndexesStep: MigrationStep = {
   doing: 'indexing the accounts',
@@ -51,67 +42,3 @@ export const buildAccountIndexesStep: MigrationStep = {
     }
   },
 };
-
-/**
- * Downgrade step that deletes the indexes. The older version would not maintain them, and a later upgrade would trust
- * stale rows.
- */
-export const dropAccountIndexesStep: MigrationStep = {
-  doing: 'removing the account indexes',
-  async run({ store, progress }) {
-    const { account, outline, changed, owner, listed, blob } = ACCOUNT_LOG_DB_NAMESPACES;
-    const deleteFrom = (ns: string) => (key: string) => ({ ns, key, delete: true as const });
-    const edits: [string, Edit][] = [
-      // Mark the accounts for rebuilding first, so that nothing relies on the rows deleted next.
-      [account, markForRebuild],
-      ...[outline, changed, owner, listed].map((ns): [string, Edit] => [ns, deleteFrom(ns)]),
-      // Retain the times at which blobs became unreferenced: they start the grace period and cannot be recomputed.
-      [blob, (key, value) => (value.length === 0 ? deleteFrom(blob)(key) : undefined)],
-    ];
-    for (const [index, [ns, edit]] of edits.entries()) {
-      progress(index, edits.length);
-      await editAll(store, ns, edit);
-    }
-    progress(edits.length, edits.length);
-  },
-};
-
-type Edit = (key: string, value: Uint8Array) => KeyValueWriteOp | undefined;
-
-function markForRebuild(account: string, value: Uint8Array): KeyValueWriteOp {
-  const { clock, applied } = accountLogSummaryRowSchema.parse(parseStoredJson(value));
-  return createJsonPutOp(ACCOUNT_LOG_DB_NAMESPACES.account, account, {
-    reducer: REDUCER_NEEDS_REBUILD,
-    clock,
-    applied,
-  });
-}
-
-async function editAll(store: KeyValueStore, ns: string, edit: Edit): Promise<void> {
-  let ops: KeyValueWriteOp[] = [];
-  for await (const [key, value] of store.iterate(ns)) {
-    const op = edit(key, value);
-    if (op === undefined || ops.push(op) < BATCH_ROWS) continue;
-    await store.commit(ops);
-    ops = [];
-  }
-  await store.commit(ops);
-}
-
-/**
- * Returns the reasons why the logs prevent a downgrade to format 1, which rejects segments written by a temporary home.
- */
-export async function findAccountLogDowngradeBlockers(store: Pick<KeyValueStore, 'iterate'>): Promise<string[]> {
-  for await (const [, bytes] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.segment)) {
-    const { lease } = accountLogSegmentRowSchema.parse(parseStoredJson(bytes));
-    try {
-      checkLease(lease, { coordinator: undefined });
-    } catch (error) {
-      // Only a temporary home's lease (`trust/wrong-kind`) blocks the downgrade. Ignore other lease errors: the signer
-      // was verified when the segment arrived.
-      if (!isDomainError(error, 'trust/wrong-kind')) continue;
-      return ['an account was changed at a temporary home, and the older version cannot read those changes'];
-    }
-  }
-  return [];
-}

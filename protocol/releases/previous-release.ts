@@ -24,7 +24,9 @@ export async function probeVersion(
 ): Promise<string | undefined> {
   // A standby serves no call that tells these releases apart.
   if (role === 'standby') return PREVIOUS_RELEASE;
-  return role === 'member' ? probeMember(connection, peer, network, signal) : probeCoordinator(connection, peer, signal);
+  return role === 'member'
+    ? probeMember(connection, peer, network, signal)
+    : probeCoordinator(connection, peer, signal);
 }
 
 /** A coordinator states its version only to a node that it has registered, so this tries a call that is new in 0.6.0. */

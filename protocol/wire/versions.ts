@@ -9,61 +9,6 @@ export const OLDEST_SUPPORTED_PEER_VERSION = '0.6.0';
 export const GATED_RELEASE = '0.7.0';
 /** What to do about a machine that is older than `OLDEST_SUPPORTED_PEER_VERSION`. */
 export const UPGRADE_PATHS = `Either upgrade every older machine to ${OLDEST_SUPPORTED_PEER_VERSION}, or back up, stop all nodes, and upgrade the coordinator, its standby and then the nodes to ${GATED_RELEASE}.`;
-/**
- * The first release. It reports no minimum peer version, and its coordinator does not report its own version either.
- */
-export const FIRST_RELEASE_VERSION = '0.1.0';
-
-/** The first version that can serve imported accounts. It is the oldest supported one in a network that has any. */
-export const FIRST_VERSION_THAT_SERVES_IMPORTS = '0.4.0';
-
-/** The first version that computes a peek which the log omits. */
-export const FIRST_VERSION_THAT_COMPUTES_PEEKS = '0.5.0';
-
-/** The first version that applies clean-up rules and records the use of histories. */
-export const FIRST_VERSION_THAT_CLEANS_UP = '0.5.0';
-
-/** Whether a node of this version announces whom it admits, and shows newcomers a choice of institutions. */
-export function offersInstitutionChoice(version: string): boolean {
-  return compareVersions(version, '0.6.0') >= 0;
-}
-
-/** The first version that supports placement rules, institution logs and ranking successful results above failures. */
-const UPGRADED_VERSION = '0.3.0';
-
-/** Whether a version is 0.3.0 or later. An unknown version counts as older. */
-export function isAtLeastVersion030(version: string | undefined): boolean {
-  return version !== undefined && compareVersions(version, UPGRADED_VERSION) >= 0;
-}
-
-export function canServeImports(version: string | undefined): boolean {
-  return version !== undefined && compareVersions(version, FIRST_VERSION_THAT_SERVES_IMPORTS) >= 0;
-}
-
-/** Whether a member of this version accepts relayed connections and WebSockets. */
-export function acceptsIndirectConnections(version: string | undefined): boolean {
-  return version !== undefined && compareVersions(version, '0.4.0') >= 0;
-}
-
-/**
- * Whether a member is compatible with the log entries of 0.3.0. Also true for members that never registered or have
- * left.
- */
-export function isMemberReadyForVersion030(
-  member: { state: string; version?: string | undefined } | undefined,
-): boolean {
-  return isMemberReadyFor(UPGRADED_VERSION, member);
-}
-
-/** Whether a member runs at least this version, has never registered, or has left. */
-export function isMemberReadyFor(
-  version: string,
-  member: { state: string; version?: string | undefined } | undefined,
-): boolean {
-  if (member === undefined) return false;
-  if (['joined', 'drained', 'revoked'].includes(member.state)) return true;
-  return member.version !== undefined && compareVersions(member.version, version) >= 0;
-}
 
 export interface SupportedPeerVersionRange {
   version: string;

@@ -83,7 +83,10 @@ it.each([
     headers: { 'content-type': upload.headers.get('content-type') ?? '' },
     body: Buffer.from(await upload.arrayBuffer()),
   });
-  expect(await script.api(`/api/histories/${imported}`)).toMatchObject({ name: `imported from archive: thesis ${kind}`, deleted: false });
+  expect(await script.api(`/api/histories/${imported}`)).toMatchObject({
+    name: `imported from archive: thesis ${kind}`,
+    deleted: false,
+  });
   const items = await script.api<{ id: string }[]>(`/api/histories/${imported}/contents`);
   expect(items).toMatchObject([{ name: 'results', state: 'ok', deleted: false }]);
   expect(String((await script.fetch(`/api/datasets/${items[0]?.id}/display`)).body)).toBe(text);

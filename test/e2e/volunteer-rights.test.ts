@@ -150,7 +150,7 @@ test('while a volunteer reports an outdated release, its other calls and its blo
   const { sponsor } = parseVolunteerInvitation(invitation);
   const played = await enrolPlayedVolunteer('outdated');
   onTestFinished(() => played.stop());
-  const idle = { slots: 1, memoryMb: 1000, roomBytes: 0, runs: [], pause: 'it is played' };
+  const idle = { slots: 1, memoryMb: 1000, roomBytes: 0, runs: [], toolsRevision: 0, pause: 'it is played' };
   const report = (release: string) =>
     callPeer(played, sponsor, reportVolunteerCall, { ...idle, release, features: [...VOLUNTEER_FEATURES] });
   const askForBlob = async () => {

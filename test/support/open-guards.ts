@@ -1,4 +1,5 @@
 /** Guards that allow everything, for tests that are about something else. Frozen, because test files share them. */
+import { ReleaseGate } from '../../protocol/releases/gate.js';
 
 export const isNeverErased = (): boolean => false;
 
@@ -23,3 +24,8 @@ export const NO_DOUBTS = Object.freeze({
   isFromBefore: (): boolean => false,
   awaitsLogsOf: (): boolean => false,
 });
+
+/** Creates a member's gate that is shut, and is stored nowhere. */
+export function createUnstoredGate(): ReleaseGate {
+  return new ReleaseGate({ stored: undefined, persist: async () => {}, isStandalone: () => false });
+}

@@ -24,6 +24,7 @@ import { systemRandom as random } from '../../protocol/runtime/random.js';
 import { levelStoreFactory } from '../../protocol/runtime/store/store.js';
 import { issueMemberCredential } from '../../protocol/trust/credential.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
+import { createUnstoredGate } from './open-guards.js';
 import { scratchFolder } from './processes.js';
 
 const LOOPBACK = ['/ip4/127.0.0.1/tcp/0'];
@@ -67,6 +68,7 @@ export class SimulatedNetwork {
       ...{ folder, key, log, clock, random, fetch, opened, storeFolder, lifecycle },
       ...{ createHost: createDefaultLibp2pHost, openBlobs: openBlobStore, onRenewed: () => {} },
       seat: await CoordinatorRoleAndListTracker.open({ store: opened, signer: key, clock, random }, folder.info),
+      releaseGate: createUnstoredGate(),
       feeds: new StandbyChangeFeeds({ clock, random }),
       live: new ReloadableConfig({ log, clock: systemClock }, COORDINATOR_OPTIONS, options),
     });

@@ -38,7 +38,7 @@ export async function migrateStandaloneInstitutionLog(deps: InstitutionLogMigrat
   lease.isStandaloneRetired = true;
   await log.unload?.(lease.standaloneId);
   if (!isUsed) return;
-  // Delete only derived rows. After `upgrade --undo` the older version needs an entry for each journal position.
+  // Delete only derived rows. The journal still has a position for each entry.
   await deleteAccountRecordsAndIndexes(store, lease.standaloneId);
   await store.commit([progressOp('retired')]);
 }

@@ -105,26 +105,6 @@ export class BlobHolderConfirmationsTable {
     await this.load();
   }
 
-  /**
-   * Converts the ledger's blob rows to data folder format 1 for a downgrade; called instead of `start`. If interrupted,
-   * `start` converts them back.
-   */
-  async giveBack(): Promise<void> {
-    await this.start();
-    let ops: KeyValueWriteOp[] = [{ ...COMPLETE, delete: true }];
-    for await (const [blob, { size, since, by }] of this.all()) {
-      for (const [number, at] of by) {
-        const holder = this.holders.get(number);
-        if (holder) ops.push(json(NS_CONFIRMED, `${blob}/${holder.peer}`, { storeId: holder.storeId, at }));
-      }
-      if (ops.push(json(NS_BLOBS, blob, { size, since })) < ROWS_PER_BATCH) continue;
-      await this.store.commit(ops);
-      ops = [];
-    }
-    await this.store.commit(ops);
-    for (const ns of [NS_INDEX, NS_SETS, NS_HOLDERS]) await this.clear(ns);
-  }
-
   /** Deletes all holders' blob confirmations. Must be called before `start`. */
   async forgetHolders(): Promise<void> {
     for (const ns of [NS_HOLDERS, NS_CONFIRMED]) await this.clear(ns);

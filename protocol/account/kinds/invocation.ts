@@ -98,8 +98,8 @@ const stepJobIds = z.record(z.string().regex(/^\d{1,5}\.\d{1,5}$/), z.array(enti
  * instead of the invocation's id.
  */
 const stepFork = stepProgress.extend({ base: entityId });
-/** The index key that lists invocations with steps replanned by a later home node, for `upgrade --undo`. */
-export const REPLANNED_INVOCATIONS_INDEX_KEY = 'forked';
+/** Lists invocations with steps replanned by a later home node. Nothing reads it, but its rows are in stored folders. */
+const REPLANNED_INVOCATIONS_INDEX_KEY = 'forked';
 
 const ended = z.object({
   id: entityId,

@@ -29,7 +29,13 @@ import { createLibp2p, type ServiceFactoryMap } from 'libp2p';
 import { type Clock, systemClock } from '../clock.js';
 import type { Logger } from '../logging/logger.js';
 import { runWithTimeout } from '../waiting/deadline.js';
-import { type CircuitRelayPolicy, DHT_PROTOCOL, type GossipValidationResult, type PeerConnectionCheck, type PeerConnectionGate } from './host.js';
+import {
+  type CircuitRelayPolicy,
+  DHT_PROTOCOL,
+  type GossipValidationResult,
+  type PeerConnectionCheck,
+  type PeerConnectionGate,
+} from './host.js';
 import { coalesceSocketWrites, type Libp2pTcpConnectionInternals } from './joined-writes.js';
 import { RECEIVE_WINDOW_BYTES_GUARANTEED, RECEIVE_WINDOW_BYTES_MIN } from './receive-windows.js';
 

@@ -7,20 +7,21 @@ import 'core-js/actual/promise/with-resolvers.js';
 import assert from 'node:assert/strict';
 import { noise } from '@chainsafe/libp2p-noise';
 import { identify } from '@libp2p/identify';
-import type { Connection, Libp2p } from '@libp2p/interface';
+import type { Connection, Libp2p, Stream } from '@libp2p/interface';
 import { ping } from '@libp2p/ping';
 import { tcp } from '@libp2p/tcp';
 import { yamux } from '@libp2p/yamux';
 import { multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { z } from 'zod';
-import { callPeerMethod, createTimeoutOptions } from './frames.js';
+import { callPeerMethod, createTimeoutOptions, LengthPrefixedStream } from './frames.js';
 import { type Credential, type Invitation, readCredential, readInvitation } from './tokens.js';
 
 /** The version of the product whose protocol this client speaks. */
-export const VERSION = '0.1.0';
+export const VERSION = '0.7.0';
 const CLOCK_SKEW_MS = 60_000;
 
+const releaseRequestSchema = z.object({ body: z.object({ gate: z.unknown().optional() }) });
 const joinedSchema = z.object({ credential: z.string(), addresses: z.array(z.string()) });
 
 /** The result of joining a network. */
@@ -32,14 +33,24 @@ export interface Membership {
 }
 
 /** Creates a dial-only libp2p host with a new key. */
-export function createHost(): Promise<Libp2p> {
+export async function createHost(): Promise<Libp2p> {
   const streamOptions = { initialStreamWindowSize: 256 * 2 ** 10, maxStreamWindowSize: 2 * 2 ** 20 };
-  return createLibp2p({
+  const host = await createLibp2p({
     transports: [tcp()],
     connectionEncrypters: [noise()],
     streamMuxers: [yamux({ streamOptions })],
     services: { identify: identify(), ping: ping() },
   });
+  await host.handle('/galaxy/release/1', stateRelease);
+  return host;
+}
+
+/** Responds to the check with which a peer begins each connection. This client stores nothing, so any gate suits it. */
+async function stateRelease(stream: Stream): Promise<void> {
+  const frames = new LengthPrefixedStream(stream);
+  const { gate } = releaseRequestSchema.parse(await frames.readJson()).body;
+  await frames.writeJson({ ok: { version: VERSION, oldest: VERSION, gate } });
+  await frames.close();
 }
 
 /** Dials the addresses and verifies the remote peer's id. */

@@ -233,6 +233,7 @@ describe('a peer that sends arbitrary messages', () => {
   /** The fuzz routine for each protocol. The type makes a missing protocol a compile error. */
   const CONVERSATIONS: Record<ProtocolName, (rng: SeededRng) => Promise<void>> = {
     join: byCalls('join'),
+    release: byCalls('release'),
     members: byCalls('members'),
     register: byChannel('register'),
     directory: byCalls('directory'),
@@ -274,6 +275,7 @@ describe('a peer that sends arbitrary messages', () => {
     const served = Object.keys(LIBP2P_PROTOCOLS).filter((protocol) => calls.some((one) => one.protocol === protocol));
     expect(served).toEqual([
       'join',
+      'release',
       'members',
       'directory',
       'log',

@@ -21,6 +21,7 @@ import { systemRandom } from '../../../protocol/runtime/random.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { testOptions } from '../../fixtures/coordinator/support.js';
 import { MemoryStore, MemoryStoreRows } from '../../support/memory-store.js';
+import { createUnstoredGate } from '../../support/open-guards.js';
 import { scratchFolder } from '../../support/processes.js';
 
 const DAY_MS = 86_400_000;
@@ -47,6 +48,7 @@ beforeAll(async () => {
   const opened = new MemoryStore(new MemoryStoreRows());
   core = await createCoordinatorCore(options, {
     ...{
+      releaseGate: createUnstoredGate(),
       live,
       folder,
       key,

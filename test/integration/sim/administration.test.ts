@@ -1,7 +1,6 @@
 import { hash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { hashApiKey } from '../../../node/accounts/auth/api-keys.js';
-import { findLibraryDowngradeBlockers } from '../../../protocol/log/library-obstacles.js';
 import { getInstitutionRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
 import { getFirstHistoryId, runSimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
@@ -328,13 +327,10 @@ describe('a library', () => {
       const recordIn = async (log: string, id: string) =>
         (await scene.world.until(uppsala.ask((parts) => parts.log.view(log)))).get('dataset', id);
       expect(await recordIn(getInstitutionRoleGroupQuotaLogId('Uppsala'), first)).toMatchObject({ purged: false });
-      const downgradeBlockers = () => scene.world.until(findLibraryDowngradeBlockers(uppsala.services.core.store));
-      expect(await downgradeBlockers()).toEqual([]);
       await scene.rehome(admin.user, freiburg);
       await scene.rehome(ben.user, lyon);
       expect(await host.status('PATCH', library, { name: 'Ours' })).toBe(403);
       await admin.at(uppsala).ok('PATCH', library, { name: 'Second' });
-      expect(await downgradeBlockers()).toHaveLength(1);
       await admin.at(freiburg).ok('PATCH', library, { name: 'Third' });
       await add(ada, 'b\n');
       await add(ben, 'c\n');

@@ -5,7 +5,6 @@ import {
   buildImportedAliasDraft,
   buildImportedServerDraft,
 } from '../../../protocol/account/kinds/imported.js';
-import { findOldestSupportedPeerVersion } from '../../../protocol/log/imported-servers.js';
 import { ImportedTestServer, OLD_ID } from '../../fixtures/node/api/imported-server.js';
 import { runSimScenario } from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
@@ -58,13 +57,9 @@ it('old ids, links and audiences hold at every node after the importing node has
           await closed.setReadOnly(owner.account, true);
         }),
       );
-      const oldestAtCoordinator = () => world.until(findOldestSupportedPeerVersion(world.coordinator.parts.store));
-      expect(await oldestAtCoordinator()).toBe('0.1.0');
       await world.until(world.join(importer));
       await world.pass(5000);
-      expect(world.coordinator.parts.registry.get(importer.key.peerId)?.record.oldest).toBe('0.4.0');
       await scene.drain(importer);
-      expect(await oldestAtCoordinator()).toBe('0.4.0');
 
       const history = `/api/histories/${OLD_ID}`;
       const [limited, free] = [closed.idOf('history'), open.idOf('history')];

@@ -2,8 +2,6 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { findDataRulesBlockingDowngrade as coordinatorObstacles } from '../../../coordinator/homes/placement-undo.js';
-import { findDataPlacementDowngradeBlockers } from '../../../node/network/placement/undo.js';
 import {
   getFirstHistoryId,
   runSimScenario,
@@ -151,9 +149,6 @@ describe('a local-only account', () => {
       await world.pass(30_000);
       expect([await listAccountLogHolders(scene, anna), listFileHolders(scene, file)]).toEqual([INSIDE, INSIDE]);
       expect(listFileHolders(scene, common)).toContain(REPOSITORY_HOLDER_NAME);
-      expect(await world.until(findDataPlacementDowngradeBlockers(host.services.core.store))).toEqual([
-        expect.stringContaining('its journal'),
-      ]);
 
       await runLocalOnlyCommand(scene, home, anna, false);
       await world.pass(10_000);
@@ -380,7 +375,7 @@ describe('a local-only account', () => {
     );
   });
 
-  it('is explained to its user, is not proxied or shared, and blocks a downgrade to 0.2.0', () =>
+  it('is explained to its user, and is not proxied or shared', () =>
     play(
       async (scene) => {
         const { world } = scene;
@@ -400,17 +395,6 @@ describe('a local-only account', () => {
         await asAnna('PUT', `/api/histories/${getFirstHistoryId(anna)}/publish`, home, {});
         expect((await asBob('GET', `/api/datasets/${file.dataset}`)).status).toBe(403);
         expect((await asBob('POST', '/api/histories', home, { history_id: getFirstHistoryId(anna) })).status).toBe(403);
-        const blockers = () =>
-          world.until(
-            Promise.all([
-              findDataPlacementDowngradeBlockers(home.services.core.store),
-              coordinatorObstacles(world.coordinator.parts.store),
-            ]),
-          );
-        expect(await blockers()).toEqual([
-          [expect.stringContaining('1 local-only')],
-          [expect.stringContaining('1 local-only')],
-        ]);
 
         // Another user's file is replicated as usual, although the local-only account has the same content.
         await storeFile(scene, bob, 'genome of a patient\n');
@@ -421,8 +405,6 @@ describe('a local-only account', () => {
         await world.until(home.parts.accounts.grantAdmin(bob.account ?? ''));
         expect((await asBob('PUT', path, home, { localOnly: 'no' })).status).toBe(400);
         expect((await asBob('PUT', path, home, { localOnly: false })).body).toMatchObject({ localOnly: false });
-        await world.pass(1000);
-        expect(await blockers()).toEqual([[], []]);
       },
       { nodes: 3, setups: {}, hasWeb: true },
     ));

@@ -4,10 +4,8 @@
  */
 import { describe, expect, it, vi } from 'vitest';
 import type { z } from 'zod';
-import { findCoordinatorDowngradeBlockers } from '../../../coordinator/directory/seat.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../../../coordinator/namespaces.js';
 import { NODE_DATABASE_NAMESPACES } from '../../../node/namespaces.js';
-import { findStandbyChangeDowngradeBlockers } from '../../../node/peers/deposits.js';
 import { checkBlobDeletionCall } from '../../../protocol/calls/deletion.js';
 import { nodeDrainCalls } from '../../../protocol/calls/handover.js';
 import { ACCOUNT_LOG_DB_NAMESPACES } from '../../../protocol/log/namespaces.js';
@@ -24,7 +22,6 @@ import { checkStandbyCopy } from '../../sim/standby/acknowledgements.js';
 import type { SimulatedEtcd } from '../../sim/standby/etcd.js';
 import { simulateTakeovers } from '../../sim/standby/takeovers.js';
 import type { SimCluster } from '../../sim/world.js';
-import { MemoryStore } from '../../support/memory-store.js';
 import { runLocalOnlyCommand, storeFile } from '../../support/placement-scene.js';
 import { type StandbyFixture, withStandbyFixture } from '../../support/standby-fixture.js';
 
@@ -151,9 +148,6 @@ describe('a standby', () => {
         const deposits = Object.values(uppsala.rowsOf(NODE_DATABASE_NAMESPACES.deposits));
         expect(deposits).toHaveLength(6);
         expect(deposits.map((text) => Buffer.from(text, 'base64url')).join()).not.toContain('example.org');
-        expect(
-          await world.until(findStandbyChangeDowngradeBlockers(new MemoryStore(uppsala.backUp().rows))),
-        ).toHaveLength(1);
         pair.lose(first);
         scene.lose(uppsala);
         await scene.restart(second);
@@ -188,11 +182,6 @@ describe('a standby', () => {
       expect(statusOf(first)?.role).toBe('standby');
       await pair.untilFollowing();
       expect(state()).toEqual([true, 'revoked']);
-      for (const machine of [first, second]) {
-        expect(
-          await world.until(findCoordinatorDowngradeBlockers(new MemoryStore(machine.backUp().rows))),
-        ).toHaveLength(1);
-      }
     }),
   );
 

@@ -5,7 +5,7 @@ import fsPromises from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
-import { coordinatorMigrations } from '../../../coordinator/app/migrations.js';
+import { COORDINATOR_DATA_FOLDER_MIGRATIONS } from '../../../coordinator/app/migrations.js';
 import { NODE_DATA_FOLDER_MIGRATIONS } from '../../../node/app/migrations.js';
 import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { DataFolder, UNGATED_FORMAT_VERSION } from '../../../protocol/runtime/data-folder.js';
@@ -19,7 +19,6 @@ import { listRollbackCopies } from '../../../protocol/runtime/store/migrations/r
 import { readFormatVersions } from '../../../protocol/runtime/store/migrations/store-format.js';
 import {
   type DataFolderUpgradeDeps,
-  downgradeDataFolder,
   restorePreUpgradeCopy,
   upgradeDataFolder,
 } from '../../../protocol/runtime/store/migrations/upgrade.js';
@@ -29,8 +28,6 @@ import {
   levelStoreFactory,
   openStore,
 } from '../../../protocol/runtime/store/store.js';
-import { NodeKey } from '../../../protocol/trust/identity.js';
-import { issueTemporaryHomeLease } from '../../../protocol/trust/temporary-home-lease.js';
 import { hashFilesInFolder } from '../../support/folder-hash.js';
 import { scratchFolder } from '../../support/processes.js';
 import { readAllStoreRows, unpackFolderFixture } from '../../support/upgrade/stored-folder.js';
@@ -159,11 +156,10 @@ afterAll(() => scratch.remove());
 const matching = (rows: Record<string, string>, only: RegExp) =>
   Object.fromEntries(Object.entries(rows).filter(([key]) => only.test(key)));
 const ENTRIES = /^log\.(entry|segment|position|journal)\0/;
-const LEDGER = /^ledger\.(blobs|confirmed|index|sets|holders)\0/;
 
 describe('the list of migrations', () => {
   it('of each program leads from format 1 to that of a new folder without a gap', () => {
-    for (const list of [NODE_DATA_FOLDER_MIGRATIONS, coordinatorMigrations({ 'repository.s3.endpoint': null })]) {
+    for (const list of [NODE_DATA_FOLDER_MIGRATIONS, COORDINATOR_DATA_FOLDER_MIGRATIONS]) {
       expect(selectPendingMigrations(list, { folder: 1, store: 1 })?.at(-1)?.to).toBe(UNGATED_FORMAT_VERSION);
     }
   });
@@ -272,13 +268,10 @@ describe('an upgrade', () => {
   });
 });
 
-it('the migration to format 3 and back, killed at any point, can be repeated and keeps every entry', async () => {
-  const thereAndBack = async (deps: DataFolderUpgradeDeps) => {
-    expect(await upgradeDataFolder({ ...deps, ...ALL })).toMatchObject({ to: 3 });
-    expect(await downgradeDataFolder({ ...deps, ...ALL })).toEqual({ from: 3, to: 2 });
-  };
-  for (const path of await collectCrashStates(NEW, thereAndBack)) {
-    await thereAndBack(depsOf(path));
+it('the migration to format 3, killed at any point, can be repeated and keeps every entry', async () => {
+  const upgrade = (deps: DataFolderUpgradeDeps) => upgradeDataFolder({ ...deps, ...ALL });
+  for (const path of await collectCrashStates(NEW, upgrade)) {
+    expect(await upgrade(depsOf(path))).toMatchObject({ to: 3 });
     expect(await contentsOf(path, ENTRIES)).toEqual(matching(before, ENTRIES));
   }
 });
@@ -440,25 +433,6 @@ describe('the gated format', () => {
 });
 
 describe('a rollback', () => {
-  async function expectRolledBack(path: string): Promise<void> {
-    const rows = await contentsOf(path);
-    expect(DataFolder.open(path, 'node').info).toEqual(DataFolder.open(OLD, 'node').info);
-    for (const only of [ENTRIES, LEDGER]) expect(matching(rows, only)).toEqual(matching(before, only));
-    expect(matching(rows, /^log\.(owner|listed)\0/)).toEqual({});
-    expect(rows['admin\0later']).toBe('');
-  }
-
-  it('killed at any point can be repeated or upgraded again, and keeps data stored since the upgrade', async () => {
-    for (const path of await collectCrashStates(NEW, downgradeDataFolder)) {
-      const again = copyOf(path);
-      await upgradeDataFolder(depsOf(again));
-      const indexed = /^log\.(blob|owner|account|record)\0|^ledger\.blobs\0/;
-      expect(Object.keys(await contentsOf(again, indexed))).toEqual(Object.keys(matching(after, indexed)));
-      if (DataFolder.open(path, 'node').info.format > 1) await downgradeDataFolder(depsOf(path));
-      await expectRolledBack(path);
-    }
-  });
-
   it('from the copy, killed at any point, never leaves the old store under the old storeId, and loses neither store', async () => {
     for (const path of await collectCrashStates(NEW, (deps) => restorePreUpgradeCopy(deps, NEW_STORE_ID))) {
       const started = copyOf(path);
@@ -472,27 +446,18 @@ describe('a rollback', () => {
     }
   });
 
-  it('is refused with a list of everything that the older version cannot handle', async () => {
+  it('is refused if the older version would not find the files', async () => {
     const path = copyOf(NEW);
-    const lease = issueTemporaryHomeLease(await NodeKey.generate(), { lease: 'a', credential: 'b' });
-    await write(
-      path,
-      { ns: 'jobs.queue', key: 'job', value: '{}' },
-      { ns: 'log.segment', key: 'guest', value: JSON.stringify({ lease, node: 'guest', base: {} }) },
-    );
     writeFileSync(join(path, 'shared-folder.json'), JSON.stringify({ folders: ['/share/node-1'] }));
     const deps = depsOf(path);
-    await expect(downgradeDataFolder(deps)).rejects.toThrow(
-      /\/share\/node-1.*1 unfinished job.*temporary home.*cannot read those changes\./,
-    );
     await expect(restorePreUpgradeCopy(deps, NEW_STORE_ID)).rejects.toThrow(/its files are in \/share\/node-1/);
     expect(readFormatVersions(deps.folder)).toEqual({ folder: 2, store: 2 });
-    const [withBucket] = coordinatorMigrations({ 'repository.s3.endpoint': 'https://s3.example.net' });
-    expect(await withBucket?.filesAway(deps.folder)).toEqual([expect.stringContaining('in a bucket')]);
   });
 
   it('is refused below the first format, without a copy, and to a damaged copy', async () => {
-    await expect(downgradeDataFolder(depsOf(OLD))).rejects.toMatchObject({ code: 'upgrade/no-way-back' });
+    await expect(restorePreUpgradeCopy(depsOf(OLD), NEW_STORE_ID)).rejects.toMatchObject({
+      code: 'upgrade/no-way-back',
+    });
     const deps = depsOf(copyOf(NEW));
     const current = deps.folder.file('upgrade/format-1/store/CURRENT');
     writeFileSync(current, readFileSync(current).subarray(1));

@@ -1,10 +1,8 @@
-/** The permitted writers of an institution's log, and roles and quotas across an upgrade and its undo. */
+/** The permitted writers of an institution's log, and roles and quotas across an upgrade from 0.2.0. */
 
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { readRoleGroupQuotaRows } from '../../../node/accounts/institution/row-rights.js';
 import { type NodeCore, openNodeCore } from '../../../node/app/core.js';
-import { NODE_DATA_FOLDER_MIGRATIONS } from '../../../node/app/migrations.js';
 import { writeJoinedNetworkRecord } from '../../../node/network/network-record.js';
 import { NODE_OPTIONS } from '../../../node/options.js';
 import { ACCOUNT_LOG_DB_NAMESPACES } from '../../../protocol/log/namespaces.js';
@@ -15,13 +13,8 @@ import { loadConfig } from '../../../protocol/runtime/config/config.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
 import { silentLogger as log } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom as random } from '../../../protocol/runtime/random.js';
-import { downgradeDataFolder } from '../../../protocol/runtime/store/migrations/upgrade.js';
-import {
-  type KeyValueStore,
-  levelStoreFactory,
-  openStore,
-  parseStoredJson,
-} from '../../../protocol/runtime/store/store.js';
+import { writeDatabaseFormatVersion } from '../../../protocol/runtime/store/migrations/store-format.js';
+import { type KeyValueStore, openStore, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { issueMemberCredential } from '../../../protocol/trust/credential.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { initFolder } from '../../../protocol/trust/init-folder.js';
@@ -63,14 +56,10 @@ async function newNode(name: string) {
       const core = await openNodeCore(options, folder(), { clock, random, logger: log });
       return work(core).finally(() => core.lifecycle.stop());
     },
-    async afterUndo(work: (store: KeyValueStore) => Promise<void>): Promise<void> {
-      await downgradeDataFolder({
-        folder: folder(),
-        migrations: NODE_DATA_FOLDER_MIGRATIONS,
-        stores: levelStoreFactory,
-        clock,
-        log,
-      });
+    /** Changes the store as 0.2.0 would. The next run upgrades it. */
+    async inFormat2(work: (store: KeyValueStore) => Promise<void>): Promise<void> {
+      folder().setFormat(2);
+      writeDatabaseFormatVersion(join(dataFolder, 'store'), 2);
       const store = await openStore(join(dataFolder, 'store'));
       await work(store).finally(() => store.close());
     },
@@ -106,7 +95,7 @@ it.each([
 });
 
 it.each(['standalone', 'just joined', 'member'])(
-  'a %s node keeps its roles and quotas across a rollback and a second upgrade',
+  'a %s node keeps its roles and quotas when it is upgraded again after an earlier release took it back to 0.2.0',
   async (state) => {
     const node = await newNode(state);
     // Use more role members than fit in one log entry.
@@ -127,10 +116,12 @@ it.each(['standalone', 'just joined', 'member'])(
     });
     if (state === 'member') await node.run(async () => {});
 
-    await node.afterUndo(async (store) => {
-      const rows = await readRoleGroupQuotaRows(store);
-      expect([...rows.role.values()]).toEqual([kept, purged]);
-      expect([...rows.quota.values()]).toMatchObject([{ amount: 7, defaultFor: 'registered' }]);
+    await node.inFormat2(async (store) => {
+      // The `upgrade --undo` of those releases wrote each row twice.
+      const exported = ['role', 'exported.role'].flatMap((ns) =>
+        [kept, purged].map((row) => ({ ns, key: row.id, value: JSON.stringify(row) })),
+      );
+      await store.commit(exported);
       const added = { ...purged, id: toHexEntityId(77), name: 'new' };
       await store.commit([
         { ns: 'role', key: kept.id, value: JSON.stringify({ ...kept, users: [BEN] }) },
@@ -149,7 +140,7 @@ it("the upgrade deletes an outsider's segment that the older version had stored"
   const node = await newNode('holder');
   await node.run(joinUppsala);
   const { id } = await node.run(({ accounts }) => accounts.roles.create(role('cohort', [ADA])));
-  await node.afterUndo(async (store) => {
+  await node.inFormat2(async (store) => {
     const leases = { current: () => ({ account: UPPSALA, epoch: 0, token: leaseOf(outsider) }) };
     const stored = await openAccountLog(
       { store, clock, random, log, leases, trust, secrets: undefined, isErased: isNeverErased },

@@ -4,11 +4,11 @@
  * active machine.
  */
 
-import { OLDEST_SUPPORTED_PEER_VERSION } from '../../../protocol/wire/versions.js';
 import { joinNetwork } from '../../../node/peers/join.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
+import { OLDEST_SUPPORTED_PEER_VERSION } from '../../../protocol/wire/versions.js';
 import { MemoryStore } from '../../support/memory-store.js';
 import { InvariantViolation } from '../checks.js';
 import type { CoordinatorMachine } from '../coordinator-machine.js';
@@ -181,7 +181,12 @@ class TakeoverRun {
       const { clock, signal } = new SimProcess(world.time, { offsetMs: 0 });
       const createHost = world.network.hosts('visitor', signal, () => true);
       const deps = { key, store: new MemoryStore(), clock, log: silentLogger, createHost };
-      const { nodeNumber } = await joinNetwork(deps, line, { listen: [], announce: [], publicUrl: null, oldest: OLDEST_SUPPORTED_PEER_VERSION }, () => {});
+      const { nodeNumber } = await joinNetwork(
+        deps,
+        line,
+        { listen: [], announce: [], publicUrl: null, oldest: OLDEST_SUPPORTED_PEER_VERSION },
+        () => {},
+      );
       await this.acknowledged.revokeNode({ name: `node ${nodeNumber}`, key }, machine);
     };
     for (const machine of world.coordinators) this.attempt(join(machine));

@@ -1,4 +1,4 @@
-/** Errors of upgrading and downgrading a data folder. */
+/** Errors of upgrading a data folder, and of restoring its copy. */
 import { defineErrors } from '../../errors.js';
 
 export const dataFolderUpgradeErrors = defineErrors('upgrade', {
@@ -24,23 +24,28 @@ export const dataFolderUpgradeErrors = defineErrors('upgrade', {
   },
   'in-the-way': {
     kind: 'conflict',
-    say: '{folder} cannot be downgraded to format {format}: {obstacles}.',
+    say: '{folder} cannot go back to format {format}: {obstacles}.',
     mend: 'Its data was not changed.',
+  },
+  'only-from-copy': {
+    kind: 'bad-request',
+    say: 'This version cannot convert {folder} from format {found} to an earlier one. Version 0.6.0 opens format 3 as it is.',
+    mend: 'Add --from-copy to restore the store from before the last change of format. That discards what was stored since.',
   },
   'no-copy': {
     kind: 'not-found',
     say: '{folder} has no rollback copy of its store in format {format}.',
-    mend: 'Run `upgrade --undo` without --from-copy, or restore a backup.',
+    mend: 'Restore a backup of that format with the older version.',
   },
   'would-forget': {
     kind: 'conflict',
     say: 'Restoring the old store would make this coordinator lose state that it has sent to its nodes since the upgrade.',
-    mend: 'Run `upgrade --undo` without --from-copy, which preserves all data.',
+    mend: 'Stay on this version, or restore a backup from before the upgrade on every machine of the network.',
   },
   unfinished: {
     kind: 'conflict',
-    say: 'An upgrade or downgrade of {folder} is unfinished and may still need the rollback copies.',
-    mend: 'Finish the upgrade or downgrade first. Nothing was deleted.',
+    say: 'An upgrade of {folder}, or the restoring of its copy, is unfinished and may still need the rollback copies.',
+    mend: 'Run that command again first. Nothing was deleted.',
   },
   flags: {
     kind: 'bad-request',

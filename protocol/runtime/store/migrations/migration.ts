@@ -14,7 +14,7 @@ export interface MigrationStepDeps {
 
 /**
  * One step of a migration. It changes the store, and changes files only to match the store. After a crash all steps run
- * again, in either direction, so each must cope with any step having been interrupted at any commit.
+ * again, so each must cope with any step having been interrupted at any commit.
  */
 export interface MigrationStep {
   /** The step's progress label, for example "indexing the accounts". */
@@ -28,24 +28,11 @@ export interface DataFolderMigration {
   /** The last release that uses the previous format. */
   versionBefore: string;
   forward: readonly MigrationStep[];
-  back: readonly MigrationStep[];
-  /** Lists the reasons why the older version would not find the folder's files, each with a hint. */
-  filesAway(folder: MigrationStepDeps['folder']): Promise<string[]>;
-  /** Lists the stored data that prevents a downgrade, each with a hint. */
-  obstacles(store: KeyValueStore): Promise<string[]>;
+  /** Lists the reasons why that release would not find the folder's files, each with a hint. */
+  filesAway?(folder: MigrationStepDeps['folder']): Promise<string[]>;
 }
 
-export async function collectDowngradeBlockers(
-  store: KeyValueStore,
-  checks: readonly DataFolderMigration['obstacles'][],
-): Promise<string[]> {
-  return (await Promise.all(checks.map((check) => check(store)))).flat();
-}
-
-/**
- * The format versions of a data folder and its store. An upgrade raises `folder` first and `store` last; a downgrade
- * does the reverse.
- */
+/** The format versions of a data folder and its store. An upgrade raises `folder` first and `store` last. */
 export interface DataFormatVersions {
   /** The format in `folder.json`. Versions that do not support it reject the folder. */
   folder: number;
@@ -63,7 +50,7 @@ export function selectPendingMigrations(
   return pending.every(({ to }, index) => to === whole + 1 + index) ? pending : undefined;
 }
 
-/** Whether this migration, or its reversal, has started but not finished. */
+/** Whether this migration has started but not finished. */
 export function isMigrationInProgress({ to }: Pick<DataFolderMigration, 'to'>, formats: DataFormatVersions): boolean {
   return formats.folder === to && formats.store < to;
 }

@@ -1,11 +1,9 @@
 /**
  * This folder converts data folders between formats. This file upgrades a locked folder before its store is used, and
- * downgrades it by one format on request. See docs/design/decisions/040-formats-and-versions.md.
- * Upgrade: copy the store, raise `folder.json`, run the steps, raise the store's FORMAT.
- * Downgrade: copy the store, lower the store's FORMAT, run the steps, lower `folder.json`.
- * An older version therefore opens the folder only when the store is entirely in its format, and an interrupted change
- * can be rerun in either direction. The store stays open meanwhile, because only LevelDB's lock excludes processes in
- * other containers.
+ * restores the copy from before an upgrade on request. See docs/design/decisions/040-formats-and-versions.md.
+ * An upgrade copies the store, raises `folder.json`, runs the steps, and raises the store's FORMAT. An older version
+ * therefore opens the folder only when the store is entirely in its format, and an interrupted upgrade can be rerun.
+ * The store stays open meanwhile, because only LevelDB's lock excludes processes in other containers.
  */
 import type { Clock } from '../../clock.js';
 import { DataFolder, GATED_FORMAT_VERSION } from '../../data-folder.js';
@@ -62,9 +60,6 @@ export const GATED_FORMAT_MIGRATION: DataFolderMigration = {
   to: GATED_FORMAT_VERSION,
   versionBefore: '0.6.0',
   forward: [],
-  back: [],
-  filesAway: async () => [],
-  obstacles: async () => [],
 };
 
 /**
@@ -133,29 +128,7 @@ async function forward(deps: Required<DataFolderUpgradeDeps>, migration: DataFol
 }
 
 /**
- * Downgrades a data folder by one format, preserving all data.
- * @throws `upgrade/…`, or store errors
- */
-export async function downgradeDataFolder(baseDeps: DataFolderUpgradeDeps): Promise<DataFolderFormatChange> {
-  const deps = withProgress(baseDeps);
-  const { folder } = deps;
-  const migration = getLastMigration(deps);
-  const change = { from: migration.to, to: migration.to - 1 };
-  if (await finishPendingMigrationRollback(folder, bytes(deps, 'restoring the rollback copy'))) return change;
-  const obstacles = await withStore(deps, (store) => migration.obstacles(store));
-  assertNoBlockers(folder, change, [...(await migration.filesAway(folder)), ...obstacles]);
-  if (!isMigrationInProgress(migration, readFormatVersions(folder))) await copyStore(deps, change.from);
-  await withStore(deps, async (store) => {
-    writeDatabaseFormatVersion(folder.file(LEVELDB_FOLDER_NAME), change.to);
-    await runSteps(deps, store, migration.back, change.to);
-    markRollbackCopyOutdated(folder, change.to);
-    folder.setFormat(change.to);
-  });
-  return change;
-}
-
-/**
- * Downgrades by restoring the copy taken before the upgrade. If the upgrade had finished, this reverts later changes,
+ * Goes back one format by restoring the copy taken before the upgrade. If the upgrade had finished, this reverts later changes,
  * so the current store is saved as a copy and the folder gets the new `storeId`, which signals a restore to the
  * network.
  * @throws `upgrade/…`, or store errors
@@ -177,7 +150,8 @@ export async function restorePreUpgradeCopy(
   if (copy.isOvertaken) {
     // A rolled-back coordinator would reissue node numbers and epochs.
     if (folder.info.kind === 'coordinator') throw dataFolderUpgradeErrors('would-forget');
-    assertNoBlockers(folder, change, await migration.filesAway(folder));
+    const obstacles = (await migration.filesAway?.(folder))?.join('; ');
+    if (obstacles) throw dataFolderUpgradeErrors('in-the-way', { folder: folder.path, format: change.to, obstacles });
   }
   // An interrupted restore has saved the current store already, and may have replaced it since.
   const isSaved =
@@ -196,11 +170,6 @@ function getLastMigration({ folder, migrations }: DataFolderUpgradeDeps): DataFo
   const migration = migrations.find(({ to }) => to === found);
   if (migration === undefined) throw dataFolderUpgradeErrors('no-way-back', { folder: folder.path, found });
   return migration;
-}
-
-function assertNoBlockers(folder: DataFolder, { to }: DataFolderFormatChange, obstacles: readonly string[]): void {
-  if (obstacles.length === 0) return;
-  throw dataFolderUpgradeErrors('in-the-way', { folder: folder.path, format: to, obstacles: obstacles.join('; ') });
 }
 
 async function copyStore(deps: Required<DataFolderUpgradeDeps>, format: number): Promise<void> {

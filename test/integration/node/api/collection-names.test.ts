@@ -21,6 +21,8 @@ it("keeps the names of a list's datasets in a run's new history for the web clie
   for (const caller of [page, ana]) {
     const request = { new_history_name: 'Results', inputs_by: 'name', inputs: { samples } };
     const run = JSON.parse((await caller.post(`/api/workflows/${workflow}/invocations`, request)).text);
-    expect((await ana.get(`/api/histories/${run.history_id}/contents?types=dataset`)).body).toMatchObject([{ name: 'run7.txt' }]);
+    expect((await ana.get(`/api/histories/${run.history_id}/contents?types=dataset`)).body).toMatchObject([
+      { name: 'run7.txt' },
+    ]);
   }
 });

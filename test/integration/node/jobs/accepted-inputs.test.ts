@@ -2,7 +2,6 @@ import { chmodSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { NODE_DATA_FOLDER_MIGRATIONS } from '../../../../node/app/migrations.js';
 import { DatasetContentReader } from '../../../../node/data/datasets/dataset-files.js';
 import { createToolParameterDataLookup } from '../../../../node/jobs/submit/tool-context.js';
 import { WorkflowStepDatasetValueReader } from '../../../../node/workflows/invocations/step-values.js';
@@ -50,16 +49,6 @@ it("a data manager job for another node's tables is paused", async () => {
     state: 'paused',
     reason: expect.stringContaining('another node'),
   });
-});
-
-it('an unfinished job with reference data blocks a downgrade to 0.2.0', async () => {
-  const fixture = await (await JobManagerFixture.create()).open();
-  const obstacles = () => NODE_DATA_FOLDER_MIGRATIONS.find(({ to }) => to === 3)?.obstacles(fixture.store);
-  const { job } = await fixture.submit('map');
-  expect(await obstacles()).toEqual([]);
-  const references = [{ table: 'all_fasta', key: 'hg38', digest: 'abc' }];
-  await fixture.log.append(ANNA_ACCOUNT_ID, () => [createDraftEntry('job.pinned', { id: job, references })]);
-  expect(await obstacles()).toEqual([expect.stringContaining('1 unfinished job whose reference data')]);
 });
 
 function flipByte(path: string): void {

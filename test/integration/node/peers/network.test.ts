@@ -25,7 +25,7 @@ import { createPeerStatus, TEST_NETWORK_NAME, TestCredentialIssuer } from '../..
 import { TestHostPool } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
 import { HANG_MS } from '../../../support/deadlines.js';
 import { MemoryStore } from '../../../support/memory-store.js';
-import { isNeverErased } from '../../../support/open-guards.js';
+import { createUnstoredGate, isNeverErased } from '../../../support/open-guards.js';
 import { openTransferGuards } from '../../../support/placement-guards.js';
 
 const folders: string[] = [];
@@ -96,6 +96,7 @@ async function startMember(
   const network = await NodePeerNetwork.create(
     {
       ...(await openTransferGuards(store, key.peerId)),
+      releaseGate: createUnstoredGate(),
       pacePublished: () => undefined,
       paceRefill: () => undefined,
       onErasures: () => {},

@@ -134,7 +134,7 @@ it('searches all of a long HTML page, and is not misled where its chunks end', a
   expect((await eye('html', `${images}<script>draw()</script>${images}`)).text).toContain('may be missing');
 });
 
-it("names a download after the collection and the element", async () => {
+it('names a download after the collection and the element', async () => {
   const id = await store('txt', 'a');
   const element_identifiers = [{ name: 'liver', src: 'hda', id }];
   const list = { history_id: history, name: 'samples', collection_type: 'list', element_identifiers };
@@ -142,7 +142,9 @@ it("names a download after the collection and the element", async () => {
   const query = `display?to_ext=txt&hdca_id=${collection}&element_identifier=liver`;
   const { headers } = await openInBrowser(`/api/datasets/${id}/${query}`);
   expect(headers['content-disposition']).toContain(`filename="Galaxy${hid}-[samples__liver].txt"`);
-  expect((await ana.get(`/api/datasets/${id}/${query}`)).headers['content-disposition']).toBe(headers['content-disposition']);
+  expect((await ana.get(`/api/datasets/${id}/${query}`)).headers['content-disposition']).toBe(
+    headers['content-disposition'],
+  );
 
   const bob = await api.user('bob');
   const own = (await bob.paste((await bob.post('/api/histories', {})).body.id, 'b')).body.outputs[0].id;

@@ -13,7 +13,6 @@ import {
 } from '../../../../protocol/blobs/blob-index.js';
 import { type BlobStoreOptions, openBlobStore } from '../../../../protocol/blobs/blob-store.js';
 import { type DiskOperations, systemDisk } from '../../../../protocol/blobs/disk.js';
-import { smallBlobsToFilesDowngradeStep } from '../../../../protocol/blobs/format-2.js';
 import { hashSmallBlob } from '../../../../protocol/blobs/manifest.js';
 import { silentLogger as log } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom as random } from '../../../../protocol/runtime/random.js';
@@ -252,16 +251,6 @@ describe('a power cut', () => {
     expect(await blobs.reinstate(one.blob)).toBe('whole');
     await cutPower();
     await expectIntact(one);
-  });
-
-  it('before `upgrade --undo`: the files are written out for the older version', async () => {
-    const all = [await stored(), await stored()];
-    disk.cut();
-    const folder = { path: root, file: (name: string) => join(root, name) };
-    await smallBlobsToFilesDowngradeStep.run({ store: new MemoryStore(rows), folder, clock, log, progress: () => {} });
-    expect(blobsInDatabase()).toEqual([]);
-    disk.cut();
-    for (const one of all) await expectIntact(one);
   });
 });
 

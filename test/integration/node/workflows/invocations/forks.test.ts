@@ -1,7 +1,6 @@
 /** Two home nodes continue the same invocation during a partition, and its first jobs give each node different data. */
 import { Readable } from 'node:stream';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest';
-import { NODE_DATA_FOLDER_MIGRATIONS } from '../../../../../node/app/migrations.js';
 import { appendOutcome } from '../../../../../node/jobs/handover/outcome-entries.js';
 import { WORKFLOW_JOBS_PER_BATCH } from '../../../../../node/jobs/submit/submission.js';
 import type { Toolbox } from '../../../../../node/toolbox/tool.js';
@@ -174,9 +173,6 @@ it('never shows the result of one sample under the name of another', async () =>
     elements.map(({ identifier, id }) => `${identifier}=${findSampleName(id)}`).join(),
   );
   expect(shown.sort()).toEqual(['a=a,b=b', 'a=a,b=b', 'a=a,c=c', 'a=a,c=c']);
-  const obstacles = ({ fixture }: Home) =>
-    NODE_DATA_FOLDER_MIGRATIONS.find(({ to }) => to === 3)?.obstacles(fixture.store);
-  expect([await obstacles(former), await obstacles(home)]).toEqual([[], [expect.stringContaining('another home')]]);
 });
 
 it('fails a step that would pair lists from different home nodes', async () => {

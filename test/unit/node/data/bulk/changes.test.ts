@@ -2,7 +2,6 @@
  * Tests bulk changes that span several slices on a real account log, with rejections, crashes and concurrent writers.
  */
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { NODE_DATA_FOLDER_MIGRATIONS } from '../../../../../node/app/migrations.js';
 import {
   BulkAccountLogWriteService,
   type BulkAccountLogWriteServiceDeps,
@@ -127,11 +126,8 @@ describe('a bulk change', () => {
     expect([await purged(test), await countStoredSlices(test)]).toEqual([{ history: false, datasets: 0 }, 0]);
   });
 
-  it('is finished after a crash, and blocks a downgrade until then', async () => {
+  it('is finished after a crash', async () => {
     const test = await crashMidPurge();
-    expect(await NODE_DATA_FOLDER_MIGRATIONS[0]?.obstacles?.(test.store)).toContainEqual(
-      expect.stringContaining('a bulk change was interrupted'),
-    );
     const { changes } = createChanges(test);
     await changes.start();
     changes.open();
