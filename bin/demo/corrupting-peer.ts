@@ -55,7 +55,7 @@ export class CorruptDataDemoPeer {
     );
     const { blob } = await blobs.put(createReadStream(file));
     const host = await createLibp2pHost(
-      { key, gate: allowAllPeersGate, log, clock },
+      { key, gate: allowAllPeersGate, check: undefined, log, clock },
       { listen, announce: [], gossip: false, dht: true },
     );
     const member = new CorruptDataDemoPeer(key.peerId, host, blob, async () => {

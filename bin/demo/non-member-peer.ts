@@ -17,7 +17,7 @@ export class DemoNonMemberPeer {
 
   static async at(address: string): Promise<DemoNonMemberPeer> {
     const host = await createLibp2pHost(
-      { key: await NodeKey.generate(), gate: allowAllPeersGate, log, clock },
+      { key: await NodeKey.generate(), gate: allowAllPeersGate, check: undefined, log, clock },
       { listen: [`/ip4/${address}/tcp/0`], announce: [], gossip: false, dht: false },
     );
     await host.start();

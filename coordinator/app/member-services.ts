@@ -271,7 +271,7 @@ export async function createCoordinatorLibp2pHosts(
   );
   const fastLane = new FastTransferChannel({ host, clock, random, log });
   const lobby = await createHost(
-    { ...hostDeps, gate: allowAllPeersGate },
+    { ...hostDeps, gate: allowAllPeersGate, check: undefined },
     { listen: options['lobby.listen'], announce: options['lobby.announce'], gossip: false, dht: false },
   );
   return { host, releaseCheck, fastLane, lobby };

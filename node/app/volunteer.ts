@@ -125,7 +125,7 @@ async function assemble(
   const findProcesses = hasProcesses ? createRunProcessFinder(exec, cores) : undefined;
 
   const host = await core.runtime.createHost(
-    { key, gate: { admits: (peer) => peer === sponsor }, log, clock },
+    { key, gate: { admits: (peer) => peer === sponsor }, check: undefined, log, clock },
     { listen: [], announce: [], gossip: false, dht: false },
   );
   const link = lifecycle.add('sponsor', new SponsorLink({ host, blobs, clock, log }, enrolment));

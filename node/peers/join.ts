@@ -92,7 +92,7 @@ export async function joinNetwork(
   const reportStep = (step: number, doing: string) => onProgress({ step, steps: 3, doing });
   const gate = createSinglePeerGate(invitation.coordinator);
   const lobby = await (deps.createHost ?? createDefaultLibp2pHost)(
-    { key, gate, log, clock },
+    { key, gate, check: undefined, log, clock },
     // Listen on the node's future addresses, so that the coordinator can test dialling them.
     {
       ...(about.listening ? { listen: [], announce: [] } : { listen: about.listen, announce: about.announce }),
@@ -181,7 +181,7 @@ export async function checkOwnRevocation(
   if (lobby === undefined || lobby.length === 0) return true;
   const gate = createSinglePeerGate(coordinator);
   const host = await (deps.createHost ?? createDefaultLibp2pHost)(
-    { key, gate, log, clock },
+    { key, gate, check: undefined, log, clock },
     { listen: [], announce: [], gossip: false, dht: false },
   );
   try {

@@ -189,7 +189,7 @@ export class VolunteerHost implements LifecycleService, VolunteerClient {
     const { key, createHost, blobs, supplier, clock, log } = this.deps;
     const sponsor = this.deps.sponsor();
     const host = await createHost(
-      { key, gate: sponsor, clock, log },
+      { key, gate: sponsor, check: undefined, clock, log },
       { listen: [], announce: [], gossip: false, dht: false, peersMax: 2 * VOLUNTEERS_MAX },
     );
     host.onPeer(({ peer, connected }) => this.onPeer(host, peer, connected));

@@ -1,6 +1,5 @@
 /** Errors of `/galaxy/register/1`. Admission decisions (coordinator/members/admission.ts) use these codes. */
 import { defineErrors } from '../runtime/errors.js';
-import { UPGRADE_PATHS } from '../wire/versions.js';
 
 export const nodeRegistrationErrors = defineErrors('register', {
   'not-a-member': {
@@ -56,7 +55,7 @@ export const nodeRegistrationErrors = defineErrors('register', {
   'member-version': {
     kind: 'bad-request',
     say: '{name} runs version {version}; this node requires its peers to run {needed} or later.',
-    mend: `${UPGRADE_PATHS} Until then, run the previous version on this node.`,
+    mend: 'Either upgrade every older machine to 0.6.0, or back up, stop all nodes, and upgrade the coordinator, its standby and then the nodes to 0.7.0.',
   },
   'no-reachable-url': {
     kind: 'bad-request',

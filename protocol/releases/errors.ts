@@ -3,13 +3,12 @@
  * characters of its text, so the refusals of older peers are no longer than that.
  */
 import { defineErrors } from '../runtime/errors.js';
-import { UPGRADE_PATHS } from '../wire/versions.js';
 
 export const releaseErrors = defineErrors('release', {
   'too-old': {
     kind: 'conflict',
     say: '{name} runs version {version}, but the network needs {needed} or later.',
-    mend: `It keeps its data. ${UPGRADE_PATHS}`,
+    mend: 'It keeps its data. Either upgrade every older machine to 0.6.0, or back up, stop all nodes, and upgrade the coordinator, its standby and then the nodes to 0.7.0.',
   },
   'gate-open': {
     kind: 'conflict',

@@ -1,7 +1,7 @@
 /** Pure decision on whether two machines may exchange anything, given their statements. */
 import type { ReleaseStatement } from '../calls/release.js';
 import type { DomainError } from '../runtime/errors.js';
-import { compareVersions, findVersionMismatch, OLDEST_SUPPORTED_PEER_VERSION } from '../wire/versions.js';
+import { findVersionMismatch, GATED_RELEASE } from '../wire/versions.js';
 import { releaseErrors } from './errors.js';
 
 export interface NamedRelease extends Pick<ReleaseStatement, 'version' | 'gate'> {
@@ -16,7 +16,7 @@ export function findReleaseRefusal(own: NamedRelease, other: NamedRelease): Doma
   if (mismatch !== undefined) {
     const { behind, version, needed } = mismatch;
     const { name } = behind === 'own' ? own : other;
-    const code = compareVersions(needed, OLDEST_SUPPORTED_PEER_VERSION) > 0 ? 'gate-open' : 'too-old';
+    const code = needed === GATED_RELEASE ? 'gate-open' : 'too-old';
     return releaseErrors(code, { name, version, needed });
   }
   const [opened, unopened] = own.gate === undefined ? [other, own] : [own, other];

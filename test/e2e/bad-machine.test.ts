@@ -131,7 +131,7 @@ describe('an oversized message', () => {
     const ready = await network.startCoordinator();
     const { coordinator } = parseInvitation(await network.invite('Anybody', undefined));
     const host = await createLibp2pHost(
-      { key: await NodeKey.generate(), gate: allowAllPeersGate, log, clock },
+      { key: await NodeKey.generate(), gate: allowAllPeersGate, check: undefined, log, clock },
       { listen: [`/ip4/${getLoopbackAddress(1, 23)}/tcp/0`], announce: [], gossip: false, dht: false },
     );
     await host.start();

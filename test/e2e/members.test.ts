@@ -218,7 +218,7 @@ describe('the network rejects', () => {
     const coordinator = parseInvitation(await network.invite('Real Institute', undefined)).coordinator;
     const key = await NodeKey.generate();
     const host = await createLibp2pHost(
-      { key, gate: allowAllPeersGate, log, clock },
+      { key, gate: allowAllPeersGate, check: undefined, log, clock },
       { listen: [`/ip4/${getLoopbackAddress(1, 22)}/tcp/0`], announce: [], gossip: false, dht: false },
     );
     await host.start();

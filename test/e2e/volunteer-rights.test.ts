@@ -83,7 +83,13 @@ function findStoredBlob(): string {
 async function enrolPlayedVolunteer(name: string): Promise<P2pHost> {
   const { url, sponsor, secret } = parseVolunteerInvitation(invitation);
   const played = await createLibp2pHost(
-    { key: await NodeKey.generate(), gate: { admits: () => true }, log: silentLogger, clock: systemClock },
+    {
+      key: await NodeKey.generate(),
+      gate: { admits: () => true },
+      check: undefined,
+      log: silentLogger,
+      clock: systemClock,
+    },
     { listen: [], announce: [], gossip: false, dht: false },
   );
   await played.start();

@@ -176,7 +176,7 @@ export class TestNode implements ReplicaHolderList {
     );
     this.blobs = blobs;
     const host = await createLibp2pHost(
-      { key, gate: allowAllPeersGate, log: logger, clock },
+      { key, gate: allowAllPeersGate, check: undefined, log: logger, clock },
       { listen: ['/ip4/127.0.0.1/tcp/0'], announce: [], gossip: false, dht: false },
     );
     this.host = host;

@@ -44,7 +44,7 @@ export interface Libp2pHostDeps {
   key: { readonly peerId: string; readonly privateKey: PrivateKey };
   gate: PeerConnectionGate;
   /** If given, a connection that has passed the gate must also pass this check. */
-  check?: PeerConnectionCheck | undefined;
+  check: PeerConnectionCheck | undefined;
   log: Logger;
   clock: Clock;
   /** If given, the host relays connections between its peers. */

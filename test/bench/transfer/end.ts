@@ -61,7 +61,7 @@ class TransferEndpoint implements TransferEndpointApi {
     const key = await NodeKey.generate();
     const gate = { admits: () => true };
     const host = await createLibp2pHost(
-      { key, gate, log, clock },
+      { key, gate, check: undefined, log, clock },
       { listen: ['/ip4/127.0.0.1/tcp/0'], announce: [], fastLane: true, gossip: false, dht: false },
     );
     await host.start();

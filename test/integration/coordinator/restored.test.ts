@@ -151,7 +151,7 @@ it('a member that joined after the backup is readmitted when it presents its cre
   const { network, lobby } = coordinator.addresses();
   const { peerId } = coordinator.key;
   await expect(late.host.connect(peerId, network, AbortSignal.timeout(5000))).rejects.toThrow();
-  const deps = { key: late.key, gate: allowAllPeersGate, log: silentLogger, clock: systemClock };
+  const deps = { key: late.key, gate: allowAllPeersGate, check: undefined, log: silentLogger, clock: systemClock };
   const lobbyClient = await createLibp2pHost(deps, { listen: [], announce: [], gossip: false, dht: false });
   await lobbyClient.start();
   stops.push(() => lobbyClient.stop());

@@ -2,8 +2,10 @@
  * Scripted simulations of a coordinator that changes address or has a standby. docs/operate/standby.md specifies the
  * behaviour.
  */
+
 import { describe, expect, it, vi } from 'vitest';
 import type { z } from 'zod';
+import { echoReleases } from '../../../bin/demo/stated-release.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../../../coordinator/namespaces.js';
 import { NODE_DATABASE_NAMESPACES } from '../../../node/namespaces.js';
 import { checkBlobDeletionCall } from '../../../protocol/calls/deletion.js';
@@ -30,10 +32,11 @@ async function callerAs(world: SimCluster, { name, key }: NodeMachine, coordinat
   const { clock, signal } = new SimProcess(world.time, { offsetMs: 0 });
   const createHost = world.network.hosts(name, signal, () => true);
   const host = await createHost(
-    { key, clock, gate: allowAllPeersGate, log: silentLogger },
+    { key, clock, gate: allowAllPeersGate, check: undefined, log: silentLogger },
     { listen: [], announce: [], gossip: false, dht: false },
   );
   const { peerId } = coordinator.key;
+  await echoReleases(host);
   await host.start();
   await world.until(host.connect(peerId, coordinator.running.addresses().network, signal));
   return <Req extends z.ZodType, Res extends z.ZodType>(def: RpcMethodDefinition<Req, Res>, request: z.input<Req>) =>

@@ -2,7 +2,10 @@
  * The steps of a rolling upgrade from the previous release, during which the user of each of three nodes keeps writing.
  * A node is lost or drained only while no other node runs its release, so that its user has to change the release.
  */
+
 import { afterAll, beforeAll, expect } from 'vitest';
+import { GATED_FORMAT_VERSION } from '../../../protocol/runtime/data-folder.js';
+import { eventually } from '../stand-alone.js';
 import { waitForStandbyCatchUp } from '../standby-process.js';
 import type { MixedNetwork, Release } from './mixed-network.js';
 import { expectAllUpgraded, useOldNetwork } from './old-network.js';
@@ -70,11 +73,15 @@ export class RollingUpgrade {
     await this.bringHome(node);
   }
 
-  /** Ends the load, and checks that all nodes are upgraded, nothing acknowledged is lost, and all data is safe. */
+  /** Ends the load, and checks that the gate has opened, nothing acknowledged is lost, and all data is safe. */
   async finish(): Promise<void> {
     await this.waitForAll();
     await this.stopWriting();
     await expectAllUpgraded(this.network);
+    for (const id of this.network.listRunning()) {
+      const hasGatedFormat = async () => (await this.network.command(id, 'version')).format === GATED_FORMAT_VERSION;
+      await eventually(`the release gate has opened at ${id}`, hasGatedFormat);
+    }
     for (const writer of this.writers.values()) {
       await writer.expectNothingLost();
       await writer.user.expectSignIn();

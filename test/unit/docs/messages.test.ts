@@ -8,7 +8,7 @@ import { formatSchemaShapes } from './shapes.js';
 
 const PAGE = 'docs/design/protocol/messages.md';
 /** Documentation pages for the protocols that have no page under their own name. */
-const PAGES: Record<string, string[]> = { members: ['register', 'membership'] };
+const PAGES: Record<string, string[]> = { members: ['register', 'membership'], release: ['README'] };
 
 const { calls, channels } = await loadProtocolDefinitions();
 

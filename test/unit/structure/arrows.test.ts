@@ -318,7 +318,6 @@ const REAL_TIME = [
   'coordinator/dashboard/app/clock.ts',
   'coordinator/repository/log-thread-main.ts',
   'node/formats/datatypes/metadata/hdf5-metadata.ts',
-  'node/jobs/dispatch/unwanted.ts',
   'node/jobs/handler/handler-main.ts',
   'node/remote/assets/pinned-package.ts',
   'node/toolbox/toolbox.ts',

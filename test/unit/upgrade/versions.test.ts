@@ -84,17 +84,20 @@ describe('a coordinator', () => {
     const { line } = await coordinator.invite({ name: 'Later' });
     const far = { version: '99.0.0', oldest: '98.0.0' };
     await expect(presentInvitation(await NodeKey.generate(), line, null, far)).rejects.toThrow(
-      `The coordinator runs version ${packageVersion()}; this node requires 98.0.0 or later.`,
+      `The coordinator runs version ${packageVersion()}, but the network needs 98.0.0 or later.`,
     );
     expect(await presentInvitation(await NodeKey.generate(), line)).toMatchObject({ name: 'Later' });
   });
 
   it('names its version in the welcome, and names the member that a newer node cannot work with', async () => {
     const [oslo, turku] = [await join('Oslo'), await join('Turku')];
-    expect((await openRegistration(oslo)).first).toMatchObject({ kind: 'welcome', version: packageVersion() });
+    expect((await openRegistration(oslo, { version: '0.6.0' })).first).toMatchObject({
+      kind: 'welcome',
+      version: packageVersion(),
+    });
     expect((await openRegistration(turku, { version: '99.0.0', oldest: packageVersion() })).first).toMatchObject({
       code: 'register/member-version',
-      message: `Oslo runs version 0.1.0; this node requires its peers to run ${packageVersion()} or later.`,
+      message: `Oslo runs version 0.6.0; this node requires its peers to run ${packageVersion()} or later.`,
     });
     const behind = coordinator.peers().peers.filter(({ isBehind }) => isBehind);
     expect(behind.map(({ name }) => name)).toEqual(['Oslo']);

@@ -22,8 +22,6 @@ export interface GatedFormatDeps {
   folder: DataFolder;
   clock: Pick<Clock, 'now'>;
   logger: Logger;
-  /** Interrupts the copy, which takes long if the store's tables cannot be hard-linked. */
-  signal?: AbortSignal | undefined;
 }
 
 /**
@@ -32,7 +30,7 @@ export interface GatedFormatDeps {
  * @throws `upgrade/no-copy-made`, `folder/unwritable`, `folder/no-space`. The call can then be repeated.
  */
 export async function raiseToGatedFormat(deps: GatedFormatDeps, gate: StoredReleaseGate): Promise<void> {
-  const { folder, clock, logger, signal } = deps;
+  const { folder, clock, logger } = deps;
   const storeFolder = folder.file(LEVELDB_FOLDER_NAME);
   // An injected store is not in this folder.
   const hasStore = existsSync(folder.file(LEVELDB_FOLDER_NAME, 'CURRENT'));
@@ -40,7 +38,7 @@ export async function raiseToGatedFormat(deps: GatedFormatDeps, gate: StoredRele
   const isRaising = format < GATED_FORMAT_VERSION;
   // A folder that no earlier release has run has no release to go back to.
   if (isRaising && hasStore && createdWith === undefined)
-    await createOnlineRollbackCopy(folder, UNGATED_FORMAT_VERSION, clock.now(), signal);
+    await createOnlineRollbackCopy(folder, UNGATED_FORMAT_VERSION, clock.now());
   if (isRaising || releaseGate?.release !== gate.release || releaseGate.token !== gate.token)
     folder.setFormat(GATED_FORMAT_VERSION, { release: gate.release, token: gate.token });
   if (hasStore && readDatabaseFormatVersion(storeFolder) !== GATED_FORMAT_VERSION)

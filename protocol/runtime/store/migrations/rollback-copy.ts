@@ -79,14 +79,9 @@ export function createRollbackCopy(
  * acknowledged before the call. It is outdated from the start, because the writes go on.
  * @throws `upgrade/no-copy-made`
  */
-export function createOnlineRollbackCopy(
-  folder: Folder,
-  format: number,
-  now: number,
-  signal: AbortSignal | undefined,
-): Promise<void> {
+export function createOnlineRollbackCopy(folder: Folder, format: number, now: number): Promise<void> {
   return writeCopy(folder, format, { takenAt: now, isOvertaken: true }, async (store) => {
-    await cloneOpenStore(folder.file(LEVELDB_FOLDER_NAME), store, signal);
+    await cloneOpenStore(folder.file(LEVELDB_FOLDER_NAME), store);
     // Verifying the tables' checksums would stall a running server.
     assertStoreIntact(store, { mustExist: true, tables: false });
     writeLevelDbChecksumFile(store);
@@ -221,7 +216,7 @@ async function clone(from: string, to: string, progress: ByteProgressCallback): 
  * Clones a store that LevelDB is changing. A manifest, the tables that it names and the logs that it leaves to be
  * replayed are what a crash would leave. Any other table may be half written, and is left out.
  */
-async function cloneOpenStore(from: string, to: string, signal: AbortSignal | undefined): Promise<void> {
+async function cloneOpenStore(from: string, to: string): Promise<void> {
   makeFolder(to);
   const cloned = new Set<string>();
   for (let attempt = 0; attempt < ONLINE_COPY_ATTEMPTS_MAX; attempt++) {
@@ -229,7 +224,6 @@ async function cloneOpenStore(from: string, to: string, signal: AbortSignal | un
       const state = readOpenStore(from);
       if (state === undefined) continue;
       for (const name of state.tables.filter((table) => !cloned.has(table))) {
-        signal?.throwIfAborted();
         const [source, target] = [join(from, name), join(to, name)];
         if (!tryLink(source, target)) await copyFile(source, target).then(() => fsyncPath(target));
         cloned.add(name);

@@ -80,7 +80,7 @@ export class FastChannelFixture {
     firewall.target = await probe.listen();
     const listen = [`/ip4/127.0.0.1/tcp/${firewall.target}`];
     const host = await createLibp2pHost(
-      { key: await NodeKey.generate(), gate: allowAllPeersGate, log, clock },
+      { key: await NodeKey.generate(), gate: allowAllPeersGate, check: undefined, log, clock },
       { listen, announce: [`/ip4/127.0.0.1/tcp/${port}`], gossip: false, dht: false, fastLane: hasLane },
     );
     probe.close();

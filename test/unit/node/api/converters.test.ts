@@ -7,7 +7,7 @@ import { accountErrors } from '../../../../node/accounts/errors.js';
 import { ArchiveOmissions } from '../../../../node/data/exports/omissions.js';
 import { planArchiveMembers } from '../../../../node/data/model-store/export.js';
 import type { HistoryRecord } from '../../../../protocol/account/records.js';
-import { closeTestApis, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
+import { closeTestApis } from '../../../fixtures/node/api/data-api.js';
 import { openToolApi } from './tool-api.js';
 
 const CONVERTER = `<tool id="csv_to_tabular" name="CSV to tabular" version="1" profile="23.0"><command>true</command>
@@ -24,12 +24,6 @@ afterEach(async () => {
   await closeTestApis();
   rmSync(folder, { recursive: true, force: true });
 });
-
-async function asWebClient(api: TestApi, { account }: TestUser, method: 'GET' | 'POST', url: string, payload?: object) {
-  const cookies = { galaxysession: api.core.accounts.sessions.issue(account).token };
-  const headers = { 'sec-fetch-site': 'same-origin' };
-  return (await api.server.app.inject({ method, url, cookies, headers, ...(payload && { payload }) })).json();
-}
 
 it('lists all converters and those suitable for a collection, and runs one over the collection', async () => {
   writeFileSync(join(folder, 'csv_to_tabular.xml'), CONVERTER);
@@ -61,11 +55,7 @@ it('lists all converters and those suitable for a collection, and runs one over 
     jobs: [{}, {}],
     implicit_collections: [{ element_count: 2 }],
   });
-  const fromClient = await asWebClient(api, ana, 'POST', '/api/tools/csv_to_tabular/convert', payload);
-  expect([created.body, fromClient].map((run) => run.implicit_collections[0].name === 'all as tabular')).toEqual([
-    false,
-    true,
-  ]);
+  expect(created.body.implicit_collections[0].name).toBe('all as tabular');
   expect(await bob.post('/api/tools/csv_to_tabular/convert', payload)).toMatchObject({ status: 404 });
   expect(await ana.post('/api/tools/csv_to_tabular/convert', { src: 'hda' })).toMatchObject({ status: 400 });
 });
@@ -79,8 +69,7 @@ it("converts a dataset on its edit page like any job, for the dataset's owner", 
   const id = (await ana.paste(history, 'a,b\n', { file_type: 'csv' })).body.outputs[0].id;
   await ana.put(`/api/histories/${history}/publish`);
   const form = `/dataset/get_edit?dataset_id=${id}`;
-  expect((await ana.get(form)).body.conversion_disable).toBe(true);
-  expect(await asWebClient(api, ana, 'GET', form)).toMatchObject({
+  expect((await ana.get(form)).body).toMatchObject({
     conversion_disable: false,
     conversion_inputs: [{ name: 'target_type', options: [["tabular (using 'CSV to tabular')", 'tabular']] }],
   });

@@ -34,7 +34,7 @@ it('hides or deletes several items in one request and returns those that changed
   const url = `/api/histories/${history}/contents`;
   const items = [id, '00000000000000ff'].map((one) => ({ id: one, history_content_type: 'dataset' }));
   const changed = await ana.put(url, { items, visible: false, deleted: true });
-  expect(changed.body).toMatchObject({ items: [{ id, visible: false, deleted: true }] });
+  expect(changed.body).toMatchObject([{ id, visible: false, deleted: true }]);
   expect((await (await user('bob')).put(url, { items, deleted: false })).status).toBe(403);
 });
 

@@ -151,7 +151,7 @@ it('exports an invocation as an RO-Crate that describes the workflow, the run, e
   expect(texts[decodeURIComponent(created ?? '')]).toMatch(/^made by /);
   // There is one action for the run, one for the subworkflow run and one for each of the two jobs.
   expect(actions).toHaveLength(4);
-  expect(references(root.mentions)).toEqual(actions.map((one) => one['@id']));
+  expect(references(root.mentions)).toEqual([run['@id']]);
   expect(references(root.conformsTo)).toContain('https://w3id.org/ro/wfrun/provenance/0.5');
 });
 

@@ -138,9 +138,9 @@ it('does not drop a default that is an object without a wrapped value', () => {
 it('saves nothing for a dry run or forbidden missing tools, and refactors the requested version', async () => {
   const path = await add(workflow({ a: 'text' }, {}));
   const changed = workflow({}, [{ tool_id: 'absent' }]);
-  expect((await anna.put(path, { workflow: changed, dry_run: true })).status).toBe(200);
-  expect((await anna.put(path, { workflow: changed, allow_missing_tools: false })).status).toBe(400);
-  expect((await anna.put(path, { workflow: changed })).body).toMatchObject({ version: 1 });
+  expect((await anna.put(path, { workflow: changed, dry_run: true, allow_missing_tools: true })).status).toBe(200);
+  expect((await anna.put(path, { workflow: changed })).status).toBe(400);
+  expect((await anna.put(path, { workflow: changed, allow_missing_tools: true })).body).toMatchObject({ version: 1 });
   const relabel = (label: string) => ({
     version: 0,
     actions: [{ action_type: 'update_step_label', step: { label }, label: 'b' }],

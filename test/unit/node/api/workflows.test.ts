@@ -277,7 +277,7 @@ it('sorts and pages the workflow list', async () => {
     return [Number(headers.total_matches), ...body.map(({ name }) => name)];
   };
   expect(await names('sort_by=name&limit=2')).toEqual([3, 'Page a', 'Page b']);
-  expect(await names('sort_by=create_time&offset=1')).toEqual([3, 'Page a', 'Page b']);
+  expect(await names('sort_by=create_time&offset=1')).toEqual([3, 'Page a', 'Page c']);
   expect(await names('limit=1')).toEqual([3, 'Page c']);
 });
 

@@ -6,6 +6,7 @@ import { MovedAccountLogForwarder } from '../../../../node/network/homes/moved-a
 import { accountLogErrors } from '../../../../protocol/log/errors.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../../support/manual-clock.js';
+import { openPlacementGuards } from '../../../support/placement-guards.js';
 
 const { signal } = new AbortController();
 
@@ -41,7 +42,8 @@ describe.each([
     const holder = { peer: 'other', domain: 'Lyon', kind: 'node', serving: true, connected: true };
     const parts = {
       offerAccount,
-      blobs: { damaged: () => [], async *list() {} },
+      blobRules: (await openPlacementGuards()).blobRules,
+      blobs: { damaged: () => [], async *listDamaged() {}, async *list() {} },
       ledger: { find: async () => new Map(), track: async () => {}, onChange: () => () => {} },
       holders: { list: () => [holder], onChange: () => () => {} },
       copies: { setPaused: () => {}, recount: () => {} },

@@ -62,8 +62,11 @@ async function createTrio() {
   const { nodes, ...rest } = await createMembers(3);
   type Member = (typeof nodes)[number];
   const [origin, relay, reader] = nodes as [Member, Member, Member];
+  // Calls share a stream, which keeps its first handler.
+  let announcement = '';
   /** Lets the reader fetch from a relay that responds with this token, as if it were new. */
-  const receive = async (announcement: string) => {
+  const receive = async (token: string) => {
+    announcement = token;
     const respond = async () => ({ heartbeats: [{ announcement, ageMs: 0 }], accusations: [] });
     await serveCalls({ host: relay.host, clock: rest.clock, log }, 'members', [
       defineRpcHandler(fetchHeartbeatsCall, respond),

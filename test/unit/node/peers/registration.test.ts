@@ -185,18 +185,6 @@ describe('registration', () => {
     expect(registration.heardAt).toBeGreaterThan(0);
   });
 
-  it('rejects a coordinator that is too old to check versions, and reports which side must upgrade', async () => {
-    const start = { boot: 1, bootNonce: '0'.repeat(32), storeId: '0'.repeat(32) };
-    const offered = { publicUrl: null, addresses: [], capacityBytes: 1, credential: issuer.credential(key, 'own', 0) };
-    const hello = () => ({ ...start, ...offered, version: '0.3.0', oldest: '0.2.0' });
-    const { clock, registration, events } = await createFixture({ hello });
-    await registration.start();
-    await expect(advanceUntilSettled(clock, registration.whenRegistered(never()))).rejects.toThrow(
-      'The coordinator runs version 0.1.0; this node requires 0.2.0 or later.',
-    );
-    expect(events).not.toContain('welcome');
-  });
-
   it('sends one prompt digest for a burst of changes, and none after it is stopped', async () => {
     const { clock, coordinator, registration, live } = await createFixture();
     registration.news();

@@ -51,14 +51,14 @@ describe('the network’s directory', () => {
     expect(await directory.byId(hex(1))).toBeUndefined();
   });
 
-  it('distinguishes a revoked key from an unknown one, unless the coordinator is too old to report that', async () => {
-    const responses = [{ revoked: true }, { revoked: false }, {}];
+  it('distinguishes a revoked key from an unknown one', async () => {
+    const responses = [{ revoked: true }, { revoked: false }];
     const { host, directory } = await createFixture(
       defineRpcHandler(accountDirectoryCalls.byKeyHash, async () => ({ account: null, ...responses.shift() })),
     );
     await host.connect('coordinator', [], AbortSignal.timeout(HANG_MS));
     const lookUp = () => directory.byKeyHash('0'.repeat(64));
-    expect([await lookUp(), await lookUp(), await lookUp()]).toEqual(['revoked', undefined, 'revoked']);
+    expect([await lookUp(), await lookUp()]).toEqual(['revoked', undefined]);
   });
 
   it('lists all leases in pages, and stops if the pages make no progress', async () => {

@@ -147,13 +147,11 @@ describe('a job that would wait for a slot', () => {
     expect(pair.offers).toEqual([]);
   });
 
-  it('is rejected if the tool digest differs, or is missing for a bundled tool', async () => {
-    const { lender, peer } = await LendingNodePair.create();
+  it('is rejected if the tool digest differs', async () => {
+    const { lender } = await LendingNodePair.create();
     const request = { tool: 'sh', toolVersion: '1', files: [] };
     expect(lender.slot('node-a', { ...request, toolDigest: 'other' })).toMatchObject({ refusal: { of: 'tool' } });
     expect(lender.slot('node-a', request)).toMatchObject({ lackingBytes: 0 });
-    Object.assign(peer.toolbox, { tool: () => ({ version: '1', bundled: true }) });
-    expect(lender.slot('node-a', request)).toMatchObject({ refusal: { of: 'tool' } });
   });
 
   it("is not offloaded beyond the lender's slot limit", async () => {

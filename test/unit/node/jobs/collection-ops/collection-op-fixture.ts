@@ -22,6 +22,7 @@ import {
   nextId,
 } from '../../../../fixtures/node/jobs/job-manager-fixture.js';
 
+const textsByBlob = new Map<string, string>();
 let bundled: Promise<Toolbox> | undefined;
 
 /**
@@ -57,12 +58,13 @@ export class CollectionOpFixture {
   async dataset(text: string, overrides: JsonObject = {}): Promise<string> {
     const id = nextId();
     const { blob, size } = await this.fixture.blobs.put(once(Buffer.from(text)));
+    textsByBlob.set(blob, text);
     const content = {
       state: 'ok',
       extension: 'txt',
       files: [{ role: 'primary', path: '', blob, size }],
       size,
-      peek: text,
+      peek: '',
       blurb: '',
       info: '',
       metadata: {},
@@ -127,7 +129,7 @@ export class CollectionOpFixture {
       return Object.fromEntries(Object.entries(implicit).map(([name, id]) => [name, readCollectionContents(view, id)]));
     return {
       ...Object.fromEntries(Object.entries(collections).map(([name, id]) => [name, readCollectionContents(view, id)])),
-      ...Object.fromEntries(Object.entries(outputs).map(([name, id]) => [name, readPeek(view, id)])),
+      ...Object.fromEntries(Object.entries(outputs).map(([name, id]) => [name, readText(view, id)])),
     };
   }
 }
@@ -140,14 +142,16 @@ export function readCollectionContents(view: AccountView, id: string): Collectio
   return Object.fromEntries(
     (record?.elements ?? []).map((one) => [
       one.identifier,
-      one.kind === 'dataset' ? readPeek(view, one.id) : readCollectionContents(view, one.id),
+      one.kind === 'dataset' ? readText(view, one.id) : readCollectionContents(view, one.id),
     ]),
   );
 }
 
-function readPeek(view: AccountView, id: string): string {
+function readText(view: AccountView, id: string): string {
   const record = view.get('dataset', id);
-  return (record && getDatasetContent(view, record)?.peek) ?? '(nothing)';
+  const content = record && getDatasetContent(view, record);
+  if (content === undefined) return '(nothing)';
+  return textsByBlob.get(content.files[0]?.blob ?? '') ?? `(${content.size} bytes of ${content.extension})`;
 }
 
 async function* once(bytes: Uint8Array): AsyncIterable<Uint8Array> {

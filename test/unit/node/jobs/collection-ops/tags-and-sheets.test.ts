@@ -103,7 +103,7 @@ it('nests a list, harmonises it without a second list, and rejects merging it wi
   expect(await operations.runAndRead('__NEST__', { input })).toEqual({ output: { a: { a: '1' } } });
   expect(await operations.runAndRead('__HARMONIZELISTS__', { input1: input })).toEqual({
     output1: { a: '1' },
-    output2: { a: 'null' },
+    output2: { a: '(4 bytes of expression.json)' },
   });
   const pairs = toHdcaInput(await operations.collection('list:paired', { b: { forward: 'f', reverse: 'r' } }));
   const both = { 'inputs_0|input': input, 'inputs_1|input': pairs };
