@@ -190,7 +190,7 @@ describe('the web client', () => {
     await page.getByText('Job Information').waitFor();
     await page.getByText('Command Line', { exact: true }).waitFor();
     await browser.screenshot('10-details');
-    // Duplicate metrics and test tools are served only for scripts written for 0.1.0, not to the web client.
+    // Test tools are listed only for scripts.
     const fromPage = (path: string) => page.evaluate(async (one) => (await fetch(one)).json(), path);
     const metrics = (await fromPage(`/api/datasets/${id}/metrics`)) as { name: string }[];
     expect(metrics.filter(({ name }) => name === 'runtime_seconds')).toHaveLength(1);

@@ -115,9 +115,7 @@ describeWithRelease('0.5.0')('a network of 0.6.0 with a member of 0.5.0', () => 
     const folder = DataFolder.open(network.folderOf('visitor'), 'node');
     await raiseToGatedFormat({ folder, clock: systemClock, logger: silentLogger }, { release: GATED_RELEASE });
     await network.launch('visitor');
-    const { line } = await network.control<{ line: string }>('coordinator', 'invite', {
-      name: network.nameOf('visitor'),
-    });
+    const line = await network.demo.invite(network.nameOf('visitor'), undefined);
     const tryJoin = () => runProgramToExit('galaxy-node', ['join', '--data', folder.path], { input: `${line}\n` });
     expect(await tryJoin()).toMatchObject({ code: 1, stderr: expect.stringContaining('release gate is shut') });
 

@@ -126,7 +126,7 @@ describe('collection operations', () => {
     const nothing = await operations.dataset('x', { extension: 'fastqsanger.gz', content: compressed });
     const input = toHdcaInput(await operations.collection('list', { good: 'yes', failed, nothing }));
     expect(await operations.runAndRead('__FILTER_FAILED_DATASETS__', { input })).toEqual({
-      output: { good: 'yes', nothing: '' },
+      output: { good: 'yes', nothing: '(20 bytes of txt)' },
     });
     expect(await operations.runAndRead('__FILTER_EMPTY_DATASETS__', { input })).toEqual({ output: { good: 'yes' } });
   });
