@@ -1,5 +1,8 @@
 /** Reads the other machines' versions from a running program of any release, or else from its data folder. */
+
 import { z } from 'zod';
+import { hasStoredStandby } from '../../coordinator/directory/seat.js';
+import { STANDBY_NAME } from '../../coordinator/members/gate-blockers.js';
 import { readVotingMembers } from '../../coordinator/standby/survey.js';
 import { listVolunteerVersions } from '../../node/jobs/volunteers/registry.js';
 import { NODE_DATABASE_NAMESPACES } from '../../node/namespaces.js';
@@ -10,15 +13,21 @@ import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
 import { LEVELDB_FOLDER_NAME } from '../../protocol/runtime/store/migrations/store-format.js';
-import { type KeyValueStore, openStore } from '../../protocol/runtime/store/store.js';
+import { assertStoreIntact, type KeyValueStore, openStore } from '../../protocol/runtime/store/store.js';
 import { NodeMembershipList } from '../../protocol/trust/members.js';
 import type { KnownMachine } from './outdated-machines.js';
 
 /** The states in which a node has no part in the network, or has not had one yet. */
 const OUTSIDE_STATES = ['joined', 'drained', 'revoked'];
+/** A standby states no version before 0.7.0. */
+const UNKNOWN_STANDBY: KnownMachine = { kind: 'coordinator', name: STANDBY_NAME, version: null };
 
 const peerListing = z.object({
   peers: z.array(z.object({ name: z.string(), version: z.string(), state: z.string() })),
+});
+const coordinatorStatus = z.object({
+  standby: z.unknown().optional(),
+  releaseGate: z.object({ older: z.array(z.object({ name: z.string() })) }).optional(),
 });
 const nodeStatus = z.object({
   network: z.object({ coordinatorVersion: z.string().optional() }).nullable(),
@@ -32,9 +41,11 @@ export async function listKnownMachines(folder: DataFolder): Promise<KnownMachin
   const isCoordinator = folder.info.kind === 'coordinator';
   if (DataFolder.running(folder.path) !== undefined) return isCoordinator ? askCoordinator(folder) : askNode(folder);
   if (folder.info.boot === 0) return [];
+  // Opening would replace a lost store with an empty one.
+  assertStoreIntact(folder.file(LEVELDB_FOLDER_NAME), { mustExist: true, tables: false });
   const store = await openStore(folder.file(LEVELDB_FOLDER_NAME));
   try {
-    return isCoordinator ? toMembers(await readVotingMembers(store)) : await readNode(folder, store);
+    return await (isCoordinator ? readCoordinator : readNode)(folder, store);
   } finally {
     await store.close();
   }
@@ -42,11 +53,21 @@ export async function listKnownMachines(folder: DataFolder): Promise<KnownMachin
 
 async function askCoordinator(folder: DataFolder): Promise<KnownMachine[]> {
   try {
-    return toMembers(peerListing.parse(await sendControlCommandWithTimeout(folder.path, 'peers')).peers);
+    const { peers } = peerListing.parse(await sendControlCommandWithTimeout(folder.path, 'peers'));
+    const { standby, releaseGate } = coordinatorStatus.parse(
+      await sendControlCommandWithTimeout(folder.path, 'status'),
+    );
+    const isUpgraded = releaseGate?.older.every(({ name }) => name !== STANDBY_NAME);
+    return [...toMembers(peers), ...(standby && !isUpgraded ? [UNKNOWN_STANDBY] : [])];
   } catch (error) {
     if (isDomainError(error, 'standby/passive')) return [];
     throw error;
   }
+}
+
+async function readCoordinator(folder: DataFolder, store: KeyValueStore): Promise<KnownMachine[]> {
+  const mayBeOlder = folder.info.releaseGate === undefined && (await hasStoredStandby(store, folder.info.peerId));
+  return [...toMembers(await readVotingMembers(store)), ...(mayBeOlder ? [UNKNOWN_STANDBY] : [])];
 }
 
 async function askNode(folder: DataFolder): Promise<KnownMachine[]> {

@@ -37,7 +37,7 @@ export function describeOutdatedMachines(machines: readonly KnownMachine[]): { p
     {
       of: unknown,
       problem: `These machines are refused if they are older than ${oldest}, and their versions are not recorded here:`,
-      remedy: 'Ask their owners to check with `galaxy-node --version`.',
+      remedy: 'Check each of them with `galaxy-node --version`.',
     },
   ];
   return findings.flatMap(({ of, problem, remedy }) =>

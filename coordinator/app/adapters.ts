@@ -188,7 +188,10 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
     lobby: stripPeerIdsFromAddresses(lobby.addresses()),
   });
   lifecycle.add('roster', { start: () => core.seat.publish(network, terms.term, getAddresses()) });
-  lifecycle.add('release gate', core.gateOpener);
+  lifecycle.add('release gate', {
+    start: async () => core.gateOpener.watch(registrations),
+    stop: () => core.gateOpener.stop(),
+  });
   lifecycle.add('member search', new UnregisteredNodeDialer(core));
   // Stop the adapters before their hosts, so that the shutdown is not mistaken for a crash.
   lifecycle.add('doors', {

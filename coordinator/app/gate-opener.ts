@@ -3,7 +3,7 @@ import type { ReleaseCheck } from '../../protocol/releases/check.js';
 import { releaseErrors } from '../../protocol/releases/errors.js';
 import type { ReleaseGate } from '../../protocol/releases/gate.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { issueGateToken } from '../../protocol/trust/gate-token.js';
@@ -29,20 +29,20 @@ export interface ReleaseGateOpenerDeps {
   log: Logger;
 }
 
-export class ReleaseGateOpener implements LifecycleService {
+export class ReleaseGateOpener {
   private readonly background: BackgroundTasks;
 
   constructor(private readonly deps: ReleaseGateOpenerDeps) {
     this.background = new BackgroundTasks(deps);
   }
 
-  async start(): Promise<void> {
-    const { releaseGate, registry, clock } = this.deps;
+  /** Keeps trying to open the gate. A network without members stays shut, so that its first may run either release. */
+  watch(registrations: { hasMergedMemberList(): boolean }): void {
+    const { releaseGate, clock } = this.deps;
     this.background.repeat('open the release gate', {
       clock,
       pass: async () => {
-        // A network without members stays shut, so that its first member may run either release.
-        if (registry.list().some(({ presence }) => presence === 'alive')) await this.openIfReady();
+        if (registrations.hasMergedMemberList()) await this.openIfReady();
         return releaseGate.isOpen ? 'done' : CHECK_EVERY_MS;
       },
     });

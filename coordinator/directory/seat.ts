@@ -302,3 +302,10 @@ export function isRestoredAsStandby(coordinator: string, key: string, value: Uin
   const seats = roster === undefined ? [] : verifyCoordinatorList(roster, { coordinator }).seats;
   return !isActive || seats.some((one) => one.seat !== seat);
 }
+
+/** Whether the store of a stopped, active coordinator names a standby. */
+export async function hasStoredStandby(store: KeyValueStore, coordinator: string): Promise<boolean> {
+  const found = storedSeat.optional().parse(parseStoredJson(await store.get(COORDINATOR_STORE_NAMESPACES.meta, KEY)));
+  if (!found?.isActive || found.roster === undefined) return false;
+  return verifyCoordinatorList(found.roster, { coordinator }).seats.some(({ seat }) => seat !== found.seat);
+}

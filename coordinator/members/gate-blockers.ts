@@ -2,6 +2,8 @@
 import { compareVersions, GATED_RELEASE } from '../../protocol/wire/versions.js';
 import type { CoordinatorPeerView } from './peer.js';
 
+export const STANDBY_NAME = 'the standby';
+
 export interface GateBlocker {
   name: string;
   /** The version that it last ran, or null if that is not known. */
@@ -34,7 +36,7 @@ export function listGateBlockers(
       version: record.version || null,
       isPresent: presence === 'alive',
     }));
-  return [...machines, ...(standby ? [{ name: 'the standby', ...standby }] : [])].filter(
+  return [...machines, ...(standby ? [{ name: STANDBY_NAME, ...standby }] : [])].filter(
     ({ version }) => version === null || compareVersions(version, GATED_RELEASE) < 0,
   );
 }

@@ -212,6 +212,11 @@ export class NodeRegistrationServer {
     return this.sessions.get(peer)?.problemSince;
   }
 
+  /** Whether a registered node's member list has been merged. After a recovery from the key, members are missing until then. */
+  hasMergedMemberList(): boolean {
+    return [...this.sessions.values()].some(({ isWelcome, listDueAtMs }) => isWelcome && listDueAtMs === undefined);
+  }
+
   isRegistered(peer: string): boolean {
     return this.sessions.has(peer);
   }

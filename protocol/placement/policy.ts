@@ -144,7 +144,8 @@ export class DataPlacementPolicy {
   /** Whether the peer is known to have registered. The coordinator has then checked its version. */
   hasRegistered(peer: string): boolean {
     if (peer === this.self || peer === this.network?.members.coordinator) return true;
-    return this.network?.statusOf(peer)?.version !== undefined;
+    // The coordinator's own record has an empty version until then.
+    return Boolean(this.network?.statusOf(peer)?.version);
   }
 
   /**

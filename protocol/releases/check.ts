@@ -37,6 +37,8 @@ export class ReleaseCheck implements PeerConnectionCheck, GatedConnections, Life
   /** Each peer's latest check. Only members and coordinators get as far as a check, which limits the size. */
   private readonly checked = new Map<string, { version: string; refusal: DomainError | undefined }>();
   private readonly background: BackgroundTasks;
+  /** The last logged reason, since every connection repeats the attempt. */
+  private storeFailure: string | undefined;
   private unguard: (() => void) | undefined;
 
   constructor(
@@ -131,7 +133,16 @@ export class ReleaseCheck implements PeerConnectionCheck, GatedConnections, Life
   private async storeToken({ gate }: ReleaseStatement): Promise<void> {
     const token = gate?.token;
     if (token === undefined || token === this.deps.gate.statement.gate?.token) return;
-    await this.deps.gate.store({ release: verifyGateToken(token, this.options), token });
+    const release = verifyGateToken(token, this.options);
+    try {
+      await this.deps.gate.store({ release, token });
+    } catch (cause) {
+      const reason = describeError(cause);
+      if (reason !== this.storeFailure)
+        this.deps.log.error({ reason }, 'failed to store the opening of the release gate');
+      this.storeFailure = reason;
+      throw releaseErrors('not-stored', { name: this.describe(this.deps.host().peerId), reason }, { cause });
+    }
   }
 
   private roleOf(peer: string): PeerRole {

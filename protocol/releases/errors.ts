@@ -20,6 +20,11 @@ export const releaseErrors = defineErrors('release', {
     say: "{name} has stored data that needs version {needed} everywhere, but the network's release gate is shut.",
     mend: 'Ask the network operator to upgrade the machines that `galaxy-coordinator gate` lists, and try again.',
   },
+  'not-stored': {
+    kind: 'unavailable',
+    say: '{name} cannot take part in the network until it has stored the opening of the release gate: {reason}',
+    mend: 'Fix the cause on that machine. It then connects by itself.',
+  },
   unstated: {
     kind: 'unavailable',
     say: '{name} does not state its version.',

@@ -23,7 +23,7 @@ export async function probeVersion(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   // A standby serves no call that tells these releases apart.
-  if (role === 'standby') return PREVIOUS_RELEASE;
+  if (role === 'standby') return `${PREVIOUS_RELEASE} or earlier`;
   return role === 'member'
     ? probeMember(connection, peer, network, signal)
     : probeCoordinator(connection, peer, signal);

@@ -1,5 +1,5 @@
 /** Which releases may share a network, and when the release gate opens, with real processes. The tests build on each other. */
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { systemClock } from '../../protocol/runtime/clock.js';
@@ -129,9 +129,25 @@ describeWithRelease('0.5.0')('a network of 0.6.0 with a member of 0.5.0', () => 
     expect(['coordinator', 'uppsala', 'freiburg'].map(readFormat)).toEqual([4, 4, 4]);
     await network.launch('melbourne');
     await waitForRefusal('melbourne', 'release gate has opened');
-    await network.restart('melbourne', 'current');
+    await network.stop('melbourne');
+    // A file in place of the folder for copies makes the change of format fail.
+    const obstacle = join(network.folderOf('melbourne'), 'upgrade');
+    writeFileSync(obstacle, '');
+    await network.launch('melbourne', 'current');
+    await waitForRefusal('melbourne', 'until it has stored the opening of the release gate');
+    rmSync(obstacle);
+    await network.waitUntilServing();
     expect(readFormat('melbourne')).toBe(4);
     expect(await network.command('melbourne', 'upgrade', '--check')).toMatchObject({ copies: [{ format: 3 }] });
     expect(await network.command('coordinator', 'gate')).toMatchObject({ isOpen: true, older: [] });
+  });
+
+  it('`doctor` and `upgrade --check` do not replace a lost store with an empty one', async () => {
+    await network.stop('melbourne');
+    const store = join(network.folderOf('melbourne'), 'store');
+    rmSync(store, { recursive: true });
+    await network.text('melbourne', 'doctor');
+    await expect(network.command('melbourne', 'upgrade', '--check')).rejects.toMatchObject({ code: 'store/corrupt' });
+    expect(existsSync(join(store, 'CURRENT'))).toBe(false);
   });
 });

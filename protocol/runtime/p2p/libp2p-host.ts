@@ -2,6 +2,7 @@
  * Implements `P2pHost` on js-libp2p: connections, streams, gossip and provider records. libp2p-node.ts configures the
  * node. A libp2p dial succeeds even if the peer then rejects this node, so `connect` also waits for a response.
  */
+
 import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
@@ -9,7 +10,7 @@ import type { Connection, Libp2p, Stream } from '@libp2p/interface';
 import { CID } from 'multiformats/cid';
 import { create as createDigest } from 'multiformats/hashes/digest';
 import type { Clock } from '../clock.js';
-import { asError, type DomainError, getErrorMessage, sanitiseForDisplay } from '../errors.js';
+import { asError, type DomainError, getErrorMessage, isDomainError, sanitiseForDisplay } from '../errors.js';
 import { refuseUpgrade } from '../http/web-sockets.js';
 import { raceWithAbortSignal, runWithTimeout } from '../waiting/deadline.js';
 import { withPatience } from '../waiting/loop-lag.js';
@@ -219,6 +220,7 @@ class Libp2pHost implements P2pHost {
       if (signal.aborted) throw this.unreachable(peer, cause, signal);
       connection.abort(new Error('not admitted'));
       if (this.isConnected(peer)) return;
+      if (isDomainError(cause) && cause.code.startsWith('release/')) throw cause;
       throw p2pHostErrors('refused', { peer }, { cause });
     }
     if (refusal !== undefined) throw refusal;
