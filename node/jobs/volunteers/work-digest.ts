@@ -35,7 +35,7 @@ export async function matchVolunteerProgram(
   report: Pick<VolunteerReport, 'release' | 'features'>,
   job: AssignedJob,
 ): Promise<{ refusal?: LendingRejection; workDigest?: string }> {
-  if (report.features === undefined || report.release === packageVersion()) return {};
+  if (report.release === packageVersion()) return {};
   const { digest, needs } = await describeWork(deps, job);
   const reason = checkJobFeatures(report, needs);
   return reason === undefined ? { workDigest: digest } : { refusal: { of: 'tool', reason } };

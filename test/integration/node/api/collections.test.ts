@@ -276,7 +276,7 @@ describe('running a tool over collections', () => {
         collection_type: 'list',
         name: 'double on collection 3',
         populated_state: 'ok',
-        populated: false,
+        populated: true,
         visible: true,
         job_source_type: 'ImplicitCollectionJobs',
         job_state_summary: { all_jobs: 2, new: 2, ok: 0 },

@@ -16,6 +16,7 @@ import {
   type VolunteerAssignment,
   type VolunteerReport,
 } from '../../../../../protocol/calls/volunteer.js';
+import { packageVersion } from '../../../../../protocol/runtime/package.js';
 import { systemRandom } from '../../../../../protocol/runtime/random.js';
 import { FakeExecutor } from '../../../../fixtures/node/jobs/fakes.js';
 import {
@@ -45,7 +46,7 @@ export class SponsorFixture {
   readonly recalled: string[] = [];
   /** The jobs that this node has left to their account's new home. */
   readonly givenUp: string[] = [];
-  readonly options = { storeId: 'first', release: '1', checkEvery: 20 };
+  readonly options = { storeId: 'first', release: packageVersion(), checkEvery: 20 };
   /** The next random draw, which by default selects no check. */
   draw = 0.5;
   forbidden: string | undefined;
@@ -134,7 +135,7 @@ export class SponsorFixture {
     { slots = 1, group }: { slots?: number; group?: string } = {},
   ): Promise<PlayedVolunteer> {
     const { secret } = await this.sponsor.registry.invite({ machines: 1, expiresAt: this.clock.now() + 60_000, group });
-    await this.sponsor.enrol(peer, secret, peer, '1');
+    await this.sponsor.enrol(peer, secret, peer, packageVersion());
     const volunteer = { peer, slots, isSilent: false, runs: new Map() };
     this.volunteers.set(peer, volunteer);
     return volunteer;
@@ -164,7 +165,7 @@ export class SponsorFixture {
   report({ peer, slots, runs, says }: PlayedVolunteer) {
     const named = [...runs].map(([job, { attempt }]) => ({ job, attempt }));
     return this.sponsor.report(peer, {
-      release: '1',
+      release: packageVersion(),
       features: VOLUNTEER_FEATURES,
       slots,
       memoryMb: 8000,
