@@ -243,9 +243,9 @@ it('restricts a file source to its group, also for a dataset that was deferred e
   expect((await newest()).state).toBe('error');
 });
 
-it('adds keys for scripts, replaces them for the web client, and revokes everything by command', async () => {
+it('adds keys on request, replaces them otherwise, and revokes everything by command', async () => {
   const kim = await signUp('kim');
-  const addKey = (key: string) => send(anonymous(), 'POST', `/api/users/current/api_key?key=${key}`);
+  const addKey = (key: string) => send(anonymous(), 'POST', `/api/users/current/api_key?keep_existing=true&key=${key}`);
   const first = await newKey(kim);
   const second = (await addKey(first)).json<string>();
   expect(await Promise.all([first, second].map(keyStatus))).toEqual([200, 200]);

@@ -161,8 +161,8 @@ describe('an administrator', () => {
       const attempt = { login: 'ada', password: 'a new password', from: 'test' };
       await scene.world.until(freiburg.ask(({ accounts }) => accounts.signIn(attempt)));
       expect(await onAda('user-link')).toHaveProperty('url');
-      await admin.ok('POST', `/api/users/${ada.id}/api_key`);
-      await admin.ok('POST', `/api/users/${ada.id}/api_key`);
+      await admin.ok('POST', `/api/users/${ada.id}/api_key?keep_existing=true`);
+      await admin.ok('POST', `/api/users/${ada.id}/api_key?keep_existing=true`);
       const [newest] = (await admin.ok('GET', `/api/users/${ada.id}/api_keys`)) as unknown as { id: string }[];
       expect(await admin.status('DELETE', `/api/users/${ada.id}/api_keys/${newest?.id}`)).toBe(204);
       expect(await onAda('user-passwd', { password: 'a new password' })).toEqual({ changed: true, validKeys: 2 });

@@ -8,4 +8,85 @@ export type ReplayException = ChangeSelector & {
   reason: 'a leak was closed' | 'the old result was wrong' | 'the changelog lists it with its upgrade step';
 };
 
-export const REPLAY_EXCEPTIONS: ReplayException[] = [];
+const LISTED = { reason: 'the changelog lists it with its upgrade step', releases: ['0.6.0'] } as const;
+const TIMES = '(start_epoch|end_epoch|runtime_seconds)';
+
+/** Each request has one behaviour, which is Galaxy's. */
+const ONE_BEHAVIOUR = [
+  {
+    request: /^GET \/api\/configuration/,
+    callers: ['anonymous', 'other', 'owner'],
+    changes: [/\.(allow_user_deletion|library_import_dir|tool_shed_urls) is missing/],
+    note: 'Only administrators get these keys.',
+  },
+  {
+    request: /^GET \/api\/configuration/,
+    changes: ['.enable_celery_tasks was false and is true'],
+    note: 'Scripts get what the web client gets.',
+  },
+  {
+    request: /^GET \/api\/datatypes\/sniffers/,
+    changes: [/the body lacks "galaxy\.datatypes\.[\w.]+"/],
+    note: 'A sniffer is named `module:Class`.',
+  },
+  { request: /\/test_data$/, changes: ['[].maxseconds is missing'], note: "A test runner's own limit applies." },
+  { request: /histor/, changes: [/(\[\])?\.owner is missing/], note: 'Galaxy has no such flag.' },
+  {
+    request: /^GET \/api\/histories\/\$\w+\/contents/,
+    changes: [/(\.contents)?\[dataset\]\.copied_from_ldda_id is missing/],
+    note: 'A summary has no details that were not requested.',
+  },
+  {
+    request: /\/metrics$|^GET \/api\/jobs\/\$\w+\?full=true$/,
+    changes: [
+      new RegExp(`(\\.job_metrics)?\\[${TIMES}#2\\] is missing`),
+      new RegExp(`(the body|\\.job_metrics) lacks "${TIMES}"`),
+    ],
+    note: "A job's times appear once.",
+  },
+  {
+    request: /^GET \/dataset\/get_edit/,
+    changes: [/\.conversion_inputs\[\]\.(type|name) was .*/, '.conversion_disable was true and is false'],
+    note: 'The form lists the conversions.',
+  },
+  {
+    request: /^PUT \/api\/histories\/\$history\/contents$/,
+    changes: ['the body was object and is array'],
+    note: 'The changed items are a list.',
+  },
+  {
+    request: /^POST \/api\/histories\/\$\w+\/contents|\$copy\b/,
+    changes: ['.dataset_id names another item'],
+    note: "A copy has its original's `dataset_id`.",
+  },
+  {
+    request: /^POST \/api\/tools$/,
+    changes: ['.implicit_collections[dataset_collection].populated was false and is true'],
+    note: 'A collection is populated once its elements are known.',
+  },
+  { request: /^PUT .*\/exports$/, changes: ['status 200 became 202'], note: 'The first request starts the export.' },
+  { request: /^GET \/api\/workflows\/menu$/, changes: ['.workflows is reordered'], note: 'The menu is sorted.' },
+  { request: /^GET \/api\/pages(\?|$)/, changes: ['the body is reordered'], note: 'The oldest page comes first.' },
+  {
+    request: /\/objectstore_usage$/,
+    changes: ['[].object_store_id was "default" and is "blobs"'],
+    note: 'Scripts get what the web client gets.',
+  },
+  {
+    request: /^GET \/api\/libraries\/.*\/contents\//,
+    changes: ['.tags was string and is array'],
+    note: 'Tags are a list.',
+  },
+  {
+    jobCase: /single owner PUT .*\$output \{"deleted":true\}$|mapped owner PUT .*\/bulk \{"operation":"delete"/,
+    changes: ['.state was "ok" and is "deleted"', /\.output was .* and is \{"state":"discarded".*/],
+    note: 'A job whose outputs are all deleted is cancelled.',
+  },
+  {
+    jobCase: /discovered owner DELETE .*\?stop_job=false$|mapped session DELETE .*\$outputList \|/,
+    changes: ['.state was "deleted" and is "ok"', /\.(output|elements) was .* and is \[?\{"state":"ok".*/],
+    note: 'Deleting only a collection, or sending `stop_job=false`, lets the job finish.',
+  },
+];
+
+export const REPLAY_EXCEPTIONS: ReplayException[] = ONE_BEHAVIOUR.map((selector) => ({ ...selector, ...LISTED }));

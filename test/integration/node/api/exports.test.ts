@@ -174,7 +174,7 @@ it('exports a dataset and a collection', async () => {
 });
 
 it('lists a download as a record that expires, so that the client does not purge a history for it', async () => {
-  expect(await json(`${scene.historyPath}/exports`)).toMatchObject([{ download_url: expect.any(String) }]);
+  expect(await json(`${scene.historyPath}/exports`)).toEqual([]);
   const prepared = await ana.post(`${scene.historyPath}/prepare_store_download`, { model_store_format: 'rocrate.zip' });
   const payload = { short_term_storage_request_id: JSON.parse(prepared.text).storage_request_id, duration: 86_400 };
   expect(await json(`${scene.historyPath}/exports`)).toMatchObject([

@@ -51,7 +51,7 @@ it('anyone can read an unrestricted library, but changes require permission', as
     ]);
     expect((await caller.get(`${contents}/${dataset}`)).body).toMatchObject({
       state: 'ok',
-      tags: 'name:foobar, barfoo',
+      tags: ['name:foobar', 'barfoo'],
     });
     expect((await caller.get(`/api/datasets/${dataset}?hda_ldda=ldda`)).body).toMatchObject({
       model_class: 'LibraryDatasetDatasetAssociation',
