@@ -1,12 +1,14 @@
 /**
  * Changing options on a running node, observed through its API, a mail server and the specifications of its job runs.
  */
+
 import { createHash } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
+import { reads } from '../../../node/api/http/route-rules.js';
 import { createNodeHttpServer, type NodeHttpServerDeps } from '../../../node/app/http.js';
 import type { JobRunCallbacks, JobRunSpec } from '../../../node/jobs/run-spec.js';
 import { createNode, type GalaxyNode } from '../../../node/node.js';
@@ -94,7 +96,7 @@ beforeAll(async () => {
       createDoors: async (deps) => {
         serverDeps = deps;
         const server = await createNodeHttpServer(deps);
-        server.app.get('/client-address', async (request) => ({ address: request.clientAddress }));
+        server.app.get('/client-address', reads(), async (request) => ({ address: request.clientAddress }));
         return server;
       },
     },
