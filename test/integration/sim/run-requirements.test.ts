@@ -44,7 +44,12 @@ it('a job that its home cannot run goes to a lender with the same tool and conte
     {
       Uppsala: COMPLETE_NODE_SETUP,
       Freiburg: { ...MISMATCHED_NODE_SETUP, options: OFFLOADING_NODE_OPTIONS },
-      Lyon: { ...COMPLETE_NODE_SETUP, genomes: { hg38: 'ACGT', mm10: 'AAAA' }, options: LENDING_NODE_OPTIONS },
+      // A job that had to wait for a slot could take its account to Lyon instead.
+      Lyon: {
+        ...COMPLETE_NODE_SETUP,
+        genomes: { hg38: 'ACGT', mm10: 'AAAA' },
+        options: { ...LENDING_NODE_OPTIONS, 'jobs.slots': 4 },
+      },
     },
     async ({ api, hold, run, move, output, view }) => {
       hold();

@@ -90,7 +90,7 @@ describe('history archives', () => {
       expect(sent, sent.text).toMatchObject({ status: 200, body: { state: 'ok', message: /reads/ } });
       expect((await bob.get(`/api/jobs/${sent.body.id}`)).body).toMatchObject({ state: 'ok' });
       const [created] = (await bob.get('/api/histories')).body;
-      expect(created).toMatchObject({ name: 'reads / of ana', annotation: 'why' });
+      expect(created).toMatchObject({ name: 'imported from archive: reads / of ana', annotation: 'why' });
       const items = (await bob.get(`/api/histories/${created?.id}/contents?v=dev`)).body;
       expect(items.map((item) => [item.hid, item.history_content_type, item.visible])).toEqual([
         [1, 'dataset', false],

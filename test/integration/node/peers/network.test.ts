@@ -2,6 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
+import { echoReleases } from '../../../../bin/demo/stated-release.js';
 import { HeldAccountLeases } from '../../../../node/accounts/held-leases.js';
 import type { JoinedNetworkRecord } from '../../../../node/network/network-record.js';
 import { NodePeerNetwork } from '../../../../node/peers/network.js';
@@ -253,6 +254,7 @@ describe('a node in its network', () => {
   it('says in its hello that it accepts temporary segments, without which members of 0.6.0 do not fail over', async () => {
     const issuer = await TestCredentialIssuer.create();
     const coordinator = await hosts.start({ key: issuer.coordinator });
+    await echoReleases(coordinator);
     let onHello = (_hello: unknown) => {};
     const hello = new Promise((resolve) => {
       onHello = resolve;
@@ -267,6 +269,7 @@ describe('a node in its network', () => {
   it('rejects a lease that was issued for another account or node', async () => {
     const issuer = await TestCredentialIssuer.create();
     const coordinator = await hosts.start({ key: issuer.coordinator });
+    await echoReleases(coordinator);
     const a = await startMember(issuer, 'Uppsala');
     const account = '00000000000000a1';
     const hash = 'x'.repeat(60);
