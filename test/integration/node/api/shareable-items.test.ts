@@ -113,7 +113,9 @@ it.each(KINDS)('listing one page of $path reads fewer records than listing every
   const get = vi.spyOn(MaterialisedAccountView.prototype, 'get');
   const countReads = async (limit: number) => {
     get.mockClear();
-    const found = (await ana.get(`${path}?sort_by=create_time&limit=${limit}`)).body as unknown as { title: string }[];
+    const found = (await ana.get(`${path}?sort_by=create_time&sort_desc=true&limit=${limit}`)).body as unknown as {
+      title: string;
+    }[];
     return { titles: found.map(({ title }) => title), looked: get.mock.calls.length };
   };
   const [first, whole] = [await countReads(1), await countReads(4)];
