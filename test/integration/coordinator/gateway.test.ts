@@ -3,17 +3,19 @@ import http from 'node:http';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { QUEUED_REQUESTS_PER_CLIENT_MAX } from '../../../coordinator/http/client-limiter.js';
 import { accountDirectoryCalls } from '../../../protocol/calls/directory.js';
+import { indirectProbeCall } from '../../../protocol/calls/members.js';
 import { mergeAccountRecordPatch } from '../../../protocol/log/merge.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, getAccountRecordDbKey } from '../../../protocol/log/namespaces.js';
 import { createSharingIndexOps } from '../../../protocol/log/shareable.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { issueReturnUrlToken } from '../../../protocol/trust/return-url.js';
 import { signToken } from '../../../protocol/trust/signed.js';
 import { hashSignInTicketNonce, verifySignInTicket } from '../../../protocol/trust/ticket.js';
 import { serveHttpTunnelStream } from '../../../protocol/wire/http-tunnel.js';
 import { LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS } from '../../../protocol/wire/limits.js';
-import { callPeer } from '../../../protocol/wire/rpc.js';
+import { callPeer, defineRpcHandler, serveCalls } from '../../../protocol/wire/rpc.js';
 import {
   eventually,
   joinPeer,
@@ -72,6 +74,8 @@ class FakeNode {
   ) {}
 
   async serve(): Promise<void> {
+    const probe = defineRpcHandler(indirectProbeCall, async () => ({ reached: false }));
+    await serveCalls({ host: this.peer.host, clock: systemClock, log: silentLogger }, probe.def.protocol, [probe]);
     await this.peer.host.handle(LIBP2P_PROTOCOLS.http, LIBP2P_PROTOCOL_LIMITS.http, (stream) => {
       this.streams++;
       return serveHttpTunnelStream(this.server, stream, { clock: systemClock });

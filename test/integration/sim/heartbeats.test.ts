@@ -20,7 +20,7 @@ it('heartbeats stay recent between nodes whose clocks differ, and are not stored
       await world.pass(60_000);
       world.coordinator.kill();
       scene.node('Uppsala').calendar.offsetMs = 3_600_000;
-      scene.node('Freiburg').calendar.offsetMs = -3_600_000;
+      scene.node('Freiburg').calendar.offsetMs = 7_200_000;
       await world.pass(60_000);
       const commits: unknown[] = [];
       const { onCommit } = scene.node('Lyon');

@@ -59,11 +59,15 @@ async function listCommands(): Promise<Rows> {
 
 async function listOptions(): Promise<Rows> {
   const { toEnvironmentVariableName } = await load('protocol/runtime/config/config.js');
+  // Earlier releases have no retired options.
+  const retired = await load('protocol/runtime/config/retired-options.js').catch(() => undefined);
+  const listRetiredOptions = (specs: object): string[] => retired?.listRetiredOptions(specs) ?? [];
   const rows: Rows = [];
   for (const kind of ['node', 'coordinator']) {
     const module = await load(`${kind}/options.js`);
-    const prefix = module[`${kind.toUpperCase()}_ENVIRONMENT_PREFIX`];
-    for (const option of Object.keys(module[`${kind.toUpperCase()}_OPTIONS`]))
+    const prefix = `GALAXY_${kind.toUpperCase()}_`;
+    const specs = module[`${kind.toUpperCase()}_OPTIONS`];
+    for (const option of [...Object.keys(specs), ...listRetiredOptions(specs)])
       rows.push([`galaxy-${kind} ${option}`, [toEnvironmentVariableName(prefix, option)]]);
   }
   return rows;

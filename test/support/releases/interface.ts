@@ -93,8 +93,8 @@ export async function describeRoutes(packageFolder: string): Promise<PublicInter
     }
     for (const line of program.output.filter((one) => one.startsWith('route '))) {
       const [, path = '', ...methods] = line.split(' ');
-      // Normalise path parameter names, which clients never see.
-      const subject = `${name} ${path.replaceAll(/:\w+/g, ':id')}`;
+      // Normalise path parameter names, which clients never see, and the hash in the name of the page's script.
+      const subject = `${name} ${path.replaceAll(/:\w+/g, ':id').replace(/page\.\w+\.js$/, 'page.HASH.js')}`;
       routes[subject] = [...(routes[subject] ?? []), ...methods];
     }
   }
