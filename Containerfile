@@ -1,6 +1,6 @@
 # An image with both programs, which runs a node by default. See docs/start/install.md. It installs the Debian package,
 # so both have the same layout. The package's dependencies include bubblewrap for jobs and Mercurial for Tool Sheds.
-ARG BUILDER=node:22-bookworm
+ARG BUILDER=node:26-bookworm
 ARG BASE=debian:bookworm-slim
 
 FROM ${BUILDER} AS build

@@ -29,11 +29,11 @@ export default defineConfig({
   // test/run.ts has just built dist/. A direct call of vitest imports the sources, so that it needs no build.
   plugins: process.env.GALAXY_TEST_RUN === undefined ? [] : [useCompiledSources(import.meta.dirname)],
   test: {
-    setupFiles: ['./protocol/runtime/polyfill.ts', './test/support/loopback-block.ts'],
+    setupFiles: ['./test/support/loopback-block.ts'],
     reporters: ['default'],
     sequence: { sequencer: ForkingTestsFirstSequencer },
     // All tiers transform the same sources, so the results are cached on disk.
-    experimental: { fsModuleCache: true },
+    fsModuleCache: true,
     expect: { poll: { timeout: HANG_MS } },
     projects: TEST_TIERS.map((name, groupOrder) => ({
       extends: true,

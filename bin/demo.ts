@@ -3,7 +3,6 @@
  * `npm run demo` runs the end-to-end scenario as a guided tour and leaves the network running. With `--story` it runs
  * the same chapters as a test and exits with 0 or 1.
  */
-import '../protocol/runtime/polyfill.js';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';

@@ -3,7 +3,6 @@
  * Entry point of `galaxy-coordinator`. `start` turns flags into options for coordinator/coordinator.ts; other commands
  * use the running coordinator's control socket. The commands are listed in coordinator-commands/program.ts.
  */
-import '../protocol/runtime/polyfill.js';
 import { createCoordinatorProgram } from './coordinator-commands/program.js';
 import { COORDINATOR_CONFIG_SPEC, readCoordinatorOptions } from './coordinator-commands/source.js';
 import { completePrintedCommands } from './install/before-command.js';

@@ -4,7 +4,6 @@
  * `start` turns flags into options for node/node.ts; other commands use the running node's control socket. The commands
  * are listed in node-commands/program.ts.
  */
-import '../protocol/runtime/polyfill.js';
 import { completePrintedCommands } from './install/before-command.js';
 import { NODE_CONFIG_SPEC } from './node-commands/node-source.js';
 import { createNodeProgram, readNodeOptions } from './node-commands/program.js';

@@ -62,8 +62,7 @@ function buildIfStale() {
 }
 
 /**
- * Rebuilds whenever a source changes. Uses polling, because the recursive `fs.watch` of Node.js 20 misses files that an
- * editor saves by renaming.
+ * Rebuilds whenever a source changes. Uses polling, which also notices files that an editor saves by renaming.
  */
 async function watch() {
   const args = [COMPILER, '-p', 'tsconfig.json', '--noEmit', '--watch', '--preserveWatchOutput'];

@@ -7,7 +7,6 @@ import { basename, dirname, join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { rolldown } from 'rolldown';
 import { collectLicenses, EXTERNAL_PACKAGES, recordBundle } from './packages.mjs';
-import { withoutLeadingSpreads } from './spreads.mjs';
 
 const PROGRAMS = ['galaxy-node', 'galaxy-coordinator'];
 /** Entry points of child processes and threads. The parent locates them relative to `import.meta.url`. */
@@ -56,7 +55,7 @@ const { output } = await bundle.write({
   strict: true,
   entryFileNames: '[name]-[hash].js',
   chunkFileNames: '[name]-[hash].js',
-  // Preserve the module order: side effects, such as polyfills, must run before the modules that depend on them.
+  // Preserve the module order: side effects must run before the modules that depend on them.
   strictExecutionOrder: true,
 });
 await bundle.close();
@@ -66,9 +65,7 @@ copyFileSync(join(root, 'bin/build/code-cache.cjs'), join(folder, 'code-cache.cj
 const { CODE_CACHE_FOLDER, writeCache } = await import(join(folder, 'code-cache.cjs'));
 rmSync(dirname(CODE_CACHE_FOLDER), { recursive: true, force: true });
 const heapBundle = output.find(({ name, isEntry }) => isEntry && name === 'heap').fileName;
-for (const { name, fileName, isEntry, code } of output) {
-  // Rewrite spreads after bundling. A plugin would run before the bundler's last pass, which undoes the rewrite.
-  writeFileSync(join(folder, fileName), withoutLeadingSpreads(code));
+for (const { name, fileName, isEntry } of output) {
   writeCache(fileName, setFlagsFromString);
   if (!isEntry) continue;
   const sizeHeap = PROGRAMS.includes(name)
@@ -81,7 +78,8 @@ for (const { name, fileName, isEntry, code } of output) {
 }
 for (const name of PROGRAMS) {
   const file = join(root, `dist/bin/${name}.js`);
-  writeFileSync(file, `#!/usr/bin/env node\nimport '../bundled/program/${name}.js';\n`);
+  const imports = ['../protocol/runtime/polyfill.js', `../bundled/program/${name}.js`];
+  writeFileSync(file, `#!/usr/bin/env node\n${imports.map((path) => `import '${path}';\n`).join('')}`);
   // Make the file executable: `npm link` sets the mode only once, and each build recreates the file.
   chmodSync(file, 0o755);
 }

@@ -1,5 +1,5 @@
 // Loads the bundled programs through V8's code cache, because parsing their 8 MB takes much of the startup time.
-// Node.js 20 has no such cache for ES modules, so the bundles are CommonJS. bundle.mjs copies this loader next to them.
+// `vm` caches only scripts, so the bundles are CommonJS. bundle.mjs copies this loader next to them.
 const { mkdirSync, readFileSync, renameSync, writeFileSync } = require('node:fs');
 const { join } = require('node:path');
 const { Script } = require('node:vm');

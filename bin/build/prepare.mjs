@@ -5,8 +5,6 @@ import { existsSync } from 'node:fs';
 import { completeGlobalInstall, isNpmClone } from './git-install.mjs';
 
 const root = new URL('../../', import.meta.url).pathname;
-// npm 10 runs this script for `npm pack` even with --ignore-scripts.
-if (process.env.npm_command === 'pack' && process.env.npm_config_ignore_scripts === 'true') process.exit(0);
 if (isNpmClone(root)) {
   // npm runs this script twice in its temporary clone, so skip the build if it is already done.
   if (existsSync(`${root}dist/bundled`)) process.exit(0);

@@ -46,10 +46,8 @@ export function sizeHeap(program: HeapSizeInput['program']): void {
   // Only the three standard streams survive the replacement.
   const needsDescriptors =
     process.channel !== undefined || [...argv, ...Object.values(env)].some((text) => DESCRIPTOR_PATH.test(text ?? ''));
-  // Node.js has `execve` from version 22.15.
-  const { execve } = process as { execve?: (file: string, args: string[], env: NodeJS.ProcessEnv) => never };
   if (heapMb !== undefined && !needsDescriptors && process.platform !== 'win32') {
-    execve?.(execPath, [argv0, `--max-old-space-size=${heapMb}`, ...execArgv, ...argv.slice(1)], env);
+    process.execve?.(execPath, [argv0, `--max-old-space-size=${heapMb}`, ...execArgv, ...argv.slice(1)], env);
   }
   // This thread keeps its heap. Left set, the flag would override the memory limits of the threads that read users'
   // files, and make V8 reject the code cache.

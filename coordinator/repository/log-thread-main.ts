@@ -1,5 +1,4 @@
 /** Entry point of the repository's worker thread, which verifies and applies log entries and derives usage rows. */
-import '../../protocol/runtime/polyfill.js';
 import { createLogSegmentAuthenticator } from '../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../protocol/log/store-account-log.js';
 import type { MaterialisedAccountView } from '../../protocol/log/view.js';

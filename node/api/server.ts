@@ -225,7 +225,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     return explained.catch(() => error).then((reason) => fail(reason, request, reply));
   });
   const { effects } = deps;
-  if (effects) app.addHook('preValidation', (request, reply, done) => effects.follow(request, reply, done));
+  if (effects) app.addHook('preValidation', (request, _reply, done) => effects.follow(request, done));
 
   const boot = createClientBootstrap(deps, options);
   const context: ApiRouteDepsAndOptions = { ...deps, server: options };

@@ -100,7 +100,7 @@ export function decodeLogEntryPayload(bytes: Uint8Array): unknown {
 
 type EntryEnvelope = Omit<AccountLogEntry, keyof AccountLogSegmentKey | 'payload'>;
 
-/** Assembles an entry field by field, because spreading two objects is ten times slower in Node 20. */
+/** Assembles an entry field by field, so that all entries have one shape and no other fields. */
 export function assembleLogEntry(
   { account, epoch, writer }: AccountLogSegmentKey,
   { seq, time, type, version }: EntryEnvelope,

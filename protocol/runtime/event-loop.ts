@@ -31,7 +31,7 @@ export const openEventLoopCpuTimeProbe: EventLoopCpuTimeProbeFactory = (listener
   };
 };
 
-/** Opens the schedstat file, whose first field is the thread's CPU time in nanoseconds. Node 20 has no API for this. */
+/** Opens the schedstat file, whose first field is the thread's CPU time in nanoseconds. `threadCpuUsage` is coarser. */
 function openThreadTimes(): number | undefined {
   try {
     return openSync('/proc/thread-self/schedstat', 'r');

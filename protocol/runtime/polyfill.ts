@@ -1,6 +1,13 @@
 /**
- * Must be the first import of every entry point, forked child and test setup that uses libp2p: it needs
- * Promise.withResolvers, which Node 20 lacks, and without it connections fail with a bare ECONNRESET. On Node 22 and
- * later it changes nothing.
+ * The first import of both programs, and of programs that embed them (docs/reference/embedding.md). It stops a Node.js
+ * that lacks features which the other modules use, and which would otherwise fail later with an unrelated error.
  */
-import 'core-js/actual/promise/with-resolvers.js';
+const NODE_MAJOR_MIN = 26;
+
+if (Number.parseInt(process.versions.node, 10) < NODE_MAJOR_MIN) {
+  process.stderr.write(
+    `Distributed Galaxy needs Node.js ${NODE_MAJOR_MIN} or later, but ${process.execPath} is ${process.version}. ` +
+      'Install a current Node.js, or the Debian package, which includes one.\n',
+  );
+  process.exit(1);
+}

@@ -1,4 +1,4 @@
-/** Measures the processor time of a worker thread from outside it, which Node.js 20 cannot do. */
+/** Measures the processor time of a worker thread from outside it. Unlike `worker.cpuUsage()`, it never waits. */
 import { readFileSync, readlinkSync } from 'node:fs';
 import { basename } from 'node:path';
 

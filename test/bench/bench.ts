@@ -2,7 +2,6 @@
  * Entry point of `npm run bench -- NAME`. Runs one benchmark and prints a table or one JSON object. The results are
  * published in docs/develop/benchmarks.md.
  */
-import '../../protocol/runtime/polyfill.js';
 import { Command } from 'commander';
 import { say } from './commands/common.js';
 import { addComparisonBenchmarks } from './commands/comparisons.js';

@@ -3,7 +3,6 @@
  * repository and one of 50 nodes. `measure FOLDER COUNT` starts the ledger and replicator on it and prints the
  * measurements.
  */
-import '../../protocol/runtime/polyfill.js';
 import { BlobReplicator } from '../../node/network/replication/blob-replicator.js';
 import {
   createServingFailureDomainLookup,

@@ -2,7 +2,6 @@
  * Plays the same random analyses on a Galaxy server and a node, and compares what a user sees after each step. See
  * docs/develop/testing.md.
  */
-import '../../protocol/runtime/polyfill.js';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';

@@ -5,7 +5,6 @@
  * `--update` rewrites that file, and determines which tests also pass against a stub server. `--count=FILE` writes the
  * counts to a file for test/run.ts.
  */
-import '../../protocol/runtime/polyfill.js';
 import { spawn } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';

@@ -101,7 +101,7 @@ class Handle {
   }
 
   async readFile(options?: BufferEncoding) {
-    return fs.readFileSync(this.fd, options);
+    return fs.readFileSync(this.fd, { encoding: options });
   }
 
   async writeFile(data: string | Uint8Array) {

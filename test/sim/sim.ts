@@ -2,7 +2,6 @@
  * The simulator's command line. `npm run sim -- --seed 7` replays one simulation. `--seeds 1-200` or `--for 8m`
  * searches for seeds that violate an invariant, with one worker process per core.
  */
-import '../../protocol/runtime/polyfill.js';
 import { type ChildProcess, fork } from 'node:child_process';
 import { createWriteStream, readFileSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';

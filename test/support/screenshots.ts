@@ -2,7 +2,6 @@
  * `npm run screenshots` takes every picture in docs/screenshots. It plays the chapters of the demo that the pictures
  * need, and follows the user guide in Chromium between them.
  */
-import '../../protocol/runtime/polyfill.js';
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { nodeDrainDemoChapter } from '../../bin/demo/chapters/drain.js';

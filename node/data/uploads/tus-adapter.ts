@@ -53,8 +53,8 @@ type BodyWriter = (body: IncomingMessage, upload: Upload, bytesMax: number, sign
 
 /**
  * Makes the server pass request bodies straight to `write`. Its own chain of six streams costs more than hashing and
- * counting together and, on Node 20, buffers up to 1 GiB if the client is faster than the disk. The library has no
- * option for this, so a protected method is replaced, and `exposeRawBody` must be called for each request.
+ * counting together. The library has no option for this, so a protected method is replaced, and `exposeRawBody` must be
+ * called for each request.
  */
 export function replaceBodyWriter({ handlers }: TusServer, write: BodyWriter): void {
   const writeToStore = async (

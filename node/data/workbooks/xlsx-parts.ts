@@ -54,7 +54,7 @@ export class XlsxZipPartReader {
       throw spreadsheetWorkbookErrors('unreadable', { reason: 'it is protected by a password' });
     // yauzl fails a part that turns out to be larger than it declares.
     this.budget.spend('bytes', entry.uncompressedSize);
-    const { parser } = (await import('sax')).default;
+    const { parser } = await import('sax');
     const xml = parser(true);
     xml.onerror = (error) => {
       throw error;

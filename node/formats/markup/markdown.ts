@@ -11,10 +11,16 @@ markdown.validateLink = (address) => getSafeLinkUrl(address) !== undefined;
 // site.
 markdown.renderer.rules.image = (tokens, index) => {
   const token = tokens[index];
-  return `[image: ${escapeHtml(token?.content || (token?.attrGet('src') ?? '').split('/').at(-1) || '')}]`;
+  return `[image: ${escapeHtml(
+    token?.content ||
+      String(token?.attrGet('src') ?? '')
+        .split('/')
+        .at(-1) ||
+      '',
+  )}]`;
 };
 markdown.renderer.rules.link_open = (tokens, index) =>
-  `<a href="${escapeHtml(tokens[index]?.attrGet('href') ?? '')}" target="_blank" rel="noopener noreferrer">`;
+  `<a href="${escapeHtml(String(tokens[index]?.attrGet('href') ?? ''))}" target="_blank" rel="noopener noreferrer">`;
 // Omit the language class, which is text controlled by the help's author.
 markdown.renderer.rules.fence = (tokens, index) =>
   `<pre><code>${escapeHtml(tokens[index]?.content ?? '')}</code></pre>\n`;

@@ -12,12 +12,10 @@ import { encodeTextAsByteString, type LineWriter } from './lines.js';
 /** The annotations of the columns that can be converted exactly. */
 const SUPPORTED = /^(STRING|UTF8|ENUM|INTEGER|U?INT_\d+|DATE|TIMESTAMP\w*|NULL)$/;
 
-// Node.js has Zstandard since version 22.15.
-const { zstdDecompressSync } = zlib as { zstdDecompressSync?: (bytes: Uint8Array) => Buffer };
 const compressors: Compressors = {
   GZIP: (bytes) => new Uint8Array(zlib.gunzipSync(bytes)),
   BROTLI: (bytes) => new Uint8Array(zlib.brotliDecompressSync(bytes)),
-  ...(zstdDecompressSync && { ZSTD: (bytes: Uint8Array) => new Uint8Array(zstdDecompressSync(bytes)) }),
+  ZSTD: (bytes) => new Uint8Array(zlib.zstdDecompressSync(bytes)),
 };
 const parsers = {
   stringFromBytes: (bytes: Uint8Array) => bytes && quote(Buffer.from(bytes).toString('latin1')),

@@ -4,7 +4,6 @@
  * All hosts use the same yamux windows, because differing initial windows reset streams, as do windows larger than
  * libp2p's read buffer. Peers are admitted by PeerId before multiplexing, so that a stranger can open no stream.
  */
-import '../polyfill.js';
 import type { Server, Socket } from 'node:net';
 import { noise } from '@chainsafe/libp2p-noise';
 import { type GossipSub, gossipsub } from '@libp2p/gossipsub';

@@ -157,7 +157,7 @@ export class StoreThread<Remote extends ThreadHandlers> {
       missedPings = 0;
       calls.dispatch(messages, handlers);
     });
-    worker.on('error', (error) => void this.end(running, error));
+    worker.on('error', (error: Error) => void this.end(running, error));
     worker.on('exit', (code) => void this.end(running, new Error(`it exited with code ${code}`)));
     return running;
   }

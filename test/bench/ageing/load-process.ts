@@ -2,7 +2,6 @@
  * Loads one account from a store, in a process that does nothing else, and prints an `AccountLoadCost` as JSON.
  * It needs `--expose-gc`. Arguments: the store's folder, the account, and `open` or `rebuild`.
  */
-import '../../../protocol/runtime/polyfill.js';
 import { GCProfiler } from 'node:v8';
 import { disableV8Pretenuring, setV8HeapGrowth } from '../../../bin/cli/garbage.js';
 import { ACCOUNT_LOG_DB_NAMESPACES } from '../../../protocol/log/namespaces.js';

@@ -1,5 +1,4 @@
 /** Child process that loads wrappers once and prints how long it took: `node load.js FOLDER [CACHE]`. */
-import '../../../protocol/runtime/polyfill.js';
 import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
 import { createToolbox } from '../../../node/toolbox/toolbox.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';

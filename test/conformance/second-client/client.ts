@@ -2,8 +2,6 @@
  * An independent read-only network member, written from docs/design/protocol/README.md. This folder imports no project
  * code.
  */
-// libp2p needs Promise.withResolvers, which Node 20 lacks.
-import 'core-js/actual/promise/with-resolvers.js';
 import assert from 'node:assert/strict';
 import { noise } from '@chainsafe/libp2p-noise';
 import { identify } from '@libp2p/identify';

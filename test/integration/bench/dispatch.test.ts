@@ -6,8 +6,7 @@ import { packageRoot } from '../../../protocol/runtime/package.js';
 import type { BenchResultRow } from '../../bench/rows.js';
 
 // It runs from the build, because it starts handlers that are beside its own file.
-const SCRIPT = `import('./dist/protocol/runtime/polyfill.js')
-  .then(() => import('./dist/test/bench/bench-dispatch.js'))
+const SCRIPT = `import('./dist/test/bench/bench-dispatch.js')
   .then(({ benchDispatch }) => benchDispatch({ runs: 1, samples: 3, pollingSamples: 1, acceptedJobs: 10 }))
   .then((rows) => console.log(JSON.stringify(rows)));`;
 

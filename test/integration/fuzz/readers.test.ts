@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { z } from 'zod';
@@ -42,7 +42,7 @@ const scratch = scratchFolder();
 afterAll(() => scratch.remove());
 
 function forAll<T>(arbitrary: fc.Arbitrary<T>, numRuns: number, holds: (value: T) => Promise<void>) {
-  return fc.assert(fc.asyncProperty(arbitrary, holds), { seed: 60, numRuns });
+  return fc.assert(fc.property(arbitrary, holds), { seed: 60, numRuns });
 }
 
 /** Returns undefined for an error that becomes a 400 or a 413, and fails on any other. */

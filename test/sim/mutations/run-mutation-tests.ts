@@ -55,7 +55,7 @@ async function runTest(
     [],
     {
       ...{ root, config: false, watch: false, reporters: [{}], testTimeout: 60_000 },
-      ...{ include: [file], testNamePattern: title, setupFiles: ['./protocol/runtime/polyfill.ts'] },
+      ...{ include: [file], testNamePattern: title },
     },
     { plugins: [{ name: 'apply-mutation', enforce: 'pre', load: (id) => sources.get(relative(root, id)) }] },
   );

@@ -93,7 +93,7 @@ function debianPackage(): void {
     return (JSON.parse(stdout) as { file: string }).file;
   };
   const [first, newer] = [build(), build('--revision', '2', '--system-node')];
-  assert.match(run(['dpkg-deb', '--field', newer, 'Depends']).stdout, /^nodejs \(>= 20\.19\)/);
+  assert.match(run(['dpkg-deb', '--field', newer, 'Depends']).stdout, /^nodejs \(>= 26\)/);
   assert.match(run(['dpkg-deb', '--field', first, 'Depends']).stdout, /\blibatomic1\b/);
   const listed = run(['dpkg-deb', '--contents', first]).stdout.trim().split('\n');
   const odd = listed.filter(

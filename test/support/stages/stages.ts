@@ -2,7 +2,6 @@
 import { join } from 'node:path';
 import type { TestTier } from '../tiers.js';
 import { CORE_E2E_FILES, NETWORK_E2E_FILES, NODE_E2E_FILES } from './e2e-lists.js';
-import { SUPPORTED_NODE_MAJORS } from './node-majors.js';
 import { listQuickIntegrationFiles, SLOW_INTEGRATION_FILES } from './slow-list.js';
 import { readStageCountFile, readVitestCounts, type TestStageCounts } from './stage-count.js';
 
@@ -73,7 +72,6 @@ export function listStages(scratch: string, commit: string): TestStage[] {
   });
   // The files are named, because vitest does not pass `--exclude` on to its projects. They are too many to print.
   const { files: _, ...quickIntegration } = vitest('integration', 'integration tests', listQuickIntegrationFiles());
-  const otherMajors = SUPPORTED_NODE_MAJORS.filter((major) => !process.version.startsWith(`v${major}.`));
   return [
     stage('fast', 3, check('format and lint', 'node_modules/@biomejs/biome/bin/biome check --error-on-warnings .')),
     stage('fast', 5, check('types', 'node_modules/typescript-native/bin/tsc -p tsconfig.json --noEmit')),
@@ -99,12 +97,6 @@ export function listStages(scratch: string, commit: string): TestStage[] {
     stage('long', 20, simulate('simulator', `${firstNewSeed}-${firstNewSeed + NEW_SEEDS - 1}`)),
     stage('long', 15, simulate('takeovers', '1-10', '--standby')),
     stage('long', 15, check('the story', 'dist/bin/demo.js --story')),
-    ...otherMajors.map((major) =>
-      stage('long', 20, {
-        ...counting(`Node ${major}`, 'dist/test/support/stages/majors.js', String(major)),
-        usesRegistry: true,
-      }),
-    ),
   ];
 }
 

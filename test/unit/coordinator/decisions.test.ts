@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   checkInventoryCopies,
@@ -157,9 +157,9 @@ describe('presence', () => {
     expect(computePeerPresence({ ...crashed, lagMs: 3000 }, NOW, rules).presence).toBe('dead');
   });
 
-  it('never improves while a node stays silent', () => {
+  it('never improves while a node stays silent', async () => {
     const order = ['alive', 'unroutable', 'dead'];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(20_000), fc.nat(20_000), fc.boolean(), (early, more, open) => {
         const contact = { open, lastHeardMs: NOW, ...(open ? {} : { closedAtMs: NOW, redialed: 'refused' as const }) };
         const at = (ms: number) => order.indexOf(computePeerPresence(contact, NOW + ms, rules).presence);

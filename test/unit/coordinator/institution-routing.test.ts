@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { RecentAnonymousUsersPerNode } from '../../../coordinator/homes/recent-visitors.js';
 import { chooseBestNodeForUser, type UserRoutingCandidateNode } from '../../../coordinator/members/routing.js';
@@ -33,7 +33,7 @@ describe('a user who must leave a home node', () => {
     expect(route.reasons).toContain('no other node of u is responding with free space and spare capacity');
   });
 
-  it('is routed by cost alone, and for the same reasons, where each institution has one node', () => {
+  it('is routed by cost alone, and for the same reasons, where each institution has one node', async () => {
     const load = fc.record({ queued: fc.nat(300), running: fc.nat(4), users: fc.nat(1000), routable: fc.boolean() });
     const property = fc.property(fc.array(load, { minLength: 4, maxLength: 4 }), (loads) => {
       const nodes = ['u1', 'f1', 'm1', 'z1'].map((peerId, at) => node(peerId, loads[at]));
@@ -42,7 +42,7 @@ describe('a user who must leave a home node', () => {
         chooseBestNodeForUser({ client: HERE, exclude: ['u1'] }, plain),
       );
     });
-    fc.assert(property, { seed: 37 });
+    await fc.assert(property, { seed: 37 });
   });
 });
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { listMarkerLabelCandidates, placeLabels } from '../../../coordinator/dashboard/app/labels.js';
 
@@ -12,7 +12,7 @@ it('names a pair of nodes, counts a larger group, and shortens names on a crowde
   expect(listMarkerLabelCandidates(names, true)).toEqual(['Uppsala +2']);
 });
 
-it('keeps labels on the map and apart, and always names a lone marker', () => {
+it('keeps labels on the map and apart, and always names a lone marker', async () => {
   const marker = fc.record({
     at: fc.tuple(fc.nat(MAP.width), fc.nat(MAP.height)),
     texts: fc.tuple(fc.string({ minLength: 1, maxLength: 30 })),
@@ -33,5 +33,5 @@ it('keeps labels on the map and apart, and always names a lone marker', () => {
       ),
     ).toEqual([]);
   });
-  fc.assert(property, { seed: 1, numRuns: 30 });
+  await fc.assert(property, { seed: 1, numRuns: 30 });
 });

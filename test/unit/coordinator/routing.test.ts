@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   chooseBestNodeForUser,
@@ -136,8 +136,8 @@ describe('node selection', () => {
     expect(chooseBestNodeForUser({ client: UPPSALA }, allFull).node).toBe('uppsala');
   });
 
-  it('never chooses a draining, unroutable or excluded node, and ignores the order of nodes', () => {
-    fc.assert(
+  it('never chooses a draining, unroutable or excluded node, and ignores the order of nodes', async () => {
+    await fc.assert(
       fc.property(anyNodes, fc.nat(11), fc.integer(), (nodes, which, seed) => {
         const exclude = nodes.slice(which, which + 1).map(({ peerId }) => peerId);
         const route = chooseBestNodeForUser({ client: STOCKHOLM, exclude }, nodes);

@@ -6,7 +6,7 @@ import { EventEmitter, once } from 'node:events';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { setImmediate } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { FastifyInstance } from 'fastify';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { reads } from '../../../../node/api/http/route-rules.js';
@@ -68,7 +68,7 @@ it.each([
   });
 });
 
-it('the depth check on JSON text agrees with the parsed value, whatever its strings contain', () => {
+it('the depth check on JSON text agrees with the parsed value, whatever its strings contain', async () => {
   const string = fc.string({ unit: fc.constantFrom(...'[]{}"\\a') });
   const { value } = fc.letrec((tie) => ({
     value: fc.oneof(
@@ -83,7 +83,7 @@ it('the depth check on JSON text agrees with the parsed value, whatever its stri
     if (isWithinJsonLimits(one, { depthMax })) scan();
     else expect(scan).toThrow('nested deeper');
   });
-  fc.assert(agrees, { seed: 53, numRuns: 500 });
+  await fc.assert(agrees, { seed: 53, numRuns: 500 });
 });
 
 it('a form may have 5000 fields', async () => {

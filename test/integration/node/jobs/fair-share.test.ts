@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { JobConcurrencyLimit, JobQueuePriorityAndLimits } from '../../../../node/jobs/destination.js';
 import { FairShareQueue, type FairShareQueueEntry } from '../../../../node/jobs/queue/fair-share.js';
@@ -39,7 +39,7 @@ const countTurns = (turns: string, account: string) => turns.split(account).leng
 afterEach(() => vi.restoreAllMocks());
 
 describe('fair-share scheduling', () => {
-  it('is round-robin over accounts by default, and reports exact queue positions', () => {
+  it('is round-robin over accounts by default, and reports exact queue positions', async () => {
     const steps = fc.array(fc.tuple(fc.nat(9), fc.nat(40)), { maxLength: 120, size: 'max' });
     const check = (list: [number, number][]) => {
       const queue = new FairShareQueue<FairShareQueueEntry>();
@@ -68,7 +68,7 @@ describe('fair-share scheduling', () => {
       const rest = round.flat().map(() => take(() => true) as FairShareQueueEntry);
       expect(rest.map(({ job }) => queue.position(job))).toEqual(rest.map((_, index) => index + 1));
     };
-    fc.assert(fc.property(steps, check), SEEDED);
+    await fc.assert(fc.property(steps, check), SEEDED);
   });
 
   it('shares cores by weight, between groups and within a group', () => {
@@ -128,7 +128,7 @@ describe('fair-share scheduling', () => {
     }
   });
 
-  it('delays a first job by at most one turn for any weights, costs, groups and arrival order', () => {
+  it('delays a first job by at most one turn for any weights, costs, groups and arrival order', async () => {
     const number = fc.constantFrom(0, 0.01, 1, 3, 64, 1e9, Number.NaN);
     const group = fc.option(fc.record({ name: fc.constantFrom('x', 'y'), weight: number }), {
       nil: undefined,
@@ -150,7 +150,7 @@ describe('fair-share scheduling', () => {
         expect(queue.turns(2)).toContain('b');
       },
     );
-    fc.assert(promise, SEEDED);
+    await fc.assert(promise, SEEDED);
   });
 
   it("delays a first job by at most one turn when the other account's weight rises meanwhile", () => {
@@ -224,7 +224,7 @@ describe('concurrency limits', () => {
     expect(queue.turns(2)).toBe('b-');
   });
 
-  it('select the same job as an exhaustive search', () => {
+  it('select the same job as an exhaustive search', async () => {
     const all = [limit('x', 1), limit('x', 2), limit('y', 2), limit('z', 1)];
     const step = fc.tuple(fc.nat(9), fc.nat(999), fc.subarray(all), fc.subarray(LANES, { minLength: 1 }));
     const same = fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
@@ -249,7 +249,7 @@ describe('concurrency limits', () => {
         else expect(queue.remove(`job${pick % 50}`)).toBe(plain.remove(`job${pick % 50}`));
       }
     });
-    fc.assert(same, SEEDED);
+    await fc.assert(same, SEEDED);
   });
 });
 

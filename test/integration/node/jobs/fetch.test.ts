@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import type { Datatypes } from '../../../../node/formats/datatypes/datatypes.js';
@@ -434,7 +434,7 @@ describe('line ending conversion', () => {
   it('gives the same result for any chunk boundaries', async () => {
     const text = fc.string({ unit: fc.constantFrom('a', ' ', '\t', '\r', '\n', 'é'), maxLength: 40 });
     await fc.assert(
-      fc.asyncProperty(text, fc.array(fc.nat(40), { maxLength: 5 }), fc.boolean(), async (whole, cuts, tabs) => {
+      fc.property(text, fc.array(fc.nat(40), { maxLength: 5 }), fc.boolean(), async (whole, cuts, tabs) => {
         const offsets = [0, ...cuts.filter((cut) => cut <= whole.length).sort((a, b) => a - b), whole.length];
         const chunks = offsets.slice(1).map((end, index) => whole.slice(offsets[index], end));
         let expected = whole.replace(/\r\n?/g, '\n');

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { clipText, getJsonByteLength, shrinkOutcomeToFit } from '../../../../node/data/datasets/outcome-size.js';
 import { buildOutcomeFromRun, type JobExecutionDetails } from '../../../../node/jobs/outputs/outcome.js';
@@ -39,13 +39,13 @@ const buildResult = (outputs: number, text: string): JobRunResult => ({
 });
 
 describe('an outcome', () => {
-  it("always fits the entry size limit and schema, and preserves the outputs' state, datatype and files", () => {
+  it("always fits the entry size limit and schema, and preserves the outputs' state, datatype and files", async () => {
     const text = fc.oneof(
       fc.string({ maxLength: 9000, unit: 'binary' }),
       fc.constant('\u0001'.repeat(8192)),
       fc.constant('😀'.repeat(5000)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 100 }), text, (count, sample) => {
         const outcome = buildOutcomeFromRun(base, buildResult(count, sample), buildDetails(count, sample));
         expect(getJsonByteLength(outcome)).toBeLessThanOrEqual(ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { renderToolHelp } from '../../../../node/toolbox/help/help.js';
 
@@ -235,8 +235,8 @@ describe('arbitrary help text', () => {
     .array(fc.oneof({ weight: 4, arbitrary: piece }, fc.string({ maxLength: 5 })), { maxLength: 60 })
     .map((pieces) => pieces.join(''));
 
-  it.each(['restructuredtext', 'markdown', 'plain_text'])('%s produces only allowed tags', (format) => {
-    fc.assert(
+  it.each(['restructuredtext', 'markdown', 'plain_text'])('%s produces only allowed tags', async (format) => {
+    await fc.assert(
       fc.property(text, (given) => check(renderToolHelp(given, format))),
       { numRuns: 600 },
     );

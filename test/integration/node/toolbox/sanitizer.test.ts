@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { defaultToolParameterSanitizer } from '../../../../node/toolbox/parameters/sanitizer.js';
 import type { Toolbox } from '../../../../node/toolbox/tool.js';
@@ -68,8 +68,8 @@ describe('a text parameter', () => {
     expect(result.outputs.out?.split('|')[4]).toBe('__sq__XsemiX touch ownedXsemiX echo __sq__XdollarX(id)');
   });
 
-  it('contains only allowed characters after sanitizing, for any input', () => {
-    fc.assert(
+  it('contains only allowed characters after sanitizing, for any input', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'binary' }), (text) => {
         expect(defaultToolParameterSanitizer(text)).toMatch(/^[A-Za-z0-9 \-=_.()/+*^,:?!]*$/);
       }),

@@ -1,5 +1,5 @@
 import { DOMParser, type Node as DomNode, type Element } from '@xmldom/xmldom';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   elementText,
@@ -186,8 +186,8 @@ describe('compared with @xmldom/xmldom', () => {
     return [given.tagName, attributes, own.trim() === '' ? '' : own.replace(/\s+/g, ' ').trim(), inside];
   };
 
-  it('a well-formed document gives the same tree', () => {
-    fc.assert(
+  it('a well-formed document gives the same tree', async () => {
+    await fc.assert(
       fc.property(fc.array(node, { maxLength: 5 }), (nodes) => {
         const source = `<tool>${nodes.join('')}</tool>`;
         const dom = new DOMParser({ onError: () => {} }).parseFromString(source, 'text/xml').documentElement as Element;
@@ -200,7 +200,7 @@ describe('compared with @xmldom/xmldom', () => {
     );
   });
 
-  it('arbitrary input is either parsed or rejected with a location', () => {
+  it('arbitrary input is either parsed or rejected with a location', async () => {
     const piece = fc.constantFrom(
       '<',
       '>',
@@ -228,7 +228,7 @@ describe('compared with @xmldom/xmldom', () => {
       'é',
       '\ud800',
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.oneof(piece, fc.string({ maxLength: 3 })), { maxLength: 30 }), (pieces) => {
         const source = pieces.join('');
         try {

@@ -1,5 +1,5 @@
 /** Tests that a view that loads records lazily from the record index equals a fully loaded view. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
 import type { StampedAccountRecord } from '../../../../protocol/account/patch.js';
@@ -85,12 +85,12 @@ async function recordsOf({ store }: TestLog): Promise<StampedAccountRecord[]> {
   return rows.map(([, row]) => JSON.parse(Buffer.from(row).toString()) as StampedAccountRecord);
 }
 
-it('the total size is right at any stage of counting the blobs in the background', () => {
+it('the total size is right at any stage of counting the blobs in the background', async () => {
   const blob = fc.option(fc.constantFrom('a', 'b', 'c'), { nil: undefined });
   const step = fc.record({ id: fc.nat(5).map(String), blob, batches: fc.nat(3), isRead: fc.boolean() });
   const sizeOf = (letter: string) => 10 ** 'abc'.indexOf(letter);
   const filesOf = (letter?: string) => (letter ? { files: [[letter.repeat(12), sizeOf(letter)] as const] } : {});
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step), (steps) => {
       const held = new Map<string, string | undefined>(Object.entries({ 0: 'a', 1: 'a', 2: 'b', 3: undefined }));
       const index = new AccountRecordIndex();
@@ -111,10 +111,10 @@ it('the total size is right at any stage of counting the blobs in the background
 describe('a view opened from the record index', () => {
   it('equals the result of applying all entries, however many were stored before and in any order of arrival', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.array(draft, { minLength: 1, maxLength: 8 }), { minLength: 1, maxLength: 4 }),
         fc.nat(100),
-        fc.infiniteStream(fc.nat(100)),
+        fc.iterator(fc.nat(100), { minLength: Infinity }),
         async (lists, share, chance) => {
           const target = await openTestLog({ node: 'holder' });
           const runs: (LogSegmentEntryBatch | undefined)[][] = [];
@@ -135,7 +135,7 @@ describe('a view opened from the record index', () => {
           const all = runs.flat().length;
           const receiveUntil = async (log: TestLog, until: number) => {
             while (left().flat().length > until) {
-              const own = left()[chance.next().value % left().length];
+              const own = left()[(chance.next().value ?? 0) % left().length];
               const run = own?.shift();
               if (run) await log.log.receive(run);
             }
@@ -287,7 +287,7 @@ describe('the stored record index', () => {
       fc.boolean(),
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 30 }), async (steps) => {
+      fc.property(fc.array(step, { minLength: 20, maxLength: 30 }), async (steps) => {
         const { write, reopen } = createStoredIndex();
         for (const [first, length, isReopened] of steps) {
           write(first, length);

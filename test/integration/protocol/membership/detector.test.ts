@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { PeerFailureAccusation } from '../../../../protocol/membership/announcement.js';
 import {
@@ -43,7 +43,7 @@ class Observer {
 
   /** Advances time in regular ticks. Every peer that is not in `silent` responds to probes. */
   run(ms: number): void {
-    for (const end = this.now + ms; this.now < end; ) {
+    for (const end = this.now + ms; this.now < end;) {
       this.now += FAILURE_DETECTOR_TICK_MS;
       const effects = this.detector.tick(this.now, this.lagMs);
       this.done.push(...effects);
@@ -244,7 +244,7 @@ describe('the failure detector', () => {
     expect(observer.liveness()).toBe('alive');
   });
 
-  it('reaches the same state regardless of the order and repetition of announcements', () => {
+  it('reaches the same state regardless of the order and repetition of announcements', async () => {
     const claims = fc.array(
       fc.record({
         peer: fc.constantFrom('b', 'c'),
@@ -265,8 +265,8 @@ describe('the failure detector', () => {
       refutation: one.sequence >> 1,
       leaves: one.sequence === 4,
     });
-    fc.assert(
-      fc.property(claims, fc.infiniteStream(fc.nat()), (some, picks) => {
+    await fc.assert(
+      fc.property(claims, fc.iterator(fc.nat(), { minLength: Infinity }), (some, picks) => {
         const see = (order: readonly NodeLivenessAnnouncement[]) => {
           const detector = new FailureDetector({ self: 'a', random: () => 0 }, 0);
           for (const one of order) detector.announced(one);

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { quoteLikePython } from '../../../../node/toolbox/cheetah/module-text.js';
 import { packageRoot } from '../../../../protocol/runtime/package.js';
@@ -14,7 +14,9 @@ const AWKWARD_WORDS = [
   ...['a;echo b', 'a&&b', 'a|b', '-n', '--', '=sh', 'a=b', '%1', 'Zürich', 'voilà', '日本語', '😀', '\u2028'],
 ];
 const ASCII = Array.from({ length: 127 }, (_, index) => String.fromCharCode(index + 1));
-const MIXED_WORDS = fc.sample(fc.string({ unit: fc.constantFrom(...AWKWARD_WORDS), maxLength: 5 }), 300);
+const MIXED_WORDS = await fc.sample(fc.string({ unit: fc.constantFrom(...AWKWARD_WORDS), maxLength: 5 }), {
+  numRuns: 300,
+});
 
 describe.each(['sh', 'bash', 'zsh'])('%s', (shell) => {
   // Python leaves a leading `=` bare, which only zsh expands. Jobs never run in zsh.

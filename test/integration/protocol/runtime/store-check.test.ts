@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { findLevelDbLogCorruptionOffset } from '../../../../protocol/runtime/store/leveldb-log.js';
 import {
@@ -52,16 +52,16 @@ describe('the integrity check before opening a store', () => {
     expect(findLevelDbDamage(join(scratch.path, 'nothing'), { mustExist: true })).toBe('its files are missing');
   });
 
-  it('accepts a write-ahead log that a crash truncated at any point', () => {
-    fc.assert(
+  it('accepts a write-ahead log that a crash truncated at any point', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: log.length }), (end) => {
         expect(findLevelDbLogCorruptionOffset(log.subarray(0, end))).toBeUndefined();
       }),
     );
   });
 
-  it('detects any changed byte before the last record after a crash', () => {
-    fc.assert(
+  it('detects any changed byte before the last record after a crash', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: lastRecordAt - 1 }), fc.integer({ min: 1, max: 255 }), (at, mask) => {
         const changed = Buffer.from(log);
         changed[at] = (changed[at] as number) ^ mask;
@@ -197,9 +197,9 @@ describe('the tables of a store after a crash', () => {
     expect(numbers.sort()).toEqual(found.sort());
   });
 
-  it('fail the check when any byte is changed', () => {
+  it('fail the check when any byte is changed', async () => {
     expect(table.length).toBeGreaterThan(100_000);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: table.length - 1 }), fc.integer({ min: 1, max: 255 }), (at, mask) => {
         const changed = Buffer.from(table);
         changed[at] = (changed[at] as number) ^ mask;
@@ -219,14 +219,14 @@ describe('the tables of a store after a crash', () => {
     }
   });
 
-  it('fail the check when truncated or replaced by random bytes', () => {
-    fc.assert(
+  it('fail the check when truncated or replaced by random bytes', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: table.length - 1 }), (end) => {
         expect(findLevelDbTableCorruptionOffset(table.subarray(0, end))).toBeDefined();
       }),
       { numRuns: 50 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         expect(findLevelDbTableCorruptionOffset(bytes)).toBeDefined();
       }),

@@ -17,17 +17,14 @@ describe('the lockfile', () => {
   const listIncompatible = (packages: typeof LOCKED_RUNTIME_PACKAGES, version: string) =>
     packages.filter(([, { engines }]) => !satisfies(version, engines?.node ?? '*')).map(([path]) => path);
 
-  it.each(['20.19.0', '22.0.0', '24.0.0', '26.0.0'])(
-    'has no runtime dependency that excludes Node.js %s',
-    (version) => {
-      expect(listIncompatible(LOCKED_RUNTIME_PACKAGES, version)).toEqual([]);
-    },
-  );
+  it('has no runtime dependency that excludes Node.js 26', () => {
+    expect(listIncompatible(LOCKED_RUNTIME_PACKAGES, '26.0.0')).toEqual([]);
+  });
 
-  it.each(['20.19.0', '22.12.0', '24.0.0', '26.0.0'])('has no build dependency that excludes Node.js %s', (version) => {
+  it('has no build dependency that excludes Node.js 26', () => {
     // npm silently skips an optional package whose `engines` do not match.
     const needed = Object.entries(LOCKED_PACKAGES).filter(([, { optional }]) => !optional);
-    expect(listIncompatible(needed, version)).toEqual([]);
+    expect(listIncompatible(needed, '26.0.0')).toEqual([]);
   });
 
   it('is the only one, and names no registry', () => {

@@ -1,7 +1,7 @@
 import { chmod, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { checkEmail, checkUsername, validateNewPassword } from '../../../../node/accounts/account-rules.js';
 import { accountOfApiKey, loadSecretCipher, newApiKey, SecretCipher } from '../../../../node/accounts/auth/api-keys.js';
@@ -44,9 +44,9 @@ describe('the rules for e-mail addresses, names and passwords', () => {
 });
 
 describe('SecretCipher', () => {
-  it('decrypts a secret only for the same owner, and only if it is unaltered', () => {
+  it('decrypts a secret only for the same owner, and only if it is unaltered', async () => {
     const cipher = new SecretCipher(random.bytes(32), { random });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.string({ unit: 'grapheme', maxLength: 100 }), fc.nat(), (text, at) => {
         const sealed = cipher.seal(text, ACCOUNT);
         expect(cipher.open(sealed, ACCOUNT)).toBe(text);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { planFetchTargets as plan } from '../../../../node/api/uploads/fetch-request.js';
 import { isDomainError } from '../../../../protocol/runtime/errors.js';
@@ -196,8 +196,8 @@ it('a composite dataset is an HTML page plus extra files with the names that too
   );
 });
 
-it('arbitrary JSON is either accepted or rejected with a domain error', () => {
-  fc.assert(
+it('arbitrary JSON is either accepted or rejected with a domain error', async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), fc.jsonValue(), (targets, inputs) => {
       for (const attempt of [() => planItems({ targets }), () => planItems(targets), () => planForm(inputs)]) {
         try {

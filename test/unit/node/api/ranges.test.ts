@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { matchesIfNoneMatch, matchesIfRange, parseRange } from '../../../../node/api/http/ranges.js';
 
@@ -35,8 +35,8 @@ it('If-Range matches only the identical strong ETag', () => {
   }
 });
 
-it('a parsed range never extends beyond the file', () => {
-  fc.assert(
+it('a parsed range never extends beyond the file', async () => {
+  await fc.assert(
     fc.property(fc.string(), fc.nat(), fc.nat(), fc.nat(100), (noise, a, b, size) => {
       for (const header of [noise, `bytes=${a}-${b}`, `bytes=-${a}`, `bytes=${a}-`]) {
         const range = parseRange(header, size);

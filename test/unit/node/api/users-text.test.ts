@@ -2,7 +2,7 @@
  * Tests how the server prevents user-supplied text from running as script. test/e2e/users-text.test.ts tests the same
  * in a browser.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, expect, it } from 'vitest';
 import { escapeActiveMarkup, unescapeActiveMarkup } from '../../../../node/formats/markup/inert-text.js';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
@@ -36,10 +36,10 @@ it.each([
   expect(escapeActiveMarkup(text)).not.toContain('<');
 });
 
-it('escaping is reversible', () => {
+it('escaping is reversible', async () => {
   const texts = fc.string({ unit: fc.constantFrom('<', '&', 'lt;', 'amp;', '>', 'a') });
   const survives = (text: string) => unescapeActiveMarkup(escapeActiveMarkup(`<script>${text}`)) === `<script>${text}`;
-  fc.assert(fc.property(texts, survives), { seed: 59 });
+  await fc.assert(fc.property(texts, survives), { seed: 59 });
 });
 
 it('a field that is sent back as it was received keeps its stored text', async () => {

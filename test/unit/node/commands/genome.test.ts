@@ -1,5 +1,5 @@
 /** The decisions of `galaxy-node genome install`, and its handling of FASTA text. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { FastaTidier } from '../../../../node/commands/genome/fasta.js';
 import { buildManagerInputs, getStarValues } from '../../../../node/commands/genome/manager-inputs.js';
@@ -27,10 +27,10 @@ const tablesWith = (...filled: string[]) => ({
 });
 
 describe('FASTA text', () => {
-  it('gets lines of 60 bases, whatever its line ends, widths and chunks', () => {
+  it('gets lines of 60 bases, whatever its line ends, widths and chunks', async () => {
     const sequences = fc.array(fc.stringMatching(/^[ACGTNacgt]{1,200}$/, { size: 'max' }), { minLength: 1 });
     const layout = [fc.constantFrom('\n', '\r\n', '\r', ' \n\n'), fc.integer({ min: 1, max: 90 })] as const;
-    fc.assert(
+    await fc.assert(
       fc.property(sequences, ...layout, fc.integer({ min: 1, max: 300 }), (all, end, width, chunkBytes) => {
         const lines = (length: number) =>
           all.flatMap((one, index) => [`>s${index} text`, ...(one.match(new RegExp(`.{1,${length}}`, 'g')) ?? [])]);

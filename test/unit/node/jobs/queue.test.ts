@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { describeQueuePosition, type FairShareQueueEntry, JobQueue } from '../../../../node/jobs/queue/queue.js';
 import type { KeyValueStore } from '../../../../protocol/runtime/store/store.js';
@@ -23,8 +23,8 @@ const jobs = fc
   .map((accounts) => accounts.map((account, order): FairShareQueueEntry => ({ account, order, job: `job${order}` })));
 
 describe('the job queue', () => {
-  it('hands out every job once, first come first served within an account', () => {
-    fc.assert(
+  it('hands out every job once, first come first served within an account', async () => {
+    await fc.assert(
       fc.property(jobs, (items) => {
         const taken = drain(createQueue(items));
         expect(new Set(taken.map(({ job }) => job)).size).toBe(items.length);
@@ -36,8 +36,8 @@ describe('the job queue', () => {
     );
   });
 
-  it('lets no account take two turns while another one waits', () => {
-    fc.assert(
+  it('lets no account take two turns while another one waits', async () => {
+    await fc.assert(
       fc.property(jobs, (items) => {
         const taken = drain(createQueue(items));
         taken.forEach((item, index) => {
@@ -54,8 +54,8 @@ describe('the job queue', () => {
     );
   });
 
-  it('reports positions that match the order in which jobs are dequeued', () => {
-    fc.assert(
+  it('reports positions that match the order in which jobs are dequeued', async () => {
+    await fc.assert(
       fc.property(jobs, fc.array(fc.nat(59), { maxLength: 20 }), fc.nat(10), (items, removed, takenBefore) => {
         const queue = createQueue(items);
         for (let count = 0; count < takenBefore; count++) queue.take();
@@ -70,8 +70,8 @@ describe('the job queue', () => {
     );
   });
 
-  it('orders requeued jobs by acceptance, not by when they were pushed', () => {
-    fc.assert(
+  it('orders requeued jobs by acceptance, not by when they were pushed', async () => {
+    await fc.assert(
       fc.property(jobs, fc.integer(), (items, seed) => {
         const shuffled = [...items].sort((a, b) => ((a.order * 7919 + seed) % 31) - ((b.order * 7919 + seed) % 31));
         const own = (queue: JobQueue) => drain(queue).filter(({ account }) => account === 'anna');

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { lintToolFile, lintWrapper } from '../../../../node/toolbox/lint/lint.js';
 import { temporaryFolder } from '../../../fixtures/node/toolbox/run-tool.js';
@@ -234,7 +234,7 @@ describe('every wrapper', () => {
       { minLength: 1, maxLength: 4 },
     );
     await fc.assert(
-      fc.asyncProperty(places, async (changes) => {
+      fc.property(places, async (changes) => {
         let text = GOOD;
         for (const [at, length, instead] of changes) text = text.slice(0, at) + instead + text.slice(at + length);
         for (const finding of await lintWrapper(text, join(folder.path, 'tool.xml'))) {

@@ -2,7 +2,7 @@
  * Generators of random log entries. An entry type without a generator is a compile error. Ids, timestamps and values
  * come from small pools, so that entries often conflict.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { CopyControl } from '../../../../protocol/account/copy-control.js';
 import {
   type DatasetContent,

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type LogEntryType, logEntrySchemas, logEntryToRecordPatches } from '../../../../protocol/account/entries.js';
 import type { AccountLogEntry, JsonObject } from '../../../../protocol/account/entry.js';
@@ -28,8 +28,8 @@ function disordered(entries: AccountLogEntry[]): fc.Arbitrary<AccountLogEntry[]>
 describe('applying entries', () => {
   it.each(Object.keys(entryPayloadArbitraries) as LogEntryType[])(
     'has a generator for %s whose payloads satisfy the schema',
-    (type) => {
-      fc.assert(
+    async (type) => {
+      await fc.assert(
         fc.property(entryPayloadArbitraries[type] as fc.Arbitrary<object>, (payload) => {
           expect(logEntrySchemas[type].safeParse(JSON.parse(JSON.stringify(payload))).error).toBeUndefined();
           expect(logEntryToRecordPatches(type, payload as JsonObject)).not.toEqual([]);
@@ -39,8 +39,8 @@ describe('applying entries', () => {
     },
   );
 
-  it('gives the same state for any permutation and duplication of the entries', () => {
-    fc.assert(
+  it('gives the same state for any permutation and duplication of the entries', async () => {
+    await fc.assert(
       fc.property(
         segmentsArbitrary.chain((lists) => {
           const entries = lists.flat();
@@ -54,8 +54,8 @@ describe('applying entries', () => {
     );
   });
 
-  it('gives the same state when a prefix was applied earlier, for any interleaving of segments', () => {
-    fc.assert(
+  it('gives the same state when a prefix was applied earlier, for any interleaving of segments', async () => {
+    await fc.assert(
       fc.property(
         segmentsArbitrary.chain((lists) =>
           fc.tuple(fc.constant(lists), fc.array(fc.nat(2), { maxLength: 40 }), fc.nat(36)),
@@ -80,8 +80,8 @@ describe('applying entries', () => {
     );
   });
 
-  it('gives the same view incrementally as in one pass', () => {
-    fc.assert(
+  it('gives the same view incrementally as in one pass', async () => {
+    await fc.assert(
       fc.property(segmentsArbitrary, (lists) => {
         const entries = lists.flat();
         const view = new MaterialisedAccountView(ACCOUNT);

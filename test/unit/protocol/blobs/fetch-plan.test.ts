@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { BlobChunkBitmap } from '../../../../protocol/blobs/bitmap.js';
 import { CHUNKS_BEFORE_DUPLICATE_FETCH, ChunkFetchScheduler } from '../../../../protocol/blobs/fetch-plan.js';
@@ -50,9 +50,9 @@ describe('a fetch plan', () => {
     expect(plan.take('third', 16)).toBeUndefined();
   });
 
-  it('completes for any sequence of deliveries and dropped sources', () => {
+  it('completes for any sequence of deliveries and dropped sources', async () => {
     const step = fc.record({ source: fc.integer({ min: 0, max: 3 }), brings: fc.nat(8), drops: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 60 }), fc.array(step, { maxLength: 60 }), (chunks, steps) => {
         const plan = new ChunkFetchScheduler(BlobChunkBitmap.empty(chunks));
         for (const { source, brings, drops } of steps) {

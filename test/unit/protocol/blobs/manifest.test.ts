@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CID } from 'multiformats/cid';
 import { create as createDigest } from 'multiformats/hashes/digest';
 import { describe, expect, it } from 'vitest';
@@ -28,8 +28,8 @@ const manifests = fc.array(hashes, { maxLength: 40 }).chain((chunks) =>
 );
 
 describe('the id as a CID', () => {
-  it('equals the CID that multiformats computes for the manifest', () => {
-    fc.assert(
+  it('equals the CID that multiformats computes for the manifest', async () => {
+    await fc.assert(
       fc.property(manifests.map(manifestToBytes), (bytes) => {
         expect(computeBlobId(bytes)).toBe(CID.createV1(0x55, createDigest(0x1e, blake3(bytes))).toString());
       }),
@@ -44,8 +44,8 @@ describe('BLAKE3', () => {
     expect(hex).toBe('af1349b9f5f9a1a6a0404dea36dcc9499bcb25c9adc112b7cc9a93cae41f3262');
   });
 
-  it('gives the same hash natively, portably and incrementally', () => {
-    fc.assert(
+  it('gives the same hash natively, portably and incrementally', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 5000 }), fc.nat(5000), (bytes, cut) => {
         const pieces = createBlake3().update(bytes.subarray(0, cut)).update(bytes.subarray(cut)).digest();
         expect(Buffer.compare(pieces, blake3(bytes))).toBe(0);
@@ -57,8 +57,8 @@ describe('BLAKE3', () => {
 });
 
 describe('a manifest', () => {
-  it('round-trips through its encoding and verifies against its blob id', () => {
-    fc.assert(
+  it('round-trips through its encoding and verifies against its blob id', async () => {
+    await fc.assert(
       fc.property(manifests, (manifest) => {
         const bytes = manifestToBytes(manifest);
         const id = computeBlobId(bytes);
@@ -69,8 +69,8 @@ describe('a manifest', () => {
     );
   });
 
-  it('is rejected when any byte is changed', () => {
-    fc.assert(
+  it('is rejected when any byte is changed', async () => {
+    await fc.assert(
       fc.property(manifests, fc.nat(), fc.integer({ min: 1, max: 255 }), (manifest, position, change) => {
         const bytes = manifestToBytes(manifest);
         const id = computeBlobId(bytes);
@@ -81,8 +81,8 @@ describe('a manifest', () => {
     );
   });
 
-  it('cannot be parsed from random bytes', () => {
-    fc.assert(
+  it('cannot be parsed from random bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         expect(() => parseManifest(bytes)).toThrow(expect.objectContaining({ code: 'blobs/bad-manifest' }));
       }),
@@ -115,8 +115,8 @@ describe('a bitmap', () => {
     .integer({ min: 0, max: 300 })
     .chain((length) => fc.tuple(fc.constant(length), length === 0 ? fc.constant([]) : fc.array(fc.nat(length - 1))));
 
-  it('preserves its bits through serialisation and inversion', () => {
-    fc.assert(
+  it('preserves its bits through serialisation and inversion', async () => {
+    await fc.assert(
       fc.property(bits, ([length, set]) => {
         const bitmap = BlobChunkBitmap.empty(length);
         for (const index of set) bitmap.add(index);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InFlightTaskAndByteLimiter } from '../../../../protocol/blobs/window.js';
 
@@ -70,7 +70,7 @@ describe('a backpressure window', () => {
   it('never exceeds its limits, and eventually runs every task in order', async () => {
     const bytes = fc.array(fc.nat(12), { maxLength: 40 });
     await fc.assert(
-      fc.asyncProperty(bytes, fc.infiniteStream(fc.nat()), async (sizes, picks) => {
+      fc.property(bytes, fc.iterator(fc.nat(), { minLength: Infinity }), async (sizes, picks) => {
         const tasks = new ManualTasks();
         const window = new InFlightTaskAndByteLimiter({ bytesMax: 10, worksMax: 4 });
         const adding = Promise.all(sizes.map((size, name) => window.add(size, tasks.work(name))));

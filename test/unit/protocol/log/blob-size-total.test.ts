@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { BlobSizeTotal, toBlobSuffixesAndSizes } from '../../../../protocol/log/blob-size-total.js';
 
@@ -9,9 +9,9 @@ const FILES = Array.from({ length: 12 * 31 }, (_, number) => ({
   size: 2 ** 33 + number,
 }));
 
-it('counts each blob once while any reference to it remains', () => {
+it('counts each blob once while any reference to it remains', async () => {
   const steps = fc.array(fc.tuple(fc.constantFrom(...FILES), fc.boolean()), { minLength: 1500, maxLength: 1500 });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (all) => {
       const total = new BlobSizeTotal();
       const references: typeof FILES = [];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { MonotonicUpdateTimeClock, UPDATE_TIME_CLOCK_LEAD_MS_MAX } from '../../../../protocol/log/change-times.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -26,7 +26,7 @@ it('stays less than a second ahead of the clock over 50,000 changes, even with a
   }
 });
 
-it('dates each change after every time reported to a poll, however the clocks jump', () => {
+it('dates each change after every time reported to a poll, however the clocks jump', async () => {
   const step = fc.record({
     setBy: fc.oneof(fc.integer({ min: -2, max: 2 }), fc.integer({ min: -100_000, max: 100_000 })),
     seenAhead: fc.integer({ min: -100_000, max: 100_000 }),
@@ -53,5 +53,5 @@ it('dates each change after every time reported to a poll, however the clocks ju
     }
     return true;
   });
-  fc.assert(holds, { seed: 53 });
+  await fc.assert(holds, { seed: 53 });
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { AccountLogEntry } from '../../../../protocol/account/entry.js';
 import type { StampedAccountRecord } from '../../../../protocol/account/patch.js';
@@ -122,7 +122,7 @@ describe('an account log whose store fails', () => {
 
   it('retains all acknowledged entries, with matching views, after a crash at any write', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.tuple(fc.integer({ min: 1, max: 6 }), fc.constantFrom('lost' as const, 'kept' as const)), {
           minLength: 1,
           maxLength: 4,

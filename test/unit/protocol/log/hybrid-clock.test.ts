@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   formatHybridTime,
@@ -11,12 +11,12 @@ const wall = fc.integer({ min: 0, max: 2 ** 43 });
 const time = fc.tuple(fc.oneof(wall, fc.integer({ min: 0, max: HYBRID_TIME_UNIX_MS_MAX - 10 })), fc.nat(0xffff));
 
 describe('the hybrid clock', () => {
-  it('increases with each tick and exceeds every observed timestamp, regardless of the wall clock', () => {
+  it('increases with each tick and exceeds every observed timestamp, regardless of the wall clock', async () => {
     const step = fc.oneof(fc.record({ wall }), fc.record({ seen: time })) as fc.Arbitrary<{
       wall?: number;
       seen?: [number, number];
     }>;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 50 }), (steps) => {
         let now = 0;
         const clock = new HybridClock({ clock: { now: () => now } });
@@ -37,8 +37,8 @@ describe('the hybrid clock', () => {
     );
   });
 
-  it('continues after the last timestamp of an earlier clock', () => {
-    fc.assert(
+  it('continues after the last timestamp of an earlier clock', async () => {
+    await fc.assert(
       fc.property(time, wall, (last, now) => {
         const text = formatHybridTime(...last);
         expect(new HybridClock({ clock: { now: () => now } }, text).tick() > text).toBe(true);
@@ -64,8 +64,8 @@ describe('the hybrid clock', () => {
     expect(() => clock.tick()).toThrow('maximum');
   });
 
-  it('has timestamps that sort the same as text and as numbers', () => {
-    fc.assert(
+  it('has timestamps that sort the same as text and as numbers', async () => {
+    await fc.assert(
       fc.property(time, time, (a, b) => {
         const order = a[0] - b[0] || a[1] - b[1];
         const [textA, textB] = [formatHybridTime(...a), formatHybridTime(...b)];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { AccountLogJournalTimeIndex } from '../../../../protocol/log/journal-marks.js';
 
@@ -10,8 +10,8 @@ it('returns the journal position that covers all entries applied up to a given t
   expect([9, 10, 11, 12, Number.POSITIVE_INFINITY].map((time) => marks.through(time))).toEqual([0, 2, 2, 3, 3]);
 });
 
-it('never returns too early a position when marks are dropped, and returns 0 for times before the journal', () => {
-  fc.assert(
+it('never returns too early a position when marks are dropped, and returns 0 for times before the journal', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: 5 }), { minLength: 1, maxLength: 200 }), (sizes) => {
       const marks = new AccountLogJournalTimeIndex({ marksMax: 8 });
       const ends: number[] = [];

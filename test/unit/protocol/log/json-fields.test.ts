@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   getCompiledEntrySchema,
@@ -34,14 +34,14 @@ describe('an entry field that accepts any JSON', () => {
 });
 
 describe('a compiled schema', () => {
-  it('parses valid and invalid payloads exactly like the plain schema that other versions use', () => {
+  it('parses valid and invalid payloads exactly like the plain schema that other versions use', async () => {
     for (const type of Object.keys(entryPayloadArbitraries) as LogEntryType[]) {
       const asked = fc.tuple(
         entryPayloadArbitraries[type] as fc.Arbitrary<object>,
         fc.nat(),
         fc.jsonValue({ maxDepth: 2 }),
       );
-      for (const [payload, at, other] of fc.sample(asked, { numRuns: 8, seed: 13 })) {
+      for (const [payload, at, other] of await fc.sample(asked, { numRuns: 8, seed: 13 })) {
         const fields = Object.keys(payload);
         const field = fields[at % fields.length] ?? '';
         for (const change of [{}, { [field]: other }, { [field]: undefined }, { unknown: other }]) {

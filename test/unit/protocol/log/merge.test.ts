@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { JsonObject, JsonValue } from '../../../../protocol/account/entry.js';
 import type { AccountRecordPatch, StampedAccountRecord } from '../../../../protocol/account/patch.js';
@@ -38,8 +38,8 @@ const mergeAll = (patches: [AccountRecordPatch, string][]) =>
   );
 
 describe('merging patches', () => {
-  it('gives the same record for any order and repetition, even with equal timestamps', () => {
-    fc.assert(
+  it('gives the same record for any order and repetition, even with equal timestamps', async () => {
+    await fc.assert(
       fc.property(
         fc
           .array(patch, { minLength: 1, maxLength: 8 })
@@ -57,8 +57,8 @@ describe('merging patches', () => {
     );
   });
 
-  it('returns the same object when a patch changes nothing, and never mutates the record', () => {
-    fc.assert(
+  it('returns the same object when a patch changes nothing, and never mutates the record', async () => {
+    await fc.assert(
       fc.property(fc.array(patch, { minLength: 1, maxLength: 6 }), (patches) => {
         const record = mergeAll(patches) as StampedAccountRecord;
         const before = structuredClone(record);

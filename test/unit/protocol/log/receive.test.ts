@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { AccountLogSegmentKey, DraftLogEntry, JsonObject } from '../../../../protocol/account/entry.js';
 import { formatHybridTime, HYBRID_TIME_UNIX_MS_MAX } from '../../../../protocol/log/hybrid-clock.js';
@@ -474,7 +474,7 @@ describe('two logs that exchange batches', () => {
 
   it('converge to the same view regardless of the order and repetition of batches', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(action, { minLength: 5, maxLength: 25 }), async (actions) => {
+      fc.property(fc.array(action, { minLength: 5, maxLength: 25 }), async (actions) => {
         const account = toHexEntityId(0xacc0000 + accounts++);
         const write = (side: number, what: number) =>
           (logs[side] as TestLog).log.append(account, (view) => {

@@ -1,5 +1,5 @@
 /** Tests that a view's indexed groups always equal a scan of its records. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { countRecordGroup, listRecordGroup, type RecordGrouping } from '../../../../protocol/account/record-groups.js';
 import { FollowedRecordGroups } from '../../../../protocol/log/record-group-index.js';
@@ -13,8 +13,8 @@ const change = fc.record({
   isQueried: fc.boolean(),
 });
 
-it('lists the same records in the same order as a scan, while records appear and change their group', () => {
-  fc.assert(
+it('lists the same records in the same order as a scan, while records appear and change their group', async () => {
+  await fc.assert(
     fc.property(fc.array(change), (changes) => {
       const view = new MaterialisedAccountView('account');
       const scanned = { get: view.get.bind(view), list: view.list.bind(view) };

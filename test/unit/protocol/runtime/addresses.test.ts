@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   cidrContains,
@@ -60,8 +60,8 @@ describe('addresses and ranges', () => {
     expect(() => parseCidr(text)).toThrow(expect.objectContaining({ code: 'address/bad-range' }));
   });
 
-  it('finds an address in every range derived from it', () => {
-    fc.assert(
+  it('finds an address in every range derived from it', async () => {
+    await fc.assert(
       fc.property(fc.oneof(ipv4, ipv6), fc.nat(32), (address, prefix) => {
         const parsed = parseIpAddress(address);
         expect(parsed).toBeDefined();
@@ -70,8 +70,8 @@ describe('addresses and ranges', () => {
     );
   });
 
-  it('never throws when parsing arbitrary text as an address', () => {
-    fc.assert(
+  it('never throws when parsing arbitrary text as an address', async () => {
+    await fc.assert(
       fc.property(fc.string({ maxLength: 100 }), (text) => {
         expect(() => parseIpAddress(text)).not.toThrow();
       }),

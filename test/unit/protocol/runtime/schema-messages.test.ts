@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { formatSchemaProblem, validateWithSchema } from '../../../../protocol/runtime/text/schema-messages.js';
@@ -54,7 +54,7 @@ describe('schema validation messages', () => {
     expect(validateWithSchema(z.object({ a: z.coerce.number().default(3) }), {})).toEqual({ data: { a: 3 } });
   });
 
-  it('are one line without control characters or zod’s own wording, for any input', () => {
+  it('are one line without control characters or zod’s own wording, for any input', async () => {
     const schema = z.object({
       id: z.string().regex(/^[0-9a-f]{16}$/),
       limit: z.coerce.number().int().min(0).max(10),
@@ -62,7 +62,7 @@ describe('schema validation messages', () => {
       view: z.enum(['summary', 'detailed']),
       q: z.union([z.string(), z.array(z.string())]),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.object({ key: fc.constantFrom('id', 'limit', 'tags', 'view', 'q') }), (value) => {
         // Strip the quoted input, so that only the message's own wording is checked.
         const message = (describeProblem(schema, value) ?? '').replace(/"[^"]*"/g, '');

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   hasControlCharacters,
@@ -24,9 +24,9 @@ describe('control characters', () => {
     expect(replaceControlCharacters('a\tb\0\x1bc\nd', '?', '\t\n')).toBe('a\tb??c\nd');
   });
 
-  it('are removed completely without changing other text', () => {
+  it('are removed completely without changing other text', async () => {
     const text = fc.array(fc.constantFrom(...CONTROLS, ...OTHERS, 'x')).map((parts) => parts.join(''));
-    fc.assert(
+    await fc.assert(
       fc.property(text, (dirty) => {
         const clean = withoutControlCharacters(dirty);
         expect(hasControlCharacters(clean)).toBe(false);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeAll, describe, expect, it } from 'vitest';
 import {
   getCredentialValidity,
@@ -128,8 +128,8 @@ describe('a lease', () => {
 });
 
 describe('an epoch', () => {
-  it('encodes a term and a counter, and is ordered by term first', () => {
-    fc.assert(
+  it('encodes a term and a counter, and is ordered by term first', async () => {
+    await fc.assert(
       fc.property(
         fc.nat({ max: COORDINATOR_TERM_MAX - 1 }),
         fc.nat({ max: 2 ** 32 - 1 }),
@@ -182,7 +182,7 @@ describe('an invitation', () => {
     ]) {
       expect(() => parseInvitation(bad)).toThrow(code('trust/invitation-malformed'));
     }
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat({ max: line.length - 1 }), (at) => {
         const changed = line.slice(0, at) + (line[at] === 'A' ? 'B' : 'A') + line.slice(at + 1);
         expect(() => parseInvitation(changed)).toThrow(code('trust/invitation-malformed'));

@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { type KeyValueStore, openStore } from '../../../../protocol/runtime/store/store.js';
@@ -96,7 +96,7 @@ describe('the member list', () => {
     await reference.merge(pool);
     const portions = fc.array(fc.array(fc.nat({ max: pool.length - 1 }), { maxLength: 6 }), { maxLength: 6 });
     await fc.assert(
-      fc.asyncProperty(portions, fc.shuffledSubarray(pool, { minLength: pool.length }), async (first, order) => {
+      fc.property(portions, fc.shuffledSubarray(pool, { minLength: pool.length }), async (first, order) => {
         const members = await list();
         for (const portion of first) await members.merge(portion.map((i) => pool[i] as string));
         for (const token of order) await members.merge([token]);

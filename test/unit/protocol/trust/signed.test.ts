@@ -1,5 +1,5 @@
 import { createPrivateKey, createPublicKey } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CompactSign, compactVerify } from 'jose';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
@@ -129,8 +129,8 @@ describe('signed tokens', () => {
     expect(() => verifySignedToken(signedWith(key, header, 'not json'), 'thing', schema)).toThrow();
   });
 
-  it('made of arbitrary text fail only with a trust error', () => {
-    fc.assert(
+  it('made of arbitrary text fail only with a trust error', async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.string(), fc.stringMatching(/^[\w-]*\.[\w-]*\.[\w-]*$/)), (text) => {
         expect(() => verifySignedToken(text, 'thing', schema)).toThrow(expect.objectContaining({ kind: 'untrusted' }));
       }),

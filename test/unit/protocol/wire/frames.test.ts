@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { P2pByteStream } from '../../../../protocol/runtime/p2p/host.js';
 import { encodeFrame, FrameReader } from '../../../../protocol/wire/bulk.js';
@@ -36,7 +36,7 @@ describe('frames', () => {
   it('round-trip together with trailing raw bytes, however the stream is split', async () => {
     const bodies = fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 8 });
     await fc.assert(
-      fc.asyncProperty(bodies, fc.uint8Array({ maxLength: 500 }), sizes, async (frames, tail, cut) => {
+      fc.property(bodies, fc.uint8Array({ maxLength: 500 }), sizes, async (frames, tail, cut) => {
         const reader = new FrameReader(streamOf(Buffer.concat([...frames.map(encodeFrame), tail]), cut));
         for (const frame of frames) expect(Buffer.from((await reader.readFrame(1000)) ?? []).equals(frame)).toBe(true);
         const half = Math.floor(tail.byteLength / 2);
@@ -49,7 +49,7 @@ describe('frames', () => {
   it('are returned synchronously when short and fully buffered, and are otherwise left unread', async () => {
     let given = 0;
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.uint8Array({ maxLength: 200, size: 'max' })), sizes, async (frames, cut) => {
+      fc.property(fc.array(fc.uint8Array({ maxLength: 200, size: 'max' })), sizes, async (frames, cut) => {
         for (const pieces of [cut, [10_000]]) {
           const reader = new FrameReader(streamOf(Buffer.concat(frames.map(encodeFrame)), pieces));
           for (const frame of frames) {
@@ -68,7 +68,7 @@ describe('frames', () => {
   it('may be followed by raw bytes, which are returned without copying', async () => {
     const bytes = fc.uint8Array({ maxLength: 500 });
     await fc.assert(
-      fc.asyncProperty(bytes, bytes, bytes, sizes, async (body, raw, tail, cut) => {
+      fc.property(bytes, bytes, bytes, sizes, async (body, raw, tail, cut) => {
         const all = Buffer.concat([encodeFrame(body), raw, tail]);
         const reader = new FrameReader(streamOf(all, cut));
         await reader.readFrame(1000);
@@ -96,7 +96,7 @@ describe('frames', () => {
   it('give undefined at a clean end of stream, and wire/truncated when cut off', async () => {
     const whole = encodeFrame(Buffer.alloc(200, 1));
     await fc.assert(
-      fc.asyncProperty(fc.integer({ min: 0, max: whole.byteLength }), sizes, async (length, cut) => {
+      fc.property(fc.integer({ min: 0, max: whole.byteLength }), sizes, async (length, cut) => {
         const reader = new FrameReader(streamOf(whole.subarray(0, length), cut));
         if (length === 0) expect(await reader.readFrame(1000)).toBeUndefined();
         else if (length === whole.byteLength) expect((await reader.readFrame(1000))?.byteLength).toBe(200);
@@ -119,7 +119,7 @@ describe('frames', () => {
 
   it('of random bytes are parsed or rejected with a typed error, without hanging', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.uint8Array({ maxLength: 100 }), sizes, async (bytes, cut) => {
+      fc.property(fc.uint8Array({ maxLength: 100 }), sizes, async (bytes, cut) => {
         const reader = new FrameReader(streamOf(bytes, cut));
         try {
           while ((await reader.readFrame(64)) !== undefined);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { deriveEntityId, EntityIdGenerator, entityIdSchema } from '../../../../protocol/wire/ids.js';
@@ -64,7 +64,7 @@ describe('entity ids', () => {
       fc.record({ kind: fc.constant('stop' as const) }),
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 40 }), async (steps) => {
         const store = new MemoryStore();
         const clock = new SteppedTestClock();
         let source = await started(store, clock);
@@ -116,7 +116,7 @@ describe('entity ids', () => {
 
   it('carry the current time after any idle period', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.integer({ min: 0, max: 120_000 }), { maxLength: 8 }), async (pauses) => {
+      fc.property(fc.array(fc.integer({ min: 0, max: 120_000 }), { maxLength: 8 }), async (pauses) => {
         const clock = new SteppedTestClock();
         const source = await started(new MemoryStore(), clock);
         let last = source.next();
@@ -270,8 +270,8 @@ describe('entity ids', () => {
 });
 
 describe('derived ids', () => {
-  it('depend only on the parent and the position', () => {
-    fc.assert(
+  it('depend only on the parent and the position', async () => {
+    await fc.assert(
       fc.property(
         fc.stringMatching(/^[0-9a-f]{16}$/),
         fc.array(fc.oneof(fc.string(), fc.integer())),

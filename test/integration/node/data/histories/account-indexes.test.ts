@@ -1,5 +1,5 @@
 /** Checks that running totals and cached history rows match a full scan of the records, for any order of entries. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import {
   getPopulatedState,
@@ -306,8 +306,8 @@ function expectAgreement(
   expect(view.openJobs()).toEqual([...view.list('job')].filter(({ outcome }) => outcome === undefined));
 }
 
-it('totals, pages and job lists match a full scan, whenever they are read', () => {
-  fc.assert(
+it('totals, pages and job lists match a full scan, whenever they are read', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 30, maxLength: 70 }), (steps) => {
       const all = createFixture();
       for (const one of steps) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { NODE_DATABASE_NAMESPACES } from '../../../../../node/namespaces.js';
 import { createDrainCommandHandler } from '../../../../../node/network/drain/command.js';
@@ -618,7 +618,7 @@ describe('a drain interrupted by a crash', () => {
 
   it('resumes from any point, loses no data, moves each account once, and finishes with a valid receipt', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.integer({ min: 0, max: 30 }), { minLength: 1, maxLength: 6 }),
         fc.boolean(),
         async (lifespans, withJob) => {

@@ -1,7 +1,7 @@
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { findInventoryOrderError, signReceipt } from '../../../../../coordinator/drains/receipts.js';
 import { HeldAccountLeases } from '../../../../../node/accounts/held-leases.js';
@@ -412,7 +412,7 @@ describe('the inventory', () => {
 
   it('is split into ordered pages that contain every item and respect the count and size limits', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         anyItems,
         fc.integer({ min: 1, max: 9 }),
         fc.integer({ min: 1, max: 400 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { compileTemplate, TemplateError } from '../../../../../node/toolbox/cheetah/template.js';
 import {
@@ -236,8 +236,8 @@ describe('for arbitrary text', () => {
       '\u0000',
     ],
   );
-  it('a template either renders or fails with a location', () => {
-    fc.assert(
+  it('a template either renders or fails with a location', async () => {
+    await fc.assert(
       fc.property(fc.array(chunk, { maxLength: 30 }), (parts) => {
         const template = parts.join('');
         try {
@@ -256,8 +256,8 @@ describe('for arbitrary text', () => {
     );
   });
 
-  it('text without $, #, \\ and < renders unchanged', () => {
-    fc.assert(
+  it('text without $, #, \\ and < renders unchanged', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'grapheme' }), (text) => {
         fc.pre(!/[$#\\<]/.test(text));
         expect(compileTemplate(text, TEMPLATE_LOCATION).render(toTemplateVariables(TEMPLATE_CASE_VARIABLES))).toBe(

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
 import {
   readTemplateCases,
@@ -27,7 +27,7 @@ describe('compared with real Cheetah', () => {
 
   itWithCheetah('generated templates give the same output and errors', async () => {
     await fc.assert(
-      fc.asyncProperty(arbitraryTemplate, arbitraryTemplateVariables, async (template, given) => {
+      fc.property(arbitraryTemplate, arbitraryTemplateVariables, async (template, given) => {
         expect(tryRenderTemplate(template, given)).toEqual(short(await oracle.render(template, given)));
       }),
       { numRuns: 600, seed: 20190501 },

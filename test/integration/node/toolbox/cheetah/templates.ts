@@ -1,5 +1,5 @@
 /** Generates random Cheetah templates from a grammar of nested directives and typed expressions. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { TemplateVariablesJson } from '../../../../fixtures/node/toolbox/cheetah/render.js';
 
 type Text = fc.Arbitrary<string>;

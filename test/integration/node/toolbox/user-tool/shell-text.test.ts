@@ -1,6 +1,6 @@
 /** Checks with real shells that input values stay literal in every syntactic position of a command. */
 import { execFileSync } from 'node:child_process';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   addTaintMarks,
@@ -84,9 +84,9 @@ describe('a value in a command', () => {
     }
   });
 
-  it.each(POSITIONS)('stays literal for random strings %s', (_, template, expected) => {
+  it.each(POSITIONS)('stays literal for random strings %s', async (_, template, expected) => {
     const value = fc.string({ unit: fc.constantFrom(...`'"\\$\`(){};&|<>*?[]#~!= \n\tab-0@ü`), maxLength: 12 });
-    fc.assert(
+    await fc.assert(
       fc.property(value, (text) => run(script(template, text).script) === expected(text)),
       { numRuns: 40 },
     );
@@ -145,8 +145,8 @@ describe('a value in a command', () => {
 });
 
 describe('taint marks', () => {
-  it('can be removed to restore the original text', () => {
-    fc.assert(
+  it('can be removed to restore the original text', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'binary-ascii' }), (text) =>
         TAINTED_CHARACTER_SETS.every((marking) => removeTaintMarks(addTaintMarks(text, marking)) === text),
       ),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import {
   applyOffsetAndLimit,
@@ -77,10 +77,10 @@ it('times without a zone are UTC', () => {
   expect(parseTimestampToMs('22')).toBeUndefined();
 });
 
-it('a % in a pattern matches like .* in a regular expression', () => {
+it('a % in a pattern matches like .* in a regular expression', async () => {
   const text = fc.string({ unit: fc.constantFrom('a', 'b', '.'), maxLength: 12 });
   const pattern = fc.string({ unit: fc.constantFrom('a', 'b', '.', '%'), maxLength: 8 });
-  fc.assert(
+  await fc.assert(
     fc.property(text, pattern, (one, wanted) => {
       const expression = wanted
         .split('%')
@@ -103,8 +103,8 @@ it('sort keys apply from left to right, each with its own direction', () => {
   expect(() => names('tag')).toThrow('cannot be sorted by tag');
 });
 
-it('concatenated pages equal the full list', () => {
-  fc.assert(
+it('concatenated pages equal the full list', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer()), fc.integer({ min: 1, max: 5 }), (list, size) => {
       const pages: number[] = [];
       for (let offset = 0; offset < list.length; offset += size) pages.push(...applyOffsetAndLimit(list, offset, size));

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, expect, it } from 'vitest';
 import { underestimateGunzippedSize } from '../../../../../node/formats/archives/decompress.js';
 import { ContentScanner } from '../../../../../node/formats/datatypes/content-scan.js';
@@ -28,9 +28,9 @@ async function scan(bytes: Buffer, partBytes = 300_001) {
   return found;
 }
 
-it('counts lines and finds invalid UTF-8 wherever the chunks end', () => {
+it('counts lines and finds invalid UTF-8 wherever the chunks end', async () => {
   const character = fc.constantFrom('\n', '\r', ' ', '#', '@', '>', 'a', '\xc3', '\xa9');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.string({ unit: character })), (chunks) => {
       const scanner = new TextScanner();
       for (const chunk of chunks) scanner.add(Buffer.from(chunk, 'latin1'));

@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
 import { computePeek, getPeekSourceBytes } from '../../../../../node/formats/datatypes/peek.js';
@@ -85,7 +85,7 @@ describe('sniffing detects', () => {
 
   it('a datatype for arbitrary bytes, and inspection never fails', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.uint8Array({ maxLength: 300 }), async (bytes) => {
+      fc.property(fc.uint8Array({ maxLength: 300 }), async (bytes) => {
         const path = await file(Buffer.from(bytes));
         const inspected = await datatypes.inspect(path, 'auto');
         expect(inspected.extension).toBe(await datatypes.sniff(path));

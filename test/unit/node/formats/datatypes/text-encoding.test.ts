@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   decodeFileStartAsText,
@@ -33,7 +33,7 @@ describe('text encoding', () => {
     const encodings = fc.constantFrom('utf8' as const, 'utf16le' as const);
     const letters = fc.string({ unit: fc.constantFrom('a', 'é', '€', '😀', '\n'), minLength: 1, maxLength: 30 });
     await fc.assert(
-      fc.asyncProperty(letters, encodings, fc.integer({ min: 1, max: 9 }), async (text, encoding, size) => {
+      fc.property(letters, encodings, fc.integer({ min: 1, max: 9 }), async (text, encoding, size) => {
         const bytes = Buffer.from(`\ufeff${text}`, encoding);
         const form = {
           encoding: encoding === 'utf8' ? 'utf-8' : 'utf-16le',

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { crc32, gunzipSync, gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { streamZipArchive } from '../../../../../node/formats/archives/zip-writer.js';
 import { compressBgzfBlock } from '../../../../../node/formats/datatypes/bgzf-reader.js';
@@ -187,7 +187,7 @@ describe('one flipped byte', () => {
       (start, body) => bgzf(Buffer.concat([withHeader('BAM\x01', start, ''), body])),
       (start, body) => zip({ start, body }),
     );
-    const property = fc.asyncProperty(data, packs, ...change, async (text, pack, at, mask) => {
+    const property = fc.property(data, packs, ...change, async (text, pack, at, mask) => {
       const expected = await pack(ours, Buffer.from(text));
       expect(await areSame(expected, await pack(theirs, Buffer.from(text)), [], 50)).toBe(true);
       expect(await areSame(expected, await pack(theirs, flip(text, at % text.length, mask)), [], 50)).toBe(false);
@@ -197,7 +197,7 @@ describe('one flipped byte', () => {
 
   it('of a compressed file is found unless the file still has the same content', async () => {
     const packs = fc.constantFrom(bgzf, (text: Content) => gzipSync(text));
-    const property = fc.asyncProperty(data, packs, ...change, async (text, pack, at, mask) => {
+    const property = fc.property(data, packs, ...change, async (text, pack, at, mask) => {
       const packed = pack(theirs + text);
       const damaged = flip(packed, at % packed.length, mask);
       if (await areSame(pack(ours + text), damaged, [], 50)) expect(String(gunzipSync(damaged))).toBe(theirs + text);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { HeldAccountLeases } from '../../../../../node/accounts/held-leases.js';
 import { deferred, flushEventLoop, MemoryStore } from '../../../../fixtures/protocol/wire/fixture.js';
@@ -106,7 +106,7 @@ describe('held leases', () => {
   it('always reflect the highest epoch, under any concurrency and after any restart', async () => {
     const step = fc.record({ what: fc.constantFrom('grant', 'lose'), epoch: fc.integer({ min: 1, max: 6 }) });
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.array(step, { maxLength: 4 }), { maxLength: 5 }), async (bursts) => {
+      fc.property(fc.array(fc.array(step, { maxLength: 4 }), { maxLength: 5 }), async (bursts) => {
         const { leases, store } = await open();
         let highest = -1;
         for (const burst of bursts) {

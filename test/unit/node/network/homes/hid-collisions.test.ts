@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import { resolveHidCollisions } from '../../../../../node/network/homes/hid-collisions.js';
 import { RemoteLogEntryMerger } from '../../../../../node/network/homes/merges.js';
@@ -28,7 +28,7 @@ describe('resolving item number collisions', () => {
   it('resolves all collisions in one pass, leaves unique numbers unchanged, and converges on every node', async () => {
     const side = fc.array(fc.integer({ min: 1, max: 6 }), { maxLength: 6 });
     await fc.assert(
-      fc.asyncProperty(side, side, async (ours, theirs) => {
+      fc.property(side, side, async (ours, theirs) => {
         const a = await open('a');
         const b = await open('b');
         await a.log.append(ACCOUNT, () => [
@@ -136,7 +136,7 @@ describe('merging items created during a partition', () => {
       maxLength: 4,
     });
     await fc.assert(
-      fc.asyncProperty(numbers, fc.array(numbers, { maxLength: 3 }), async (shown, sides) => {
+      fc.property(numbers, fc.array(numbers, { maxLength: 3 }), async (shown, sides) => {
         const a = await open('a');
         const used = new Set<number>();
         const unique = shown.filter(({ hid }) => !used.has(hid) && used.add(hid));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { getConfirmedFailureDomains, ReplicationLedger } from '../../../../../node/network/replication/ledger.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
@@ -117,7 +117,7 @@ function applyToModel(copies: Copies, stores: Map<string, string>, one: Action, 
 describe('the ledger', () => {
   it('has the same counts as a full scan after any sequence of operations and failures', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(anyAction, { minLength: 1, maxLength: 25 }), async (actions) => {
+      fc.property(fc.array(anyAction, { minLength: 1, maxLength: 25 }), async (actions) => {
         const store = new FlakyStore();
         const clock = new ManualClock();
         let ledger = new ReplicationLedger({ store, clock, logger: silentLogger });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { ReplicaHolder } from '../../../../../node/network/replication/holders.js';
 import { chooseHolders, type ReplicaPlacementRequest } from '../../../../../node/network/replication/placement.js';
@@ -60,8 +60,8 @@ describe('placement', () => {
     expect(missing).toBe(2);
   });
 
-  it('never chooses two holders in one failure domain, an ineligible holder, or more holders than needed', () => {
-    fc.assert(
+  it('never chooses two holders in one failure domain, an ineligible holder, or more holders than needed', async () => {
+    await fc.assert(
       fc.property(
         anyHolders,
         fc.integer({ min: 1, max: 4 }),
@@ -81,8 +81,8 @@ describe('placement', () => {
     );
   });
 
-  it('is independent of candidate order, and stable when another candidate is removed', () => {
-    fc.assert(
+  it('is independent of candidate order, and stable when another candidate is removed', async () => {
+    await fc.assert(
       fc.property(anyHolders, fc.string(), (holders, key) => {
         const all = holders.map((one) => ({
           ...one,
