@@ -156,7 +156,7 @@ export class CoordinatorAccountErasureService {
     const isReported = reports.every(({ until = 0 }) => until > orderedAt + DATASET_COPY_AFTER_PURGE_MS_MAX);
     if (!isReported) return null;
     // An empty page ends the list, so skip the pages of which local-only accounts await every file.
-    for (let cursor = after; ; ) {
+    for (let cursor = after; ;) {
       const page = await this.deps.files.unshared(account, cursor);
       const needs = await this.deps.localNeeds.of(page);
       if (needs.silent.length > 0) return null;

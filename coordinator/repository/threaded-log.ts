@@ -93,7 +93,7 @@ export class ThreadedAccountLog extends StoreAccountLog {
   readonly readUsageRows: UsageRowsReader = (account, request, nameOf) =>
     this.thread.run(async (worker) => {
       // Reading changes nothing, so it is repeated in the rare case that the worker lacked a node's current name.
-      for (let corrections: NodeNames = new Map(); ; ) {
+      for (let corrections: NodeNames = new Map(); ;) {
         const { names, ...rows } = await worker.call('readUsageRows', this.withErasure(account), request, corrections);
         if ([...names].every(([peer, name]) => name === nameOf(peer))) return rows;
         corrections = new Map(Array.from(names.keys(), (peer) => [peer, nameOf(peer)]));

@@ -52,7 +52,7 @@ export class StandbyAccountDirectoryReplica {
     const { host, key, seat, clock } = this.deps;
     let pending: CoordinatorDirectoryRow[] = [];
     let poll: StandbyChangeFeedPollRequest = { after: this.cursor, isStored: true };
-    for (let more = true; more; ) {
+    for (let more = true; more;) {
       const page = await runWithTimeout(clock, POLL_TIMEOUT_MS, signal, (limit) =>
         callPeer(host, key.peerId, standbyReplicationCalls.directory, poll, limit),
       );
@@ -79,7 +79,7 @@ export class StandbyAccountDirectoryReplica {
     const pending: CoordinatorDirectoryRow[] = [];
     this.caughtUpAtMs = undefined;
     for (const ns of STANDBY_REPLICATED_NAMESPACES) {
-      for (let after: string | undefined = ''; after !== undefined; ) {
+      for (let after: string | undefined = ''; after !== undefined;) {
         const { rows }: { rows: CoordinatorDirectoryRow[] } = await callPeer(
           host,
           key.peerId,

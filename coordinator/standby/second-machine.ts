@@ -112,7 +112,7 @@ export class AccountDirectoryChangeReplicator implements LifecycleService {
    */
   async collect(host: Pick<P2pHost, 'openStream'>, peer: string, signal: AbortSignal): Promise<void> {
     const { seat } = this.deps;
-    for (let after = this.holders.get(peer) ?? 0; ; ) {
+    for (let after = this.holders.get(peer) ?? 0; ;) {
       const { deposits } = await callPeer(
         host,
         peer,

@@ -171,7 +171,7 @@ async function saveLibraries(deps: UserEraseDeps, view: AccountView, newOwner: s
   await deps.setDisabled(account, true);
   // Transfer the libraries twice, to pick up items that were submitted just before the user was disabled and arrived
   // during the first transfer.
-  for (let passes = 0; passes < 2; ) {
+  for (let passes = 0; passes < 2;) {
     try {
       await sleep(deps.clock, POLL_MS);
       await deps.refresh(account);

@@ -56,7 +56,7 @@ export async function releaseImportedAccounts(
 ): Promise<{ released: number; kept: number }> {
   const counts = { released: 0, kept: 0 };
   const range = { gt: `${server}/`, lt: `${server}0`, limit: RULES_PER_CHANGE };
-  for (let isMore = true; isMore; ) {
+  for (let isMore = true; isMore;) {
     signal.throwIfAborted();
     const keys: string[] = [];
     const accounts: string[] = [];

@@ -148,7 +148,7 @@ export class AccountDirectoryClient implements UserDirectory {
 
   /** Lists the users of this node's institution whose home is another node. */
   async *remoteUsers(): AsyncIterable<string> {
-    for (let after: string | undefined; ; ) {
+    for (let after: string | undefined; ;) {
       const { accounts, next } = await this.callDirectory(accountDirectoryCalls.remoteUsers, { after });
       yield* accounts;
       if (next === undefined || next <= (after ?? '')) return;

@@ -436,7 +436,7 @@ async function* readAll(
       failed(file, error);
       return undefined;
     });
-  for (let next = 0; next < files.length || pending.length > 0; ) {
+  for (let next = 0; next < files.length || pending.length > 0;) {
     while (next < files.length && pending.length < READS_MAX) pending.push(begin(files[next++] as string));
     const source = await pending.shift();
     if (source) yield source;

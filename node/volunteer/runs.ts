@@ -311,7 +311,7 @@ export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
     run.outputs = extractBlobIds(JSON.stringify([outcome, found]));
     cache().use(run.outputs);
     const request = { outcome, folders: this.options.folders, host: this.options.host };
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       if (!this.list().includes(run)) return;
       await link.untilConnected(signal);
       ({ isDone } = await this.resultCalls.run(() => link.call(volunteerResultCall, request, signal)));

@@ -19,13 +19,7 @@ export interface WorkflowDefinition {
 }
 
 export type WorkflowStepType =
-  | 'data_input'
-  | 'data_collection_input'
-  | 'parameter_input'
-  | 'tool'
-  | 'subworkflow'
-  | 'pause'
-  | 'pick_value';
+  'data_input' | 'data_collection_input' | 'parameter_input' | 'tool' | 'subworkflow' | 'pause' | 'pick_value';
 
 export interface WorkflowStep {
   type: WorkflowStepType;

@@ -351,7 +351,7 @@ export async function* readFileAsMultipartUploadParts(
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const handle = await open(file, 'r');
   try {
-    for (let position = 0; ; ) {
+    for (let position = 0; ;) {
       const { bytesRead, buffer } = await handle.read(new Uint8Array(pieceBytes), 0, pieceBytes, position);
       if (bytesRead === 0) return;
       position += bytesRead;

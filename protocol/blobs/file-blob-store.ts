@@ -329,7 +329,7 @@ export class FileBlobStore implements BlobStore {
     }
     const file = await this.openBlob(id);
     try {
-      for (let position = start; position < end; ) {
+      for (let position = start; position < end;) {
         const buffer = new Uint8Array(Math.min(READ_BYTES, end - position));
         const length = await readFully(file, buffer, position);
         if (length < buffer.length) {

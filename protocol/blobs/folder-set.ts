@@ -148,7 +148,7 @@ export class StorageFolderSet {
   /** Runs a write that can be repeated, in the next folder whenever a disk refuses it or is lost meanwhile. */
   async writeAnywhere<T>(file: FileToPlace, write: (folder: StorageFolder) => Promise<T>): Promise<T> {
     const failed = new Set<StorageFolder>();
-    for (let folder = await this.choose(file); ; ) {
+    for (let folder = await this.choose(file); ;) {
       try {
         return await write(folder);
       } catch (error) {

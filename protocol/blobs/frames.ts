@@ -40,9 +40,7 @@ export interface OfferedBlob {
 }
 
 export type BlobOfferDecision =
-  | { kind: 'held' }
-  | { kind: 'missing'; missing: BlobChunkBitmap }
-  | { kind: 'refused'; refusal: BlobRefusal };
+  { kind: 'held' } | { kind: 'missing'; missing: BlobChunkBitmap } | { kind: 'refused'; refusal: BlobRefusal };
 
 interface Decoder<T> {
   decode(bytes: Uint8Array, options?: { limits?: Record<string, unknown> }): T;

@@ -311,7 +311,7 @@ async function* prepend(first: Uint8Array, rest: AsyncIterable<Uint8Array>): Asy
 
 async function* readContent(file: FileHandle): AsyncGenerator<Uint8Array> {
   const buffer = new Uint8Array(READ_BYTES);
-  for (let position = 0; ; ) {
+  for (let position = 0; ;) {
     const length = await readFully(file, buffer, position);
     if (length === 0) return;
     position += length;

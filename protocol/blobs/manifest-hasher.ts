@@ -16,7 +16,7 @@ export class ManifestHasher {
   private chunk = createBlake3();
 
   add(bytes: Uint8Array): void {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const part = bytes.subarray(at, at + BLOB_CHUNK_BYTES - (this.size % BLOB_CHUNK_BYTES));
       this.chunk.update(part);
       at += part.length;

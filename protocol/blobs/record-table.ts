@@ -121,7 +121,7 @@ export class BlobRecordTable {
 
   /** Yields all records in id order. No iterator stays open between pages, so the caller may take its time. */
   async *pages(after = ''): AsyncGenerator<BlobRecordPage, void, undefined> {
-    for (let last: BlobId | undefined = after; last !== undefined; ) {
+    for (let last: BlobId | undefined = after; last !== undefined;) {
       const page = await this.readPage(last);
       last = page[this.limits.pageSize - 1]?.[0];
       if (page.length > 0) yield page;

@@ -111,7 +111,7 @@ export class SmallFileIo {
     const fd = openSync(path, 'wx', READ_ONLY_FILE_MODE);
     try {
       try {
-        for (let at = 0; at < bytes.length; ) at += writeSync(fd, bytes, at, bytes.length - at, at);
+        for (let at = 0; at < bytes.length;) at += writeSync(fd, bytes, at, bytes.length - at, at);
         this.isMasked ??= (fstatSync(fd).mode & READ_ONLY_FILE_MODE) !== READ_ONLY_FILE_MODE;
         if (this.isMasked) fchmodSync(fd, READ_ONLY_FILE_MODE);
       } finally {

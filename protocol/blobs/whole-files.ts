@@ -66,7 +66,7 @@ export async function* readWholeFileResuming(
   blob: BlobId,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
-  for (let offset = 0, fruitlessAttempts = 0; ; ) {
+  for (let offset = 0, fruitlessAttempts = 0; ;) {
     const host = await runWithTimeout(clock, RECONNECT_MS, signal, untilConnected);
     const start = offset;
     try {

@@ -58,8 +58,7 @@ export function authenticateLogEntryBatch(
 }
 
 export type HashChainCheckResult =
-  | { refused: DomainError; alarm: boolean; fresh?: undefined }
-  | { refused?: undefined; fresh: HashChainedLogEntry[] };
+  { refused: DomainError; alarm: boolean; fresh?: undefined } | { refused?: undefined; fresh: HashChainedLogEntry[] };
 
 export interface HashChainCheckContext {
   /** Whether this process writes the segment, in which case no peer can have more of it. */

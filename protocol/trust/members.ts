@@ -59,8 +59,7 @@ export interface NodeMembershipListChange {
 }
 
 export type PeerMembershipCheckResult =
-  | { admitted: true; reason: string }
-  | { admitted: false; reason: 'not a member' | 'revoked' | 'expired' | 'early' };
+  { admitted: true; reason: string } | { admitted: false; reason: 'not a member' | 'revoked' | 'expired' | 'early' };
 
 const MEMBERS_MAX = 10_000;
 /** Maximum length of a credential or revocation. Longer tokens are rejected without parsing. */

@@ -144,7 +144,7 @@ export class FrameReader {
     }
     if (this.chunks.length > PARTS_MAX) return [this.take(bytes)];
     const parts: Uint8Array[] = [];
-    for (let left = bytes; left > 0; ) {
+    for (let left = bytes; left > 0;) {
       const part = this.take(Math.min(left, (this.chunks[0] as Uint8Array).byteLength));
       parts.push(part);
       left -= part.byteLength;
@@ -193,7 +193,7 @@ export class FrameReader {
 
   /** Coalesces a chunk into a larger buffer, so that tiny packets cannot cause excessive overhead. */
   private gather(bytes: Uint8Array): void {
-    for (let left = bytes; left.byteLength > 0; ) {
+    for (let left = bytes; left.byteLength > 0;) {
       if (this.spare.byteLength === 0) {
         this.spare = new Uint8Array(GATHERED_BYTES);
         this.chunks.push(this.spare.subarray(0, 0));

@@ -26,10 +26,7 @@ import { LIBP2P_PROTOCOL_LIMITS } from './limits.js';
 import { ReplayableRequestBody, RequestReplayMemoryBudget } from './replayable-body.js';
 
 export type HttpProxyOutcome =
-  | { kind: 'answered' }
-  | { kind: 'moved' }
-  | { kind: 'unreached'; error: Error }
-  | { kind: 'broken'; error: Error };
+  { kind: 'answered' } | { kind: 'moved' } | { kind: 'unreached'; error: Error } | { kind: 'broken'; error: Error };
 
 export interface HttpProxyTargetNode {
   peerId: string;

@@ -189,7 +189,7 @@ async function waitUntilOk(
   id: string,
   onPoll?: () => void,
 ): Promise<Record<string, unknown>> {
-  for (const end = systemClock.monotonic() + INGEST_WAIT_MS; systemClock.monotonic() < end; ) {
+  for (const end = systemClock.monotonic() + INGEST_WAIT_MS; systemClock.monotonic() < end;) {
     onPoll?.();
     const dataset = await visitor.api(`/api/datasets/${id}`);
     if (dataset.state === 'ok') return dataset;

@@ -158,7 +158,7 @@ itWithPrograms('samtools')('pages through a BAM file as the text that samtools p
     metadata_read_groups: ['one'],
   });
   let text = '';
-  for (let offset = 0; offset !== -1; ) {
+  for (let offset = 0; offset !== -1;) {
     const chunk = await user.api(`/api/datasets/${id}/display?offset=${offset}&ck_size=50`);
     text += `${chunk.ck_data}\n`;
     offset = Number(chunk.offset);

@@ -13,8 +13,7 @@ export interface ShellCompletionWord {
 
 /** The completions for one position on a command line. `settings` are option names followed by `=` and a value. */
 export type ShellCompletionCandidates =
-  | { is: 'words' | 'settings'; words: ShellCompletionWord[] }
-  | { is: 'files' | 'folders' | 'text' };
+  { is: 'words' | 'settings'; words: ShellCompletionWord[] } | { is: 'files' | 'folders' | 'text' };
 
 export interface CliFlagInfo {
   /** The flag as shown in the help, such as `--data <folder>`. */

@@ -35,9 +35,7 @@ export type ProxySignInOptions = z.output<typeof proxySignInSchema>;
 
 /** `nobody`: the proxy has not authenticated anybody. `unproven`: a user is named without the right secret. */
 export type ProxyClaim =
-  | { is: 'nobody' | 'unproven' }
-  | { is: 'person'; email: string }
-  | { is: 'invalid'; error: DomainError };
+  { is: 'nobody' | 'unproven' } | { is: 'person'; email: string } | { is: 'invalid'; error: DomainError };
 
 /**
  * Returns when the access of a user whom the proxy names now lapses. It is rounded down to a tenth of the period, so that

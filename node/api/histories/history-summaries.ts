@@ -34,15 +34,7 @@ const batchBody = datasetUpdateSchema.extend({
 const copyBody = z.object({ dbkey: z.string().min(1).max(255) });
 
 type Uses =
-  | 'histories'
-  | 'datasets'
-  | 'collections'
-  | 'toolbox'
-  | 'jobs'
-  | 'invocations'
-  | 'datatypes'
-  | 'blobs'
-  | 'options';
+  'histories' | 'datasets' | 'collections' | 'toolbox' | 'jobs' | 'invocations' | 'datatypes' | 'blobs' | 'options';
 
 export const historyJobSummaryAndCitationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { histories, datasets, collections, toolbox, jobs, invocations } = deps;

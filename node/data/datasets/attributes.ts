@@ -46,8 +46,7 @@ export function getDatasetColumnCount({ metadata }: Pick<ComputedDatasetState, '
 }
 
 export type MetadataAttributeChange =
-  | { change: JsonObject; problem?: undefined }
-  | { change?: undefined; problem: { name: string; reason: string } };
+  { change: JsonObject; problem?: undefined } | { change?: undefined; problem: { name: string; reason: string } };
 
 /**
  * Validates the requested attribute values and returns the changed ones as an entry's `metadata`, in which an empty

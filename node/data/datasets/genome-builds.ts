@@ -154,7 +154,7 @@ export async function readFastaSequenceLengths(stream: AsyncIterable<Uint8Array>
   let isLineStart = true;
   for await (const chunk of stream) {
     const bytes = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength);
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       if (isLineStart && bytes[at] === 0x3e) header = '';
       const newline = bytes.indexOf(0x0a, at);
       const stop = newline === -1 ? bytes.length : newline;

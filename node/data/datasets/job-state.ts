@@ -2,17 +2,7 @@
 import type { JobRecord } from '../../../protocol/account/records.js';
 
 export type JobState =
-  | 'new'
-  | 'waiting'
-  | 'queued'
-  | 'running'
-  | 'ok'
-  | 'error'
-  | 'paused'
-  | 'deleted'
-  | 'failed'
-  | 'stopped'
-  | 'skipped';
+  'new' | 'waiting' | 'queued' | 'running' | 'ok' | 'error' | 'paused' | 'deleted' | 'failed' | 'stopped' | 'skipped';
 
 export const TERMINAL_JOB_STATES: ReadonlySet<JobState> = new Set([
   'ok',

@@ -136,7 +136,7 @@ export class ExportTransfers {
   /** Writes all files of an export. A further attempt skips the files that have arrived. */
   async run(transfer: ExportTransfer, signal: AbortSignal): Promise<WrittenFile[]> {
     const written = new Map<string, WrittenFile>();
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       const before = written.size;
       try {
         await this.withSlot(transfer, signal, () => this.attempt(transfer, written, signal));

@@ -156,7 +156,7 @@ async function* splitIntoParts(content: MeteredContent, spare: Buffer[]): AsyncG
   };
   let [index, filled, body, hash] = [0, 0, allocate(0), createHash('sha256')];
   for await (const chunk of content.read()) {
-    for (let taken = 0; taken < chunk.length; ) {
+    for (let taken = 0; taken < chunk.length;) {
       if (filled === body.length) {
         yield { body, digest: hash.digest('hex'), isLast: false };
         [filled, body, hash] = [0, allocate(++index), createHash('sha256')];

@@ -101,7 +101,7 @@ export class NextcloudUpload {
   }
 
   private async sendChunks(bytes: Buffer, content: MeteredContent, signal: AbortSignal): Promise<void> {
-    for (let rest = bytes; ; ) {
+    for (let rest = bytes; ;) {
       const body = rest.subarray(0, this.chunkBytes);
       try {
         // The server joins the chunks in the order of their names.

@@ -167,7 +167,7 @@ export async function* readFileChunks(
   opened?: Stats,
 ): AsyncGenerator<{ bytes: Buffer; end: number }> {
   const before = opened ?? (await file.stat());
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     const chunk = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, end - at));
     const { bytesRead } = await file.read(chunk, 0, chunk.length, at);
     if (bytesRead === 0) throw fileSourceErrors('changed', { uri });

@@ -51,7 +51,7 @@ export function* findUnusedConversions(
   const conversions = yield* listConversions(view);
   // A conversion can be the source of another, as when a deferred dataset is downloaded and then converted.
   const going = new Set(datasets);
-  for (let count = 0; count < going.size; ) {
+  for (let count = 0; count < going.size;) {
     count = going.size;
     const orphans = yield* findOrphans(view, conversions, going);
     if (orphans.size === 0) break;

@@ -536,7 +536,7 @@ export function findLibraryFolder(view: AccountView, id: string): LibraryFolderW
 /** Returns the chain of folders from the library's root to the given folder. */
 export function getLibraryFolderPath(view: AccountView, folder: LibraryFolderRecord): LibraryFolderRecord[] {
   const path = [folder];
-  for (let at = folder; at.parent !== undefined && path.length <= DEPTH_MAX; ) {
+  for (let at = folder; at.parent !== undefined && path.length <= DEPTH_MAX;) {
     const above = view.get('libraryFolder', at.parent);
     if (above === undefined) break;
     path.unshift(above);

@@ -109,7 +109,7 @@ class ElementIndex {
   findCollections(references: readonly JsonObject[]): JsonObject[] | undefined {
     const keys = references.map((one) => this.keyOfReference(one));
     const found: JsonObject[] = [];
-    for (let start = 0; start < keys.length; ) {
+    for (let start = 0; start < keys.length;) {
       const fits = ({ elements }: CollectionRecord) =>
         elements.every(({ id, identifier }, index) => this.keyOf(id, identifier) === keys[start + index]);
       const candidates = (this.places.get(keys[start] ?? '') ?? []).map(({ collection }) => collection).filter(fits);

@@ -60,7 +60,7 @@ function computeStoredLength(bytes: number): number {
 async function* splitIntoBlocks(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Block> {
   let block: Block = { pieces: [], size: 0 };
   for await (const chunk of chunks) {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const piece = chunk.subarray(at, at + BLOCK_BYTES - block.size);
       at += piece.length;
       block.pieces.push(piece);
@@ -82,7 +82,7 @@ function store({ pieces, size }: Block): Buffer {
   const stored = Buffer.allocUnsafe(computeStoredLength(size));
   let [at, copied] = [0, 0];
   for (const piece of pieces) {
-    for (let from = 0; from < piece.length; ) {
+    for (let from = 0; from < piece.length;) {
       const used = copied % STORED_BYTES_MAX;
       if (used === 0) {
         const length = Math.min(STORED_BYTES_MAX, size - copied);

@@ -213,7 +213,7 @@ function withUnsignedChecksum(block: Buffer): Buffer {
 
 /** Validates the lengths of pax records. The codec trusts them, so a wrong one would silently shorten a name. */
 function checkPaxLengths(body: Buffer): void {
-  for (let offset = 0; body[offset]; ) {
+  for (let offset = 0; body[offset];) {
     const length = Number.parseInt(body.toString('latin1', offset, offset + 20), 10);
     if (!(length > 0) || body[offset + length - 1] !== 0x0a) throw UnreadableArchiveError.damaged('tar');
     offset += length;
@@ -274,7 +274,7 @@ export class ChunkStreamByteReader {
   /** Reads `length` bytes, or fewer if the source ends. */
   async read(length: number): Promise<Buffer> {
     const parts: Buffer[] = [];
-    for (const end = this.offset + length; this.offset < end; ) {
+    for (const end = this.offset + length; this.offset < end;) {
       const chunk = await this.some(end - this.offset);
       if (chunk === undefined) break;
       parts.push(chunk);

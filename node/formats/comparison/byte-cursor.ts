@@ -43,7 +43,7 @@ export class ByteCursor {
 
   /** Consumes up to `length` bytes piece by piece. */
   async *stream(length = Number.POSITIVE_INFINITY): AsyncGenerator<Buffer> {
-    for (let left = length; left > 0; ) {
+    for (let left = length; left > 0;) {
       const bytes = await this.take(Math.min(left, (await this.peek()).length));
       if (bytes.length === 0) return;
       left -= bytes.length;

@@ -45,7 +45,7 @@ export class RunFileComparer {
     const [a, b] = [new ByteCursor(this.paced(one)), new ByteCursor(this.paced(other))];
     try {
       // The number of equal bytes since the last trace, in which the next trace may start.
-      for (let equal = 0; ; ) {
+      for (let equal = 0; ;) {
         const [x, y] = [await a.peek(), await b.peek()];
         if (x.length === 0 && y.length === 0) return true;
         const length = countEqualBytes(x, y);

@@ -28,7 +28,7 @@ export async function readBamAsText(
     const lines = offset === 0 ? header.lines.map((line) => line.replaceAll('\t', ' ')) : [];
     const start = offset || header.end;
     return await readAt(file, start, async (reader) => {
-      for (let chars = 0; lines.length < linesMax && chars < CHUNK_CHARS_MAX && (await reader.hasMore()); ) {
+      for (let chars = 0; lines.length < linesMax && chars < CHUNK_CHARS_MAX && (await reader.hasMore());) {
         // All tags share the viewer's last column.
         const line = formatAlignment(await readField(reader), header.references, ' ');
         lines.push(line);
@@ -100,7 +100,7 @@ async function readHeader(reader: BgzfReader) {
   const [text = ''] = (await readField(reader)).toString().split('\0', 1);
   const count = (await reader.read(4)).readUInt32LE();
   const references: string[] = [];
-  for (let left = FIELD_BYTES_MAX; references.length < count; ) {
+  for (let left = FIELD_BYTES_MAX; references.length < count;) {
     const name = await readField(reader, left);
     left -= name.length + 8;
     references.push(name.subarray(0, -1).toString());

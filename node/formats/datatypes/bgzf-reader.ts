@@ -90,7 +90,7 @@ export class BgzfReader {
 
   async skip(length: number, into?: Buffer[]): Promise<void> {
     if (length < 0) throw new UnreadableBamError();
-    for (let left = length; left > 0; ) {
+    for (let left = length; left > 0;) {
       if (this.at === this.block.data.length && !(await this.hasMore())) throw new UnreadableBamError();
       const taken = Math.min(left, this.block.data.length - this.at);
       into?.push(this.block.data.subarray(this.at, this.at + taken));

@@ -23,9 +23,7 @@ export interface PeekComputationRequest {
 }
 
 export type FileInspectionResponse =
-  | { extension: string }
-  | { inspection: DatasetFileInspectionResult }
-  | { fault: string };
+  { extension: string } | { inspection: DatasetFileInspectionResult } | { fault: string };
 
 export interface FileInspectionThreadOptions {
   /** The thread's script; by default look-main.js beside this file. */

@@ -6,7 +6,7 @@ export class LineStartSplitter {
 
   /** Yields each line that ends in `bytes`, as Latin-1, with the position after its line feed. */
   *split(bytes: Buffer): Generator<[line: string, next: number]> {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const found = bytes.indexOf(10, at);
       const end = found < 0 ? bytes.length : found;
       this.line += bytes.toString('latin1', at, Math.min(end, at + this.bytesMax - this.line.length));

@@ -132,7 +132,7 @@ function decodeLines(bytes: Buffer): string {
     parts.push(isWestern ? WESTERN.decode(part) : part.toString('utf8'));
     start = end;
   };
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const found = bytes.indexOf(LINE_END, at);
     const end = found < 0 ? bytes.length : found + 1;
     const line = bytes.subarray(at, end);

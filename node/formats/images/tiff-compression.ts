@@ -73,7 +73,7 @@ function* decodeLzw(stored: Buffer, output: Buffer): Generator<void, Buffer> {
     else {
       // The last byte of the newest entry is the first byte that this loop writes.
       const end = Math.min(length + (lengths[code] ?? 0), output.length);
-      for (let from = starts[code] ?? 0; length < end; ) output[length++] = output[from++] ?? 0;
+      for (let from = starts[code] ?? 0; length < end;) output[length++] = output[from++] ?? 0;
     }
   }
   return output.subarray(0, length);

@@ -9,7 +9,7 @@ export type InvocationRows = Awaited<ReturnType<typeof readInvocationRows>>;
 export async function readInvocationRows(database: GalaxyDatabase, roots: readonly number[]) {
   const ids = new Set(roots);
   let children: GalaxyRow[] = [];
-  for (let next = [...ids]; next.length > 0; ) {
+  for (let next = [...ids]; next.length > 0;) {
     const found = await database.select(SUBINVOCATION_TABLE, { workflow_invocation_id: next });
     children = children.concat(found);
     next = listNumbers(found, 'subworkflow_invocation_id').filter((id) => !ids.has(id));

@@ -28,7 +28,7 @@ const DEFAULT_STEP_NAMES = new Map([
 export async function readWorkflowRows(database: GalaxyDatabase, versions: readonly number[], author: number) {
   const ids = new Set(versions);
   let steps: GalaxyRow[] = [];
-  for (let next = [...ids]; next.length > 0; ) {
+  for (let next = [...ids]; next.length > 0;) {
     const found = await database.select('workflow_step', { workflow_id: next });
     steps = steps.concat(found);
     next = listNumbers(found, 'subworkflow_id').filter((id) => !ids.has(id));

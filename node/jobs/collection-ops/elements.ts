@@ -34,8 +34,7 @@ export interface CollectionOpLeafElement extends ElementBase {
 }
 
 export type CollectionOpElement =
-  | CollectionOpLeafElement
-  | (ElementBase & { elements: readonly CollectionOpElement[] });
+  CollectionOpLeafElement | (ElementBase & { elements: readonly CollectionOpElement[] });
 
 /** The collections and datasets that an operation produces, by output name. */
 export interface CollectionOpResult {

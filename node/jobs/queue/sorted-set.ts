@@ -53,7 +53,7 @@ export class SortedSet<V> {
   /** Returns the count and total cost of the values before `value`, which need not be in the set. */
   before(value: V): JobCountAndRequestedCores {
     const sum = { jobs: 0, cost: 0 };
-    for (let branch = this.root; branch; ) {
+    for (let branch = this.root; branch;) {
       const isBefore = this.compare(branch.value, value) < 0;
       if (isBefore) {
         sum.jobs += 1 + (branch.low?.jobs ?? 0);
@@ -67,7 +67,7 @@ export class SortedSet<V> {
   /** Iterates over the values from the given end. The set must not change during iteration. */
   *from(end: 'low' | 'high'): Generator<V, undefined> {
     const path: Branch<V>[] = [];
-    for (let branch = this.root; ; ) {
+    for (let branch = this.root; ;) {
       for (; branch; branch = branch[end]) path.push(branch);
       const next = path.pop();
       if (next === undefined) return;

@@ -5,8 +5,7 @@ import { isMapping, yamlBooleanSchema, yamlScalarSchema } from './source.js';
 import { toSubmitCommand } from './submit-commands.js';
 
 export type JobConfEnvItem<T = string> =
-  | { kind: 'variable'; name: string; text: T; raw: boolean }
-  | { kind: 'file' | 'execute'; text: T };
+  { kind: 'variable'; name: string; text: T; raw: boolean } | { kind: 'file' | 'execute'; text: T };
 
 export interface JobResubmitRule<T = string> {
   condition: T | undefined;

@@ -76,8 +76,7 @@ const FINAL_LISTING = /(?:&&|;)\s*ls(?:\s+-\w+)*\s*$/;
 
 /** A fingerprint comes with an obstacle if that is only a guess, which an administrator may overrule. */
 export type FingerprintOrObstacle =
-  | { fingerprint: JobFingerprint; obstacle?: 'network' | 'random' }
-  | { obstacle: ReuseObstacle };
+  { fingerprint: JobFingerprint; obstacle?: 'network' | 'random' } | { obstacle: ReuseObstacle };
 
 /** Returns the fields that the run's outcome adds to the job cache's digests. */
 export async function computeFingerprint(deps: FingerprintDeps, run: FingerprintedRun): Promise<FingerprintOrObstacle> {

@@ -175,7 +175,7 @@ export class TemporaryNodeShutdown {
       }
       const soonMs = Math.min(endMs, clock.monotonic() + JOB_WAIT_MS);
       // Repeat while accounts keep moving, because each one may leave more jobs and files behind.
-      for (let before = -1; before < this.moved; ) {
+      for (let before = -1; before < this.moved;) {
         before = this.moved;
         await this.handOverDuring(this.flushAll({ soonMs, endMs }, report), handoverDeadline?.signal);
       }

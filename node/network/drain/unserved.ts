@@ -45,7 +45,7 @@ export async function findDrainToolCoverageGaps(
 ): Promise<DrainToolCoverageGaps> {
   const named = createRequirementNamer(local.capabilities);
   const found: DrainToolCoverageGaps = { tools: [], references: [], users: [], unknownNodes: 0 };
-  for (const left = deduplicateNeeds(local.capabilities).map(fingerprintToolOrReference); left.length > 0; ) {
+  for (const left = deduplicateNeeds(local.capabilities).map(fingerprintToolOrReference); left.length > 0;) {
     const { needs, unknown } = await coordinator.unique(left.splice(0, TOOLS_AND_REFERENCES_PER_RPC_MAX), signal);
     found.unknownNodes = unknown;
     for (const need of named(needs)) {
@@ -53,7 +53,7 @@ export async function findDrainToolCoverageGaps(
       else found.references.push({ table: need.table, key: need.key, digest: need.digest });
     }
   }
-  for (const left = [...local.accounts]; left.length > 0; ) {
+  for (const left = [...local.accounts]; left.length > 0;) {
     const users = await coordinator.unserved(left.splice(0, TOOL_NEEDS_ACCOUNTS_PER_RPC_MAX), signal);
     found.users.push(...users.map((user) => ({ ...user, needs: named(user.needs) })));
   }

@@ -117,7 +117,7 @@ export class JobToolAndDataDigestUpdater implements LifecycleService {
     for (const [account, work] of [...open]) {
       if (!work.changeable().some((need) => digests.has(getToolOrDataRequirementKey(need)))) continue;
       try {
-        for (const left = [...work.ids()]; left.length > 0 && !signal.aborted; ) {
+        for (const left = [...work.ids()]; left.length > 0 && !signal.aborted;) {
           const ids = left.splice(0, BATCH_ENTRIES);
           await log.append(account, (view) => ids.flatMap((id) => draftUpdate(view, id, digests)));
         }

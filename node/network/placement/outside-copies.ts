@@ -221,7 +221,7 @@ export class OutsideInstitutionCopyEraser implements LifecycleService {
     const named = new Set<string>();
     for await (const blob of listBlobIdsInAccountLog(store, account)) named.add(blob);
     let [heldFiles, sharedFiles] = [0, 0];
-    for (const files = [...named]; files.length > 0; ) {
+    for (const files = [...named]; files.length > 0;) {
       const page = files.splice(0, DATA_PLACEMENT_BLOBS_PAGE_MAX);
       const { held } = await lane.have(peer, page, signal);
       const withheld = await this.fetchAll(account, peer, held, signal);

@@ -44,7 +44,7 @@ export async function confirmUnchangedLogs(
       for (const { account } of logs) if (unchanged.has(account)) confirm(account);
     };
     const comparisons: Promise<unknown>[] = [];
-    for (const left = [...accounts]; left.length > 0; ) {
+    for (const left = [...accounts]; left.length > 0;) {
       const byHome = await raceWithAbortSignal(groupByHome(deps, left.splice(0, COMPARED_LOGS_PER_CALL_MAX)), signal);
       comparisons.push(Promise.allSettled([...byHome].map(compare)));
     }

@@ -61,7 +61,7 @@ export { isAsciiWord as isAsciiWordCode, toLowerCodePoint as folded };
 
 export function parseRegex(pattern: string, flags: number): ParsedRegex {
   const chars = Array.from(pattern);
-  for (let given = flags; ; ) {
+  for (let given = flags; ;) {
     const parser = new Parser(chars, given);
     const syntax = parser.parse();
     // Inline flags such as `^(?i)a` apply to the whole pattern, so parse again if any were found after the start.

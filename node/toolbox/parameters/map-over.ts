@@ -40,8 +40,7 @@ export interface BatchInputDimension {
 }
 
 export type BatchInputCombinations =
-  | { chosen: ReadonlyMap<string, JsonValue>[]; mapOver?: MapOverStructure }
-  | { path: string; wrong: string };
+  { chosen: ReadonlyMap<string, JsonValue>[]; mapOver?: MapOverStructure } | { path: string; wrong: string };
 
 /**
  * Returns the values to run one job each for, given a batch or mapped-over input. Undefined if the input is for a

@@ -83,7 +83,7 @@ export function isFileTextSafeInShell(code: string, isScript: boolean, isRequest
         command.hasSpecial = true;
         command.needsPlain ||= !isRequested || !';[]'.includes(plain);
       } else if (at >= blanksEnd) {
-        for (blanksEnd = at; /\s/.test(unmarkText(code.charAt(blanksEnd))); ) blanksEnd++;
+        for (blanksEnd = at; /\s/.test(unmarkText(code.charAt(blanksEnd)));) blanksEnd++;
         const [blanks, next] = [code.slice(at, blanksEnd), code.slice(blanksEnd, blanksEnd + 3)];
         if (!areBlanksSafe(command, blanks, next, { isScript, runsShell })) return false;
       }

@@ -8,7 +8,7 @@ export function bgzip(input: string, out: LineWriter): string {
   const buffer = Buffer.allocUnsafe(BGZF_BLOCK_INPUT_BYTES);
   try {
     // The last read gives an empty block, which is the format's end-of-file marker.
-    for (let size = -1; size !== 0; ) {
+    for (let size = -1; size !== 0;) {
       size = readSync(file, buffer);
       out.write(compressBgzfBlock(buffer.subarray(0, size)).toString('latin1'), '');
     }

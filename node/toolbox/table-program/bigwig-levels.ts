@@ -114,7 +114,7 @@ export class BigWigZoomLevel extends BigWigLevel<Summary> {
   }
 
   add({ chrom, start, end, value }: BigWigItem): void {
-    for (let from = start; from < end; ) {
+    for (let from = start; from < end;) {
       if (this.current?.chrom !== chrom || from >= this.current.start + this.reduction) {
         this.current = { chrom, start: from, end: from, statistics: new BigWigStatistics() };
         this.push(this.current);

@@ -114,7 +114,7 @@ function matchPartition(
   workspace: TableWorkspace,
 ): SavedMatches[] {
   const saved: SavedMatches[] = [];
-  for (const reader = new LineReader(lineFile); reader.peek() !== undefined; ) {
+  for (const reader = new LineReader(lineFile); reader.peek() !== undefined;) {
     block.load(reader);
     const path = workspace.createPath();
     const matches = new LineWriter(path);

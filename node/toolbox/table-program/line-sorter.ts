@@ -31,7 +31,7 @@ export class LineSorter {
       const text = chunk === '' || chunk.endsWith('\n') ? chunk : `${chunk}\n`;
       if (text.length > source.capacity) source = new SortBuffer(2 * text.length);
       source.bytes.write(text, 'latin1');
-      for (let start = 0; start < text.length; ) {
+      for (let start = 0; start < text.length;) {
         const end = text.indexOf('\n', start);
         if (this.block.add(source, start, end, keys)) start = end + 1;
         else finishRun();

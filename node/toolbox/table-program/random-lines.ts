@@ -26,7 +26,7 @@ function linesWithEnds(chunk: string): string[] {
 }
 
 function drawWithRetries(chosen: Uint8Array, wanted: number, random: MersenneTwister): void {
-  for (let left = wanted; left > 0; ) {
+  for (let left = wanted; left > 0;) {
     const index = random.below(chosen.length);
     if (!chosen[index]) left -= 1;
     chosen[index] = 1;

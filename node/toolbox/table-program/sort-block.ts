@@ -121,7 +121,7 @@ export class SortBlock {
     let at = record + SORT_RECORD_HEADER_BYTES;
     for (const key of keys) {
       let cell = start;
-      for (let tabs = key.column - 1; tabs > 0 && cell < end; ) if (bytes[cell++] === 9) tabs -= 1;
+      for (let tabs = key.column - 1; tabs > 0 && cell < end;) if (bytes[cell++] === 9) tabs -= 1;
       at = writeSortKey(key, bytes, cell, buffer.bytes, at);
     }
     buffer.append(at, source, start, end + 1 - start);
@@ -137,7 +137,7 @@ export class SortBlock {
     const { size } = this;
     const ranges: Range[] = this.count > 1 ? [[0, this.count, 0]] : [];
     for (let range = ranges.pop(); range; range = ranges.pop()) this.sortRange(range, ranges, isStable);
-    for (let next = 0; next < this.count; ) next = this.writeRecords(next, out, write);
+    for (let next = 0; next < this.count;) next = this.writeRecords(next, out, write);
     this.size = 0;
     this.count = 0;
     return size;

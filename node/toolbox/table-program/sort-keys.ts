@@ -51,7 +51,7 @@ function writeNumber(orderMask: number, source: Buffer, start: number, target: B
   const length = point - first;
   target[at++] = (0x80 + Math.min(length, LONG_INTEGER_DIGITS)) ^ mask;
   if (length >= LONG_INTEGER_DIGITS) at = target.writeInt32BE(mask ? ~length : length, at);
-  for (let from = first; from < end; ) {
+  for (let from = first; from < end;) {
     if (from === point) from += 1;
     const tens = (source[from++] as number) - ZERO;
     if (from === point) from += 1;

@@ -30,7 +30,7 @@ export function parseExpressions(text: string, start: WrapperSourcePosition, isB
     if (!isBlock) return { file: start.file, line: start.line };
     return { file: start.file, line: start.line + (text.slice(0, index).match(/\n/g)?.length ?? 0) };
   };
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const two = text.slice(at, at + 2);
     if (two === '\\\\' && /^\$[({]/.test(text.slice(at + 2, at + 4))) {
       literal += '\\';

@@ -2,15 +2,7 @@
 import type { ShellWord } from './shell-readers.js';
 
 export type ShellScanMode =
-  | 'plain'
-  | 'single'
-  | 'double'
-  | 'ansi'
-  | 'comment'
-  | 'backquote'
-  | 'arithmetic'
-  | 'braces'
-  | 'document';
+  'plain' | 'single' | 'double' | 'ansi' | 'comment' | 'backquote' | 'arithmetic' | 'braces' | 'document';
 
 /** One simple command of a pipeline, as parsed so far. */
 export interface ShellPipelineStage {
@@ -62,8 +54,7 @@ export interface HereDocument {
 }
 
 export type ShellQuotingContext =
-  | { quotes: 'none' | 'single' | 'ansi' | 'double' | 'here-document' | 'comment' }
-  | { refused: string };
+  { quotes: 'none' | 'single' | 'ansi' | 'double' | 'here-document' | 'comment' } | { refused: string };
 
 /**
  * Placeholder for a user value in a scanned line. NUL never occurs in text, so the line cannot match a here-document

@@ -11,8 +11,7 @@ import type { ShellQuotingContext } from './shell-frames.js';
 import { ShellQuotingContextScanner } from './shell-scanner.js';
 
 export type ShellScriptFragment =
-  | { text: string }
-  | { pieces: readonly AuthorOrUserTextFragment[]; spot: WrapperSourcePosition };
+  { text: string } | { pieces: readonly AuthorOrUserTextFragment[]; spot: WrapperSourcePosition };
 
 export interface SafeShellScript {
   /** The script to run: the variable assignments followed by the command. */

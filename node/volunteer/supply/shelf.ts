@@ -171,7 +171,7 @@ export class SupplyShelf {
   }
 
   private async evictNow(bytes: number): Promise<void> {
-    for (let left = bytes; left > 0; ) {
+    for (let left = bytes; left > 0;) {
       const [oldest] = this.listEvictable();
       if (oldest === undefined || !(await this.remove(oldest.key))) return;
       left -= oldest.bytes;

@@ -67,7 +67,7 @@ export function chooseJobIdBase(
 /** Returns the records of the invocation, its subworkflow invocations and its parent invocations. */
 function relatedRecords(invocation: ResolvedWorkflowInvocation): InvocationRecord[] {
   const records = flattenInvocations(invocation).map(({ record }) => record);
-  for (let { parent } = invocation.record; parent !== undefined; ) {
+  for (let { parent } = invocation.record; parent !== undefined;) {
     const outer = invocation.view.get('invocation', parent.invocation);
     if (outer) records.push(outer);
     parent = outer?.parent;

@@ -57,7 +57,7 @@ export function decodeBackupRows(bytes: Buffer): Row[] | undefined {
 /** Like `decodeBackupRows`, with `slice` creating each key and value from its place in `bytes`. */
 export function sliceBackupRows<T>(bytes: Buffer, slice: (start: number, end: number) => T): [T, T][] | undefined {
   const rows: [T, T][] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const keyAt = at + LENGTHS_BYTES;
     if (keyAt > bytes.length) return undefined;
     const valueAt = keyAt + bytes.readUInt32BE(at);

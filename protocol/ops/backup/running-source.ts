@@ -69,7 +69,7 @@ export async function openOnlineBackupSource(
     );
   const requestRows = async (command: string, args: object) => {
     const parts: Buffer[] = [];
-    for (let isWhole = false; !isWhole; ) {
+    for (let isWhole = false; !isWhole;) {
       const page = await request(rowPage, command, args);
       if (page === null) return undefined;
       parts.push(page.bytes);

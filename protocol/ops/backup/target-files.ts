@@ -78,7 +78,7 @@ export class BackupObjectListing {
     const names = this.list(name.slice(-2), width);
     const nameAt = (index: number) => names.slice(index * width, (index + 1) * width);
     let low = 0;
-    for (let high = names.length / width; low < high; ) {
+    for (let high = names.length / width; low < high;) {
       const middle = (low + high) >>> 1;
       if (nameAt(middle) < name) low = middle + 1;
       else high = middle;

@@ -134,12 +134,12 @@ export class SubmissionQueue {
     const { clock } = this.deps;
     const elapsedMs = () => clock.monotonic() - since;
     // Node accepts one connection per turn, so turns must be short while a burst is still connecting.
-    for (let queued = -1; this.waiting.length > queued && elapsedMs() < ARRIVALS_MS_MAX; ) {
+    for (let queued = -1; this.waiting.length > queued && elapsedMs() < ARRIVALS_MS_MAX;) {
       queued = this.waiting.length;
       await yieldToEventLoop();
     }
     // A timer that fires on time is a sample in which both the event loop and a core were free.
-    for (let idleMs = 0; idleMs < this.pace.idleShare * elapsedMs() && elapsedMs() < this.pace.pauseMsMax; ) {
+    for (let idleMs = 0; idleMs < this.pace.idleShare * elapsedMs() && elapsedMs() < this.pace.pauseMsMax;) {
       const before = elapsedMs();
       await sleep(clock, PROBE_MS);
       if (elapsedMs() - before < PROBE_MS + PROBE_LATE_MS) idleMs += PROBE_MS;

@@ -80,7 +80,7 @@ export class TlsChannelStream implements FastChannelStream {
 
   /** Copies in data from a socket that does not support `onread`. */
   take(bytes: Uint8Array): void {
-    for (let start = 0; start < bytes.length; ) {
+    for (let start = 0; start < bytes.length;) {
       const part = bytes.subarray(start, start + SLAB_BYTES - this.filled);
       this.slab.set(part, this.filled);
       start += part.length;

@@ -98,7 +98,7 @@ export class CircuitStream {
 
 function decodeFields(message: Uint8Array): { numbers: Map<number, number>; bytes: Map<number, Uint8Array> } {
   const fields = { numbers: new Map<number, number>(), bytes: new Map<number, Uint8Array>() };
-  for (const input = reader(message); input.pos < input.len; ) {
+  for (const input = reader(message); input.pos < input.len;) {
     const key = input.uint32();
     if ((key & 7) === VARINT) fields.numbers.set(key >>> 3, input.uint32());
     else if ((key & 7) === BYTES) fields.bytes.set(key >>> 3, input.bytes());

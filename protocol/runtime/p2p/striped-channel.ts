@@ -37,7 +37,7 @@ export class StripedChannelStream implements FastChannelStream {
     const readers = this.stripes.map((stripe) => ({ source: stripe.source(), rest: new Uint8Array() as Uint8Array }));
     let isFinished = false;
     try {
-      for (let position = 0; ; ) {
+      for (let position = 0; ;) {
         const reader = stripeAt(readers, position);
         if (reader.rest.length === 0) {
           const next = await reader.source.next();
@@ -67,7 +67,7 @@ export class StripedChannelStream implements FastChannelStream {
 
   async write(bytes: Uint8Array): Promise<void> {
     const writes: Promise<void>[] = [];
-    for (let rest = bytes; rest.length > 0; ) {
+    for (let rest = bytes; rest.length > 0;) {
       const part = withinBlock(rest, this.written);
       writes.push(stripeAt(this.stripes, this.written).write(part));
       this.written += part.length;

@@ -7,8 +7,7 @@ export type LevelDatabase = Level<string, Uint8Array>;
 
 /** One operation of a LevelDB batch. String values are stored as UTF-8. */
 export type LevelDbBatchOperation =
-  | { type: 'put'; key: string; value: Uint8Array | string }
-  | { type: 'del'; key: string };
+  { type: 'put'; key: string; value: Uint8Array | string } | { type: 'del'; key: string };
 
 /** Separates the namespace from the key in a database key. */
 export const DATABASE_KEY_NAMESPACE_SEPARATOR = '\u0000';

@@ -120,7 +120,7 @@ interface Fragment {
 /** Yields a log's fragments, up to and including the first invalid one. */
 function* fragments(log: Uint8Array): Generator<Fragment> {
   for (let block = 0; block < log.length; block += BLOCK_BYTES) {
-    for (let at = block; Math.min(block + BLOCK_BYTES, log.length) - at >= HEADER_BYTES; ) {
+    for (let at = block; Math.min(block + BLOCK_BYTES, log.length) - at >= HEADER_BYTES;) {
       const { length, type, matches } = readHeader(log, at);
       const start = at + HEADER_BYTES;
       const isKnown = type === FULL || type === FIRST || type === MIDDLE || type === LAST;

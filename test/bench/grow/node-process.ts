@@ -96,7 +96,7 @@ export async function waitForIdleAfterStart(node: MeasuredNodeProcess): Promise<
 }
 
 export async function waitForIdleCpu(node: MeasuredNodeProcess): Promise<void> {
-  for (const end = systemClock.monotonic() + QUIET_WAIT_MS; systemClock.monotonic() < end; ) {
+  for (const end = systemClock.monotonic() + QUIET_WAIT_MS; systemClock.monotonic() < end;) {
     const before = getTotalCpuMs(node);
     await sleep(systemClock, QUIET_MS, node.signal);
     if (getTotalCpuMs(node) - before < QUIET_CPU_MS) return;

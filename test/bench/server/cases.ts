@@ -206,7 +206,7 @@ function* generateReads(bytesMin: number): Generator<string> {
     for (let at = 0; at < bytes.length; at++) bytes[at] = alphabet.charCodeAt((bytes[at] as number) % alphabet.length);
     return bytes.toString('latin1');
   };
-  for (let bytes = 0, read = 1; bytes < bytesMin; ) {
+  for (let bytes = 0, read = 1; bytes < bytesMin;) {
     const [bases, qualities] = [draw('ACGT'), draw('#,:'.padEnd(16, 'F'))];
     let chunk = '';
     for (let at = 0; at < bases.length; at += READ_LENGTH) {

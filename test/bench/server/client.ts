@@ -103,7 +103,7 @@ export class GalaxyClient {
 
   /** Polls until `check` returns a value. */
   async poll<T>(what: string, check: () => Promise<T | false | undefined>): Promise<T> {
-    for (const start = systemClock.monotonic(); ; ) {
+    for (const start = systemClock.monotonic(); ;) {
       const result = await check();
       if (result) return result;
       const waitedMs = systemClock.monotonic() - start;

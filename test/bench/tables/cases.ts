@@ -28,7 +28,7 @@ export function* generateTable(name: TableName, lines: number, padding: number):
       `${random.between(1, 99_999) / 1000}\tread${(index * SCATTER_PRIME) % lines}\t${constant}\n`,
   }[name];
   const count = name === 'genes' ? GENES : lines;
-  for (let index = 0; index < count; ) {
+  for (let index = 0; index < count;) {
     let chunk = '';
     while (index < count && chunk.length < 2 ** 16) chunk += createLine(index++);
     yield chunk;

@@ -299,7 +299,7 @@ it('applies a new threshold for reporting a blocked event loop', async () => {
     const loop = openEventLoopCpuTimeProbe(() => {});
     await yieldToEventLoop();
     new BackgroundTasks({ log: silentLogger }).run('computing', async () => {
-      for (const until = loop.cpuMs() + 70; loop.cpuMs() < until; );
+      for (const until = loop.cpuMs() + 70; loop.cpuMs() < until;);
     });
     await yieldToEventLoop();
     loop.close();

@@ -213,7 +213,7 @@ export const MUTATION_SCENARIOS = {
     ...withAnna(async (scene, { world, anna, home }) => {
       const write = await scene.program(anna);
       await scene.drain(home, async () => {
-        for (const end = world.time.now + 5000; world.time.now < end; ) await write();
+        for (const end = world.time.now + 5000; world.time.now < end;) await write();
       });
     }),
     hasWeb: true,

@@ -5,10 +5,7 @@
 import type { SourceUserNames } from './name-registry.js';
 
 export type ConfTextPart =
-  | string
-  | { user: keyof SourceUserNames }
-  | { preference: string }
-  | { variable: string; value: string };
+  string | { user: keyof SourceUserNames } | { preference: string } | { variable: string; value: string };
 
 export interface ConfTextScope {
   environment: Readonly<Record<string, string | undefined>>;

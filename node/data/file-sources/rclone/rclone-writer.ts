@@ -208,7 +208,7 @@ export class RcloneWriter implements FileSourceWriter {
         checkedUntil = position + SPACE_CHECK_BYTES;
       }
       // Writing at explicit positions leaves the descriptor at the start, where rclone must begin.
-      for (let done = 0; done < chunk.length; )
+      for (let done = 0; done < chunk.length;)
         done += (await spool.write(chunk, done, chunk.length - done, position + done)).bytesWritten;
       position += chunk.length;
     }

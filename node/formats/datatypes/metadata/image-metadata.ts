@@ -45,7 +45,7 @@ async function readPng(reader: LimitedFileReader): Promise<JsonObject> {
   const dtype = bits === 16 ? 'uint16' : bits === 1 && colour === 0 ? 'bool' : 'uint8';
   let frames = 1;
   // An animation's control chunk precedes the image data.
-  for (let at = 8, type = ''; type !== 'IDAT' && type !== 'IEND'; ) {
+  for (let at = 8, type = ''; type !== 'IDAT' && type !== 'IEND';) {
     const chunk = await reader.read(at, 12);
     type = chunk.toString('latin1', 4, 8);
     if (type === 'acTL') frames = chunk.readUInt32BE(8);
@@ -55,7 +55,7 @@ async function readPng(reader: LimitedFileReader): Promise<JsonObject> {
 }
 
 async function readJpeg(reader: LimitedFileReader): Promise<JsonObject | undefined> {
-  for (let at = 2; ; ) {
+  for (let at = 2; ;) {
     const segment = await reader.read(at, 10);
     const marker = segment.readUInt8(1);
     if (segment[0] !== 0xff) return undefined;

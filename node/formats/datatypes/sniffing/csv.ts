@@ -60,7 +60,7 @@ export function detectCsvDelimiter(text: string): ',' | ';' {
 
 /** Yields CSV records. Quoted fields may contain delimiters and newlines. */
 export function* readCsvRows(text: string, dialect: CsvDialect): Generator<string[], undefined> {
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const { fields, end } = readCsvRow(text, at, dialect);
     yield fields;
     at = end;
@@ -78,7 +78,7 @@ export function readCsvRow(
   { delimiter, quote }: CsvDialect,
 ): { fields: string[]; end: number } {
   const fields: string[] = [];
-  for (let at = start; ; ) {
+  for (let at = start; ;) {
     const field = text[at] === quote ? readQuoted(text, at, delimiter, quote) : readPlain(text, at, '', delimiter);
     at = field.end;
     const char = text[at];
@@ -106,7 +106,7 @@ function readPlain(text: string, start: number, before: string, delimiter: strin
 
 function readQuoted(text: string, start: number, delimiter: string, quote: string): Field {
   const parts: string[] = [];
-  for (let at = start + 1; ; ) {
+  for (let at = start + 1; ;) {
     const end = text.indexOf(quote, at);
     parts.push(text.slice(at, end < 0 ? undefined : end));
     if (end < 0) return { text: parts.join(quote), end: text.length, isQuoted: true };

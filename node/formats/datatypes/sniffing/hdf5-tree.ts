@@ -159,7 +159,7 @@ async function textOf(file: LimitedFileReader, type: Buffer, value: Buffer): Pro
   const wanted = value.readUInt32LE(12);
   const size = Math.min(Number((await file.read(collection, 16)).readBigUInt64LE(8)), 65_536);
   const bytes = await file.read(collection, size);
-  for (let at = 16; at + 16 <= bytes.length; ) {
+  for (let at = 16; at + 16 <= bytes.length;) {
     const [index, length] = [bytes.readUInt16LE(at), Number(bytes.readBigUInt64LE(at + 8))];
     if (index === wanted) return bytes.toString('utf8', at + 16, at + 16 + length).replace(/\0.*$/s, '');
     if (index === 0) return undefined;

@@ -88,7 +88,7 @@ class Parser {
     if (depth > DEPTH_MAX) return [{ kind: 'literal', text: lines.join('\n') }];
     const blocks: RstBlock[] = [];
     let mark: string | undefined;
-    for (let at = 0; at < lines.length; ) {
+    for (let at = 0; at < lines.length;) {
       if ((lines[at] as string).trim() === '') {
         at++;
         continue;

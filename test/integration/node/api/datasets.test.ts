@@ -205,7 +205,7 @@ it('truncates the preview of a long text, and does not preview binary data as te
 it('a table chunk ends at a line boundary, however small the requested size', async () => {
   const { ana, ids } = await withDatasets('a longer line\nb\nlast');
   const chunks: string[] = [];
-  for (let offset = 0; offset < 20; ) {
+  for (let offset = 0; offset < 20;) {
     const chunk = (await ana.get(`/datasets/${ids[0]}/display?offset=${offset}&ck_size=3`)).body;
     chunks.push(chunk.ck_data);
     expect(chunk.offset).toBeGreaterThan(offset);

@@ -49,7 +49,7 @@ async function startStalledResponse(connectionTimeout = 0) {
   const [response] = (await once(get(url), 'response')) as [IncomingMessage];
   response.on('error', () => {});
   const settled = async () => {
-    for (let before = -1; before !== generated && generated < 100_000; ) {
+    for (let before = -1; before !== generated && generated < 100_000;) {
       before = generated;
       for (let turn = 0; turn < 50; turn++) await yieldToEventLoop();
     }

@@ -7,7 +7,7 @@ it('finds a death that happened during its isolation, although no member remembe
   const accused = new Set<string>();
   let now = 0;
   const pass = (ms: number) => {
-    for (const end = now + ms; now < end; ) {
+    for (const end = now + ms; now < end;) {
       now += FAILURE_DETECTOR_TICK_MS;
       for (const action of detector.tick(now)) {
         if (action.do === 'probe') detector.answered(action.peer);

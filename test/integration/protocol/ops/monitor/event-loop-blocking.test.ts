@@ -90,7 +90,7 @@ it('detects work that does block the event loop', async () => {
   const loop = openEventLoopCpuTimeProbe(() => {});
   await yieldToEventLoop();
   new BackgroundTasks({ log: silentLogger }).run('computing', async () => {
-    for (const until = loop.cpuMs() + 1.2 * large.heldMs; loop.cpuMs() < until; );
+    for (const until = loop.cpuMs() + 1.2 * large.heldMs; loop.cpuMs() < until;);
   });
   await yieldToEventLoop();
   loop.close();

@@ -137,7 +137,7 @@ describe('bulk transfer between two hosts', () => {
     const stream = await a.openStream(b.peerId, PROTOCOL, hangTimeoutSignal());
     // No event signals that the sender is blocked, so poll until its byte count stops changing.
     let before = -1;
-    for (let still = 0; still < 5; ) {
+    for (let still = 0; still < 5;) {
       await sleep(systemClock, 50);
       still = sent === before && sent > 0 ? still + 1 : 0;
       before = sent;

@@ -260,7 +260,7 @@ describe('gossip among members', () => {
       return rejected - before;
     };
     // Peer scores are evaluated once per second.
-    for (let quiet = 0; quiet < 3 && count < 4000; ) {
+    for (let quiet = 0; quiet < 3 && count < 4000;) {
       quiet = (await round()) === 0 ? quiet + 1 : 0;
       await sleep(systemClock, 100);
     }

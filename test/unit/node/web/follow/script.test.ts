@@ -10,11 +10,7 @@ const NODE = 'https://uppsala.example';
 const NETWORK = 'https://net.example';
 
 type FakeResponse =
-  | { status: number; headers?: Record<string, string>; body?: object }
-  | 'broken'
-  | 'aborted'
-  | 'late'
-  | 'hangs';
+  { status: number; headers?: Record<string, string>; body?: object } | 'broken' | 'aborted' | 'late' | 'hangs';
 type Handler = (event?: unknown) => void;
 
 /** A minimal fake browser that runs `follow.js`. Timers fire only when the test triggers them. */
