@@ -47,6 +47,8 @@ const bundle = await rolldown({
   ),
   platform: 'node',
   external: EXTERNAL_PACKAGES,
+  // This pass cannot work on the import cycles of libp2p, and would only warn of them in every build.
+  experimental: { chunkOptimization: { avoidRedundantChunkLoads: false } },
   plugins: [{ name: 'for the code cache', renderChunk: adaptForCodeCache }],
 });
 const { output } = await bundle.write({
