@@ -5,9 +5,8 @@
 const NODE_MAJOR_MIN = 26;
 
 if (Number.parseInt(process.versions.node, 10) < NODE_MAJOR_MIN) {
-  process.stderr.write(
+  throw new Error(
     `Distributed Galaxy needs Node.js ${NODE_MAJOR_MIN} or later, but ${process.execPath} is ${process.version}. ` +
-      'Install a current Node.js, or the Debian package, which includes one.\n',
+      'Install a current Node.js, or the Debian package, which includes one.',
   );
-  process.exit(1);
 }

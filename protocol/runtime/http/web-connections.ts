@@ -118,8 +118,8 @@ export function enforceConnectionLimits(
 }
 
 /**
- * Emits `close` on pipelined responses when their connection closes. Node does not do so for a queued response, so
- * resources released on `close` (gateway or tunnel slots) would leak.
+ * Emits `close` on pipelined responses when their connection closes. Early releases of Node.js 26 do not do so for a
+ * queued response, so resources released on `close` (gateway or tunnel slots) would leak.
  */
 class QueuedResponses {
   private readonly waiting = new WeakMap<Socket, Set<ServerResponse>>();
@@ -132,6 +132,11 @@ class QueuedResponses {
   }
 
   close(socket: Socket): void {
-    for (const response of this.waiting.get(socket) ?? []) response.destroy().emit('close');
+    const responses = this.waiting.get(socket);
+    if (!responses?.size) return;
+    // Those that Node.js closes itself have left the set by then.
+    setImmediate(() => {
+      for (const response of responses) response.destroy().emit('close');
+    });
   }
 }

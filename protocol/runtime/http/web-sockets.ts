@@ -1,6 +1,6 @@
 /**
- * Routes an HTTP server's WebSocket upgrades by path. An `upgrade` listener receives all upgrade requests, and some
- * clients offer HTTP/2 on every request. Those that match no route are handed back without the Upgrade header.
+ * Routes an HTTP server's WebSocket upgrades by path. Some clients offer HTTP/2 on every request, so an
+ * upgrade that matches no route is served as an ordinary request.
  */
 import { type IncomingMessage, type Server, STATUS_CODES } from 'node:http';
 import type { Duplex } from 'node:stream';
@@ -48,14 +48,16 @@ function listenForUpgrades(app: WebApp): WebSocketRoute[] {
   const routes: WebSocketRoute[] = [];
   const sockets = new Set<Duplex>();
   let isClosing = false;
+  const findRoute = ({ method, headers, url = '' }: IncomingMessage) => {
+    const isWebSocket = method === 'GET' && headers.upgrade?.toLowerCase() === 'websocket';
+    const [path = ''] = url.split('?');
+    return isWebSocket ? routes.find(({ matches }) => matches(path)) : undefined;
+  };
+  // Fastify has already created the server, so this cannot be passed as an option.
+  Object.assign(app.server, { shouldUpgradeCallback: (request: IncomingMessage) => findRoute(request) !== undefined });
   app.server.on('upgrade', (request: IncomingMessage, socket: Duplex, head: Buffer) => {
-    const isWebSocket = request.method === 'GET' && request.headers.upgrade?.toLowerCase() === 'websocket';
-    const [path = ''] = (request.url ?? '').split('?');
-    const route = isWebSocket ? routes.find(({ matches }) => matches(path)) : undefined;
-    if (route === undefined) {
-      socket.unshift(Buffer.concat([withoutOffer(request), head]));
-      app.server.emit('connection', socket);
-    } else if (isClosing) refuseUpgrade(socket, 503);
+    const route = findRoute(request);
+    if (route === undefined || isClosing) refuseUpgrade(socket, 503);
     else {
       sockets.add(socket);
       socket.on('error', () => socket.destroy()).once('close', () => sockets.delete(socket));
@@ -67,11 +69,4 @@ function listenForUpgrades(app: WebApp): WebSocketRoute[] {
     for (const socket of sockets) socket.destroy();
   });
   return routes;
-}
-
-function withoutOffer({ method, url, httpVersion, rawHeaders }: IncomingMessage): Buffer {
-  const lines = rawHeaders.flatMap((name, at) =>
-    at % 2 === 1 || name.toLowerCase() === 'upgrade' ? [] : [`${name}: ${rawHeaders[at + 1]}\r\n`],
-  );
-  return Buffer.from(`${method} ${url} HTTP/${httpVersion}\r\n${lines.join('')}\r\n`, 'latin1');
 }

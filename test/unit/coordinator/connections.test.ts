@@ -146,6 +146,7 @@ describe('connections to the network address', () => {
     await Promise.all([allReceived, once(client, 'data')]);
     client.destroy();
     await new Promise((resolve) => socket.once('close', resolve));
+    await new Promise(setImmediate);
     expect(closed.sort()).toEqual(paths.map((_, index) => [index, true]));
   });
 

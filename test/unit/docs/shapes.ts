@@ -67,7 +67,8 @@ function fields({ properties, required = [], propertyNames, additionalProperties
 function text({ pattern, format, minLength, maxLength }: Schema): string {
   const digits = /^\^\[0-9a-f\]\{([\d,]+)\}\$$/.exec(pattern ?? '')?.[1];
   if (digits !== undefined) return `hex(${digits.replace(',', '..')})`;
-  return `${format ?? (pattern === undefined ? 'string' : `/${pattern}/`)}${range(minLength, maxLength)}`;
+  const named = format === 'starts_with' ? undefined : format;
+  return `${named ?? (pattern === undefined ? 'string' : `/${pattern}/`)}${range(minLength, maxLength)}`;
 }
 
 function range(least: number | undefined, most: number | undefined): string {

@@ -62,7 +62,7 @@ describe('the feed', () => {
     return { clock, state, row, feed, open };
   }
   const last = (stream: PassThrough): DashboardFeedUpdate =>
-    JSON.parse(String(stream.read()).trim().split('data: ').at(-1) ?? '');
+    JSON.parse(String(stream.read(stream.readableLength)).trim().split('data: ').at(-1) ?? '');
 
   it('clears the stop of a node that is back', () => {
     const { clock, state, row, open } = createFixture();
