@@ -53,4 +53,6 @@ export const NODE_DATABASE_NAMESPACES = {
   sourceNames: 'source-names',
   /** The accounts that keep their access although they have disappeared from the LDAP directory. */
   ldap: 'ldap',
+  /** Whether a request has ever come through a proxy. */
+  reachability: 'reachability',
 } as const;

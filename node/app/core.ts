@@ -78,6 +78,7 @@ import { UnmergedAccountLogEntryTracker } from '../network/homes/unmerged.js';
 import { StandaloneOrJoinedNetworkClient } from '../network/network-client.js';
 import { type JoinedNetworkRecord, readJoinedNetworkRecord } from '../network/network-record.js';
 import { type LiveNodeOptions, NODE_OPTIONS, type NodeOptions } from '../options.js';
+import { Reachability } from '../remote/reachability.js';
 import type { ReferenceDataFileSystem } from '../toolbox/data-tables/line-files.js';
 import { addCopyGuard } from './copy-services.js';
 import { createFileSourceCatalog } from './file-source-catalog.js';
@@ -178,6 +179,8 @@ export interface NodeCore {
   /** The issuers whose sessions this node accepts. */
   sessionTrust: () => TrustedSessionTokenIssuers;
   membership: OwnNetworkJoinState;
+  /** Whether people at other machines can reach this node. */
+  reachability: Reachability;
   /** Guards everything that the previous release would misread. */
   releaseGate: ReleaseGate;
   /** Whether the user signed up at this node's institution, regardless of the account's current home node. */
@@ -325,9 +328,13 @@ async function openStorage({ options, runtime, folder, key, monitor, lifecycle }
 }
 
 /** Loads which network this node belongs to, and which accounts it may write. */
-async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lineage, sealer }: Storage) {
+async function openOwnership({ options, runtime, key, lifecycle }: CoreBase, { store, lineage, sealer }: Storage) {
   const { clock, random, logger } = runtime;
   const membership = new OwnNetworkJoinState(await readJoinedNetworkRecord(store));
+  const reachability = await Reachability.open(
+    { store: lineage.uncounted, isMember: () => membership.record !== undefined, logger },
+    options,
+  );
   const ids = lifecycle.add(
     'ids',
     new EntityIdGenerator(
@@ -366,7 +373,19 @@ async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lin
   const keyRing = new ApiKeyEncryptionKeys(sealer, { random });
   if (membership.record) keyRing.use(membership.record.networkKey);
   const secrets = new UrlSecrets({ own: sealer, keyRing, random });
-  return { membership, ids, tombstones, unclaimed, localDirectory, leases, guests, neighbours, keyRing, secrets };
+  return {
+    membership,
+    reachability,
+    ids,
+    tombstones,
+    unclaimed,
+    localDirectory,
+    leases,
+    guests,
+    neighbours,
+    keyRing,
+    secrets,
+  };
 }
 
 /** Opens the account log and the blob store. */

@@ -13,6 +13,7 @@ import { type RequestStartListener, trackActiveRequests } from '../api/http/acti
 import { isRelayedRequest } from '../api/http/administration.js';
 import { isAnonymousCaller } from '../api/http/auth.js';
 import { HttpRequestSideEffectTracker } from '../api/http/effects.js';
+import { noteForwardedRequests } from '../api/http/forwarded-requests.js';
 import { type PeerSocketAcceptor, peerSocketRoute } from '../api/http/upgrades.js';
 import { type ApiServer, createApiServer } from '../api/server.js';
 import { ticketSignInRoutes } from '../api/site/enter.js';
@@ -127,6 +128,7 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
         core.accounts.requireCurrent(account);
       },
       routes: [
+        noteForwardedRequests(core.reachability),
         ticketSignInRoutes({ tickets, homes }),
         networkVisitRoutes,
         reachabilityRoutes({ signer }),

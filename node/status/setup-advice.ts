@@ -1,8 +1,7 @@
 /** Decides which advice on setting the node up a reader of the home page gets. Pure. */
 import type { IncomingHttpHeaders } from 'node:http';
 import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
-import { allowsAnonymousUsers } from '../accounts/anonymous-users.js';
-import type { NodeOptions } from '../options.js';
+import { type AddressOptions, explainReachability, hasProxyHeader } from '../remote/reachability.js';
 import { INSTALL_TUTORIAL_TOOLS_COMMAND } from '../toolbox/shed/missing-tools.js';
 
 const CREATE_ADMIN_COMMAND = 'galaxy-node user create --admin --email YOU@EXAMPLE.ORG';
@@ -35,13 +34,11 @@ export function listSetupAdvice({ hasAdmin, missingTools }: SetupState, reader: 
 /** Whether a request comes from the node's own machine, and no sign suggests that a proxy has passed it on. */
 export function isRequestFromMachine(
   { headers, isRelayed }: { headers: IncomingHttpHeaders; isRelayed: boolean },
-  { listen, publicUrl, trustedProxies }: Pick<NodeOptions, 'listen' | 'publicUrl' | 'trustedProxies'>,
+  options: AddressOptions,
 ): boolean {
-  // By default, anonymous use is allowed exactly if only this machine can reach the node.
-  const isPrivateNode = allowsAnonymousUsers({ requireLogin: null, listen, publicUrl, trustedProxies });
-  const isProxied = Object.keys(headers).some((name) => /^(x-forwarded-|x-real-ip$|forwarded$|via$)/.test(name));
+  const state = { isMember: false, wasForwardedTo: hasProxyHeader(headers) };
   // Another site's page can reach a loopback address under a name of its own.
   const address = `http://${headers.host}`;
   const isOwnName = URL.canParse(address) && isLoopbackHost(new URL(address).hostname);
-  return isPrivateNode && isOwnName && !isProxied && !isRelayed;
+  return explainReachability(options, state) === undefined && isOwnName && !isRelayed;
 }
