@@ -322,12 +322,12 @@ export const NODE_OPTIONS = withRetiredOptions(['api.strictGalaxy'], {
   'jobs.isolation': defineOption(
     z.enum(['auto', 'required', 'off']),
     'auto',
-    'Whether bubblewrap hides the data folder, secrets and other jobs from jobs, also in a cluster. "auto": where it works; elsewhere jobs run\nwithout it, and the node warns. "required": jobs fail where it does not work. "off": jobs can read and change all that the node can.',
+    'Whether jobs run in a sandbox that shows only what they need, also in a cluster. "auto": where bubblewrap works. Elsewhere, a node that other\nmachines can reach runs only bundled tools. "required": no job runs without it. "off": jobs can read and change all that the node can.',
   ),
   'jobs.readable': defineOption(
     z.array(absolutePath).max(100),
     [],
-    'Paths that every isolated job may read although they are hidden by default, for example a folder in a file source.',
+    'Paths that every isolated job may read besides the system, programs, tools and reference data, for example a tree of software modules.',
   ),
   'jobs.writable': defineOption(
     z.array(absolutePath).max(100),
@@ -337,7 +337,7 @@ export const NODE_OPTIONS = withRetiredOptions(['api.strictGalaxy'], {
   'jobs.hidden': defineOption(
     z.array(absolutePath).max(100),
     [],
-    'Further files and folders that isolated jobs must not see, for example snapshots of the data folder.',
+    'Files and folders that isolated jobs must not see although they lie in a visible folder.',
   ),
   'jobs.batchSlots': defineLiveOption(
     z.number().int().min(1).max(10_000),

@@ -2,6 +2,8 @@
 
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { probeBubblewrap } from '../../node/jobs/runners/bubblewrap.js';
+import { getJobSearchPath } from '../../node/toolbox/requirements/job-path.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { getLoopbackAddress } from './loopback.js';
 import {
@@ -188,6 +190,7 @@ export class DemoNetwork {
   }
 
   private readonly coordinatorPorts: Record<string, number> = {};
+  private bubblewrap: ReturnType<typeof probeBubblewrap> | undefined;
   private readonly peerPorts = new Map<string, number>();
 
   invite(name: string, at: string | undefined, expires?: string): Promise<string> {
@@ -211,6 +214,8 @@ export class DemoNetwork {
     const port = before === undefined ? this.options.port : new URL(before.ready.url).port;
     const peerPort = this.peerPorts.get(id) ?? 0;
     const folder = this.folderOf(id);
+    this.bubblewrap ??= probeBubblewrap(getJobSearchPath());
+    const hasSandbox = 'program' in (await this.bubblewrap);
     const program = spawnProgram(
       'galaxy-node',
       [
@@ -222,6 +227,8 @@ export class DemoNetwork {
         ...(this.options.publicUrls === false ? [] : ['--public-url', 'listen']),
         ...['--log-level', this.options.logLevel],
         ...['--set', `network.listen=["/ip4/${place.address}/tcp/${peerPort}"]`],
+        // Members run installed tools only in a sandbox, but these nodes run nothing except the demo's own.
+        ...(hasSandbox ? [] : ['--set', 'jobs.isolation=off']),
         ...(this.options.nodeArguments ?? []),
         ...more,
       ],

@@ -4,11 +4,22 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createJobRunFolder } from '../../node/jobs/handler/run-environment.js';
-import { formatIsolationWarning, ISOLATION_DISABLED_REASON } from '../../node/jobs/isolation/job-isolation.js';
-import type { JobIsolationProblem, JobRunSpec } from '../../node/jobs/run-spec.js';
-import { describeProfileRemedy, findAppArmorRemedy, probeBubblewrap } from '../../node/jobs/runners/bubblewrap.js';
+import { ISOLATION_DISABLED_REASON } from '../../node/jobs/isolation/job-isolation.js';
+import {
+  formatIsolationWarning,
+  type IsolationProblemReport,
+  selectRefusedJobs,
+} from '../../node/jobs/isolation/requirement.js';
+import type { JobRunSpec } from '../../node/jobs/run-spec.js';
+import {
+  describeProfileRemedy,
+  findAppArmorRemedy,
+  findContainerRemedy,
+  probeBubblewrap,
+} from '../../node/jobs/runners/bubblewrap.js';
 import { prepareLaunchCommand, type ToolCommandWorkload } from '../../node/jobs/runners/start.js';
 import type { NodeOptions } from '../../node/options.js';
+import { type AddressOptions, explainReachability } from '../../node/remote/reachability.js';
 import {
   findBubblewrapCopyFolder,
   getJobSearchPath,
@@ -18,31 +29,29 @@ import { createDoctorOkResult, createDoctorWarning, type DoctorCheckResult } fro
 import { tryRunProgramOnSearchPath } from './machine.js';
 
 /** Part of a running node's `status` response. */
-export type IsolationStatus = { isolationProblem: JobIsolationProblem | null };
+export type IsolationStatus = { isolationProblem: IsolationProblemReport | null };
+
+type IsolationOptions = Pick<NodeOptions, 'jobs.isolation'> & AddressOptions;
 
 export async function checkJobIsolation(
-  options: Pick<NodeOptions, 'jobs.isolation'>,
+  options: IsolationOptions,
   status: IsolationStatus | undefined,
 ): Promise<DoctorCheckResult> {
-  const problem = await findProblem(options['jobs.isolation'], status);
+  // The running node knows best, because the service may have fewer privileges than this command.
+  const problem = status ? status.isolationProblem : await findProblem(options);
   if (problem !== null) return createDoctorWarning(formatIsolationWarning(problem), problem.remedy);
   return (
     checkBubblewrapCopy() ??
-    createDoctorOkResult('Local jobs are isolated by bubblewrap. Cluster jobs are too, on machines where it works.')
+    createDoctorOkResult('Local jobs are isolated by bubblewrap. Cluster jobs need it on their machines too.')
   );
 }
 
-/**
- * Returns why jobs are not isolated, or null. Prefers the running node's report, because the service may have fewer
- * privileges than this command.
- */
-async function findProblem(
-  mode: NodeOptions['jobs.isolation'],
-  status: IsolationStatus | undefined,
-): Promise<JobIsolationProblem | null> {
-  if (status) return status.isolationProblem;
+/** Judges a stopped node by its options alone, because its database stays closed. */
+async function findProblem(options: IsolationOptions): Promise<IsolationProblemReport | null> {
+  const mode = options['jobs.isolation'];
   const support = mode === 'off' ? ISOLATION_DISABLED_REASON : await probeBubblewrap(getJobSearchPath());
-  return 'cause' in support ? support : null;
+  const isReachable = explainReachability(options, { isMember: false, wasForwardedTo: false }) !== undefined;
+  return 'cause' in support ? { ...support, refused: selectRefusedJobs(mode, isReachable) } : null;
 }
 
 /** Starts an empty script as a user-defined tool, because many systems have bubblewrap but forbid what it needs. */
@@ -62,7 +71,7 @@ export async function checkSandbox(): Promise<DoctorCheckResult> {
     if (hasWorked) return createDoctorOkResult('bubblewrap works.');
     return createDoctorWarning(
       `bubblewrap does not work (${said.split('\n')[0]}). ${effect}`,
-      findAppArmorRemedy() ?? 'Allow user namespaces, as docs/tools/isolation.md describes.',
+      findContainerRemedy() ?? findAppArmorRemedy() ?? 'Allow user namespaces, as docs/tools/isolation.md describes.',
     );
   } finally {
     rmSync(folder, { recursive: true, force: true });

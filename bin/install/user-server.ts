@@ -1,7 +1,9 @@
 /** Implements `service install --user` and `uninstall --user`: a node or coordinator as a service of an ordinary user. */
+
 import { existsSync } from 'node:fs';
 import { homedir, userInfo } from 'node:os';
 import { join, resolve } from 'node:path';
+import { formatIsolationWarning, type IsolationProblemReport } from '../../node/jobs/isolation/requirement.js';
 import { type OptionSpecs, toEnvironmentVariableName, writeToConfig } from '../../protocol/runtime/config/config.js';
 import {
   assertNoUnexpectedFiles,
@@ -47,7 +49,7 @@ export interface UserServerFlags extends Pick<HttpsInstallCliFlags, 'name' | 'ne
 }
 
 /** The part of a node's status that the installation reports. */
-type Status = { isolationProblem?: { cause: string; remedy: string } | null };
+type Status = { isolationProblem?: IsolationProblemReport | null };
 
 /**
  * Creates the data folder if necessary, and starts or restarts the service. If it does not start, an existing folder
@@ -95,7 +97,7 @@ export async function installUserServer(
   const isLingering = ensureLingering(username, flags.linger !== false);
   const url = options.publicUrl ?? `http://${options.listen}`;
   const problem = status.isolationProblem;
-  const warnings = problem ? [`Jobs are not isolated, because ${problem.cause}. ${problem.remedy}`] : [];
+  const warnings = problem ? [`${formatIsolationWarning(problem)} ${problem.remedy}`] : [];
   printResult(flags, { ...result, url, isLingering, warnings }, () => [
     `The service ${name} runs on ${folder}, at ${url}`,
     describeLingering(username, isLingering),

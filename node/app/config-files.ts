@@ -67,8 +67,8 @@ const checkProxySignIn: ConfigFileCheck = async (options) => {
   const add = (level: 'error' | 'warning', message: string) =>
     void problems.push({ level, file, entity: 'accounts.proxySignIn', message });
   await readProxySignInSecret(file).catch((error: unknown) => add('error', describeError(error)));
-  if (options['jobs.isolation'] !== 'required')
-    add('warning', 'A job that runs without isolation can read the secret. Set jobs.isolation to required.');
+  if (options['jobs.isolation'] === 'off')
+    add('warning', 'A job that runs without isolation can read the secret. Set jobs.isolation to auto.');
   return { subject: 'sign-in by a proxy', problems };
 };
 

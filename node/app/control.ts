@@ -16,7 +16,7 @@ import { createPasswordResetLinkCommands, createUserCommandHandlers } from '../c
 import { checkWorkflowOnNode } from '../commands/workflow-check.js';
 import { createWorkflowCliSocketHandlers, listMissingWorkflowTools } from '../commands/workflows.js';
 import { describeOpenImport, listImportStates } from '../import/state.js';
-import { formatIsolationWarning } from '../jobs/isolation/job-isolation.js';
+import { formatIsolationWarning } from '../jobs/isolation/requirement.js';
 import { createTemporaryShutdownCommand, formatStopRemainder } from '../network/away/command.js';
 import { createDrainCommandHandler } from '../network/drain/command.js';
 import type { NodeDrainService } from '../network/drain/drain.js';

@@ -1,12 +1,15 @@
 /** Derives from a node's options which paths its jobs may read and write. Called by job-services.ts. */
-import { basename, isAbsolute, join } from 'node:path';
+import { homedir } from 'node:os';
+import { isAbsolute, join, resolve } from 'node:path';
 import { prepareFallbackSocketFolder } from '../../protocol/runtime/control.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { SOCKETS_HIDDEN_IN_REHEARSAL } from '../import/rehearsal.js';
 import type { JobIsolationOptions } from '../jobs/isolation/job-isolation.js';
 import { listSystemPathsHiddenFromJobs } from '../jobs/isolation/machine-paths.js';
+import { PACKAGE_PARTS } from '../jobs/isolation/program-paths.js';
 import { getJobSearchPath } from '../toolbox/requirements/job-path.js';
 import { TOOL_PATHS_IN_DATA_FOLDER } from '../toolbox/tool-folders.js';
+import { findRealPath } from '../volunteer/visible-paths.js';
 import type { NodeCore } from './core.js';
 
 interface IsolationSources {
@@ -20,13 +23,10 @@ interface IsolationSources {
 export function getJobIsolationOptions(sources: IsolationSources): JobIsolationOptions {
   const { options, folder, runtime, fileSourceCatalog: catalog } = sources;
   const managedFolder = options['tools.dataManagerFolder'] ?? folder.file(TOOL_PATHS_IN_DATA_FOLDER.managed);
-  const programFolders = getJobSearchPath().split(':').filter(isAbsolute);
-  // Paths that jobs are explicitly allowed to read. Most paths are readable anyway, but these may be inside a folder
-  // that is hidden from jobs or writable by them.
+  // Besides these, a job sees only the system, the programs that it may call, and its own files.
   const read = [
-    packageRoot(),
+    PACKAGE_PARTS.map((part) => join(packageRoot(), part)),
     process.execPath,
-    programFolders,
     folder.file(TOOL_PATHS_IN_DATA_FOLDER.installed),
     folder.file(TOOL_PATHS_IN_DATA_FOLDER.tables),
     managedFolder,
@@ -36,8 +36,6 @@ export function getJobIsolationOptions(sources: IsolationSources): JobIsolationO
     options['tools.condaReadOnly'],
     options['tools.container']?.folder,
     options['tools.container']?.readable,
-    options['client.folder'],
-    options['tours.folder'],
   ];
   const hidden = [
     options['storage.sharedFolder'],
@@ -55,7 +53,13 @@ export function getJobIsolationOptions(sources: IsolationSources): JobIsolationO
     fileSources:
       catalog?.exposedFolders ??
       options['uploads.fileSources'].flatMap((source) => ('folder' in source ? source.folder : [])),
-    libraryFolders: programFolders.flatMap(getSiblingLibraryFolders),
+    searchFolders: getJobSearchPath()
+      .split(':')
+      .filter(isAbsolute)
+      .map((path) => resolve(path)),
+    // A user without a home folder has `/` as HOME.
+    homes: [homedir(), findRealPath(homedir()) ?? '/'].filter((path) => path !== '/'),
+    ownFolders: [packageRoot(), options['client.folder'], options['tours.folder']].flatMap((path) => path ?? []),
     defaults: {
       read: read.flatMap((paths) => paths ?? []),
       write: [],
@@ -63,11 +67,6 @@ export function getJobIsolationOptions(sources: IsolationSources): JobIsolationO
     },
     added: { read: options['jobs.readable'], write: options['jobs.writable'], hidden: options['jobs.hidden'] },
   };
-}
-
-function getSiblingLibraryFolders(programFolder: string): string[] {
-  if (basename(programFolder) !== 'bin') return [];
-  return ['lib', 'lib64', 'libexec', 'share'].map((name) => join(programFolder, '..', name));
 }
 
 /**

@@ -56,6 +56,7 @@ export async function createJobManager(
     new JobIsolation(
       {
         executor: pool,
+        reachability: core.reachability,
         coordinator: () => membership.record?.coordinator,
         storageFolders: () => blobs.folders?.hiddenPaths ?? [],
         foreignFolders: () => blobs.folders?.foreignRoots ?? [],

@@ -3,7 +3,7 @@
 import type { HealthAndMetricsService } from '../../protocol/ops/monitor/monitor.js';
 import { findStandbyRuleViolation } from '../../protocol/placement/decisions.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
-import { formatIsolationWarning } from '../jobs/isolation/job-isolation.js';
+import { formatIsolationWarning } from '../jobs/isolation/requirement.js';
 import { countUnreplicatedWork } from '../network/away/absence.js';
 import { createCanStopCommand, describeUnreplicatedWork } from '../network/away/command.js';
 import { NodeStatusReporter } from '../status/node-status.js';

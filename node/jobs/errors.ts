@@ -17,6 +17,11 @@ export const jobErrors = defineErrors('jobs', {
     say: 'Tool request {id} was not found.',
     mend: 'Check the request id, and use the account that sent the request.',
   },
+  'not-isolated': {
+    kind: 'bad-request',
+    say: 'This node runs the tool only in a sandbox, but {cause}.',
+    mend: 'Tell the administrator: {remedy}',
+  },
   'not-converted': {
     kind: 'bad-request',
     say: 'Dataset {hid} ({name}) could not be converted from {from} to {to}, which the tool needs: {reason}',

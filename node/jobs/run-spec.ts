@@ -118,6 +118,8 @@ export type JobRunWorkload =
       /** Whether every output is validated against its datatype. */
       validates?: boolean;
       links?: JobInputFileLink[];
+      /** Whether the links become copies if the job runs without a sandbox (isolation/input-copies.ts). */
+      copiesInputs?: boolean;
       /** For a batch job, one input in each added storage folder. The job fails if its machine lacks one. */
       storageProbes?: string[];
       /** Absolute path of the HOME folder for tools that use a shared one. */
@@ -205,8 +207,6 @@ export interface JobIsolationPaths {
   rules: JobSandboxPathAccessRule[];
   /** The machine's folders that the job gets its own version of, whatever the rules say. */
   privateFolders?: string[] | undefined;
-  /** Paths below private folders that the job needs, besides those in the rules. */
-  configured?: string[] | undefined;
   /** The paths of the blobs that the job reads. */
   blobs: string[];
   /** The subset of `blobs` for which the job sees a copy with the usual file mode. */

@@ -4,8 +4,7 @@ import type { ServerNotReadyReason } from '../../protocol/ops/monitor/readiness.
 import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
 import { formatFailingTask } from '../../protocol/runtime/logging/task-monitor.js';
 import { formatBytes, formatDuration, pluralise } from '../../protocol/runtime/text/amounts.js';
-import { formatIsolationWarning } from '../jobs/isolation/job-isolation.js';
-import type { JobIsolationProblem } from '../jobs/run-spec.js';
+import { formatIsolationWarning, type IsolationProblemReport } from '../jobs/isolation/requirement.js';
 import { describeOtherNode } from '../network/node-names.js';
 import type { NodeStatusReport } from './node-status.js';
 import { formatLocalOnlyData, formatUnfetchedChanges } from './restricted-text.js';
@@ -38,7 +37,7 @@ export interface LocalNodeHealthCheckFacts {
   minFreeBytes: number;
   unloadedTools: number;
   areJobsLocked: boolean;
-  isolationProblem?: JobIsolationProblem | undefined;
+  isolationProblem?: IsolationProblemReport | undefined;
   /** Why queued e-mail could not be sent. */
   mailProblem?: string | undefined;
   /** What the last check of the LDAP directory's users could not do. */

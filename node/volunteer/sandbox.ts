@@ -3,14 +3,16 @@
  * reference data, its inputs and its own folder, and has no network. Wrappers and data tables come from the sponsor, so
  * a path that they name is shown only if it leads into the volunteer's own folders for them.
  */
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir, hostname, tmpdir } from 'node:os';
 import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { isInside } from '../../protocol/runtime/paths.js';
 import type { ConfinedJobNeeds, JobConfinement } from '../jobs/dispatch/run-sandbox.js';
 import { PRIVATE_FOLDERS } from '../jobs/isolation/private-folders.js';
+import { PACKAGE_PARTS } from '../jobs/isolation/program-paths.js';
 import { findReferenceFiles, listReferenceFileWithIndexes } from '../jobs/isolation/reference-files.js';
+import { expandSystemPaths, PROGRAM_SETTINGS } from '../jobs/isolation/system-paths.js';
 import { getJobRunFolderPaths, type SandboxOrContainer, type SandboxSpec } from '../jobs/run-spec.js';
 import { findAppArmorRemedy } from '../jobs/runners/bubblewrap.js';
 import { createCommandExecutor } from '../jobs/runners/local.js';
@@ -25,12 +27,6 @@ import { TOOL_PATHS_IN_DATA_FOLDER } from '../toolbox/tool-folders.js';
 import { volunteerMachineErrors } from './errors.js';
 import { findRealPath, listProgramFiles, listSharedProgramFolders, type ProgramLocations } from './visible-paths.js';
 
-/** Entries of /etc that the programs of distributions need, besides those that every sandbox has. None is private. */
-const SETTINGS =
-  /^(fastqc|ghostscript|ImageMagick.*|locale\.alias|magic(\.mime)?|matplotlibrc|mime\.types|os-release|papersize|protocols|python[\d.]*|services|snpeff|texmf|timezone)$/;
-const SYSTEM_DATA = ['/etc/ssl/openssl.cnf', '/var/cache/fontconfig', '/var/lib/ghostscript', '/var/lib/texmf'];
-/** The parts of this package that bundled tools use. The package's folder itself may hold a node's data. */
-const PACKAGE_PARTS = ['package.json', 'dist/bundled/program', '.cache/code', 'node/toolbox/tools'];
 /** The programs that index outputs (jobs/outputs/index-files.ts). */
 const INDEXING_PROGRAMS = ['samtools', 'bcftools', 'tabix'];
 
@@ -63,12 +59,7 @@ export class VolunteerSandbox implements JobConfinement {
     this.roots = [installed, tables, conda].map((name) => join(folder, name));
     this.roots.push(...[...toolFolders, ...readable].map(toReal));
     this.covered = [folder, ...homes, ...PRIVATE_FOLDERS, '/etc', '/run'];
-    this.common = [
-      ...readdirSync('/etc').flatMap((name) => (SETTINGS.test(name) ? [join('/etc', name)] : [])),
-      ...SYSTEM_DATA,
-      ...listSharedProgramFolders(this.locations),
-      ...readable,
-    ];
+    this.common = [...expandSystemPaths(PROGRAM_SETTINGS), ...listSharedProgramFolders(this.locations), ...readable];
   }
 
   /**

@@ -5,11 +5,8 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { isInside } from '../../protocol/runtime/paths.js';
+import { INSTALLATION_PARTS, TOP_FOLDER } from '../jobs/isolation/program-paths.js';
 
-/** The folders beside `bin` from which its programs load their libraries and data. */
-const INSTALLATION_PARTS = ['bin', 'lib', 'lib64', 'libexec', 'share'];
-/** Matches `/` and folders such as `/data`, in which `share` is more likely to hold people's files. */
-const TOP_FOLDER = /^\/[^/]*$/;
 /** Files that mark a conda or Python environment, which holds nothing but programs. */
 const ENVIRONMENT_MARKS = ['conda-meta', 'pyvenv.cfg'];
 

@@ -19,6 +19,7 @@ export function createDefaultIsolation(
   return new JobIsolation(
     {
       executor,
+      reachability: { isReachable: false },
       coordinator: () => undefined,
       storageFolders: () => [],
       foreignFolders: () => [],

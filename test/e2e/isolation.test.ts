@@ -141,12 +141,18 @@ describe('an isolated job', () => {
 
   test('finds no private file of the node, and none in its backup', async () => {
     expect(await runProgramToExit('galaxy-node', ['backup', at('backup'), '--data', data])).toMatchObject({ code: 0 });
-    const visible = put('elsewhere/visible');
+    put('elsewhere/unlisted');
+    const visible = put('source/public/listed');
     const job = await run(
       `set +e; grep -rls 'private-[m]arker' ${scratch.path}; env | grep -c 'private-[m]arker'; ls ${data}/`,
     );
     expect(job).toMatchObject({ state: 'ok', stdout: `${visible}\n0\njobs\n` });
     expect(await doctorFinding(data)).toContain('Local jobs are isolated');
+  });
+
+  test('is told that a path outside the sandbox is why it has failed', async () => {
+    const { stderr } = await run('cat /srv/site/database');
+    expect(stderr).toContain('Jobs cannot see /srv/site/database');
   });
 
   test('finds neither the control socket nor that of a container engine', async () => {
@@ -164,7 +170,7 @@ describe('an isolated job', () => {
       { src: 'url', url: 'gxfiles://runs/linked' },
     ]);
     const readable = `"$@" $genome.bwt ${at('source/public/a')}`;
-    const folders = `${packageRoot()} ${at('tools')} ${data} ${at('source/drop')}`;
+    const folders = `${packageRoot()}/node/toolbox/tools ${at('tools')} ${data} ${at('source/drop')}`;
     const job = await run(
       `cat ${readable}; for f in ${readable} ${folders}; do test ! -w $f || echo $f; done; ! chmod u+w $1`,
       files,
@@ -240,7 +246,7 @@ describe('an isolated job', () => {
 
   test('with many inputs sees only those, is hidden from other jobs, and outlives the node', async () => {
     const files = await upload(Array.from({ length: 40 }, (_, n) => ({ src: 'pasted', paste_content: `${n}\n` })));
-    const wait = `echo >> ${at('marks/starts')}; until test -e ${at('go')}; do sleep 0.05; done`;
+    const wait = `echo >> ${at('marks/starts')}; until test -e ${at('marks/go')}; do sleep 0.05; done`;
     const id = await submit(`${wait}; cat "$@" | wc -l; find ${at('share')} -type f | wc -l; ! chmod u+w $1`, files);
     await eventually('the job starts', () => existsSync(at('marks/starts')));
     const other = await run(`echo /proc/[0-9]*; ls ${data}/jobs`);
@@ -249,7 +255,7 @@ describe('an isolated job', () => {
     expect(isStaged()).toBe(true);
     await node.program.killGroup();
     node = await start(new URL(node.url).host);
-    put('go', '');
+    put('marks/go', '');
     expect(await waitForJob(id)).toMatchObject({ state: 'ok', stdout: '40\n40\n' });
     expect(readFileSync(at('marks/starts'), 'utf8')).toBe('\n');
     await eventually('the staged inputs are removed', () => !isStaged());
@@ -302,6 +308,14 @@ describe('a node on which bubblewrap does not work', () => {
     expect(JSON.stringify(await visitor.api('/api/node/admin', AS_ADMIN))).toMatch(WARNING);
   });
 
+  itWithPrograms()('keeps a stored file from a tool that edits its input, and accepts a link to it', async () => {
+    const content = 'chr1\n'.repeat(20_000);
+    const { id } = await visitor.paste(history, content);
+    const job = await run('chmod u+w $1; echo more >> $1; sed -i s/chr// $1; tail -n 2 $1; ln -s $1 $out', [id]);
+    expect(job).toMatchObject({ state: 'ok', stdout: '1\nmore\n' });
+    expect((await run('wc -c < $1', [id])).stdout).toBe(`${content.length}\n`);
+  });
+
   itWithPrograms('bwa', 'samtools')('follows no link in an index for bwa_mem', async () => {
     const target = put('index.ann');
     const members = ['amb', 'bwt', 'pac', 'sa'].map((part) => ({ path: `reference.fa.${part}`, text: 'x' }));
@@ -320,11 +334,21 @@ describe('a node on which bubblewrap does not work', () => {
     expect((await waitForJob(jobs[0]?.id ?? '')).stderr).toContain('The chosen dataset is not an index');
   });
 
+  itWithPrograms()('runs only bundled tools once a request has come through a proxy', async () => {
+    await visitor.api('/api/version', { headers: { 'x-forwarded-for': '192.0.2.1' } });
+    const stderr = expect.stringMatching(/only in a sandbox, but .*no namespaces.*isolation\.md/);
+    expect(await run('echo ran')).toMatchObject({ state: 'error', stdout: '', stderr });
+    const input = { src: 'hda', id: (await visitor.paste(history, 'a\n')).id };
+    const { jobs } = await visitor.runTool(history, 'cat1', { input1: input });
+    expect((await waitForJob(jobs[0]?.id ?? '')).state).toBe('ok');
+    expect(await doctorFinding(folder)).toContain('Only bundled tools and containers run');
+  });
+
   itWithPrograms()('fails jobs if isolation is required', async () => {
     const more = flags({ 'jobs.isolation': 'required' });
     const { url } = await startStandaloneTestNode({ folder: at('strict'), listen: HOST, more, environment });
     ({ visitor, history } = await signUpTestUser(url, 'ada'));
-    const stderr = expect.stringContaining('This node runs only isolated jobs');
+    const stderr = expect.stringContaining('This node runs the tool only in a sandbox');
     expect(await run('echo ran')).toMatchObject({ state: 'error', stdout: '', stderr });
   });
 });

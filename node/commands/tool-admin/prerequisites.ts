@@ -80,7 +80,9 @@ export function assessPrerequisites(needs: InstallationNeeds, machine: MachineFa
     );
   }
   if (!machine.hasBubblewrap)
-    verdict.warnings.push('Bubblewrap is missing, so jobs will not be isolated. Install it: apt install bubblewrap.');
+    verdict.warnings.push(
+      'Bubblewrap is missing, so these tools will run only while no other machine can reach the node. Install it: apt install bubblewrap.',
+    );
   return verdict;
 }
 

@@ -19,6 +19,7 @@ import type { Toolbox } from '../../toolbox/tool.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
 import type { JobDestination } from '../destination.js';
 import { adaptSpecForInteractiveTool } from '../interactive/interactive-run.js';
+import { redirectInputs } from '../isolation/input-copies.js';
 import type { JobIsolation } from '../isolation/job-isolation.js';
 import type { DataTableRowList } from '../isolation/reference-files.js';
 import { pickStorageProbes } from '../isolation/staged-inputs.js';
@@ -86,6 +87,7 @@ export function isUnrunnableOnThisNodeError(error: unknown): boolean {
   return (
     error instanceof ToolMissing ||
     isDomainError(error, 'data-manager/other-node') ||
+    isDomainError(error, 'jobs/not-isolated') ||
     isDomainError(error, 'toolbox/programs') ||
     isDomainError(error, 'toolbox/interactive') ||
     isDomainError(error, 'toolbox/unconfined')
@@ -106,7 +108,9 @@ export async function prepareJobRun(
     blobs: Pick<BlobStore, 'path'>;
     tables: ToolParameterDataLookupDeps['tables'];
     programs?: ToolProgramResolver | undefined;
-    isolation: (Pick<JobIsolation, 'of' | 'isWanted'> & Partial<Pick<JobIsolation, 'ofBatchJob'>>) | undefined;
+    isolation:
+      | (Pick<JobIsolation, 'of' | 'isWanted' | 'problem'> & Partial<Pick<JobIsolation, 'ofBatchJob'>>)
+      | undefined;
     confinement: JobConfinement | undefined;
     toolCredentials?: Pick<ToolCredentials, 'buildEnvironment'> | undefined;
     dataManagers: Pick<DataManagers, 'mayStart'> | undefined;
@@ -340,8 +344,14 @@ export async function prepareJobRun(
     });
     digests = { ...digests, ...compared };
   }
+  const mayLackSandbox = run.batch ? !batchIsolation?.isRequired : deps.isolation?.problem !== undefined;
+  // The bundled tools never edit an input. The fingerprint is the same with and without copies.
+  const copies =
+    deps.isolation && mayLackSandbox && !place && !tool.bundled && visible.size > 0
+      ? { ...redirectInputs({ command, links }, reads, run.folder), copiesInputs: true }
+      : {};
   return {
-    spec: adaptSpecForInteractiveTool({ ...base, work }, tool.id, deps.interactiveWalltimeMs),
+    spec: adaptSpecForInteractiveTool({ ...base, work: { ...work, ...copies } }, tool.id, deps.interactiveWalltimeMs),
     commandLine,
     inputBlobs,
     // Exclude the job from the job cache, which could not detect changes to an unrecorded data table row, or

@@ -23,6 +23,7 @@ import {
 import { type DiscoveredOutputs, discoverDatasets } from '../outputs/discover.js';
 import { addNoteToResult, findEncodingNote } from '../outputs/encoding-note.js';
 import { applyToolFailureRules, OUT_OF_MEMORY_MESSAGE } from '../outputs/failure-detection.js';
+import { describeHiddenPath } from '../outputs/hidden-path.js';
 import type { JobOutputFileIndexer } from '../outputs/index-files.js';
 import { checkLinkedInputsUnchanged } from '../outputs/linked-inputs.js';
 import { describeMissingProgram, findMissingProgram, MISSING_PROGRAM_NOTE } from '../outputs/missing-program.js';
@@ -37,6 +38,7 @@ import {
   readJobRunStateFile,
   readJobRunStateLines,
   tryParseJsonWithSchema,
+  UNISOLATED_RUN_FILE,
   writeJobRunMarkerFile,
   writeStopMarker,
 } from '../run-folder/run-state.js';
@@ -221,7 +223,7 @@ export class JobRunResultCollector {
       : describeLaunchFailure(spec, work, { ...end, lastWords: () => readJobLogTail(logs.stderr) });
     // A mounted path has disappeared. Retry, because the next attempt plans its mounts without that path.
     if (prevented !== undefined && isVanishedMountError(prevented)) return { lost: prevented };
-    const assessment = await this.assess(spec, work, end, logs, prevented);
+    const assessment = withHiddenPathNote(await this.assess(spec, work, end, logs, prevented), spec, work, logs);
     if (assessment.state === 'ok' && context.stale !== undefined) return { lost: context.stale };
     const blame = assessment.state === 'error' ? await this.blame(run, end, logs) : undefined;
     if (blame === 'nobody') throw new InsufficientSpaceError(0);
@@ -385,6 +387,18 @@ export class JobRunResultCollector {
 
 function readStderrEnds({ stderr }: Logs): string {
   return `${stderr.head}\n${readJobLogTail(stderr)}`;
+}
+
+function withHiddenPathNote(
+  assessment: RunAssessment,
+  { folder }: JobRunSpec,
+  { isolation, batchIsolation }: ToolCommandWorkload,
+  logs: Logs,
+): RunAssessment {
+  if (assessment.state === 'ok') return assessment;
+  const paths = isolation ?? (readJobRunStateFile(folder, UNISOLATED_RUN_FILE) ? undefined : batchIsolation);
+  const note = paths && describeHiddenPath(readStderrEnds(logs), paths, folder);
+  return note ? { ...assessment, message: [assessment.message, note].filter(Boolean).join('\n') } : assessment;
 }
 
 function findProgramMissedBy({ command }: ToolCommandWorkload, logs: Logs) {

@@ -16,6 +16,7 @@ import { RetryAfterPausesByHost } from '../../remote/host-pauses.js';
 import { BATCH_SYSTEM_IDS, type BatchSystemId, pickBatchVariables } from '../batch-systems.js';
 import type { JobDestination } from '../destination.js';
 import { type DiskSpaceGuard, getFreeDiskBytes, InsufficientSpaceError, isOutOfSpaceError } from '../disk-space.js';
+import { copyLinkedInputs } from '../isolation/input-copies.js';
 import { stageInputs } from '../isolation/staged-inputs.js';
 import { describeJobOutputError, failedOutputResult } from '../outputs/collect.js';
 import { JobOutputFileIndexer } from '../outputs/index-files.js';
@@ -249,6 +250,7 @@ export class JobRunSupervisor {
     this.prepared.delete(runKey(spec));
     const isolation = work.isolation ?? work.batchIsolation;
     if (isolation) await stageInputs(spec.folder, isolation.blobs, active.signal, isolation.copied);
+    else if (work.copiesInputs) await copyLinkedInputs(spec.folder, work.links ?? [], active.signal);
     if (work.place) await this.network.pullImage(spec, work, start, active.signal);
     const run: PersistedJobRunState = { spec, machineBoot: getMachineBootId(), givenAt: this.deps.clock.now() };
     persistJobRunState(run);
@@ -295,7 +297,10 @@ export class JobRunSupervisor {
     if (unisolated) {
       this.deps.log.warn({ job, cause: unisolated.slice(0, TEXT_CHARS_MAX) }, 'a cluster machine cannot isolate jobs');
       // The next attempt may get another machine.
-      if (work.batchIsolation?.isRequired) return { lost: `it runs only with isolation, but ${unisolated}` };
+      if (work.batchIsolation?.isRequired)
+        return {
+          lost: `it runs only with isolation, but ${unisolated}. Ask the administrator to make bubblewrap work there`,
+        };
     }
     const stale = spec.batch && (await waitForRunFiles(clock, spec, signal));
     const context = { inRoom: this.diskSpaceGuard(spec, active), indexer: this.indexer(spec, active), signal, stale };

@@ -7,8 +7,11 @@ import { readBackupTargetPaths } from '../../../protocol/ops/backup/record.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { isInside } from '../../../protocol/runtime/paths.js';
 import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import type { RenderedJobCommand, Tool } from '../../toolbox/tool.js';
+import { listToolDigestFiles } from '../../toolbox/tool-digest.js';
+import { jobErrors } from '../errors.js';
 import type {
   BatchJobIsolationSpec,
   JobExecutor,
@@ -23,19 +26,29 @@ import {
   findDataFoldersOfPeer,
   listAcceleratorDeviceFiles,
 } from './machine-paths.js';
+import { findPathRule } from './mount-plan.js';
+import { findConfiguredFolders, findMentionedEntries, PRIVATE_FOLDERS } from './private-folders.js';
+import { ProgramPathFinder } from './program-paths.js';
 import {
-  findConfiguredEntries,
-  findConfiguredFolders,
-  findMentionedEntries,
-  PRIVATE_FOLDERS,
-} from './private-folders.js';
-import { type DataTableRowList, findReferenceFiles, listReferenceFileWithIndexes } from './reference-files.js';
+  type DataTableRowList,
+  findReferenceFiles,
+  findShortenedReferenceFiles,
+  listReferenceFileWithIndexes,
+  listReferenceLinks,
+} from './reference-files.js';
+import {
+  type IsolationMode,
+  type IsolationProblemReport,
+  isSandboxRequired,
+  type RefusedJobs,
+  selectRefusedJobs,
+} from './requirement.js';
 import { selectSmallInputsToCopy } from './staged-inputs.js';
 
 type PathsByAccess = Record<JobSandboxPathAccessRule['access'], readonly string[]>;
 
 export interface JobIsolationOptions {
-  mode: 'auto' | 'required' | 'off';
+  mode: IsolationMode;
   /** Whether jobs on this machine get no network. */
   isOffline?: boolean;
   dataFolder: string;
@@ -43,8 +56,12 @@ export interface JobIsolationOptions {
   managedFolder: string;
   /** Folders of file sources. They are hidden unless a job needs the same folder for another purpose. */
   fileSources: readonly string[];
-  /** The folders from which programs on the PATH probably load their libraries and data. */
-  libraryFolders: readonly string[];
+  /** The absolute folders on the PATH of jobs. */
+  searchFolders: readonly string[];
+  /** The home folder of the node's user, as it is written and without links. */
+  homes: readonly string[];
+  /** Folders that stay read-only if they lie in a writable one, because the node runs or serves their files. */
+  ownFolders: readonly string[];
   defaults: PathsByAccess;
   /**
    * Paths that the administrator has configured as readable, writable or hidden for jobs. They override the defaults.
@@ -54,6 +71,7 @@ export interface JobIsolationOptions {
 
 export interface JobIsolationDeps {
   executor: Pick<JobExecutor, 'isolationSupport'>;
+  reachability: { readonly isReachable: boolean };
   /** The peer id of this network's coordinator. */
   coordinator(): string | undefined;
   /** The added storage folders, which change while the node runs. */
@@ -67,7 +85,7 @@ export interface JobIsolationDeps {
 }
 
 export interface JobSandboxAccessNeeds {
-  tool: Pick<Tool, 'file' | 'dataManager'> & Partial<Pick<Tool, 'bundled'>>;
+  tool: Pick<Tool, 'file' | 'source' | 'dataManager' | 'bundled'>;
   command: RenderedJobCommand;
   blobs: string[];
   linkedFiles: readonly string[];
@@ -90,32 +108,35 @@ const SEARCH_INTERVAL_MS = 5000;
 /** Time limit for finding folders to hide, so that an unresponsive network share does not block jobs. */
 const SEARCH_WAIT_MS = 5000;
 
-/** Formats the warning shown at startup, by `doctor` and on the node's page when jobs are not isolated. */
-export function formatIsolationWarning({ cause }: JobIsolationProblem): string {
-  return `Jobs are not isolated from the node's data and keys, because ${cause}. They also share /tmp and shared memory.`;
-}
-
 export class JobIsolation implements LifecycleService {
   /** Folders to hide. Entries are never removed, so a coordinator's folder stays hidden while it restarts. */
   private readonly foundFolders = new Set<string>();
   private devices: string[] = [];
+  private readonly programs: ProgramPathFinder;
+  /** The installations of the folders on the PATH, and those that Node.js and the links in these folders belong to. */
+  private found: { installations: string[]; linked: string[] } = { installations: [], linked: [] };
   private search: { at: number; coordinator: string | undefined; done: Promise<void> } | undefined;
   private isSearching = false;
 
   constructor(
     private readonly deps: JobIsolationDeps,
     private readonly options: JobIsolationOptions,
-  ) {}
+  ) {
+    this.programs = new ProgramPathFinder(options.homes);
+  }
 
   get isWanted(): boolean {
     return this.options.mode !== 'off';
   }
 
   /** Why jobs are not isolated. Undefined if they are, or if the executor starts no local processes. */
-  get problem(): JobIsolationProblem | undefined {
-    if (!this.isWanted) return ISOLATION_DISABLED_REASON;
-    const support = this.deps.executor.isolationSupport?.();
-    return support && 'cause' in support ? support : undefined;
+  get problem(): IsolationProblemReport | undefined {
+    const support = this.isWanted ? this.deps.executor.isolationSupport?.() : ISOLATION_DISABLED_REASON;
+    return support && 'cause' in support ? { ...support, refused: this.refused } : undefined;
+  }
+
+  private get refused(): RefusedJobs {
+    return selectRefusedJobs(this.options.mode, this.deps.reachability.isReachable);
   }
 
   async start(): Promise<void> {
@@ -123,15 +144,16 @@ export class JobIsolation implements LifecycleService {
   }
 
   /**
-   * Returns a job's isolation settings, or undefined to run it unisolated. Throws if required isolation is unavailable.
+   * Returns a job's isolation settings, or undefined to run it unisolated.
+   * @throws `jobs/not-isolated`
    */
   async of(job: JobSandboxAccessNeeds): Promise<JobIsolationSpec | undefined> {
     const { mode, isOffline } = this.options;
     const bubblewrap = this.deps.executor.isolationSupport?.();
     if (mode === 'off' || bubblewrap === undefined) return undefined;
     if ('cause' in bubblewrap) {
-      if (mode === 'auto') return undefined;
-      throw new Error(`This node runs only isolated jobs, but ${bubblewrap.cause}. Tell its administrator.`);
+      if (isSandboxRequired(this.refused, job.tool)) throw jobErrors('not-isolated', { ...bubblewrap });
+      return undefined;
     }
     return { bubblewrap: isOffline ? { ...bubblewrap, isOffline } : bubblewrap, ...(await this.pathsOf(job)) };
   }
@@ -145,25 +167,58 @@ export class JobIsolation implements LifecycleService {
     if (mode === 'off' && !isLoan) return undefined;
     const support = this.deps.executor.isolationSupport?.();
     const own = support && 'program' in support ? { bubblewrap: support } : {};
-    return { ...(await this.pathsOf(job)), ...own, isRequired: isLoan || mode === 'required' };
+    return { ...(await this.pathsOf(job)), ...own, isRequired: isLoan || isSandboxRequired(this.refused, job.tool) };
   }
 
   private async pathsOf(job: JobSandboxAccessNeeds): Promise<JobIsolationPaths> {
-    const { dataFolder, managedFolder, fileSources, libraryFolders, defaults, added } = this.options;
+    const { added, defaults, searchFolders } = this.options;
     await this.searchIfDue();
-    const references = findReferenceFiles(job.tables, job.command);
-    const indexFiles = (await Promise.all(references.map(listReferenceFileWithIndexes))).flat();
+    const listed = await this.listRules(job);
+    // What is only inferred must not uncover a hidden path, protect a writable one, or follow a job's link.
+    const mayUse = (path: string) => (findPathRule(listed, path)?.access ?? 'read') === 'read';
+    const named = await this.programs.listNamed([job.setUp ?? '', ...listAssignments(job)].join('\n'), mayUse);
+    const inferred = [...this.found.linked.filter(mayUse), ...named];
+    const overridden = rulesFor('read', added.read, added.write, added.hidden).map(({ path }) => path);
+    const privateFolders = PRIVATE_FOLDERS.filter((folder) => !overridden.includes(folder));
+    for (const folder of privateFolders) {
+      if ([...defaults.read, ...searchFolders].some((path) => resolve(path) === folder))
+        inferred.push(...(await findMentionedEntries(folder, job.command)));
+    }
+    const copied = job.tool.bundled ? [] : await selectSmallInputsToCopy(job.blobs);
+    const foreign = this.deps.foreignFolders();
+    const isMounted = (blob: string) => foreign.includes(dirname(dirname(blob))) && !copied.includes(blob);
+    return {
+      rules: [...rulesFor('read', inferred), ...listed, ...rulesFor('read', job.blobs.filter(isMounted))],
+      privateFolders,
+      blobs: job.blobs.filter((blob) => !isMounted(blob)),
+      copied,
+    };
+  }
+
+  /** Lists the rules that follow from the options and the job. If several have the same path, the last one wins. */
+  private async listRules(job: JobSandboxAccessNeeds): Promise<JobSandboxPathAccessRule[]> {
+    const { dataFolder, managedFolder, fileSources, searchFolders, ownFolders, defaults, added } = this.options;
+    const { tool, tables, command } = job;
+    const { installations } = this.found;
     const scratch = ['TMPDIR', 'TMP', 'TEMP'].flatMap((name) => job.environment[name] ?? []).filter(isAbsolute);
-    const toolFolder = isAbsolute(job.tool.file) ? [dirname(job.tool.file)] : [];
-    const variables = Object.entries(job.environment).map(([name, value]) => `${name}=${value}`);
-    // If several rules have the same path, the last one wins.
+    const isWritable = (path: string) => [...added.write, ...scratch].some((one) => isInside(path, resolve(one)));
+    const references = await this.programs.selectNarrow(findReferenceFiles(tables, command));
+    const shortened = await this.programs.selectNarrow(findShortenedReferenceFiles(tables, command));
+    const referenceFiles = await Promise.all([
+      ...[...references, ...shortened].map(listReferenceFileWithIndexes),
+      ...references.filter((path) => !isWritable(path)).map(listReferenceLinks),
+    ]);
+    const hasWrapper = isAbsolute(tool.file) && !tool.bundled;
+    const wrapper = hasWrapper ? await this.programs.selectNarrow([dirname(tool.file)]) : [];
+    const programFolders = searchFolders.filter((folder) => installations.some((one) => isInside(folder, one)));
     const rules = [
       // These readable paths are only guessed from names. They come first, so that the rule hiding a file source wins
       // if it has the same path.
-      rulesFor('read', indexFiles, libraryFolders),
+      rulesFor('read', referenceFiles.flat(), installations, hasWrapper ? listToolDigestFiles(tool) : []),
       rulesFor('hidden', fileSources),
-      rulesFor('read', defaults.read, toolFolder, references, job.linkedFiles),
-      rulesFor('write', defaults.write, this.devices, scratch, job.tool.dataManager ? [managedFolder] : []),
+      rulesFor('read', defaults.read, ownFolders.filter(isWritable), programFolders),
+      rulesFor('read', wrapper, references, job.linkedFiles),
+      rulesFor('write', defaults.write, this.devices, scratch, tool.dataManager ? [managedFolder] : []),
       rulesFor('hidden', defaults.hidden, [...this.foundFolders], readBackupTargetPaths(dataFolder)),
       rulesFor('hidden', this.deps.secretFiles()),
       rulesFor('read', added.read),
@@ -171,32 +226,12 @@ export class JobIsolation implements LifecycleService {
       rulesFor('hidden', added.hidden, [dataFolder], this.deps.storageFolders()),
     ].flat();
     const isProtected = (folder: string) =>
-      rules.some(({ path, access }) => access !== 'write' && `${folder}/`.startsWith(`${path}/`));
-    const named = await findConfiguredFolders([job.destinationSetUp ?? '', ...variables]);
-    rules.unshift(
-      ...rulesFor(
-        'write',
-        named.filter((folder) => !isProtected(folder)),
-      ),
-    );
-    const copied = job.tool.bundled ? [] : await selectSmallInputsToCopy(job.blobs);
-    const overridden = rulesFor('read', added.read, added.write, added.hidden).map(({ path }) => path);
-    const privateFolders = PRIVATE_FOLDERS.filter((folder) => !overridden.includes(folder));
-    const configured = findConfiguredEntries([job.setUp ?? '', ...variables]);
-    for (const folder of privateFolders) {
-      if (rules.some(({ path, access }) => path === folder && access === 'read'))
-        configured.push(...(await findMentionedEntries(folder, job.command)));
-    }
-    const foreign = this.deps.foreignFolders();
-    const isMounted = (blob: string) => foreign.includes(dirname(dirname(blob))) && !copied.includes(blob);
-    const blobs = job.blobs.filter((blob) => !isMounted(blob));
-    return {
-      rules: rules.concat(rulesFor('read', job.blobs.filter(isMounted))),
-      privateFolders,
-      configured,
-      blobs,
-      copied,
-    };
+      ownFolders.some((one) => isInside(folder, one)) ||
+      rules.some(({ path, access }) => access !== 'write' && isInside(folder, path));
+    const temporary = await findConfiguredFolders([job.destinationSetUp ?? '', ...listAssignments(job)]);
+    const shared = temporary.filter((folder) => !isProtected(folder));
+    const enclosed = ownFolders.filter((own) => shared.some((folder) => isInside(own, folder)));
+    return [...rulesFor('write', shared), ...rulesFor('read', enclosed), ...rules];
   }
 
   private searchIfDue(): Promise<void> {
@@ -217,15 +252,34 @@ export class JobIsolation implements LifecycleService {
       for (const folder of folders) this.foundFolders.add(folder);
     };
     this.isSearching = true;
+    const programs = this.findPrograms().then((found) => {
+      this.found = found;
+    });
     try {
       hide(await findDataFolderSymlinks(dataFolder));
       this.devices = await listAcceleratorDeviceFiles();
       if (coordinator !== undefined) hide(await findDataFoldersOfPeer(coordinator));
       hide(await findAdjacentDataFolders(dataFolder));
     } finally {
+      await programs;
       this.isSearching = false;
     }
   }
+
+  private async findPrograms(): Promise<JobIsolation['found']> {
+    const { programs } = this;
+    const { searchFolders } = this.options;
+    const installations = await Promise.all(searchFolders.map((folder) => programs.listInstallation(folder)));
+    const linked = await Promise.all([
+      programs.listProgram(process.execPath),
+      ...searchFolders.map((folder) => programs.listLinkedPrograms(folder)),
+    ]);
+    return { installations: installations.flat(), linked: linked.flat() };
+  }
+}
+
+function listAssignments({ environment }: JobSandboxAccessNeeds): string[] {
+  return Object.entries(environment).map(([name, value]) => `${name}=${value}`);
 }
 
 function rulesFor(

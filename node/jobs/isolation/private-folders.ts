@@ -30,11 +30,6 @@ export function createPrivateFolders(run: string, targets: readonly string[]): P
   return targets.map((at) => ({ at, path: mkdtempSync(join(run, `private${at.replaceAll('/', '-')}-`)) }));
 }
 
-/** Returns the entries of the machine's temporary folders that the administrator's shell code or variables name. */
-export function findConfiguredEntries(texts: readonly string[]): string[] {
-  return [...new Set(texts.join('\n').match(PRIVATE_ENTRY))];
-}
-
 /**
  * Returns the folders below the machine's temporary folders that the administrator's shell code or variables name, such
  * as `/tmp/galaxy` for `TMPDIR=/tmp/galaxy/$USER`. Jobs may write there. Programs and files are only read.

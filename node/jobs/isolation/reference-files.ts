@@ -1,6 +1,6 @@
 /**
- * Finds the files of the data table rows that a job uses. They may be in a hidden folder, such as a file source, or in
- * a writable one. Either way, the job must get them read-only.
+ * Finds the files of the data table rows that a job uses. The job gets them read-only, without the rest of their
+ * folders.
  */
 import { readdir } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, parse } from 'node:path';
@@ -15,8 +15,32 @@ export type DataTableRowList = DataTable['rows'];
 export function findReferenceFiles(tables: readonly DataTableRowList[], command: RenderedJobCommand): string[] {
   const paths = [...new Set(tables.flat(2).filter(isAbsolute))];
   if (paths.length === 0) return [];
-  const texts = [command.script, ...command.configFiles.map(({ text }) => text), ...Object.values(command.environment)];
-  return mentionedIn(texts.join('\n'), paths);
+  return mentionedIn(getCommandText(command), paths);
+}
+
+/** Returns the paths in `tables` of which the command mentions only the folder, or the name without its extension. */
+export function findShortenedReferenceFiles(
+  tables: readonly DataTableRowList[],
+  command: RenderedJobCommand,
+): string[] {
+  const paths = [...new Set(tables.flat(2).filter(isAbsolute))];
+  if (paths.length === 0) return [];
+  const words = new Set(
+    getCommandText(command)
+      .match(PATH_WORD)
+      ?.map((word) => word.replace(/\/$/, '')),
+  );
+  return paths.filter((path) => words.has(dirname(path)) || words.has(join(dirname(path), parse(path).name)));
+}
+
+/** Lists the links in a folder of reference data, which may lead to files elsewhere. */
+export async function listReferenceLinks(folder: string): Promise<string[]> {
+  const entries = await readdir(folder, { withFileTypes: true }).catch(() => []);
+  return entries.filter((entry) => entry.isSymbolicLink()).map(({ name }) => join(folder, name));
+}
+
+function getCommandText({ script, configFiles, environment }: RenderedJobCommand): string {
+  return [script, ...configFiles.map(({ text }) => text), ...Object.values(environment)].join('\n');
 }
 
 /**

@@ -143,7 +143,6 @@ const bubblewrap = z.looseObject({
 const isolationPaths = z.looseObject({
   rules: z.array(z.looseObject({ path: z.string(), access: z.enum(['hidden', 'read', 'write']) })),
   privateFolders: texts.optional(),
-  configured: texts.optional(),
   blobs: texts,
   copied: texts.optional(),
 });
@@ -183,6 +182,7 @@ export const savedJobRunSpecSchema: z.ZodType<JobRunSpec> = z.looseObject({
     outputs: z.array(output),
     collections: z.array(collection).optional(),
     links: z.array(link).optional(),
+    copiesInputs: z.boolean().optional(),
     sharedHome: z.string().optional(),
     validates: z.boolean().optional(),
     setUp: z.string().optional(),

@@ -2,7 +2,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
-import { buildBubblewrapMountArguments } from '../isolation/mount-plan.js';
 import type { BubblewrapInfo, JobIsolationSupport } from '../run-spec.js';
 import { createCommandExecutor } from './local.js';
 import { isOptionNameInProgramBinary } from './program-option.js';
@@ -24,6 +23,13 @@ export const BUBBLEWRAP_FLAGS = [
   'ALL',
 ];
 export const BUBBLEWRAP_SEALING_FLAGS = ['--unshare-user', '--disable-userns'];
+/** The kinds of mounts that a system may forbid. */
+export const TRIAL_MOUNTS = ['--ro-bind', '/', '/', '--proc', '/proc', '--dev', '/dev'];
+const CONTAINER_REMEDIES = {
+  '/run/.containerenv': '--security-opt unmask=ALL --security-opt label=disable',
+  '/.dockerenv':
+    '--security-opt seccomp=unconfined --security-opt apparmor=unconfined --security-opt systempaths=unconfined',
+};
 
 /**
  * Builds the bubblewrap command line. The command becomes PID 1, so the kernel kills all of the job's processes when it
@@ -83,14 +89,23 @@ export async function probeBubblewrap(searchPath: string): Promise<JobIsolationS
   for (const disablesUserNamespaces of choices) {
     const bubblewrap = { program, ignoresSignals, disablesUserNamespaces };
     const trial = withDefaultSignals(bubblewrap, ['/bin/sh', '-c', 'cd "$0"', packageRoot()]);
-    const { exitCode, said } = await ask(bubblewrapCommand(bubblewrap, buildBubblewrapMountArguments([]), trial));
+    const { exitCode, said } = await ask(bubblewrapCommand(bubblewrap, TRIAL_MOUNTS, trial));
     if (exitCode === 0) return bubblewrap;
     failure = said;
   }
   return {
     cause: `bubblewrap does not work on this machine (${failure})`,
-    remedy: findAppArmorRemedy() ?? 'Allow user namespaces for the node (see docs/tools/isolation.md), and restart it.',
+    remedy:
+      findContainerRemedy() ??
+      findAppArmorRemedy() ??
+      'Allow user namespaces for the node (see docs/tools/isolation.md), and restart it.',
   };
+}
+
+/** Returns what to do about a failing bubblewrap if this process runs in a container, which its engine marks with a file. */
+export function findContainerRemedy(exists: (file: string) => boolean = existsSync): string | undefined {
+  const [, flags] = Object.entries(CONTAINER_REMEDIES).find(([mark]) => exists(mark)) ?? [];
+  return flags && `The node runs in a container. Create that with \`${flags}\` (docs/tools/isolation.md).`;
 }
 
 /** Returns what to do about a failing bubblewrap if AppArmor restricts this user's namespaces. */

@@ -10,6 +10,7 @@ import { buildBubblewrapMountArguments, type UnresolvedSandboxPathRule } from '.
 import { createPathResolver } from '../isolation/path-resolver.js';
 import { createPrivateFolders } from '../isolation/private-folders.js';
 import { getStagedJobInputPath, planInputStaging } from '../isolation/staged-inputs.js';
+import { expandSystemPaths, ISOLATED_JOB_SYSTEM_PATHS } from '../isolation/system-paths.js';
 import { writeFileWithoutFollowingLink } from '../run-folder/work-files.js';
 import {
   getJobRunFolderPaths,
@@ -36,14 +37,14 @@ export function buildIsolatedCommand(
   const isTool = start.purpose === 'tool';
   writeIsolatedEntry(folder, start, exec);
   const resolve = createPathResolver();
-  const rules = listIsolationRules(folder, isTool ? isolation : { ...isolation, blobs: [] }).flatMap(
-    ({ path, ...rule }) => {
-      const resolved = resolve(path);
-      return resolved ? [{ ...rule, ...resolved }] : [];
-    },
-  );
-  const configured = (isolation.configured ?? []).flatMap((path) => resolve(path) ?? []);
-  const mounts = buildBubblewrapMountArguments(rules, configured);
+  const rules = [
+    ...expandSystemPaths(ISOLATED_JOB_SYSTEM_PATHS).map((path) => ({ path, access: 'read' as const })),
+    ...listIsolationRules(folder, isTool ? isolation : { ...isolation, blobs: [] }),
+  ].flatMap(({ path, ...rule }) => {
+    const resolved = resolve(path);
+    return resolved ? [{ ...rule, ...resolved }] : [];
+  });
+  const mounts = buildBubblewrapMountArguments(rules);
   if (mounts.filter((word) => word === '--ro-bind').length > MOUNTS_MAX) throw createTooManyMountsError();
   return {
     argv: bubblewrapCommand(bubblewrap, mounts, ['/bin/sh', paths.entry]),

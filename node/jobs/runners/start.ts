@@ -2,12 +2,13 @@
  * Builds the command that starts a run's script (directly, isolated, in a sandbox or in a container) after the
  * administrator's set-up code, and writes the required files to the run's folder.
  */
-import { existsSync, lstatSync, mkdirSync, readdirSync, readlinkSync, rmSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { existsSync, lstatSync, mkdirSync, readlinkSync, rmSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
 import { WRAPPER_SCRIPT_HEADER } from '../../toolbox/rendering/script-header.js';
 import { hasImageStore } from '../../toolbox/requirements/requirement-engine.js';
 import { createPrivateFolders, PRIVATE_FOLDERS } from '../isolation/private-folders.js';
+import { BASIC_SETTINGS, expandSystemPaths, SYSTEM_FOLDERS } from '../isolation/system-paths.js';
 import { writeFileWithoutFollowingLink } from '../run-folder/work-files.js';
 import type { JobRunSpec, JobRunWorkload, SandboxOrContainer } from '../run-spec.js';
 import { getJobRunFolderPaths, isConfinedAsUntrusted } from '../run-spec.js';
@@ -65,7 +66,13 @@ export function prepareLaunchCommand(
   if (preparation.length > 0)
     writeFileWithoutFollowingLink(script, [...preparation, buildScriptExec(work, start, []), ''].join('\n'));
   if (work.isolation) return buildIsolatedCommand(spec.folder, work.isolation, { ...start, script });
-  if (work.batchIsolation) return buildIsolatedBatchCommand(spec.folder, work.batchIsolation, { ...start, script });
+  if (work.batchIsolation)
+    return buildIsolatedBatchCommand(
+      spec.folder,
+      work.batchIsolation,
+      { ...start, script },
+      work.copiesInputs === true,
+    );
   if (place === undefined) return { argv: ['/bin/sh', script], environment };
   rmSync(paths.entered, { force: true });
   const hasOwnCgroup = place.kind === 'container' && hasImageStore(place.engine) && place.limits;
@@ -197,17 +204,14 @@ function lastLine(text: string): string {
   return text.trim().split('\n').at(-1)?.trim().slice(0, 500) ?? '';
 }
 
-/** Entries of /etc that programs need and that contain no private data. */
-const SETTINGS = /^(alternatives|fonts|java.*|ld\.so\.cache|localtime|perl|R)$/;
-
 /** Lists the system folders to mount. /bin and similar are folders on some systems, and links into /usr on others. */
 export function listSandboxSystemFolders(): SandboxSystemFolder[] {
-  const folders: SandboxSystemFolder[] = [{ path: '/usr' }];
-  for (const path of ['/bin', '/sbin', '/lib', '/lib32', '/lib64', '/libx32']) {
+  const folders: SandboxSystemFolder[] = [];
+  for (const path of SYSTEM_FOLDERS) {
     const stat = lstatSync(path, { throwIfNoEntry: false });
     if (stat?.isSymbolicLink()) folders.push({ path, link: readlinkSync(path) });
     else if (stat?.isDirectory()) folders.push({ path });
   }
-  const settings = readdirSync('/etc').filter((name) => SETTINGS.test(name));
-  return [...folders, ...settings.sort().map((name) => ({ path: join('/etc', name) }))];
+  const settings = expandSystemPaths(BASIC_SETTINGS).filter((path) => existsSync(path));
+  return [...folders, ...settings.map((path) => ({ path }))];
 }

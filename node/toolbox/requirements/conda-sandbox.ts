@@ -11,7 +11,7 @@ import { CONDA_SUPPORT_FILES, type CondaConfinement, type CondaSettings } from '
 import { SANDBOX_PROGRAM } from './requirements.js';
 
 /** What a program needs to resolve names and verify certificates. */
-const NETWORK_SETTINGS = [
+export const NETWORK_SETTINGS = [
   ...['resolv.conf', 'hosts', 'nsswitch.conf', 'ssl/certs', 'ssl/ca-bundle.pem', 'ssl/cert.pem'],
   ...['pki/tls/certs', 'pki/ca-trust', 'ca-certificates', 'crypto-policies'],
 ].map((name) => join('/etc', name));

@@ -75,6 +75,7 @@ describe.skipIf(process.env.CI !== 'true' && !canRunHtcondor())('a job in HTCond
     fixture.deps.isolation = new JobIsolation(
       {
         executor: {},
+        reachability: { isReachable: false },
         coordinator: () => undefined,
         storageFolders: () => [],
         foreignFolders: () => [],
@@ -88,7 +89,9 @@ describe.skipIf(process.env.CI !== 'true' && !canRunHtcondor())('a job in HTCond
           dataFolder: fixture.folder,
           managedFolder: node.file('managed'),
           fileSources: [],
-          libraryFolders: [],
+          searchFolders: [],
+          homes: [],
+          ownFolders: [],
         },
         defaults: { ...none, read: [pool.folder, pool.programs], hidden: [at('share')] },
         added: { ...none, write: [at('scratch')] },

@@ -71,6 +71,7 @@ export function useSlurmSite(onNode: (node: HandlerPoolFixture, slurm: OneMachin
     fixture.deps.isolation = new JobIsolation(
       {
         executor: {},
+        reachability: { isReachable: false },
         coordinator: () => undefined,
         storageFolders: () => [],
         foreignFolders: () => [],
@@ -84,7 +85,9 @@ export function useSlurmSite(onNode: (node: HandlerPoolFixture, slurm: OneMachin
           dataFolder: fixture.folder,
           managedFolder: node.file('managed'),
           fileSources: [],
-          libraryFolders: [],
+          searchFolders: [],
+          homes: [],
+          ownFolders: [],
         },
         defaults: { ...none, read: [slurm.conf], hidden: [at('share'), at('read-only')] },
         added: { ...none, write: [at('scratch'), '/only/on/other/machines'] },

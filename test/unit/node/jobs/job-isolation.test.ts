@@ -1,12 +1,15 @@
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { afterAll, expect, it, onTestFinished, vi } from 'vitest';
 import { readAuthConf } from '../../../../node/accounts/ldap/auth-conf.js';
 import type { NodeCore } from '../../../../node/app/core.js';
 import { getJobIsolationOptions } from '../../../../node/app/isolation-options.js';
 import { AdminFiles } from '../../../../node/formats/admin-files.js';
 import { JobIsolation, type JobSandboxAccessNeeds } from '../../../../node/jobs/isolation/job-isolation.js';
+import { findPathRule } from '../../../../node/jobs/isolation/mount-plan.js';
+import { describeHiddenPath } from '../../../../node/jobs/outputs/hidden-path.js';
 import type { BubblewrapInfo } from '../../../../node/jobs/run-spec.js';
+import { findContainerRemedy } from '../../../../node/jobs/runners/bubblewrap.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { scratchFolder } from '../../../support/processes.js';
@@ -24,7 +27,11 @@ async function accessOfJob(sources: string[], reference: string, more = {}) {
   return (name: string) => isolation?.rules.findLast(({ path }) => path === at(name))?.access;
 }
 
-async function isolateJob(sources: string[], reference: string, more = {}, needs = {}, deps = {}) {
+function isolateJob(sources: string[], reference: string, more = {}, needs = {}, deps = {}) {
+  return createIsolation(sources, more, deps).of(describeJob(reference, needs));
+}
+
+function createIsolation(sources: string[], more = {}, deps = {}) {
   for (const name of ['node', ...sources]) mkdirSync(at(name), { recursive: true });
   const options = {
     'jobs.isolation': 'auto',
@@ -39,6 +46,7 @@ async function isolateJob(sources: string[], reference: string, more = {}, needs
   return new JobIsolation(
     {
       executor,
+      reachability: { isReachable: false },
       coordinator: () => undefined,
       storageFolders: () => [],
       foreignFolders: () => [],
@@ -48,7 +56,11 @@ async function isolateJob(sources: string[], reference: string, more = {}, needs
       ...deps,
     },
     getJobIsolationOptions({ options, folder, runtime: { sources: {} } } as unknown as NodeCore),
-  ).of({
+  );
+}
+
+function describeJob(reference: string, needs = {}) {
+  return {
     tool: { file: at('tools/tool.xml'), dataManager: {} },
     command: { script: `cat ${at(reference)}`, configFiles: [], environment: {} },
     blobs: [],
@@ -56,7 +68,7 @@ async function isolateJob(sources: string[], reference: string, more = {}, needs
     tables: [[[at(reference)]]],
     environment: {},
     ...needs,
-  } as unknown as JobSandboxAccessNeeds);
+  } as unknown as JobSandboxAccessNeeds;
 }
 
 it("exposes a reference's index files, but no other files in its folder", async () => {
@@ -112,12 +124,97 @@ it('exposes the libraries of an environment on the PATH', async () => {
   expect(['source/env', 'share'].map(access)).toEqual([undefined, 'hidden']);
 });
 
-it("keeps the temporary folders private unless an option names one, and lists the administrator's paths in them", async () => {
-  const needs = { environment: { TMPDIR: '/tmp', DB: '/opt/tmp/a:/var/tmp/db/b' }, setUp: '. "/tmp/modules/init.sh"' };
+it('keeps the temporary folders private unless an option names one', async () => {
+  const needs = { environment: { TMPDIR: '/tmp' } };
   expect(await isolateJob([], 'index', { 'jobs.writable': ['/dev/shm/'] }, needs)).toMatchObject({
     privateFolders: ['/tmp', '/var/tmp'],
-    configured: ['/tmp/modules', '/var/tmp/db'],
   });
+});
+
+/** Creates `shown` and `unseen` as files, and expects that the job can read only the former. */
+async function expectVisible(shown: string[], unseen: string[], isolate: () => ReturnType<typeof isolateJob>) {
+  for (const name of [...shown, ...unseen]) if (!existsSync(at(name))) put(name);
+  const rules = (await isolate())?.rules ?? [];
+  const isShown = (name: string) => (findPathRule(rules, at(name))?.access ?? 'hidden') !== 'hidden';
+  expect([...shown, ...unseen].filter(isShown)).toEqual(shown);
+}
+
+function put(name: string, text = ''): string {
+  mkdirSync(dirname(at(name)), { recursive: true });
+  writeFileSync(at(name), text);
+  return at(name);
+}
+
+it('shows the programs in a home folder and those that links lead to, but no documents', async () => {
+  vi.stubEnv('HOME', at('ada'));
+  vi.stubEnv('PATH', ['ada', 'ada/.local/bin', 'ada/.pyenv/shims', 'ada/conda/bin'].map(at).join(':'));
+  onTestFinished(() => void vi.unstubAllEnvs());
+  put('ada/.local/bin/own');
+  for (const target of ['ada/project/script', 'apps/qc/qc', 'apps/mapper/bin/mapper', 'server/run.sh'])
+    symlinkSync(put(target), at(`ada/.local/bin/${target.replaceAll('/', '-')}`));
+  await expectVisible(
+    ['ada/.local/lib/a', 'ada/.pyenv/versions/a', 'ada/conda/conda-meta/a', 'apps/qc/qc.jar', 'apps/mapper/share/a'],
+    ['ada/notes', 'ada/.local/share/keyring', 'ada/project/data', 'apps/mapper/private', 'server/config/galaxy.yml'],
+    () => isolateJob([], 'index'),
+  );
+});
+
+it('shows what set-up code and variables name, but no Galaxy server and no hidden folder', async () => {
+  const script = put('site/env.sh', `export PATH=${at('site/aligner/bin')}:$PATH\nSECRET_FILE=${at('site/secret')}`);
+  const setUp = `. ${script}\n. ${at('base/etc/profile.d/conda.sh')}\nexport CONDA_PREFIX='${at('my envs/one')}'
+    # ${at('comment')}\ncd "$PREFIX"${at('suffix')}`;
+  const variables = `export BLASTDB=${at('blast')} GALAXY_ROOT=${at('old')} RUNS=${at('runs/a')}`;
+  await expectVisible(
+    ['site/aligner/lib/a', 'base/conda-meta/a', 'base/envs/b/bin/a', 'my envs/one/conda-meta/a', 'blast/nt'],
+    ['site/secret', 'comment', 'suffix', 'old/config/galaxy.yml', 'runs/a/b'],
+    () => isolateJob(['runs'], 'index', {}, { setUp: `${setUp}\n${variables}` }),
+  );
+});
+
+it('shows a reference that the command names without its extension, but never the root', async () => {
+  const needs = { tables: [[['/'], [at('shortened/hg38.fa')], [at('shortened/mm10.fa')]]] };
+  await expectVisible(['shortened/hg38.fa', 'shortened/hg38.1.bt2'], ['shortened/mm10.fa'], () =>
+    isolateJob([], 'shortened/hg38', {}, needs),
+  );
+});
+
+it.each([
+  ['auto', false, []],
+  ['auto', true, ['installed']],
+  ['required', false, ['bundled', 'installed']],
+  ['off', true, []],
+])(
+  'without bubblewrap, with the mode %s on a node that is reachable (%s), refuses %j',
+  async (mode, isReachable, refused) => {
+    const executor = { isolationSupport: () => ({ cause: 'it is broken', remedy: 'Repair it.' }) };
+    const isolation = createIsolation([], { 'jobs.isolation': mode }, { executor, reachability: { isReachable } });
+    for (const kind of ['bundled', 'installed']) {
+      const job = describeJob('index', { tool: { file: at('tools/tool.xml'), bundled: kind === 'bundled' } });
+      const isRefused = (refused as string[]).includes(kind);
+      if (isRefused) await expect(isolation.of(job)).rejects.toMatchObject({ code: 'jobs/not-isolated' });
+      else expect(await isolation.of(job)).toBeUndefined();
+      expect((await isolation.ofBatchJob(job, false))?.isRequired ?? false).toBe(isRefused);
+    }
+  },
+);
+
+it('names the flags of the engine in whose container the node runs', () => {
+  expect(findContainerRemedy((file) => file === '/.dockerenv')).toContain('systempaths=unconfined');
+  expect(findContainerRemedy((file) => file === '/run/.containerenv')).toContain('unmask=ALL');
+  expect(findContainerRemedy(() => false)).toBeUndefined();
+});
+
+it('tells a failed job of a missing path only if the sandbox lacks it', () => {
+  const isolation = {
+    rules: [{ path: '/srv/tools', access: 'read' as const }],
+    privateFolders: ['/tmp'],
+    blobs: ['/d/b/x'],
+  };
+  const describe = (path: string) => describeHiddenPath(`cat: ${path}: No such file or directory`, isolation, '/d/job');
+  expect(describe('/srv/db/nt')).toMatch(/cannot see \/srv\/db\/nt,.*jobs\.readable/);
+  for (const path of ['/srv/tools/a', '/usr/bin/a', '/etc/python3/a', '/tmp/a', '/d/job/a', '/d/b/x.bai', 'a/b/c'])
+    expect(describe(path)).toBeUndefined();
+  expect(describeHiddenPath('reading /srv/db/nt', isolation, '/d/job')).toBeUndefined();
 });
 
 it('lets jobs write to the temporary folders that the administrator names, but not to programs or through links', async () => {

@@ -19,19 +19,28 @@ const lines = (rules: ResolvedSandboxPathRule[]) =>
     .split(/ (?=--)/);
 const added = (...rules: ResolvedSandboxPathRule[]) => lines(rules).filter((line) => !lines([]).includes(line));
 
-it('starts with a read-only root and private /proc and /dev', () => {
-  expect(lines([])).toEqual(['--ro-bind / /', '--proc /proc', '--dev /dev', '--remount-ro /dev']);
+it('starts with an empty, read-only root and private /proc and /dev', () => {
+  expect(lines([])).toEqual(['--dev /dev', '--proc /proc', '--remount-ro /dev', '--remount-ro /']);
 });
 
 it('mounts parents first, and leaves out rules that change nothing', () => {
-  const rules = [rule('write', '/d/job'), rule('hidden', '/d/key'), rule('hidden', '/d'), rule('read', '/d2')];
-  expect(added(...rules)).toEqual(['--tmpfs /d', '--dev-bind /d/job /d/job', '--remount-ro /d']);
+  const idle = [rule('hidden', '/s/d/key'), rule('read', '/s/d2'), rule('hidden', '/unlisted')];
+  expect(added(rule('write', '/s/d/job'), rule('hidden', '/s/d'), rule('read', '/s'), ...idle)).toEqual([
+    '--ro-bind /s /s',
+    '--tmpfs /s/d',
+    '--dev-bind /s/d/job /s/d/job',
+    '--remount-ro /s/d',
+  ]);
 });
 
 it('applies the last rule for a path', () => {
-  const hidden = rule('hidden', '/key', { isFolder: false });
-  expect(added(rule('read', '/key'), hidden)).toEqual(['--ro-bind /dev/null /key']);
-  expect(added(hidden, rule('read', '/key'))).toEqual([]);
+  const [shown, hidden] = [rule('read', '/s'), rule('hidden', '/s/key', { isFolder: false })];
+  expect(added(shown, rule('read', '/s/key'), hidden)).toContain('--ro-bind /dev/null /s/key');
+  expect(added(shown, hidden, rule('read', '/s/key'))).toEqual(added(shown));
+});
+
+it('shows the whole machine only if the root is listed', () => {
+  expect(lines([rule('read', '/')])).toEqual(['--ro-bind / /', '--dev /dev', '--proc /proc', '--remount-ro /dev']);
 });
 
 it('makes writable parents of a protected path mount points, which cannot be renamed', () => {
@@ -47,31 +56,30 @@ it('reveals nothing through a link that a job could have made', () => {
   const around = [rule('write', '/t'), rule('hidden', '/d')];
   const through = (at: string) => rule('read', '/d/store', { links: [{ at, target: '/d/store' }] });
   expect(added(...around, through('/t/bin'))).toEqual(added(...around));
+  const unlisted = rule('read', '/home/ada', { links: [{ at: '/t/bin', target: '/home/ada' }] });
+  expect(added(...around, unlisted)).toEqual(added(...around));
   expect(added(...around, through('/opt/bin'))).toContain('--ro-bind /d/store /d/store');
 });
 
 const PRIVATE_TMP = rule('private', '/tmp', { source: '/d/job/own' });
 
-it('covers a private folder, except the entries that contain what the job needs', () => {
-  const hidden = [rule('hidden', '/tmp/site/data'), rule('hidden', '/tmp/other/key'), rule('hidden', '/tmp/socket')];
-  expect(added(PRIVATE_TMP, rule('read', '/tmp/site/env/bin'), ...hidden)).toEqual([
+it('shows only the listed paths of a private folder', () => {
+  expect(added(PRIVATE_TMP, rule('read', '/tmp/site/env/bin'), rule('hidden', '/tmp/site/data'))).toEqual([
     '--dev-bind /d/job/own /tmp',
-    '--ro-bind /tmp/site /tmp/site',
-    '--tmpfs /tmp/site/data',
-    '--remount-ro /tmp/site/data',
+    '--ro-bind /tmp/site/env/bin /tmp/site/env/bin',
   ]);
 });
 
-it('hides a data folder that is directly in a private folder, even if a setting names it', () => {
-  const rules = [PRIVATE_TMP, rule('hidden', '/tmp/data'), rule('write', '/tmp/data/job')];
-  const mounts = buildBubblewrapMountArguments(rules, [rule('read', '/tmp/data')]).join(' ');
-  expect(mounts).toContain('--tmpfs /tmp/data --dev-bind /tmp/data/job /tmp/data/job');
-  expect(mounts).not.toContain('--ro-bind /tmp/data');
+it('keeps a data folder in a private folder from being written', () => {
+  const mounts = added(PRIVATE_TMP, rule('hidden', '/tmp/data'), rule('write', '/tmp/data/job')).join(' ');
+  expect(mounts).toContain('--tmpfs /tmp/data --dev-bind /tmp/data/job /tmp/data/job --remount-ro /tmp/data');
 });
 
 it('keeps a link in a private folder through which a path is configured', () => {
   const tools = rule('read', '/opt/tools', { links: [{ at: '/tmp/tools', target: '/opt/tools' }] });
-  expect(added(PRIVATE_TMP, tools)).toEqual(['--dev-bind /d/job/own /tmp', '--symlink /opt/tools /tmp/tools']);
+  expect(added(PRIVATE_TMP, tools)).toEqual(
+    expect.arrayContaining(['--ro-bind /opt/tools /opt/tools', '--symlink /opt/tools /tmp/tools']),
+  );
   const planted = rule('read', '/d/store', { links: [{ at: '/tmp/bin', target: '/d/store' }] });
   expect(added(PRIVATE_TMP, rule('hidden', '/d'), planted).join()).not.toContain('/d/store');
 });

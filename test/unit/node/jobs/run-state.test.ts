@@ -27,6 +27,7 @@ const rule: Required<DatasetDiscoveryRule> = {
 };
 const work: Required<Omit<Extract<JobRunWorkload, { kind: 'command' }>, 'credentials'>> = {
   validates: true,
+  copiesInputs: true,
   hasWrapperEnvironment: true,
   textInputs: ['/a'],
   storageProbes: ['/disk/blobs-1/ab/blob'],

@@ -112,7 +112,7 @@ describe("the mounts that a job's machine plans", () => {
     writeFileSync(at('bin/bwrap'), '#!/bin/sh\n', { mode: 0o755 });
     const start = { script: '/s', cwd: '/', environment: {}, purpose: 'tool' } as const;
     const isolation = { rules: rulesOf(at), blobs: [], isRequired: true };
-    const { argumentsScript } = buildIsolatedBatchCommand(spec.folder, isolation, start);
+    const { argumentsScript } = buildIsolatedBatchCommand(spec.folder, isolation, start, false);
     const env = { PATH: `${at('bin')}:/usr/bin:/bin` };
     const script = `${change}\n${argumentsScript}\nprintf '%s ' "$@"`;
     return execFileSync('/bin/sh', ['-c', script], { cwd: at(''), env, encoding: 'utf8' }).replaceAll(at(''), '');
