@@ -1,8 +1,10 @@
 /** Puts a mark into every file of a full configuration, and searches for it from a job. */
+import { randomUUID } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, expect } from 'vitest';
+import { afterAll, expect, onTestFinished } from 'vitest';
 import { getLoopbackAddress } from '../../bin/demo/loopback.js';
+import { createGalaxyServerFixture } from '../support/galaxy-server/fixture.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
 import { eventually, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
@@ -81,7 +83,7 @@ itWithPrograms('bwrap')('no job finds a file of the configuration, also after a 
       <inputs/><outputs><data name="out" format="txt"/></outputs>
     </tool>`,
   );
-  // A job sees a folder such as /etc/galaxy anyway, but needs the option to see one below /tmp.
+  // The files must stay hidden even in a folder that jobs may read.
   const options = {
     ...writeConfiguration('first'),
     'jobs.isolation': 'required',
@@ -112,4 +114,46 @@ itWithPrograms('bwrap')('no job finds a file of the configuration, also after a 
   expect(await visitor.api('/api/file_source_templates')).toContainEqual(
     expect.objectContaining({ id: 'cloud', version: 1 }),
   );
+});
+
+itWithPrograms('bwrap')("a search of the whole file system finds no imported server and no user's file", async () => {
+  const inSite = (name: string) => join(scratch.path, 'site', name);
+  const secret = `secret-${randomUUID()}`;
+  const galaxy = await createGalaxyServerFixture({ folder: inSite('galaxy'), settings: { id_secret: secret } });
+  onTestFinished(() => galaxy.close());
+  await galaxy.addDataset(await galaxy.addHistory((await galaxy.addUser('owner')).id), { content: `${secret}\n` });
+  for (const name of ['home', 'tools']) mkdirSync(inSite(name));
+  for (const name of ['home/notes', 'tools/public']) writeFileSync(inSite(name), secret);
+  // The pattern does not match itself, and the system's own files need not be read.
+  const search = `find / -path /proc -prune -o -path /sys -prune -o -path /usr -prune -o -type f -exec grep -ls '[s]${secret.slice(1)}' {} +`;
+  writeFileSync(
+    inSite('tools/search.xml'),
+    `<tool id="search" name="Search" version="1" profile="23.0">
+      <command>${search} || true</command><inputs/><outputs><data name="out" format="txt"/></outputs>
+    </tool>`,
+  );
+  const folder = inSite('data');
+  const node = await startStandaloneTestNode({
+    folder,
+    listen: getLoopbackAddress(1, 162),
+    more: ['--set', `tools.folders=["${inSite('tools')}"]`],
+    environment: { HOME: inSite('home'), PATH: '/usr/bin:/bin' },
+  });
+  const imported = await runProgramToExit('galaxy-node', [
+    'import',
+    'galaxy',
+    galaxy.file,
+    '--yes',
+    '--finish',
+    '--data',
+    folder,
+  ]);
+  expect(imported).toMatchObject({ code: 0 });
+  const { visitor, history } = await signUpTestUser(node.url, 'ada');
+  const { jobs } = await visitor.runTool(history, 'search', {});
+  const job = await eventually('the job ends', async () => {
+    const found = await visitor.api<{ state: string }>(`/api/jobs/${jobs[0]?.id}?full=true`);
+    return ['ok', 'error'].includes(found.state) && found;
+  });
+  expect(job).toMatchObject({ state: 'ok', stdout: `${inSite('tools/public')}\n` });
 });

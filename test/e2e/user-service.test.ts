@@ -19,9 +19,9 @@ const [, ADDRESS = '', HTTPS = '', PORT_443 = ''] = Array.from(
   ([, code]) => code,
 );
 
-/** Waits for the file ~/go, and lists what it can see of the service's private folder. */
+/** Waits for a file in its reference data, and lists what it can see of the service's private folder. */
 const WRAPPER = `<tool id="wait" name="Wait" version="1" profile="24.0">
-  <command><![CDATA[until [ -e /var/lib/ada/go ]; do sleep 0.11; done;
+  <command><![CDATA[until [ -e ${FOLDER}/tool-data/go ]; do sleep 0.11; done;
     (echo files:; ls -A /var/lib/ada/.config/distributed-galaxy || true) > '$seen']]></command>
   <inputs/>
   <outputs><data name="seen" format="txt"/></outputs>
@@ -95,7 +95,7 @@ describe.skipIf(!(canCreateTestMachines() && hasPrograms) && process.env.CI !== 
 
     it("keeps a job running through restarts, and hides the service's private folder from it", async () => {
       machine.write('/var/lib/ada/wait.xml', WRAPPER);
-      await ada('galaxy-node tool install wait.xml');
+      await ada(`galaxy-node tool install wait.xml; mkdir -p ${FOLDER}/tool-data`);
       const history = JSON.parse(await api('histories', { name: 'Restart' }));
       const { outputs } = JSON.parse(await api('tools', { tool_id: 'wait', history_id: history.id, inputs: {} }));
       const findTool = () => machine.run('pgrep -fx "sleep 0.11" | xargs ps -o ppid= -p');
@@ -114,7 +114,7 @@ describe.skipIf(!(canCreateTestMachines() && hasPrograms) && process.env.CI !== 
       expect(new Set([first, second, await mainPid()]).size).toBe(3);
       expect(await ada('galaxy-node status')).toContain('Lund');
 
-      await ada(`kill -0 ${tool}; touch go`);
+      await ada(`kill -0 ${tool}; touch ${FOLDER}/tool-data/go`);
       await eventually('the job ends', async () => JSON.parse(await api(`datasets/${outputs[0].id}`)).state === 'ok');
       expect(await api(`datasets/${outputs[0].id}/display`)).toBe('files:');
     });

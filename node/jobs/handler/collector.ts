@@ -23,7 +23,7 @@ import {
 import { type DiscoveredOutputs, discoverDatasets } from '../outputs/discover.js';
 import { addNoteToResult, findEncodingNote } from '../outputs/encoding-note.js';
 import { applyToolFailureRules, OUT_OF_MEMORY_MESSAGE } from '../outputs/failure-detection.js';
-import { describeHiddenPath } from '../outputs/hidden-path.js';
+import { describeHiddenModule, describeHiddenPath } from '../outputs/hidden-path.js';
 import type { JobOutputFileIndexer } from '../outputs/index-files.js';
 import { checkLinkedInputsUnchanged } from '../outputs/linked-inputs.js';
 import { describeMissingProgram, findMissingProgram, MISSING_PROGRAM_NOTE } from '../outputs/missing-program.js';
@@ -392,12 +392,13 @@ function readStderrEnds({ stderr }: Logs): string {
 function withHiddenPathNote(
   assessment: RunAssessment,
   { folder }: JobRunSpec,
-  { isolation, batchIsolation }: ToolCommandWorkload,
+  { isolation, batchIsolation, setUp }: ToolCommandWorkload,
   logs: Logs,
 ): RunAssessment {
   if (assessment.state === 'ok') return assessment;
   const paths = isolation ?? (readJobRunStateFile(folder, UNISOLATED_RUN_FILE) ? undefined : batchIsolation);
-  const note = paths && describeHiddenPath(readStderrEnds(logs), paths, folder);
+  const stderr = readStderrEnds(logs);
+  const note = paths && (describeHiddenPath(stderr, paths, folder) ?? describeHiddenModule(stderr, setUp));
   return note ? { ...assessment, message: [assessment.message, note].filter(Boolean).join('\n') } : assessment;
 }
 

@@ -11,6 +11,8 @@ import type { JobIsolationPaths } from '../run-spec.js';
 const MISSING =
   /no such file|not found|not exist|doesn't exist|(?:cannot|can't|could not|couldn't|unable to|failed to) (?:open|access|find|read|locate|load)/i;
 const PATH_WORD = /(?<![\w/.~-])\/[\w.+@-]+\/[^\s'"`‘’,;:()[\]]+/g;
+const LOADS_MODULE = /\b(?:module\s+(?:load|add)|ml)\s/;
+const MISSING_MODULE = /not found|unable to locate a modulefile|module\(s\) are unknown/i;
 const LINE_CHARS_MAX = 2000;
 const PATH_CHARS_MAX = 300;
 
@@ -40,4 +42,10 @@ export function describeHiddenPath(
     path &&
     `Jobs cannot see ${path}, because it is outside their sandbox. If the tool needs it, ask the administrator to add its folder to jobs.readable.`
   );
+}
+
+/** A module's folders are known only while it loads, so the node cannot show them by itself. */
+export function describeHiddenModule(stderr: string, setUp = ''): string | undefined {
+  if (!LOADS_MODULE.test(setUp) || !MISSING_MODULE.test(stderr)) return undefined;
+  return "The job loads a module, and sees only the folders in jobs.readable. Ask the administrator to add the modules' folders there.";
 }

@@ -65,7 +65,7 @@ export function useSlurmSite(onNode: (node: HandlerPoolFixture, slurm: OneMachin
     return fixture.options.sharedJobsFolder;
   }
 
-  function isolate(mode: JobIsolationOptions['mode'] = 'auto'): void {
+  function isolate(mode: JobIsolationOptions['mode'] = 'auto', read: string[] = []): void {
     const none = { read: [], write: [], hidden: [] };
     fixture.toolbox.tool = (id) => ({ id, version: '1', file: '' }) as Tool;
     fixture.deps.isolation = new JobIsolation(
@@ -89,7 +89,7 @@ export function useSlurmSite(onNode: (node: HandlerPoolFixture, slurm: OneMachin
           homes: [],
           ownFolders: [],
         },
-        defaults: { ...none, read: [slurm.conf], hidden: [at('share'), at('read-only')] },
+        defaults: { ...none, read: [slurm.conf, ...read], hidden: [at('share'), at('read-only')] },
         added: { ...none, write: [at('scratch'), '/only/on/other/machines'] },
       },
     );

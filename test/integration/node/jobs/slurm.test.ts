@@ -1,5 +1,6 @@
 /** Tests jobs in a real Slurm cluster, and the handling of batch system errors. */
-import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { getSharedJobsFolder } from '../../../../node/jobs/run-folder/shared-run.js';
@@ -106,6 +107,7 @@ describe.skipIf(skipsSlurm)('a job in Slurm', () => {
       const blob = (await fixture.ended(unrelated.job)).outputs.out?.files[0]?.blob ?? '';
       const forbidden = [
         node.file('key'),
+        at('bin'),
         fixture.blobs.path(blob),
         `${runs}/${other.job}-1/outputs`,
         `${runs}/${other.job}-1.run`,
@@ -113,7 +115,7 @@ describe.skipIf(skipsSlurm)('a job in Slurm', () => {
       expect(forbidden.filter(existsSync)).toEqual(forbidden);
       const { job, output } = await fixture.submit(
         `{ cat $in; pwd; echo $SITE $GALAXY_SLOTS $GALAXY_MEMORY_MB; ls -d ${forbidden.join(' ')}; ls ${slurm.folder}/spool
-        test -S ${slurm.folder}/munge.socket && echo munge; touch ${at('outside')} && echo wrote; touch /dev/shm/a /tmp/a && echo temporary
+        test -S ${slurm.folder}/munge.socket && echo munge; touch /outside && echo wrote; touch /dev/shm/a /tmp/a && echo temporary
       } > $out_out 2>/dev/null`,
         { input: input.output },
       );
@@ -124,6 +126,18 @@ describe.skipIf(skipsSlurm)('a job in Slurm', () => {
       await pollForValue(() => readdirSync(runs).every((name) => name === 'spool'));
     },
   );
+
+  it('sees the programs that its variables name through a link, but no link that a job has left', async () => {
+    mkdirSync(at('software/1.0/bin'), { recursive: true });
+    writeFileSync(at('software/1.0/bin/hello'), '#!/bin/sh\necho hello\n', { mode: 0o755 });
+    writeFileSync(at('software/licence'), 'secret');
+    symlinkSync('1.0', at('software/current'));
+    symlinkSync(at('software/licence'), at('scratch/planted'));
+    isolate('required', [at('scratch/planted')]);
+    await start('--mem=100', { env: [{ execute: `export PATH=${at('software/current/bin')}:$PATH` }] });
+    const { job } = await fixture.submit(`hello; id -un; cat ${at('scratch/planted')} ${at('software/licence')}`);
+    expect(await fixture.ended(job)).toMatchObject({ state: 'error', stdout: `hello\n${userInfo().username}\n` });
+  });
 
   it("runs without the data folder, survives a restart, and leaves other nodes' runs alone", async () => {
     const runs = await useSharedFolder();
@@ -205,6 +219,16 @@ describe.skipIf(skipsSlurm)('a job in Slurm', () => {
         /runs only with isolation, but on \S+, bubblewrap does not work/,
       );
       expect(existsSync(at('scratch/ran'))).toBe(false);
+    });
+
+    it('edits only a copy of its input', async () => {
+      isolate();
+      await start('--mem=100');
+      const given = await fixture.submit('echo given > $out_out');
+      await fixture.ended(given.job);
+      const { job } = await fixture.submit('chmod u+w $in; echo more >> $in; cat $in', { input: given.output });
+      expect(await fixture.ended(job)).toMatchObject({ state: 'ok', stdout: 'given\nmore\n' });
+      expect(await node.text(given.output)).toBe('given\n');
     });
 
     it.each([

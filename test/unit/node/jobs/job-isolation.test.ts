@@ -7,7 +7,7 @@ import { getJobIsolationOptions } from '../../../../node/app/isolation-options.j
 import { AdminFiles } from '../../../../node/formats/admin-files.js';
 import { JobIsolation, type JobSandboxAccessNeeds } from '../../../../node/jobs/isolation/job-isolation.js';
 import { findPathRule } from '../../../../node/jobs/isolation/mount-plan.js';
-import { describeHiddenPath } from '../../../../node/jobs/outputs/hidden-path.js';
+import { describeHiddenModule, describeHiddenPath } from '../../../../node/jobs/outputs/hidden-path.js';
 import type { BubblewrapInfo } from '../../../../node/jobs/run-spec.js';
 import { findContainerRemedy } from '../../../../node/jobs/runners/bubblewrap.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
@@ -215,6 +215,11 @@ it('tells a failed job of a missing path only if the sandbox lacks it', () => {
   for (const path of ['/srv/tools/a', '/usr/bin/a', '/etc/python3/a', '/tmp/a', '/d/job/a', '/d/b/x.bai', 'a/b/c'])
     expect(describe(path)).toBeUndefined();
   expect(describeHiddenPath('reading /srv/db/nt', isolation, '/d/job')).toBeUndefined();
+});
+
+it("tells a job that lacks a module's program to have its folder listed", () => {
+  expect(describeHiddenModule('bwa: command not found', 'module load bwa/0.7')).toContain('jobs.readable');
+  expect(describeHiddenModule('bwa: command not found', 'export A=1')).toBeUndefined();
 });
 
 it('lets jobs write to the temporary folders that the administrator names, but not to programs or through links', async () => {
