@@ -59,7 +59,7 @@ function buildRun(line: string, more: Partial<ToolCommandWorkload> = {}): JobRun
 async function isolate(): Promise<JobIsolationSpec> {
   const bubblewrap = await probeBubblewrap(SYSTEM_PATH);
   if ('cause' in bubblewrap) throw new Error(bubblewrap.cause);
-  return { bubblewrap, rules: [{ path: at('jobs'), access: 'hidden' }], blobs: [] };
+  return { bubblewrap, rules: [{ path: at('bin'), access: 'read' }], blobs: [] };
 }
 
 describe.each([

@@ -121,13 +121,17 @@ describe("the mounts that a job's machine plans", () => {
   it('hide the place to which a path leads there, and skip what does not exist there', () => {
     const mounts = plan(
       (at) => [
+        { path: at('mnt'), access: 'read' },
         { path: at('store/tools'), access: 'read' },
         { path: at('store'), access: 'hidden' },
         { path: at('absent'), access: 'hidden' },
       ],
       'mkdir -p mnt/store opt; ln -s mnt/store store; ln -s ../../opt store/tools',
     );
-    expect(mounts).toMatch(/--ro-bind \/opt \/opt .*--tmpfs \/mnt\/store .*--symlink \/opt \/mnt\/store\/tools /);
+    expect(mounts).toMatch(
+      /--ro-bind \/opt \/opt .*--tmpfs \/mnt\/store .*--symlink \.\.\/\.\.\/opt \/mnt\/store\/tools /,
+    );
+    expect(mounts).toContain('--symlink mnt/store /store ');
     expect(mounts).not.toContain('absent');
   });
 
