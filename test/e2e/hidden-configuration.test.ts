@@ -125,7 +125,7 @@ itWithPrograms('bwrap')("a search of the whole file system finds no imported ser
   for (const name of ['home', 'tools']) mkdirSync(inSite(name));
   for (const name of ['home/notes', 'tools/public']) writeFileSync(inSite(name), secret);
   // The pattern does not match itself, and the system's own files need not be read.
-  const search = `find / -path /proc -prune -o -path /sys -prune -o -path /usr -prune -o -type f -exec grep -ls '[s]${secret.slice(1)}' {} +`;
+  const search = `find / -path /proc -prune -o -path /sys -prune -o -path /usr -prune -o -type f -exec grep -D skip -ls '[s]${secret.slice(1)}' {} +`;
   writeFileSync(
     inSite('tools/search.xml'),
     `<tool id="search" name="Search" version="1" profile="23.0">
