@@ -19,7 +19,10 @@ import { addUserVolunteersCommand } from './user-volunteers.js';
 interface CreatedUser {
   id: string;
   username: string;
-  created: boolean;
+}
+
+interface PromotedUser extends CreatedUser {
+  email: string;
   wasAdmin: boolean;
 }
 
@@ -33,21 +36,45 @@ export function addUserCommands(program: Command, optionsOf: OptionsResolver<Nod
     .description('Create a user, or with --admin an administrator of this node.')
     .requiredOption('--email <email>', 'e-mail address')
     .option('--username <name>', 'public name (default: derived from the e-mail address)')
-    .option('--admin', 'give admin rights on this node (also to a user who exists already)')
+    .option('--admin', 'give the new user admin rights on this node')
     .option('--password-stdin', 'read the password from standard input instead of asking')
     .addHelpText('after', '\nExample:\n  $ galaxy-node user create --admin --email ada@example.org\n')
     .action((flags: CommonCliFlags & { email: string; username?: string; admin?: boolean; passwordStdin?: boolean }) =>
       runCommandAndExit(async () => {
-        const fromStdin = flags.passwordStdin ?? false;
-        // An existing user's password is not changed, so it is not asked for.
-        const isPromotion = flags.admin && !fromStdin && (await isExistingUser(optionsOf(flags), flags.email));
-        const password = isPromotion ? '' : await promptPassword({ fromStdin, confirm: true });
+        // Do not ask for a password that would be rejected.
+        const isTaken = await isExistingUser(optionsOf(flags), flags.email);
+        const password = isTaken
+          ? ''
+          : await promptPassword({ fromStdin: flags.passwordStdin ?? false, confirm: true });
         const args = { email: flags.email, username: flags.username ?? null, admin: flags.admin ?? false, password };
         const result = (await runCommandOnLiveOrStoppedNode(optionsOf(flags), 'user-create', args)) as CreatedUser;
         printResult(flags, result, () => createdText(result, flags.email, flags.admin ?? false));
         return 0;
       }, flags),
     );
+
+  for (const [name, admin] of [
+    ['promote', true],
+    ['demote', false],
+  ] as const) {
+    addCommonFlags(user.command(name))
+      .description(
+        admin ? 'Make an existing user an administrator of this node.' : "End a user's admin rights on this node.",
+      )
+      .argument('<email>', 'e-mail address or public name')
+      .addHelpText('after', `\nExample:\n  $ galaxy-node user ${name} ada@example.org\n`)
+      .action((login: string, flags: CommonCliFlags) =>
+        runCommandAndExit(async () => {
+          const args = { login, admin };
+          const result = (await runCommandOnLiveOrStoppedNode(optionsOf(flags), 'user-promote', args)) as PromotedUser;
+          const state = result.wasAdmin === admin ? (admin ? 'already' : 'not') : admin ? 'now' : 'no longer';
+          printResult(flags, result, () => [
+            `${result.username} (${result.email}) is ${state} an administrator of this node.`,
+          ]);
+          return 0;
+        }, flags),
+      );
+  }
 
   addCommonFlags(user.command('link'))
     .description('Create a password reset link for a user. It can be used once, within a day.')
@@ -114,13 +141,8 @@ async function isExistingUser(node: { options: NodeOptions; folder: string }, lo
   }
 }
 
-function createdText({ username, created, wasAdmin }: CreatedUser, email: string, admin: boolean): string[] {
-  if (created)
-    return [`Created ${username} (${email}).`, ...(admin ? ['The user is an administrator of this node.'] : [])];
-  return [
-    `${username} (${email}) already exists. The password was not changed; to change it, run \`galaxy-node user passwd ${email}\`.`,
-    wasAdmin ? 'The user was already an administrator of this node.' : 'The user is now an administrator of this node.',
-  ];
+function createdText({ username }: CreatedUser, email: string, admin: boolean): string[] {
+  return [`Created ${username} (${email}).`, ...(admin ? ['The user is an administrator of this node.'] : [])];
 }
 
 /**

@@ -8,6 +8,7 @@
 
 import { createDraftEntry, type LogEntryPayload } from '../../protocol/account/entries.js';
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
+import { buildFormerLinkDrafts } from '../../protocol/account/former-links.js';
 import {
   type AccountRecord,
   type AccountView,
@@ -385,7 +386,10 @@ export class Accounts implements LifecycleService {
     await this.deps.directory
       .update(account, { email, username })
       .catch((error: unknown) => Promise.reject(toDuplicateNameError(error, email)));
-    await this.append(account, 'account.updated', { id: account, email, username });
+    await this.deps.accountLog.append(account, (view) => [
+      ...(username === before.username ? [] : buildFormerLinkDrafts(view, before.username)),
+      createDraftEntry('account.updated', { id: account, email, username }),
+    ]);
   }
 
   /** Merges values into the user's preferences. A null value removes that preference. */
@@ -417,8 +421,8 @@ export class Accounts implements LifecycleService {
     });
   }
 
-  setDeleted(account: string, deleted: boolean): Promise<void> {
-    return this.administration.setDeleted(account, deleted);
+  setDeleted(account: string, deleted: boolean, by?: 'owner' | 'admin'): Promise<void> {
+    return this.administration.setDeleted(account, deleted, by);
   }
 
   purge(account: string): Promise<void> {

@@ -24,6 +24,8 @@ import type { MultiAccountLibraryServices } from '../data/libraries/library-find
 import { InstitutionLibraryMirror } from '../data/libraries/library-mirror.js';
 import type { UserDataAccessSettings } from '../data/sharing/access.js';
 import { refreshCopyControls } from '../data/sharing/copy-control.js';
+import { SharedItemOwnerLookup } from '../data/sharing/owners.js';
+import { ShareGrants, type ShareGrantsDeps } from '../data/sharing/share-grants.js';
 import { Uploads } from '../data/uploads/uploads.js';
 import { createThreadedFileInspector } from '../formats/datatypes/inspection-thread.js';
 import type { DeletedOutputsJobCanceller } from '../jobs/dispatch/unwanted.js';
@@ -102,7 +104,7 @@ export function createBlobMaintenance(core: NodeCore, { ledger, jobs, isDeletion
 /** Builds the dependencies common to all shareable items: histories, pages, workflows, libraries and visualisations. */
 export function createShareableItemDeps(core: NodeCore, use?: Pick<HistoryUse, 'noteRead' | 'restore'>) {
   const { options, live, ids, log, accounts, neighbours } = core;
-  const { clock } = core.runtime;
+  const { clock, random } = core.runtime;
   const community = live.follow(
     (): UserDataAccessSettings => ({
       rolesOf: (account, owner) => ({
@@ -127,6 +129,7 @@ export function createShareableItemDeps(core: NodeCore, use?: Pick<HistoryUse, '
     log,
     ids,
     clock,
+    random,
     community,
     libraryHost: createLibraryHost(core),
     named: (username: string) => accounts.named(username),
@@ -272,4 +275,14 @@ export function createHistoryServices(core: NodeCore, deps: HistoryServicesDeps)
     if (core.leases.current(account) !== undefined) uploads.stay(account);
   });
   return { changes, histories, datasets, collections, checksums, uploads };
+}
+
+export function createShareGrants(
+  { homeCalls, runtime }: NodeCore,
+  sharing: ReturnType<typeof createShareableItemDeps>,
+  notifications: ShareGrantsDeps['notifications'],
+): ShareGrants {
+  const owners = new SharedItemOwnerLookup(sharing);
+  const fetchOwner = (account: string) => owners.viewOf(account);
+  return new ShareGrants({ ...sharing, homeCalls, notifications, fetchOwner, logger: runtime.logger });
 }

@@ -33,6 +33,7 @@ import {
   createInstitutionLibraryMirror,
   createMetadataRefresher,
   createShareableItemDeps,
+  createShareGrants,
   type FetchAccountBlob,
 } from './data-services.js';
 import { createArchiveExports, createExportTransfers } from './export-services.js';
@@ -173,6 +174,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
       clock,
     }),
     genomeBuilds: new CustomGenomeBuilds({ log, ids, clock, blobs, datasets: historyServices.datasets }),
+    shareGrants: createShareGrants(core, sharing, notifications),
     pages: new GalaxyPageService(sharing),
     workflows: new Workflows(sharing),
     libraryHost: sharing.libraryHost,

@@ -49,7 +49,7 @@ export const nodeCliCommandErrors = defineErrors('command', {
   'user-exists': {
     kind: 'conflict',
     say: 'The user "{email}" already exists; nothing was changed.',
-    mend: 'To set a new password, run `galaxy-node user passwd {email}`. To grant admin rights, run `galaxy-node user create --admin --email {email}`.',
+    mend: 'To set a new password, run `galaxy-node user passwd {email}`. To grant admin rights, make sure that the account belongs to the right person, and run `galaxy-node user promote {email}`.',
   },
 });
 
@@ -59,35 +59,49 @@ const createArgs = z.object({
   admin: z.boolean(),
   password: z.string(),
 });
+const promoteArgs = z.object({ login: z.string(), admin: z.boolean() });
 const linkArgs = z.object({ login: z.string() });
 const passwdArgs = z.object({ login: z.string(), password: z.string(), revokeKeys: z.boolean().optional() });
 
 export interface UserCreateAndPasswordCommands {
   /**
-   * Creates a user, or grants admin rights to an existing one. `wasAdmin` is whether the user already had them.
-   * @throws `command/user-exists` if the user exists and `admin` is false, and sign-up errors
+   * Creates a user. An existing one is never changed, because anybody may have registered the address.
+   * @throws `command/user-exists`, and sign-up errors
    */
   'user-create'(
     args: Record<string, unknown>,
-  ): Promise<{ id: string; username: string; created: boolean; wasAdmin: boolean }>;
+  ): Promise<{ id: string; username: string; created: true; wasAdmin: false }>;
+  /** Makes a user an administrator of this node, or ends that. */
+  'user-promote'(
+    args: Record<string, unknown>,
+  ): Promise<{ id: string; username: string; email: string; wasAdmin: boolean }>;
   /** Sets a password. `validKeys` is the number of API keys that still work. */
   'user-passwd'(args: Record<string, unknown>): Promise<{ changed: true; validKeys: number }>;
 }
 
 export function createUserCommandHandlers(
-  accounts: Pick<Accounts, 'byLogin' | 'signUp' | 'isAdmin' | 'grantAdmin' | 'changePassword' | 'remote' | 'keys'>,
+  accounts: Pick<
+    Accounts,
+    'byLogin' | 'signUp' | 'isAdmin' | 'grantAdmin' | 'revokeAdmin' | 'changePassword' | 'remote' | 'keys'
+  >,
 ): UserCreateAndPasswordCommands {
   return {
     async 'user-create'(args) {
       const { email, username, admin, password } = parseControlCommandArguments(createArgs, args);
-      const before = await accounts.byLogin(email);
-      // Fail for an existing user, so that the caller does not assume that the new password was set.
-      if (before !== undefined && !admin) throw nodeCliCommandErrors('user-exists', { email });
-      const name = before?.username ?? username ?? nameFrom(email);
-      const id = before?.account ?? (await accounts.signUp({ email, username: name, password })).account;
+      if (await accounts.byLogin(email)) throw nodeCliCommandErrors('user-exists', { email });
+      const name = username ?? nameFrom(email);
+      const { account: id } = await accounts.signUp({ email, username: name, password });
+      if (admin) await accounts.grantAdmin(id);
+      return { id, username: name, created: true, wasAdmin: false };
+    },
+    async 'user-promote'(args) {
+      const { login, admin } = parseControlCommandArguments(promoteArgs, args);
+      const found = await accounts.byLogin(login);
+      if (found === undefined) throw nodeCliCommandErrors('no-user', { login });
+      const { account: id, username, email } = found;
       const wasAdmin = accounts.isAdmin(id);
-      if (admin && !wasAdmin) await accounts.grantAdmin(id);
-      return { id, username: name, created: before === undefined, wasAdmin };
+      if (admin !== wasAdmin) await (admin ? accounts.grantAdmin(id) : accounts.revokeAdmin(id));
+      return { id, username, email, wasAdmin };
     },
     async 'user-passwd'(args) {
       const { login, password, revokeKeys } = parseControlCommandArguments(passwdArgs, args);

@@ -47,6 +47,7 @@ export const API_KEYS_SCRIPT_PATH = '/static/galaxy-node/api-keys.js';
 export const EXPIRY_SCRIPT_PATH = '/static/galaxy-node/expiry.js';
 export const LIST_ROWS_SCRIPT_PATH = '/static/galaxy-node/lists.js';
 export const SHARED_RUNS_SCRIPT_PATH = '/static/galaxy-node/shared-runs.js';
+export const SHARING_SCRIPT_PATH = '/static/galaxy-node/sharing.js';
 export const SIGN_IN_SITES_SCRIPT_PATH = '/static/galaxy-node/sign-in-sites.js';
 export const INSTITUTIONS_SCRIPT_PATH = '/static/galaxy-node/institutions.js';
 export const ABSENT_PAGES_SCRIPT_PATH = '/static/galaxy-node/absent-pages.js';
@@ -72,6 +73,7 @@ export const PAGE_SCRIPT_PATHS = [
   API_KEYS_SCRIPT_PATH,
   LIST_ROWS_SCRIPT_PATH,
   SHARED_RUNS_SCRIPT_PATH,
+  SHARING_SCRIPT_PATH,
   ABSENT_PAGES_SCRIPT_PATH,
   MANUAL_LINKS_SCRIPT_PATH,
   SIGN_IN_SITES_SCRIPT_PATH,

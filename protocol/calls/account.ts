@@ -2,9 +2,11 @@
  * `/galaxy/account/1`, between nodes: operations that only an account's home node may perform, requested by the node
  * that the user is visiting before sign-in. See docs/design/protocol/account.md.
  */
+
 import { z } from 'zod';
 import { roleIdsSchema } from '../account/kind.js';
 import { landingRequestContentSchema } from '../account/kinds/landing.js';
+import { SHAREABLE_ITEM_KINDS } from '../account/kinds/shareable.js';
 import { defineCall } from '../wire/rpc.js';
 import { entityId, peerId, signedTokenSchema } from './shapes.js';
 import { volunteerNameSchema } from './volunteer.js';
@@ -119,6 +121,20 @@ export const homeNodeAccountCalls = {
       volunteer: volunteerNameSchema,
       jobs: z.array(entityId).min(1).max(WARNED_JOBS_PER_CALL_MAX),
     }),
+    response: z.object({}),
+  }),
+  /** Asks whether a user can be given a share. Releases up to 0.6.0 lack this call and the next. */
+  checkRecipient: defineCall({
+    protocol: 'account',
+    name: 'check-recipient',
+    request: z.object({ account: entityId }),
+    response: z.object({ isDeleted: z.boolean() }),
+  }),
+  /** Notifies a user of an item that its owner has shared with her. It has no names, which could never be erased. */
+  announceShare: defineCall({
+    protocol: 'account',
+    name: 'announce-share',
+    request: z.object({ account: entityId, owner: entityId, kind: z.enum(SHAREABLE_ITEM_KINDS), item: entityId }),
     response: z.object({}),
   }),
 };

@@ -18,7 +18,8 @@ const notification = z.object({
 });
 
 const userAction = z.discriminatedUnion('type', [
-  z.object({ type: z.literal('disable'), disabled: z.boolean() }),
+  /** With `byOwner`, the account also stops sharing. */
+  z.object({ type: z.literal('disable'), disabled: z.boolean(), byOwner: z.boolean().optional() }),
   z.object({ type: z.literal('purge') }),
   z.object({ type: z.literal('verify') }),
   z.object({ type: z.literal('rename'), email: text.optional(), username: text.optional() }),

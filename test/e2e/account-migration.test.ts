@@ -13,8 +13,8 @@ import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { DemoNetwork } from '../../bin/demo/network.js';
 import { type GalaxyApiResponse, SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
-import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
-import { CHEAP_HASHING_SETTING, eventually, signUpTestUser } from '../support/stand-alone.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
+import { CHEAP_HASHING_SETTING, eventually, promoteTestUser, signUpTestUser } from '../support/stand-alone.js';
 
 interface Named {
   id: string;
@@ -340,11 +340,7 @@ beforeAll(async () => {
   ({ visitor: bob } = await signUpTestUser(network.networkUrl, 'bob'));
   home = (await servedBy()) === PLACES.north.name ? 'north' : 'south';
   accounts = await countHomeAccounts();
-  const args = ['--admin', '--email', 'ada@example.org', '--password-stdin', '--data', network.folderOf(home)];
-  const { code, stderr } = await runProgramToExit('galaxy-node', ['user', 'create', ...args], {
-    input: 'unused here\n',
-  });
-  expect(code, stderr).toBe(0);
+  await promoteTestUser(network.folderOf(home), 'ada');
 });
 
 afterAll(async () => {

@@ -192,12 +192,7 @@ describe('a standalone node', () => {
 
     // The job lock guarantees unfinished jobs at the time of the snapshot. Uploads continue throughout.
     const admin = await User.at(node.url, 'cleo');
-    await sendControlCommand(folder, 'user-create', {
-      email: 'cleo@example.org',
-      username: null,
-      admin: true,
-      password: '',
-    });
+    await sendControlCommand(folder, 'user-promote', { login: 'cleo@example.org', admin: true });
     await admin.lockJobs(true);
     const before = users.map(({ promised }) => promised.length);
     const second = await underLoad([...workloads(users), () => admin.pasteSome()], async () => {

@@ -32,7 +32,7 @@ function networkIn(name: string): DemoNetwork {
 }
 
 const makeAdmin = (folder: string, email: string) =>
-  sendControlCommand(folder, 'user-create', { email, username: null, admin: true, password: '' });
+  sendControlCommand(folder, 'user-promote', { login: email, admin: true });
 
 afterAll(async () => {
   await killAllPrograms();

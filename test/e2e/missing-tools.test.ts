@@ -72,7 +72,7 @@ async function runShownCommand(text: string): Promise<void> {
 describe('a node without the tools of the tutorials', () => {
   it('says so on the home page, to an administrator only', async () => {
     expect(await readHomePage('home')).not.toContain('introductory');
-    await runCommand('user', 'create', '--admin', '--email', 'ada@example.org');
+    await runCommand('user', 'promote', 'ada@example.org');
     expect(await readHomePage('home-admin')).toMatch(/tutorials are not installed.* tool install introduction --data /);
   });
 

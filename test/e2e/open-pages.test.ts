@@ -82,7 +82,7 @@ it('an idle page does not poll for notifications, and shows a new one', async ()
   };
   await eventually('the page has asked the node', async () => !(await isAnsweredByPage()) || asked > 0);
   await eventually('the page answers the poll', isAnsweredByPage);
-  await network.node('uppsala').command('user', 'create', '--admin', '--email', 'ada@example.org');
+  await network.node('uppsala').command('user', 'promote', 'ada@example.org');
   const content = { category: 'message', subject: 'Maintenance', message: 'Tonight' };
   const notification = { source: 'admin', category: 'message', variant: 'info', content };
   await ada.visitor.api('/api/notifications', {

@@ -209,14 +209,10 @@ describe('CLI commands', () => {
     });
     const { url } = await start(folder);
     expect(await create('ada')).toMatchObject({ code: 0, stdout: 'Created ada (ada@example.org).' });
-    expect(await create('ada', '--admin')).toMatchObject({
+    expect(await command(folder, ['user', 'promote', 'ada@example.org'])).toMatchObject({
       code: 0,
-      stdout: expect.stringMatching(
-        /^ada \(ada@example.org\) already exists\. .*\nThe user is now an administrator of this node\.$/,
-      ),
+      stdout: 'ada (ada@example.org) is now an administrator of this node.',
     });
-    const withoutPassword = await command(folder, ['user', 'create', '--admin', '--email', 'ada@example.org']);
-    expect(withoutPassword).toMatchObject({ code: 0, stdout: expect.stringContaining('already an administrator') });
     expect(await create('linus')).toMatchObject({ code: 0 });
     for (const [name, admin] of [
       ['grace', true],
@@ -299,8 +295,7 @@ describe('CLI commands', () => {
     expect([again.code, again.stdout]).toEqual([1, '']);
     expect(again.stderr).toMatch(/^The user "ada@example.org" already exists; nothing was changed\. .*user passwd/);
     const admin = await command(folder, [...create, '--admin'], 'another password\n');
-    expect(admin.code).toBe(0);
-    expect(admin.stdout).toMatch(/The password was not changed.*\nThe user is now an administrator of this node\./);
+    expect(admin).toMatchObject({ code: 1, stderr: expect.stringContaining('user promote ada@example.org') });
   });
 
   it("report the node's status as text and as JSON", async () => {

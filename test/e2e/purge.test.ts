@@ -171,12 +171,7 @@ it('shows those of a resumable upload, an implicit conversion, a failed job and 
   expect((await showOutput()).peek).toContain(CONTENT);
 
   const { email } = await visitor.api('/api/users/current');
-  await sendControlCommand(network.folderOf('uppsala'), 'user-create', {
-    email,
-    username: null,
-    admin: true,
-    password: '',
-  });
+  await sendControlCommand(network.folderOf('uppsala'), 'user-promote', { login: email, admin: true });
   const library = await send<{ id: string; root_folder_id: string }>('POST', '/api/libraries', { name: 'Reads' });
   const added = await send('POST', `/api/folders/${library.root_folder_id}/contents`, { from_hda_id: converted.id });
   const edited = await send<{ peek: string }>('PATCH', `/api/libraries/datasets/${added.id}`, { file_ext: 'txt' });

@@ -2,6 +2,7 @@
  * Opens reports with extra files in Chromium. The network's name is served round-robin by the coordinator and an
  * entrance, so a report's requests, which have no cookies, reach both.
  */
+
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -12,7 +13,7 @@ import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { TestBrowser } from '../support/chromium.js';
-import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
 import { findReportAddress, IN_FRAME, writeReportTools } from '../support/report-tool.js';
 import { RoundRobinProxy } from '../support/round-robin.js';
@@ -20,6 +21,7 @@ import {
   CHEAP_HASHING_SETTING,
   eventually,
   getTestPassword,
+  promoteTestUser,
   signUpTestUser,
   startStandaloneTestNode,
 } from '../support/stand-alone.js';
@@ -195,8 +197,7 @@ it("serves an anonymous user's own report on a standalone node, also to an admin
   const [output] = (await owner.runTool((await owner.currentHistory()).id, 'plain', { text: 'own' })).outputs;
   const { id } = await owner.waitForDataset(output?.id ?? '');
   const { visitor: admin } = await signUpTestUser(url, 'root');
-  const promote = ['user', 'create', '--admin', '--email', 'root@example.org', '--password-stdin', '--data', folder];
-  await runProgramToExit('galaxy-node', promote, { input: `${getTestPassword('root')}\n` });
+  await promoteTestUser(folder, 'root');
   await admin.signIn('root', getTestPassword('root'));
   for (const reader of [owner, admin]) {
     const address = findReportAddress(await reader.fetch(`/datasets/${id}/display`, { headers: IN_FRAME }));

@@ -7,9 +7,9 @@ import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { DemoNetwork } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
-import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
-import { CHEAP_HASHING_SETTING, eventually, signUpTestUser } from '../support/stand-alone.js';
+import { CHEAP_HASHING_SETTING, eventually, promoteTestUser, signUpTestUser } from '../support/stand-alone.js';
 
 const scratch = scratchFolder('galaxy-sharing-');
 const network = new DemoNetwork({
@@ -49,10 +49,13 @@ it('a colleague at another node sees the same history by the same link, and keep
   const { id } = await ana.paste(history, 'ACGT\n', { name: 'reads' });
   expect((await ana.waitForDataset(id)).state).toBe('ok');
   expect((await bob.fetch(`/api/histories/${history}`)).status).toBeGreaterThanOrEqual(403);
-  await ana.api(`/api/histories/${history}/enable_link_access`, { method: 'PUT', json: {} });
+  const { username_and_slug: link } = await ana.api<{ username_and_slug: string }>(
+    `/api/histories/${history}/enable_link_access`,
+    { method: 'PUT', json: {} },
+  );
 
   const opened = await eventually('the link leads to the history', async () => {
-    const page = await bob.fetch('/u/ana/h/reads-of-may', { headers: { accept: 'text/html' } });
+    const page = await bob.fetch(`/${link}`, { headers: { accept: 'text/html' } });
     return page.status === 200 && page;
   });
   expect(new URL(opened.url).search).toBe(`?id=${history}`);
@@ -100,11 +103,7 @@ it('an anonymous user reads a published history through the network’s address 
 it('published histories and libraries are listed on other nodes', async () => {
   const { visitor: ida, history } = await signUpTestUser(network.node('north').ready.url, 'ida');
   const { visitor: leo } = await signUpTestUser(network.node('south').ready.url, 'leo');
-  const args = ['--admin', '--email', 'ida@example.org', '--password-stdin', '--data', network.folderOf('north')];
-  const { code, stderr } = await runProgramToExit('galaxy-node', ['user', 'create', ...args], {
-    input: 'unused here\n',
-  });
-  expect(code, stderr).toBe(0);
+  await promoteTestUser(network.folderOf('north'), 'ida');
   const library = await ida.api<History>('/api/libraries', { method: 'POST', json: { name: 'Genomes' } });
   await ida.api(`/api/histories/${history}/publish`, { method: 'PUT', json: {} });
   const idsByList = { '/api/histories/published': history, '/api/libraries': library.id };

@@ -270,12 +270,7 @@ describe.skipIf(!canRun)('a member that loses a disk', () => {
   });
 
   it('gets no drain receipt while the only copy of a file is on the missing disk', async () => {
-    await sendControlCommand(one, 'user-create', {
-      email: 'ada@example.org',
-      username: null,
-      admin: true,
-      password: '',
-    });
+    await sendControlCommand(one, 'user-promote', { login: 'ada@example.org', admin: true });
     const json = { option: 'replication.paused', value: true };
     const headers = { origin: network.node('one').ready.url };
     await ada.visitor.api('/api/node/admin/switches', { method: 'PUT', json, headers });

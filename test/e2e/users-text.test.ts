@@ -18,9 +18,15 @@ import {
   publishPage,
   writeXssMarkers,
 } from '../support/marked-texts.js';
-import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
-import { eventually, getTestPassword, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
+import {
+  eventually,
+  getTestPassword,
+  promoteTestUser,
+  signUpTestUser,
+  startStandaloneTestNode,
+} from '../support/stand-alone.js';
 
 const ACTIVE_MARKUP = '[onerror], [href^="javascript:ran"], [src^="javascript:"]';
 const USERNAMES = { author: 'ada', administrator: 'grace' };
@@ -41,8 +47,7 @@ beforeAll(async () => {
   await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
   ({ visitor: ada, history } = await signUpTestUser(url, 'ada'));
   const { visitor: grace } = await signUpTestUser(url, 'grace');
-  const admin = ['user', 'create', '--email', 'grace@example.org', '--admin', '--password-stdin', '--data', folder];
-  expect((await runProgramToExit('galaxy-node', admin, { input: `${getTestPassword('grace')}\n` })).code).toBe(0);
+  await promoteTestUser(folder, 'grace');
   await grace.signIn('grace', getTestPassword('grace'));
   await eventually('the visualisations are there', async () => (await ada.api<unknown[]>('/api/plugins')).length > 0);
   pages = await writeXssMarkers(ada, grace);

@@ -86,7 +86,7 @@ const runProgram = (name: string, ...flags: string[]) =>
 beforeAll(async () => {
   await Promise.all([network.startCoordinator(), start('own'), start('sibling'), start('foreign')]);
   [ada, bea] = await Promise.all([signUp('ada', 'own'), signUp('bea', 'own')]);
-  await network.node('own').command('user', 'create', '--admin', '--email', 'bea@example.org');
+  await network.node('own').command('user', 'promote', 'bea@example.org');
 });
 
 afterAll(async () => {

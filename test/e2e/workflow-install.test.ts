@@ -13,7 +13,13 @@ import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { addCachedCondaPackages } from '../support/conda-channel.js';
 import { killAllPrograms, runProgramToExit, scratchFolder, spawnProgram } from '../support/processes.js';
-import { eventually, getTestPassword, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
+import {
+  eventually,
+  getTestPassword,
+  promoteTestUser,
+  signUpTestUser,
+  startStandaloneTestNode,
+} from '../support/stand-alone.js';
 import { buildEchoToolWrapper, FakeToolShed } from '../support/tool-shed.js';
 
 const PACKAGES = process.env.GALAXY_TEST_CONDA_PACKAGES ?? '';
@@ -257,9 +263,7 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')('galaxy-node workf
     const request = { method: 'POST', json: { workflow: { steps }, import_tools: true } };
     await expect(anna.api('/api/workflows', request)).rejects.toThrow('403');
     const { visitor: admin } = await signUpTestUser(url, 'admin');
-    const grant = ['user', 'create', '--admin', '--email', 'admin@example.org', '--password-stdin'];
-    const granted = await runProgramToExit('galaxy-node', [...grant, '--data', at('node')], { input: 'not changed\n' });
-    expect(granted.code, granted.stderr).toBe(0);
+    await promoteTestUser(at('node'), 'admin');
     await admin.signIn('admin', getTestPassword('admin'));
     const { tool_install_errors: errors } = await admin.api<{ tool_install_errors: object }>('/api/workflows', request);
     expect(Object.entries(errors)).toEqual([[unlisted, expect.stringContaining('tools.sheds')]]);

@@ -2,12 +2,13 @@
  * Fixture for tests that cover all API routes: a node whose users own one resource of every kind, with whose ids path
  * parameters are filled. Resources that can be listed are discovered; `RESOURCE_FACTORIES` creates the others.
  */
+
 import { Agent, request as httpRequest, type IncomingHttpHeaders } from 'node:http';
 import type { Endpoint } from './galaxy-endpoints.js';
 import { listServedEndpoints } from './galaxy-endpoints.js';
-import { runProgramToExit } from './processes.js';
 import {
   eventually,
+  promoteTestUser,
   type StandaloneTestNode,
   type StandaloneTestNodeOptions,
   signUpTestUser,
@@ -109,13 +110,7 @@ export async function createApiFixtureUser(
   const { visitor } = await signUpTestUser(url, name);
   const { id: account } = await visitor.whoAmI();
   const key = await visitor.api<string>(`/api/users/${account}/api_key`, { method: 'POST', headers: { origin: url } });
-  if (admin) {
-    const args = ['--admin', '--email', `${name}@example.org`, '--password-stdin', '--data', folder];
-    const { code, stderr } = await runProgramToExit('galaxy-node', ['user', 'create', ...args], {
-      input: 'unused here\n',
-    });
-    if (code !== 0) throw new Error(stderr);
-  }
+  if (admin) await promoteTestUser(folder, name);
   const person = createClient(url, name, account, key);
   await createResources(person, listServedEndpoints(), admin);
   return person;

@@ -1,7 +1,8 @@
 /** Starts a standalone node process with test settings: cheap password hashing and little logging. */
+
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { PROCESS_HANG_MS } from './deadlines.js';
-import { type SpawnedProgram, type SpawnedProgramReadyMessage, spawnProgram } from './processes.js';
+import { runProgramToExit, type SpawnedProgram, type SpawnedProgramReadyMessage, spawnProgram } from './processes.js';
 
 /** The `--set` value that makes password hashing cheap. A separate test covers the real cost. */
 export const CHEAP_HASHING_SETTING = 'passwordHashing={"memoryKiB":64,"iterations":1,"parallelism":1}';
@@ -83,4 +84,13 @@ export function isAlive(pid: number): boolean {
   } catch {
     return false;
   }
+}
+
+/** Makes an existing user an administrator. `packageFolder` is that of an earlier release, which lacks `user promote`. */
+export async function promoteTestUser(folder: string, name: string, packageFolder?: string): Promise<void> {
+  const email = `${name}@example.org`;
+  const args = packageFolder ? ['create', '--admin', '--email', email, '--password-stdin'] : ['promote', email];
+  const options = { packageFolder, input: `${getTestPassword(name)}\n` };
+  const { code, stderr } = await runProgramToExit('galaxy-node', ['user', ...args, '--data', folder], options);
+  if (code !== 0) throw new Error(stderr);
 }

@@ -3,6 +3,7 @@
  *
  * Lists, disables and purges users for this node's administrators. See docs/design/decisions/079-administrators.md.
  */
+import { buildAccountDeletionDraft, isAccountWithdrawn } from '../../../protocol/account/deletion.js';
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { AccountRecord, AccountView } from '../../../protocol/account/records.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
@@ -91,14 +92,19 @@ export class UserAdministration {
 
   /**
    * Marks an account as deleted, or restores it. A deleted account cannot sign in or use its keys, but retains its
-   * data.
+   * data. If its owner deletes it, everything that it shares is closed too.
    */
-  async setDeleted(account: string, deleted: boolean): Promise<void> {
+  async setDeleted(account: string, deleted: boolean, by: 'owner' | 'admin' = 'admin'): Promise<void> {
     const { accounts, accountLog } = this.deps;
     const { purged, email } = await accounts.record(account);
     if (purged && !deleted) throw accountErrors('is-purged', { email });
-    const cutoff = deleted ? { sessionsNotBefore: await getNextSessionCutoff(this.deps, account, 1) } : {};
-    await accountLog.append(account, () => [createDraftEntry('account.updated', { id: account, deleted, ...cutoff })]);
+    const cutoff = await getNextSessionCutoff(this.deps, account, 1);
+    await accountLog.append(account, (view) => [
+      deleted
+        ? // Disabling the account again must not reopen what its owner has closed.
+          buildAccountDeletionDraft(account, cutoff, isAccountWithdrawn(view) ? 'owner' : by)
+        : createDraftEntry('account.updated', { id: account, deleted }),
+    ]);
   }
 
   /**
@@ -116,7 +122,7 @@ export class UserAdministration {
       const record = view.get('account', account);
       if (deleted === (record?.deleted ?? false)) return [];
       if (deleted) {
-        const drafts = [createDraftEntry('account.updated', { id: account, deleted, sessionsNotBefore })];
+        const drafts = [buildAccountDeletionDraft(account, sessionsNotBefore, 'admin')];
         return { drafts, also: [{ ...row, value: JSON.stringify(sessionsNotBefore) }] };
       }
       if (record?.purged || ownCutoff !== getSessionRevocationCutoff(view)) throw accountErrors('other-institution');

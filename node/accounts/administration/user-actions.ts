@@ -113,7 +113,7 @@ async function runLocally(
 ): Promise<AdminActionResult<AdminActionOnUser>> {
   switch (action.type) {
     case 'disable':
-      await accounts.setDeleted(account, action.disabled);
+      await accounts.setDeleted(account, action.disabled, action.byOwner ? 'owner' : 'admin');
       return {};
     case 'purge':
       await purgeUser({ accounts, histories: requireService(histories) }, account);

@@ -4,7 +4,9 @@
  * User notifications. They are stored in the recipient's account log, so they follow the user between nodes.
  * Notification settings are an account preference, which urgent notifications ignore.
  */
+
 import { createDraftEntry } from '../../../protocol/account/entries.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { NotificationRecord } from '../../../protocol/account/kinds/notification.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
@@ -22,16 +24,18 @@ import {
   RESTORED_NOTICE_SOURCE,
 } from './schemas.js';
 
-export interface NewNotification {
+interface NotificationBase {
   /** A fixed id, so that two home nodes cannot notify twice. */
   id?: string;
   source: string;
   variant: 'info' | 'warning' | 'urgent';
-  category: (typeof NOTIFICATION_CATEGORIES)[number];
-  content: { subject: string; message: string };
   publishedAt?: number | undefined;
   expiresAt?: number | null | undefined;
 }
+
+type Message = { subject: string; message: string };
+export type NewNotification = NotificationBase &
+  ({ category: 'message'; content: Message } | { category: 'new_shared_item'; content: JsonObject; letter: Message });
 
 /** Default lifetime of a notification, as in Galaxy. */
 export const NOTIFICATION_LIFETIME_MS = 180 * 24 * 3_600_000;
@@ -75,8 +79,8 @@ export class Notifications {
     };
     await accountLog.append(account, () => [createDraftEntry('notification.received', received)]);
     if (mail.isOn && (chosen?.channels.email || variant === 'urgent') && publishedAt <= now) {
-      const text = `${content.message}\n\n${url()}`;
-      const letter = { to: owner.email, subject: `Galaxy: ${content.subject.slice(0, 400)}`, text };
+      const { subject, message } = request.category === 'message' ? request.content : request.letter;
+      const letter = { to: owner.email, subject: `Galaxy: ${subject.slice(0, 400)}`, text: `${message}\n\n${url()}` };
       // Ignore a full mail queue: the notification is stored, and the remaining recipients must still be notified.
       await mail.send({ id: received.id, until: now + MAIL_LIFETIME_MS, ...letter }).catch((error: unknown) => {
         if (!isDomainError(error, 'mail/full')) throw error;

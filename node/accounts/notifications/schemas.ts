@@ -25,7 +25,7 @@ export const notificationPreferencesSchema = z.record(
   z.object({ enabled: z.boolean(), channels: z.object({ push: z.boolean(), email: z.boolean().default(false) }) }),
 );
 export type NotificationPreferences = z.output<typeof notificationPreferencesSchema>;
-export const NOTIFICATION_CATEGORIES = ['message'] as const;
+export const NOTIFICATION_CATEGORIES = ['message', 'new_shared_item'] as const;
 
 /** Whether a notification or broadcast is published and has not expired. */
 export function isNotificationActive(

@@ -25,7 +25,7 @@ import { apiErrors, toGalaxyErrorBody, toGalaxyErrorResponse } from '../http/err
 import { type HttpByteRange, matchesIfNoneMatch, matchesIfRange, parseRange } from '../http/ranges.js';
 import { reads } from '../http/route-rules.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
-import { isBrowserNavigation, isWebClient } from '../http/web-client.js';
+import { isBrowserNavigation } from '../http/web-client.js';
 import { listExtraZipEntries } from './extra-files.js';
 import { sendHtmlPage } from './html-pages.js';
 import { binaryNotice, sendTextPreview, sendTiffPreview } from './previews.js';
@@ -138,7 +138,7 @@ export async function sendDatasetContent(
       return readBamChunk(open, query.offset, query.ck_size ?? BAM_CHUNK_LINES);
     return readChunk(open, query.offset, query.ck_size ?? CHUNK_BYTES_MAX);
   }
-  const isZip = !file && !query.raw && wantsZip(request, getBaseExtension(deps.datatypes, extension), query.to_ext);
+  const isZip = !file && !query.raw && wantsZip(getBaseExtension(deps.datatypes, extension), query.to_ext);
   const extra = isZip ? listExtraZipEntries(deps, view, id, '', signal) : [];
   if (extra.length > 0) {
     const name = sanitizePathSegment(record.name);
@@ -196,10 +196,9 @@ async function findElementLabel(
 }
 
 /** Whether a download must include the extra files. `to_ext=data` always selects the primary file alone. */
-function wantsZip(request: FastifyRequest, extension: string, toExt: string | undefined): boolean {
+function wantsZip(extension: string, toExt: string | undefined): boolean {
   if (toExt === undefined || toExt === 'data' || extension === 'zip') return false;
-  // Galaxy's scripts get a report as one file, whereas a browser's user needs its images and styles too.
-  return toExt === 'zip' || isCompositeDatatype(extension) || (extension === 'html' && isWebClient(request));
+  return toExt === 'zip' || isCompositeDatatype(extension) || extension === 'html';
 }
 
 /** Sends a whole file, or what the request's range and conditional headers select. */

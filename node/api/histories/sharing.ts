@@ -16,6 +16,7 @@ import { apiErrors } from '../http/errors.js';
 import { reads } from '../http/route-rules.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput, stringListParam } from '../http/validation.js';
 import { serializeSharingStatus } from '../serializers/history.js';
+import { describeClosedItems, shareEmbeddedItems } from './page-sharing.js';
 
 const shareBody = z.object({
   user_ids: z.array(z.string().trim().max(255)).max(1000),
@@ -61,10 +62,10 @@ const LINK_ACCESS: Record<string, SharingSettingsChange> = {
   unpublish: { published: false },
 };
 
-type Uses = 'histories' | 'datasets' | 'accounts' | 'pages' | 'savedVisualizations' | 'workflows';
+type Uses = 'histories' | 'datasets' | 'accounts' | 'pages' | 'savedVisualizations' | 'workflows' | 'shareGrants';
 
 export const sharingRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
-  const { histories, accounts } = deps;
+  const { histories, accounts, shareGrants } = deps;
   const { sharing } = histories;
 
   const ofHistories: Sharable = {
@@ -114,19 +115,26 @@ export const sharingRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       app.put(`${path}/:id/${action}`, UNCOMPRESSED, async (request) => {
         const { account, view, id } = await owned(request);
         await show(account, id, change);
-        return withAddresses(accounts, serializeSharingStatus(view, kind, id));
+        const status = await withAddresses(accounts, serializeSharingStatus(view, kind, id));
+        const isOpening = kind === 'page' && (change.importable || change.published);
+        return isOpening ? { ...status, ...describeClosedItems(shareGrants.listClosedInPage(view, id)) } : status;
       });
     }
 
     app.put(`${path}/:id/share_with_users`, UNCOMPRESSED, async (request) => {
       const { account, view, id } = await owned(request);
       const { user_ids, share_option } = parseRequestInput(shareBody, request.body);
-      const { people, problems } = await findPeople(accounts, account, user_ids);
+      const before = view.get(kind, id)?.sharedWith ?? {};
+      const { people, problems } = await findPeople(deps, account, user_ids, before);
       const isFound = problems.length === 0;
       const report = isFound ? await shareWith(account, id, people, share_option ?? undefined) : undefined;
+      const added = Object.keys(view.get(kind, id)?.sharedWith ?? {}).filter((one) => !Object.hasOwn(before, one));
+      await shareGrants.announce({ owner: account, kind, item: id }, added);
       const status = await withAddresses(accounts, serializeSharingStatus(view, kind, id));
-      if (kind !== 'history') return { ...status, extra: null, errors: problems };
-      return { ...status, ...outcome(report, problems) };
+      if (kind === 'history') return { ...status, ...outcome(report, problems) };
+      const closed =
+        kind === 'page' && isFound ? await shareEmbeddedItems(deps, view, id, share_option ?? undefined) : [];
+      return { ...status, extra: null, errors: problems, ...describeClosedItems(closed) };
     });
 
     app.put(`${path}/:id/slug`, UNCOMPRESSED, async (request, reply) => {
@@ -238,9 +246,10 @@ async function withAddresses(accounts: ApiDeps['accounts'], status: ReturnType<t
  * be erased.
  */
 async function findPeople(
-  accounts: ApiDeps['accounts'],
+  { accounts, shareGrants }: Pick<ApiDeps, 'accounts' | 'shareGrants'>,
   owner: string,
   named: readonly string[],
+  present: object,
 ): Promise<{ people: ShareRecipient[]; problems: string[] }> {
   const people = new Map<string, ShareRecipient>();
   const problems: string[] = [];
@@ -248,7 +257,14 @@ async function findPeople(
     const found = await accounts.person(text);
     if (found === undefined) problems.push(`${text} is not a valid Galaxy user.`);
     else if (found.account === owner) problems.push('You cannot share resources with yourself.');
-    else people.set(found.account, { account: found.account, email: found.account });
+    else {
+      // A form sends the present recipients again, and must stay usable whatever has become of them.
+      const obstacle = Object.hasOwn(present, found.account)
+        ? undefined
+        : await shareGrants.findObstacle(owner, found.account);
+      if (obstacle !== undefined) problems.push(`${text} ${obstacle}`);
+      else people.set(found.account, { account: found.account, email: found.account });
+    }
   }
   return { people: [...people.values()], problems };
 }

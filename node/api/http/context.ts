@@ -42,6 +42,7 @@ import type { LandingRequests } from '../../data/landings/landings.js';
 import type { DataLibraryService } from '../../data/libraries/libraries.js';
 import type { GalaxyPageService } from '../../data/pages/pages.js';
 import type { IncompleteAnswerMarker } from '../../data/sharing/access.js';
+import type { ShareGrants } from '../../data/sharing/share-grants.js';
 import type { Tours } from '../../data/tours/tours.js';
 import type { Uploads } from '../../data/uploads/uploads.js';
 import type { SavedVisualizations } from '../../data/visualizations/saved.js';
@@ -94,6 +95,7 @@ export interface ApiDeps {
   courseReports: Pick<CourseReports, 'get'>;
   publishedResults: Pick<PublishedResults, 'findName' | 'listWarnings' | 'listVerdicts'>;
   notifications: Notifications;
+  shareGrants: ShareGrants;
   broadcasts: BroadcastNotifications;
   mail: Pick<OutgoingMailQueue, 'isOn' | 'send'>;
   histories: Histories;

@@ -46,7 +46,7 @@ const messageBody = z.object({
   notification: z.object({
     source,
     variant: notificationVariantSchema,
-    category: z.enum(NOTIFICATION_CATEGORIES),
+    category: z.literal('message'),
     content: messageNotificationSchema,
     ...times,
   }),
@@ -69,10 +69,18 @@ const listQuery = z.object({
 });
 const SHOWN_MAX = 1000;
 
-type Uses = 'accounts' | 'notifications' | 'broadcasts' | 'mail' | 'clock';
+type Uses = 'accounts' | 'notifications' | 'broadcasts' | 'mail' | 'clock' | 'shareGrants';
 
 export const notificationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
-  const { accounts, notifications, broadcasts, mail, clock } = deps;
+  const { accounts, notifications, broadcasts, mail, clock, shareGrants } = deps;
+
+  const listOwn = async ({ caller: { view } }: FastifyRequest) => {
+    if (view === undefined) return [];
+    await shareGrants.reviewLinks(view);
+    return notifications.shown(view);
+  };
+  const serialize = async ({ caller: { view } }: FastifyRequest, record: NotificationRecord) =>
+    serializeNotification(view ? await shareGrants.describe(view, record) : record);
 
   /** Seeing a notice of expiry starts its period, so an administrator cannot do that for the user. */
   const change = (request: FastifyRequest, named: readonly string[], fields: z.output<typeof changes>) => {
@@ -87,23 +95,21 @@ export const notificationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     async (request): Promise<Schemas['UserNotificationListResponse']> => {
       const { offset = 0, limit } = parseRequestInput(listQuery, request.query);
       // The client also polls this route before sign-in.
-      const { view } = request.caller;
-      const shown = view === undefined ? [] : notifications.shown(view);
-      const rest = shown.slice(offset);
+      const rest = (await listOwn(request)).slice(offset);
       const page = limit === undefined ? limitList(request.caller, rest, SHOWN_MAX) : rest.slice(0, limit);
-      return page.map(serializeNotification);
+      return Promise.all(page.map((one) => serialize(request, one)));
     },
   );
 
   app.get('/api/notifications/status', reads(), async (request): Promise<Schemas['NotificationStatusSummary']> => {
     const { since } = parseRequestInput(z.object({ since: time.optional() }), request.query);
     const isNew = (changedAt: number) => since === undefined || changedAt >= since;
-    const { view } = request.caller;
-    const mine = view === undefined ? [] : notifications.shown(view);
+    const mine = await listOwn(request);
+    // A notification also counts as new if it was published since the last poll, however early it was created.
+    const news = mine.filter((one) => isNew(Math.max(one.applied, one.publishedAt)));
     return {
       total_unread_count: mine.filter(({ seenAt }) => seenAt == null).length,
-      // A notification also counts as new if it was published since the last poll, however early it was created.
-      notifications: mine.filter((one) => isNew(Math.max(one.applied, one.publishedAt))).map(serializeNotification),
+      notifications: await Promise.all(news.map((one) => serialize(request, one))),
       broadcasts: broadcasts
         .list({ waiting: false })
         .filter((one) => isNew(Math.max(one.updatedAt, one.publishedAt)))
@@ -227,7 +233,7 @@ export const notificationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return found;
   };
   app.get('/api/notifications/:id', reads({ ids: { id: null } }), async (request) =>
-    serializeNotification(requireNotification(requireSignedInUser(request).view, entityIdParam(request.params))),
+    serialize(request, requireNotification(requireSignedInUser(request).view, entityIdParam(request.params))),
   );
   app.put('/api/notifications/:id', rules({ ids: { id: null } }), async (request, reply) => {
     const { view } = requireSignedInUser(request);
@@ -279,10 +285,11 @@ function shown({ id, source, variant, createdAt, publishedAt, expiresAt }: Notif
 }
 
 function serializeNotification(record: NotificationRecord): Schemas['UserNotificationResponse'] {
+  const { share: _, ...content } = record.content;
   return {
     ...shown(record, record.applied),
     category: record.category as 'message',
-    content: record.content as JsonObject & Schemas['MessageNotificationContent'],
+    content: content as JsonObject & Schemas['MessageNotificationContent'],
     seen_time: record.seenAt == null ? null : formatGalaxyTime(record.seenAt),
     deleted: record.deleted ?? false,
   };

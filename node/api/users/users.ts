@@ -143,7 +143,10 @@ export function userRoutes(parent: FastifyInstance, deps: Pick<ApiDeps, 'account
     if (purge) {
       requireAdmin(request);
       await runAdminActionOnUser(deps, account, { type: 'purge' });
-    } else await runAdminActionOnUser(deps, account, { type: 'disable', disabled: true }, request.caller.account);
+    } else {
+      const actor = request.caller.account;
+      await runAdminActionOnUser(deps, account, { type: 'disable', disabled: true, byOwner: actor === account }, actor);
+    }
     return loadUserDetails(accounts, request.caller, account);
   });
 

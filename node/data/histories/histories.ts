@@ -10,6 +10,7 @@ import { type AccountView, type HistoryRecord, listUnpurged } from '../../../pro
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
+import type { Random } from '../../../protocol/runtime/random.js';
 import { type BulkAccountLogWriter, getBulkAccountLogWriter } from '../bulk/changes.js';
 import type { LiveJobStates } from '../datasets/item-info.js';
 import { HistoryExportJobRecorder } from '../model-store/history-exports.js';
@@ -39,6 +40,7 @@ export interface IdSource {
 }
 
 export interface HistoriesDeps extends Pick<SharedItemOwnerLookupDeps, 'libraryHost' | 'refreshRights'> {
+  random: Random;
   log: Pick<AccountLog, 'append' | 'view' | 'accounts' | 'ownerOf' | 'listedFor' | 'times' | 'census'>;
   changes?: BulkAccountLogWriter;
   ids: IdSource;

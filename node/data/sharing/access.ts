@@ -5,6 +5,8 @@
  * visualization or library, or a permission that the owner set), and must satisfy the item's restriction. `mayReadItem`
  * makes that decision for every route. See docs/design/decisions/058-private-unless-shared.md.
  */
+
+import { isAccountWithdrawn } from '../../../protocol/account/deletion.js';
 import type { HybridTimeWriterStamp } from '../../../protocol/account/entry.js';
 import { listImportedServers } from '../../../protocol/account/read-only.js';
 import {
@@ -25,9 +27,10 @@ import { getCopyAccess, getCopyControl, isCopyOpen } from './copy-control.js';
 import { remoteAccountReadErrors } from './errors.js';
 import { findShareableRun, getRunLinkKey, isRunShared } from './invocation-links.js';
 import { getOwnerView } from './owner-view.js';
-import { getIndirectlySharedIds, iterateIndirectShares, type UnsharedPageIdFinder } from './references.js';
+import { getIndirectlySharedIds, type UnsharedPageIdFinder } from './references.js';
+import { isItemRemoved } from './removal.js';
 import { getRequiredRoles, isExplicitAccessGrant } from './restrictions.js';
-import { getRemovalStamp, getSharingStart, NEVER_SHARED } from './sharing-start.js';
+import { getSharingStart } from './sharing-start.js';
 
 export type AccessControlledItemKind = 'dataset' | 'collection' | 'job' | 'invocation';
 
@@ -83,6 +86,12 @@ export function getSignedInAccount({ view }: Pick<UserRequestingDataAccess, 'vie
   return record && isAnonymousAccount(record) ? undefined : view?.account;
 }
 
+/** Returns a reader for asking what a signed-in user of any node could read. Access decisions use only her id. */
+export function createReaderOf(account: string): UserRequestingDataAccess {
+  const view: Pick<AccountView, 'account' | 'get'> = { account, get: () => undefined };
+  return { view: view as AccountView, admin: false, request: '' };
+}
+
 /**
  * Whether placement rules block this reader from the owner's data. Local-only data is denied to other accounts,
  * including administrators, because a copy would be replicated outside the institution; the master key has no account
@@ -130,7 +139,7 @@ export function mayRead(
   const owner = ownedBy.account;
   if (isReadBlockedByDataPlacement(reader, owner, policy)) return false;
   if (reader.admin || reader.view?.account === owner) return true;
-  if (record.deleted || record.purged) return false;
+  if (record.deleted || record.purged || isAccountWithdrawn(ownedBy)) return false;
   const account = getSignedInAccount(reader);
   if (account === undefined && !policy.admitsVisitors) return false;
   if (account !== undefined && Object.hasOwn(record.sharedWith, account)) return true;
@@ -196,59 +205,38 @@ export function findSharingStart(
   return getSharingStart(view, kind, { ...record, published }, { account: getSignedInAccount(reader), hasLink });
 }
 
-/** Whether the reader may read the item's history, and already could when the item was deleted, if it is. */
-function isSharedInHistory(
+function isHistoryReadable(
   reader: UserRequestingDataAccess,
   view: AccountView,
-  { history: id, removal }: { history: string; removal: HybridTimeWriterStamp | undefined },
+  id: string,
   policy: UserDataAccessSettings,
   embedded?: string,
 ): boolean {
   const history = view.get('history', id);
-  if (history === undefined || !mayReadShareable(reader, view, history, policy, embedded)) return false;
-  return removal === undefined || findSharingStart(reader, view, 'history', history, policy, embedded) < removal;
+  return history !== undefined && mayReadShareable(reader, view, history, policy, embedded);
 }
 
-type ReferenceStarts = ReadonlyMap<string, HybridTimeWriterStamp>;
-const startsOfRequests = new WeakMap<UserRequestingDataAccess, { view: AccountView; starts: ReferenceStarts }>();
-
-/** Returns, for each id that the owner shares indirectly, since when the reader can read what refers to it. */
-function findReferenceStarts(
-  reader: UserRequestingDataAccess,
-  view: AccountView,
-  policy: UserDataAccessSettings,
-): ReferenceStarts {
-  const known = startsOfRequests.get(reader);
-  if (known?.view === view) return known.starts;
-  const starts = new Map<string, HybridTimeWriterStamp>();
-  const isReadable = (shown: SharingFields) => mayRead(reader, view, shown, policy);
-  for (const share of iterateIndirectShares(view, isReadable, policy.findUnsharedPageIds)) {
-    const start = findSharingStart(reader, view, share.kind, share.record, policy);
-    for (const id of share.ids) if (start < (starts.get(id) ?? NEVER_SHARED)) starts.set(id, start);
-  }
-  if (reader.request !== undefined) startsOfRequests.set(reader, { view, starts });
-  return starts;
+/** Whether the owner has taken a dataset outside a library away from all other readers. */
+function isDatasetWithdrawn(view: AccountView, { id, history }: DatasetRecord): boolean {
+  return (
+    isAccountWithdrawn(view) || Boolean(view.get('history', history)?.deleted) || isItemRemoved(view, 'dataset', id)
+  );
 }
 
 /**
- * Whether a dataset is in a readable history, collection, page or visualization, whatever its roles. One that was
- * deleted before that sharing began is not. `through` is the id of a job, if embedding it counts too.
+ * Whether a dataset is in a readable history, collection, page or visualization, whatever its roles. `through` is the id
+ * of a job, if embedding it counts too.
  */
 export function isSharedIndirectly(
   reader: UserRequestingDataAccess,
   view: AccountView,
-  { id, history }: DatasetRecord,
+  dataset: DatasetRecord,
   policy: UserDataAccessSettings,
-  through = id,
+  through = dataset.id,
 ): boolean {
-  if (view.get('history', history)?.deleted) return false;
-  const removal = getRemovalStamp(view, 'dataset', id);
-  if (isSharedInHistory(reader, view, { history, removal }, policy)) return true;
-  return [id, through].some(
-    (embedded) =>
-      isReferenced(reader, view, embedded, policy) &&
-      (removal === undefined || (findReferenceStarts(reader, view, policy).get(embedded) ?? NEVER_SHARED) < removal),
-  );
+  if (isDatasetWithdrawn(view, dataset)) return false;
+  if (isHistoryReadable(reader, view, dataset.history, policy)) return true;
+  return [dataset.id, through].some((embedded) => isReferenced(reader, view, embedded, policy));
 }
 
 /** Whether the reader may read a dataset, collection, job or invocation of the account that `given` is a view of. */
@@ -270,15 +258,16 @@ export function mayReadItem(
   if (reader.view?.account === view.account)
     return kind !== 'dataset' || getCopyAccess(view, record as DatasetRecord) === 'open';
   const hasPathTo = (dataset: DatasetRecord) => {
+    const isInLibrary = findContainingLibrary(view, dataset.history) !== undefined;
+    if (!isInLibrary && isDatasetWithdrawn(view, dataset)) return false;
     if (isReadById(view, policy)) return true;
     if (mayManagePermissions(reader, view, dataset, policy)) return true;
-    if (findContainingLibrary(view, dataset.history)) {
+    if (isInLibrary) {
       // Users who may restore a deleted library dataset can still see it.
       return (
         !isDeletedInLibrary(view, dataset) || mayManagePermissions(reader, view, { manage: dataset.modify }, policy)
       );
     }
-    if (view.get('history', dataset.history)?.deleted) return false;
     return isExplicitAccessGrant(view, dataset) || isSharedIndirectly(reader, view, dataset, policy, id);
   };
   const isOpen = (datasetId: string) => {
@@ -292,10 +281,11 @@ export function mayReadItem(
   switch (kind) {
     case 'dataset':
       return isOpen(id);
-    case 'collection': {
-      const place = { history: record.history, removal: getRemovalStamp(view, kind, id) };
-      return [undefined, id].some((embedded) => isSharedInHistory(reader, view, place, policy, embedded));
-    }
+    case 'collection':
+      return (
+        !isItemRemoved(view, kind, id) &&
+        [undefined, id].some((embedded) => isHistoryReadable(reader, view, record.history, policy, embedded))
+      );
     case 'job':
       if (reader.view && (record as JobRecord).library?.uploader === reader.view.account) return true;
       return areOutputsReadable(view, record as JobRecord, {

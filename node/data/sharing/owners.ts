@@ -3,6 +3,7 @@
  * log's indexes, so that unrelated accounts are not loaded.
  */
 
+import { isAccountWithdrawn } from '../../../protocol/account/deletion.js';
 import { PUBLISHED_RECORDS_INDEX_KEY } from '../../../protocol/account/kind.js';
 import {
   type AccountRecordKind,
@@ -280,7 +281,7 @@ export class SharedItemOwnerLookup {
       const view = views.get(account) ?? (await this.deps.log.view(account, { inPassing: true }));
       views.set(account, view);
       const record = view.get(kind, id);
-      if (record && !isAccountPurged(view)) found.push({ account, view, record });
+      if (record && !isAccountWithdrawn(view)) found.push({ account, view, record });
     }
     return found;
   }

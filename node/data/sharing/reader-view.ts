@@ -33,8 +33,8 @@ import {
   type UserRequestingDataAccess,
 } from './access.js';
 import { getOwnerView } from './owner-view.js';
+import { isItemRemoved } from './removal.js';
 import { type Revision, SharedRevisions } from './shared-revisions.js';
-import { getRemovalStamp } from './sharing-start.js';
 import { withoutUrlSecrets } from './url-secrets.js';
 import { toSharedCollection, toSharedDataset, toSharedInvocation, toWithheldDataset } from './withheld.js';
 
@@ -67,7 +67,7 @@ export function getDescribedJob(view: AccountView, id: string): JobRecord | unde
 
 /**
  * A dataset that the reader may not read is a placeholder with `isWithheld`, so that its collections keep their shape.
- * Items that were removed before the sharing began are in no list. A job keeps the ids of its inputs, for `redactJob`.
+ * Removed items are in no list. A job keeps the ids of its inputs, for `redactJob`.
  */
 export class ReaderView implements AccountView {
   readonly account: string;
@@ -204,8 +204,7 @@ export class ReaderView implements AccountView {
 
   private filterCollection(record: CollectionRecord): CollectionRecord | undefined {
     const { id, tags = [] } = record;
-    const isRemoved = getRemovalStamp(this.unfiltered, 'collection', id) !== undefined;
-    if (isRemoved && !this.mayRead('collection', id)) return undefined;
+    if (isItemRemoved(this.unfiltered, 'collection', id) && !this.mayRead('collection', id)) return undefined;
     // A tool gives its output collections the name tags of its inputs, which may be restricted.
     const ownTags = tags.filter((tag) => !tag.startsWith('name:'));
     const showsTags = ownTags.length === tags.length || this.mayRead('elements', id);

@@ -4,6 +4,7 @@
  */
 
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
+import { deriveFormerLinkId } from '../../../protocol/account/former-links.js';
 import { listImportedServers } from '../../../protocol/account/read-only.js';
 import {
   type AccountRecordsByKind,
@@ -13,6 +14,7 @@ import {
   type SharingFields,
 } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { type Random, randomHex } from '../../../protocol/runtime/random.js';
 import { historyErrors } from '../histories/errors.js';
 import {
   getSharingLinkKey,
@@ -33,11 +35,19 @@ import {
 } from './owners.js';
 import { getReaderView } from './reader-view.js';
 import { buildShareableUpdate } from './sharing-start.js';
-import { createSlugLookup, generateUniqueSlug, isSlug, SLUG_CHARS_MAX } from './slugs.js';
+import {
+  createSlugLookup,
+  generateUniqueSlug,
+  isSlug,
+  needsSecretSlug,
+  SLUG_CHARS_MAX,
+  SLUG_SECRET_CHARS,
+} from './slugs.js';
 
 export interface ItemSharingServiceDeps extends SharedItemOwnerLookupDeps {
   log: SharedItemOwnerLookupDeps['log'] & Pick<AccountLog, 'append'>;
   community: UserDataAccessSettings;
+  random: Random;
 }
 
 /** Error factories for one kind of shareable item. */
@@ -95,15 +105,25 @@ export class ItemSharingService<K extends ShareableItemKind> {
     throw found === undefined ? this.errors.notFound(id) : this.errors.notOwner();
   }
 
-  /** Finds an item by its owner's public name and its slug. Undefined if there is none that the reader may see. */
+  /** Finds an item by its slug and its owner's present or former public name. Undefined if there is none that the reader may see. */
   async byLink(
     reader: UserRequestingDataAccess,
     username: string,
     slug: string,
   ): Promise<ShareableItemWithOwner<K> | undefined> {
     const account = await this.owners.named(username);
-    if (account === undefined) return undefined;
-    const view = await this.owners.viewOf(account, reader);
+    const found = account && this.openLink(reader, await this.owners.viewOf(account, reader), slug);
+    if (found) return found;
+    const renamed = await this.owners.viewWith(deriveFormerLinkId(username, this.kind, slug), reader);
+    return renamed && this.openLink(reader, renamed, slug);
+  }
+
+  private openLink(
+    reader: UserRequestingDataAccess,
+    view: AccountView,
+    slug: string,
+  ): ShareableItemWithOwner<K> | undefined {
+    const { account } = view;
     if (isAccountPurged(view)) return undefined;
     for (const record of view.list(this.kind)) {
       const { slug: own, deleted, purged } = record as SharingFields;
@@ -170,8 +190,8 @@ export class ItemSharingService<K extends ShareableItemKind> {
   }
 
   /**
-   * Returns the record fields for a change of sharing settings. Generates a unique slug if the item has none and is
-   * being published or made accessible by link, or if `needsSlug` is set.
+   * Returns the record fields for a change of sharing settings. Unless a slug is requested, an item that only its link
+   * opens gets a secret one. Any other gets one from its name if it is being published, or if `needsSlug` is set.
    */
   fields(
     now: AccountView,
@@ -181,21 +201,27 @@ export class ItemSharingService<K extends ShareableItemKind> {
     needsSlug = false,
   ): JsonObject {
     this.checkSlug(now, id, requested);
-    // Galaxy keeps slugs unique only among accessible items, so an imported item may have that of another.
-    const isOpened = Boolean(published || importable) && !now.get(this.kind, id)?.importable;
-    const isImported = isOpened && listImportedServers(now).length > 0;
-    const isUsable = slug && !(isImported && createSlugLookup(now, this.kind, id).has(slug));
-    const isMissing = requested === undefined && !isUsable && (needsSlug || published || importable);
+    const before: Partial<SharingFields> = now.get(this.kind, id) ?? {};
+    const taken = createSlugLookup(now, this.kind, id);
+    const chooseSlug = () => {
+      // Forms send back the current slug.
+      if (requested !== undefined && requested !== slug) return requested;
+      if (needsSecretSlug(before, { published, importable }))
+        return `${generateUniqueSlug(name, this.kind, new Set())}-${randomHex(this.deps.random, SLUG_SECRET_CHARS / 2)}`;
+      // Galaxy keeps slugs unique only among accessible items, so an imported item may have that of another.
+      const isImported = published && !before.importable && listImportedServers(now).length > 0;
+      const isUsable = slug && !(isImported && taken.has(slug));
+      return !isUsable && (needsSlug || published || importable)
+        ? generateUniqueSlug(name, this.kind, taken)
+        : undefined;
+    };
+    const chosen = chooseSlug();
     // As in Galaxy, publishing an item also makes it accessible by link.
     const opens = importable ?? (published || undefined);
     return {
       ...(published === undefined ? {} : { published }),
       ...(opens === undefined ? {} : { importable: opens }),
-      ...(isMissing
-        ? { slug: generateUniqueSlug(name, this.kind, createSlugLookup(now, this.kind, id)) }
-        : requested === undefined
-          ? {}
-          : { slug: requested }),
+      ...(chosen === undefined ? {} : { slug: chosen }),
     };
   }
 

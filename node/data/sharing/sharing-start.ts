@@ -1,17 +1,14 @@
 /**
- * Orders the start of sharing against removals, by the stamps of the account log. Every release has stored those, and
+ * Finds when the sharing of an item began, by the stamps of the account log. Every release has stored those, and
  * they are the same on all nodes. All functions are pure.
  */
 
 import type { DraftLogEntry, HybridTimeWriterStamp, JsonObject } from '../../../protocol/account/entry.js';
 import { buildLimitedShareDraft } from '../../../protocol/account/kinds/imported.js';
 import type { AccountView, ShareableItemKind, SharingFields } from '../../../protocol/account/records.js';
-import { findContentSources } from './content-sources.js';
 
-/** Sorts before every stamp. */
-const EARLIEST = '';
 /** Sorts after every stamp. */
-export const NEVER_SHARED = '~';
+const NEVER_SHARED = '~';
 
 /** Returns since when a reader has had uninterrupted access to an item; `NEVER_SHARED` if the reader has none. */
 export function getSharingStart(
@@ -52,50 +49,4 @@ export function buildShareableUpdate(
     ...(record.audience && isSharedAnew ? [buildLimitedShareDraft(kind, record.id, { audience: null })] : []),
     { type: `${kind}.updated`, payload: { ...fields, id: record.id } },
   ];
-}
-
-/**
- * Returns when a dataset or collection was removed from its history; undefined if it was not. A hidden dataset is
- * removed with the last item through which the owner sees it: its collections, or the dataset that it was made for.
- */
-export function getRemovalStamp(
-  view: AccountView,
-  kind: 'dataset' | 'collection',
-  id: string,
-): HybridTimeWriterStamp | undefined {
-  const own = getDeletionStamp(view, kind, id);
-  const record = kind === 'dataset' ? view.get(kind, id) : undefined;
-  if (record?.visible !== false) return own;
-  const isHere = (item: { history: string } | undefined) => item?.history === record.history;
-  const collections = view.collectionsWith?.(id) ?? [];
-  const sources = findContentSources(view, record).filter((source) => isHere(view.get('dataset', source)));
-  if (sources.length === 0 && !collections.some((one) => isHere(view.get('collection', one)))) return own;
-  const stamps = [
-    ...collections.map((one) => getDeletionStamp(view, 'collection', one)),
-    ...sources.map((source) => getDeletionStamp(view, 'dataset', source)),
-  ];
-  if (stamps.includes(undefined)) return own;
-  const last = stamps.sort().at(-1);
-  return own === undefined ? last : [own, last].sort()[0];
-}
-
-/** Returns when an item was deleted; undefined if it is not. A nested collection is deleted with the outermost. */
-function getDeletionStamp(
-  view: AccountView,
-  kind: 'dataset' | 'collection',
-  id: string,
-): HybridTimeWriterStamp | undefined {
-  const ids = new Set([id]);
-  for (const at of ids) {
-    const record = view.get(kind, at);
-    if (record === undefined) return undefined;
-    if (record.deleted) {
-      const stamp = view.stampOf?.(kind, at, 'deleted') ?? EARLIEST;
-      // An item that was copied or imported as deleted has never been shown.
-      return stamp === view.stampOf?.(kind, at) ? EARLIEST : stamp;
-    }
-    if ('purged' in record && record.purged) return EARLIEST;
-    if ('parent' in record && record.parent !== undefined) ids.add(record.parent);
-  }
-  return undefined;
 }

@@ -123,6 +123,19 @@ export class HistorySharingService {
     return report;
   }
 
+  /** Opens datasets of any history to the readers of a page that embeds them: to these users, or else to all. */
+  async openEmbedded(account: string, ids: readonly string[], readers: readonly string[] | 'all'): Promise<void> {
+    const opened = this.opened.bind(this);
+    await getBulkAccountLogWriter(this.deps).write(account, {
+      name: 'opening the datasets of a page',
+      *steps(now) {
+        const datasets = ids.flatMap((id) => now.get('dataset', id) ?? []).filter((one) => !getCopyControl(now, one));
+        if (readers !== 'all') yield* opened(now, datasets, readers, 'make_accessible_to_shared');
+        else yield* datasets.map(({ id }) => buildAccessRestrictionDraft(id, []));
+      },
+    });
+  }
+
   /** Removes the restrictions from a history's datasets, before it is made public. Controlled copies keep theirs. */
   async openDatasets(account: string, id: string): Promise<void> {
     await getBulkAccountLogWriter(this.deps).write(account, {

@@ -3,7 +3,12 @@
  * assigns a slug within one append.
  */
 import { listRecordGroup, type RecordGrouping } from '../../../protocol/account/record-groups.js';
-import { type AccountView, SHAREABLE_ITEM_KINDS, type ShareableItemKind } from '../../../protocol/account/records.js';
+import {
+  type AccountView,
+  SHAREABLE_ITEM_KINDS,
+  type ShareableItemKind,
+  type SharingFields,
+} from '../../../protocol/account/records.js';
 
 export const SLUG_CHARS_MAX = 255;
 const CHARS_MAX = 200;
@@ -14,6 +19,26 @@ const BY_SLUG = Object.fromEntries(
     { kind, keyOf: ({ slug, deleted }) => (slug && !deleted ? slug : undefined) },
   ]),
 ) as Record<ShareableItemKind, RecordGrouping<ShareableItemKind>>;
+
+/** The length of the random end of a link that must not be guessed, in hexadecimal digits. */
+export const SLUG_SECRET_CHARS = 20;
+const SECRET_END = new RegExp(`(^|-)[0-9a-f]{${SLUG_SECRET_CHARS},}$`);
+
+export function isSecretSlug(slug: string | null | undefined): boolean {
+  return SECRET_END.test(slug ?? '');
+}
+
+/**
+ * Whether a change of an item's sharing needs a new secret slug. A link that is being opened must not be guessable, and
+ * everybody knows that of an item which was published.
+ */
+export function needsSecretSlug(
+  before: Pick<SharingFields, 'slug' | 'importable' | 'published'>,
+  change: { importable?: boolean | undefined; published?: boolean | undefined },
+): boolean {
+  if (change.published ?? before.published) return false;
+  return Boolean(before.published || (change.importable && !before.importable && !isSecretSlug(before.slug)));
+}
 
 export function isSlug(text: string): boolean {
   return /^[a-z0-9]+(-[a-z0-9]+)*$/.test(text);

@@ -237,7 +237,8 @@ export class GalaxyAccountImporter {
       await this.deps.store.commit([buildImportedUserStateOp(this.context.server, row, kept)]);
     await importCredentials(this.deps, this.context.server, account, { key: undefined, identities: [] });
     if (isMerged) return;
-    if (!record.deleted) await accounts.setDeleted(account, true);
+    // Galaxy does not record who deleted a user.
+    if (!record.deleted) await accounts.setDeleted(account, true, 'owner');
     const { email, username } = redactIfPurged({ ...record, purged: true });
     if (!isPurged || record.email === email) return;
     await purgeUser({ accounts, histories }, account);

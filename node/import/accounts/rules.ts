@@ -21,7 +21,7 @@ export const ACCOUNT_IMPORT_RULES = {
   'user-not-written': 'The account could not be created or changed on this node. The next run tries again.',
   'user-inactive': 'The user never activated the account, and must confirm the address before using it.',
   'user-administrator':
-    'An administrator of the old server is an ordinary user here. Grant the right with `galaxy-node user create --admin --email ADDRESS`. If the address is not confirmed, check whose it is, and first run `galaxy-node user verify ADDRESS`.',
+    'An administrator of the old server is an ordinary user here. Grant the right with `galaxy-node user promote ADDRESS`. If the address is not confirmed, check whose it is, and first run `galaxy-node user verify ADDRESS`.',
   'password-external':
     'The old server did not accept a stored password from this user, because a proxy, LDAP or PAM signed them in. A user of an LDAP directory or a proxy signs in through it as before. The others need an identity provider or a password reset.',
   'password-unreadable': 'The password hash is damaged or needs over a million iterations. The user needs a reset.',

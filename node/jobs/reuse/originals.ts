@@ -4,14 +4,10 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import { isAccountWithdrawn } from '../../../protocol/account/deletion.js';
 import type { JobFingerprint } from '../../../protocol/account/kinds/job.js';
 import type { RecordGrouping } from '../../../protocol/account/record-groups.js';
-import {
-  type AccountView,
-  type DatasetRecord,
-  isAccountPurged,
-  type JobRecord,
-} from '../../../protocol/account/records.js';
+import type { AccountView, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
 import { computeInputsDigest } from '../../data/datasets/same-inputs.js';
@@ -97,7 +93,7 @@ export async function listToolJobs(view: AccountView, history: string): Promise<
 /** Whether everyone may read the history, without a link or a role. */
 export function isHistoryPublished(view: AccountView, id: string): boolean {
   const history = view.get('history', id);
-  return history?.published === true && isPublishedOrLinkAccessible(history) && !isAccountPurged(view);
+  return history?.published === true && isPublishedOrLinkAccessible(history) && !isAccountWithdrawn(view);
 }
 
 /** Whether all that the job read and made is in published histories, unrestricted and not deleted. */

@@ -43,7 +43,7 @@
       const response = await share(getOpenRun());
       const { url, err_msg: problem } = await response.json();
       if (!response.ok) throw new Error(problem);
-      return location.origin + url;
+      return (window.galaxyNetwork?.url.replace(/\/$/, '') ?? location.origin) + url;
     } catch (error) {
       alert(`The run was not shared. ${error.message}`);
       throw error;

@@ -87,7 +87,7 @@ export const importedAliasKind = defineRecordKind<ImportedAliasRecord, AliasCrea
   isShareable: true,
   entries: {
     'alias.created': defineLogEntryType({
-      said: 'makes an id or public name of an imported server lead to a record',
+      said: 'makes an id or public name of an imported server, or a link with a former name, lead to a record',
       schema: aliasCreated,
       patches: (payload) => [createUpsertPatch('importedAlias', payload, { creates: true })],
       thing: 'nothing',

@@ -38,7 +38,7 @@ const newKey = async (user: SimulatedUser) => (await send(user, 'POST', '/api/us
 const keyStatus = (key: string) => statusOf(anonymous(), `/api/histories?key=${key}`);
 const changeEmail = (user: SimulatedUser, email: string) =>
   send(user, 'PUT', '/api/users/current/information/inputs', { email });
-const makeAdmin = (email: string) => command('user-create', { email, username: null, admin: true, password: '' });
+const makeAdmin = (email: string) => command('user-promote', { login: email, admin: true });
 const events = async (args: object) =>
   ((await command('audit', { limit: 1000, ...args })) as AuditLogQueryResult).events;
 

@@ -55,7 +55,7 @@ beforeAll(async () => {
     more: ['--set', `client.folder=${client}`],
   });
   [ada, admin] = [await signUpTestUser(node.url, 'ada'), await signUpTestUser(node.url, 'root')];
-  await command('user-create', { email: 'root@example.org', username: null, admin: true, password: '' });
+  await command('user-promote', { login: 'root@example.org', admin: true });
   write('runs/a.txt', 'run\n');
   write('library/batch/b.txt', 'library\n');
   write('mine/ada/c.txt', 'mine\n');

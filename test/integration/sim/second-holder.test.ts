@@ -164,7 +164,7 @@ it('a hidden library of an unreachable node gets the same response as a nonexist
     const { world, home, anna, api } = await setUp(scene);
     const admin = await scene.user('admin', home);
     await world.until(
-      home.command('user-create', { email: admin.email, username: null, password: SIM_USER_PASSWORD, admin: true }),
+      home.command('user-promote', { login: admin.email, admin: true }),
     );
     const adminApi = await createTimedSimApiClient(scene, admin);
     const hidden = String((await adminApi(home, 'POST', '/api/libraries', { name: 'Cohort' })).body.id);

@@ -53,12 +53,7 @@ export class PermissionsActivity implements SimUserActivity {
     if (admin === undefined) return;
     const { chance, world } = this;
     const node = await requireSingleHomeNode(world, admin);
-    await node.command('user-create', {
-      email: admin.email,
-      username: null,
-      password: SIM_USER_PASSWORD,
-      admin: true,
-    });
+    await node.command('user-promote', { login: admin.email, admin: true });
     admin.isAdmin = true;
     const post = async <T = { id: string }>(path: string, body: object) =>
       requireSuccessBody<T>(await admin.callAt(node, 'POST', path, body));

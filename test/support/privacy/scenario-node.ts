@@ -1,13 +1,14 @@
 /** One run of the privacy scenario: a standalone node, its users, and the values of the scenario's variables. */
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { GalaxyApiClient, type GalaxyApiResponse } from '../../../bin/node-commands/api-client.js';
 import { packageRoot } from '../../../protocol/runtime/package.js';
-import { runProgramToExit, type SpawnedProgram, spawnProgram } from '../processes.js';
+import { type SpawnedProgram, spawnProgram } from '../processes.js';
 import { fieldOf, UNFINISHED_JOB_STATES } from '../replay/player.js';
 import type { ReplayStep } from '../replay/steps.js';
 import { writeFolderTemplate } from '../source-templates.js';
-import { buildNodeStartArguments, eventually, getTestPassword, signUpTestUser } from '../stand-alone.js';
+import { buildNodeStartArguments, eventually, promoteTestUser, signUpTestUser } from '../stand-alone.js';
 import { SCENARIO_TOOLS } from './secrets.js';
 
 export interface ScenarioNodeOptions {
@@ -130,12 +131,6 @@ export class ScenarioNode {
       this.getClient(name).apiKey = await visitor.api<string>(`/api/users/${id}/api_key`, request);
       this.variables.set(name, id);
     }
-    const promote = ['user', 'create', '--admin', '--email', 'admin@example.org', '--password-stdin'];
-    const { code, stderr } = await runProgramToExit(
-      'galaxy-node',
-      [...promote, '--data', join(this.options.folder, 'node')],
-      { packageFolder, input: `${getTestPassword('admin')}\n` },
-    );
-    if (code !== 0) throw new Error(stderr);
+    await promoteTestUser(join(this.options.folder, 'node'), 'admin', packageFolder);
   }
 }

@@ -12,11 +12,10 @@ import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
 import { GalaxyApiClient, type GalaxyApiResponse } from '../../../bin/node-commands/api-client.js';
 import { sendControlCommand } from '../../../protocol/runtime/control.js';
 import { packageRoot } from '../../../protocol/runtime/package.js';
-
-import { runProgramToExit, spawnProgram } from '../processes.js';
+import { spawnProgram } from '../processes.js';
 import { readReleaseRecord } from '../releases/interface.js';
 import { writeFolderTemplate } from '../source-templates.js';
-import { buildNodeStartArguments, eventually, getTestPassword } from '../stand-alone.js';
+import { buildNodeStartArguments, eventually, getTestPassword, promoteTestUser } from '../stand-alone.js';
 import { FakeToolShed, readRepositoryFiles } from '../tool-shed.js';
 import { type DownloadSite, startDownloadSite } from './download-site.js';
 import type { ReplayStep } from './steps.js';
@@ -139,12 +138,7 @@ export class RequestReplayer {
       this.clients.set(name, () => script);
       if (name === 'owner') this.clients.set('session', () => browser);
     }
-    const promote = ['user', 'create', '--admin', '--email', 'admin@example.org', '--password-stdin', '--data', folder];
-    const { code, stderr } = await runProgramToExit('galaxy-node', promote, {
-      packageFolder,
-      input: `${getTestPassword('admin')}\n`,
-    });
-    if (code !== 0) throw new Error(stderr);
+    await promoteTestUser(folder, 'admin', packageFolder);
   }
 
   private nodeSettings(): string[] {

@@ -1,4 +1,5 @@
 /** A coordinator, nodes and optionally a standby, as real processes, each of which runs a release of its own. */
+
 import { expect } from 'vitest';
 import { getLoopbackAddress } from '../../../bin/demo/loopback.js';
 import { DEMO_INSTITUTIONS, type DemoInstitution, DemoNetwork, runJsonCommand } from '../../../bin/demo/network.js';
@@ -7,7 +8,7 @@ import type { PublicPeersPageData } from '../../../coordinator/dashboard/pages.j
 import type { NodeStatusReport } from '../../../node/status/node-status.js';
 import { sendControlCommand } from '../../../protocol/runtime/control.js';
 import { runProgramToExit, type SpawnedProgram } from '../processes.js';
-import { CHEAP_HASHING_SETTING, eventually, getTestPassword } from '../stand-alone.js';
+import { CHEAP_HASHING_SETTING, eventually, promoteTestUser } from '../stand-alone.js';
 import { enrolStandby, spawnStandby, waitForStandbyCatchUp } from '../standby-process.js';
 import { type EarlierReleaseVersion, ensureReleaseBuilt } from './built-release.js';
 import { UpgradeTestUser } from './user.js';
@@ -197,8 +198,7 @@ export class MixedNetwork {
   }
 
   makeAdministrator({ name }: UpgradeTestUser, node = 'uppsala'): Promise<void> {
-    const args = ['user', 'create', '--admin', '--email', `${name}@example.org`, '--password-stdin'];
-    return this.runOwnCommand(node, args, `${getTestPassword(name)}\n`);
+    return promoteTestUser(this.folderOf(node), name, this.getPackageFolder(node));
   }
 
   /** Asks the coordinator to move a user's account. */

@@ -24,6 +24,9 @@ beforeEach(() => {
     grantAdmin: async (account) => {
       admins.add(account);
     },
+    revokeAdmin: async (account) => {
+      admins.delete(account);
+    },
     changePassword: async () => {},
     // Creating a user uses neither.
     ...({} as Pick<Accounts, 'keys' | 'remote'>),
@@ -52,12 +55,22 @@ describe('user create', () => {
     expect(users.get(ada.email)?.password).toBe('some password');
   });
 
-  it('grants admin rights to an existing user, reports the previous rights and keeps the password', async () => {
+  it('never promotes whoever has registered the address', async () => {
     await commands['user-create']({ ...ada, admin: false });
-    const again = { ...ada, password: 'another password', admin: true };
-    expect(await commands['user-create'](again)).toMatchObject({ created: false, wasAdmin: false });
-    expect(admins).toEqual(new Set(['id-of-ada']));
-    expect(await commands['user-create'](again)).toMatchObject({ created: false, wasAdmin: true });
-    expect(users.get(ada.email)?.password).toBe('some password');
+    await expect(commands['user-create']({ ...ada, admin: true })).rejects.toMatchObject({
+      code: 'command/user-exists',
+      mend: expect.stringContaining('`galaxy-node user promote ada@example.org`'),
+    });
+    expect(admins.size).toBe(0);
   });
+});
+
+it('promotes and demotes an existing user, and reports the previous rights', async () => {
+  await commands['user-create']({ ...ada, admin: false });
+  const setAdmin = (admin: boolean, login = ada.email) => commands['user-promote']({ login, admin });
+  expect(await setAdmin(true)).toMatchObject({ email: ada.email, wasAdmin: false });
+  expect(admins).toEqual(new Set(['id-of-ada']));
+  expect(await setAdmin(false)).toMatchObject({ wasAdmin: true });
+  expect(admins.size).toBe(0);
+  await expect(setAdmin(true, 'nobody')).rejects.toMatchObject({ code: 'command/no-user' });
 });
