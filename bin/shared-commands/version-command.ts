@@ -13,7 +13,7 @@ import {
   type DataFolderKind,
   UNGATED_FORMAT_VERSION,
 } from '../../protocol/runtime/data-folder.js';
-import { describeError, sanitiseForDisplay } from '../../protocol/runtime/errors.js';
+import { describeError, isDomainError, sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { compareVersions, OLDEST_SUPPORTED_PEER_VERSION } from '../../protocol/wire/versions.js';
@@ -120,7 +120,12 @@ function queryRunningVersion(kind: DataFolderKind, folder: string): Promise<Runn
         lines: formatCoordinatorVersionWarning(node.version, coordinatorVersion),
       };
     }
-    const { version, peers } = listing.parse(await call('peers'));
+    const listed = await call('peers').catch((error: unknown) => {
+      if (!isDomainError(error, 'standby/passive')) throw error;
+    });
+    // A standby lists no peers.
+    if (listed === undefined) return { ...nodeStatus.shape.node.parse(await call('status')), lines: [] };
+    const { version, peers } = listing.parse(listed);
     return { version, coordinatorVersion: version, lines: formatPeerVersionSkew(version, peers) };
   });
 }
