@@ -36,7 +36,7 @@ import {
   type PeerConnectionGate,
 } from './host.js';
 import { coalesceSocketWrites, type Libp2pTcpConnectionInternals } from './joined-writes.js';
-import { RECEIVE_WINDOW_BYTES_GUARANTEED, RECEIVE_WINDOW_BYTES_MIN } from './receive-windows.js';
+import { RECEIVE_WINDOW_BYTES_MAX, RECEIVE_WINDOW_BYTES_MIN } from './receive-windows.js';
 
 export interface Libp2pHostDeps {
   /** The host's identity key. Typed structurally, because this layer cannot import protocol/trust. */
@@ -83,10 +83,13 @@ const HOUR_MS = 3_600_000;
 const FIRST_DHT_SEARCH_MS = 600_000;
 
 const KiB = 1024;
-/** Window sizes for libp2p's internal streams. Application streams are sized by receive-windows.ts. */
+/**
+ * Application streams are sized by receive-windows.ts. yamux closes a connection for any frame above this maximum, and
+ * keeps the windows of libp2p's internal streams within their read buffers.
+ */
 const YAMUX_STREAMS = {
   initialStreamWindowSize: RECEIVE_WINDOW_BYTES_MIN,
-  maxStreamWindowSize: RECEIVE_WINDOW_BYTES_GUARANTEED,
+  maxStreamWindowSize: RECEIVE_WINDOW_BYTES_MAX,
 };
 const YAMUX = {
   streamOptions: YAMUX_STREAMS,

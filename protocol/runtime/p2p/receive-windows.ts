@@ -6,10 +6,10 @@
 import type { Clock } from '../clock.js';
 
 /**
- * The yamux state in which window updates can be delayed. In other states they acknowledge the stream, or yamux delays
- * them itself.
+ * The yamux state in which window updates can be delayed. In other states they acknowledge the stream.
  */
 export const YAMUX_STATE_ESTABLISHED = 3;
+const YAMUX_FRAME_WINDOW_UPDATE = 1;
 /** Bytes received before a window update is sent. An eighth of the smallest window, so that senders never stall. */
 const YAMUX_WINDOW_UPDATE_THRESHOLD_BYTES = 32 * 1024;
 
@@ -34,11 +34,12 @@ const PERIOD_MS_MIN = 100;
 /** The members of a yamux stream that are used here. Its public type omits most of them. */
 export interface ResizableYamuxStream {
   readonly state: number;
-  readonly recvWindowCapacity: number;
-  recvWindow: number;
-  maxStreamWindowSize: number;
+  readonly streamId: number;
+  readonly paused: boolean;
+  recvWindowCapacity: number;
   maxReadBufferLength: number;
   sendWindowUpdate(): void;
+  sendFrame(header: { type: number; flag: number; streamID: number; length: number }): unknown;
 }
 
 export class YamuxReceiveWindowSizer {
@@ -60,7 +61,7 @@ export class YamuxReceiveWindowSizer {
     // libp2p resets a paused stream whose buffer exceeds this.
     stream.maxReadBufferLength = 2 * RECEIVE_WINDOW_BYTES_MAX;
     stream.sendWindowUpdate = () => {
-      if (stream.state !== YAMUX_STATE_ESTABLISHED || isClosed) return send();
+      if (stream.state !== YAMUX_STATE_ESTABLISHED || stream.paused || isClosed) return send();
       const bytes = credit - stream.recvWindowCapacity;
       if (bytes < YAMUX_WINDOW_UPDATE_THRESHOLD_BYTES) return;
       const ms = roundTripMs();
@@ -76,9 +77,10 @@ export class YamuxReceiveWindowSizer {
       // uses it up.
       credit = Math.max(size, stream.recvWindowCapacity);
       borrow(Math.max(0, credit - RECEIVE_WINDOW_BYTES_GUARANTEED));
-      stream.recvWindow = credit;
-      stream.maxStreamWindowSize = credit;
-      send();
+      const length = credit - stream.recvWindowCapacity;
+      stream.recvWindowCapacity = credit;
+      // yamux itself would wait until half of the window is used, which halves the throughput of a long link.
+      if (length > 0) stream.sendFrame({ type: YAMUX_FRAME_WINDOW_UPDATE, flag: 0, streamID: stream.streamId, length });
     };
     return () => {
       isClosed = true;

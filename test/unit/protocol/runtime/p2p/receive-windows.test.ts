@@ -14,14 +14,14 @@ function host() {
   return (roundTripMs = 150) => {
     const stream = {
       state: YAMUX_STATE_ESTABLISHED,
-      recvWindow: RECEIVE_WINDOW_BYTES_MIN,
+      streamId: 1,
+      paused: false,
       recvWindowCapacity: RECEIVE_WINDOW_BYTES_MIN,
-      maxStreamWindowSize: RECEIVE_WINDOW_BYTES_GUARANTEED,
       maxReadBufferLength: 0,
-      sendWindowUpdate() {
-        expect(this.recvWindow).toBeGreaterThanOrEqual(this.recvWindowCapacity);
-        expect(this.maxReadBufferLength).toBeGreaterThan(this.recvWindow);
-        this.recvWindowCapacity = this.recvWindow;
+      sendWindowUpdate() {},
+      sendFrame({ length }: { length: number }) {
+        expect(length).toBeGreaterThan(0);
+        expect(this.maxReadBufferLength).toBeGreaterThan(this.recvWindowCapacity);
       },
     };
     const close = windows.manage(stream, () => roundTripMs);
