@@ -58,12 +58,14 @@ type BodyWriter = (body: IncomingMessage, upload: Upload, bytesMax: number, sign
  */
 export function replaceBodyWriter({ handlers }: TusServer, write: BodyWriter): void {
   const writeToStore = async (
-    body: IncomingMessage,
+    body: IncomingMessage | null,
     upload: Upload,
     bytesMax: number,
     { signal }: { signal: AbortSignal },
   ) => {
     if (signal.aborted) throw ERRORS.ABORTED;
+    // The library creates an empty upload by writing no body.
+    if (body === null) return upload.offset;
     return write(body, upload, bytesMax, signal).catch((error: unknown) => {
       if (isDomainError(error)) throw error;
       throw body.readableAborted ? ERRORS.ABORTED : ERRORS.FILE_WRITE_ERROR;
