@@ -272,6 +272,7 @@ export class JobIsolation implements LifecycleService {
     const installations = await Promise.all(searchFolders.map((folder) => programs.listInstallation(folder)));
     const linked = await Promise.all([
       programs.listProgram(process.execPath),
+      programs.listLibraryFolders(),
       ...searchFolders.map((folder) => programs.listLinkedPrograms(folder)),
     ]);
     return { installations: installations.flat(), linked: linked.flat() };

@@ -21,6 +21,9 @@ const PROGRAM_FOLDER = /^(?:s?bin|condabin|shims)$/;
 /** Mark a prefix that holds nothing but programs: conda's, Homebrew's or Java's. */
 const WHOLE_PREFIX_MARKS = ['conda-meta', 'Cellar', 'lib/jvm.cfg', 'jre/lib'];
 const GALAXY_SERVER_MARKS = ['galaxy.yml', 'config/galaxy.yml', 'config/galaxy.ini', 'lib/galaxy/webapps'];
+/** The parts of a server's folder that hold its secrets and its users' files. Its tools and reference data are beside them. */
+const SERVER_DATA = /\/(?:config|database(?:\/(?:files|objects|jobs_directory|tmp))?)$/;
+const ENTRIES_SEARCHED_MAX = 100;
 const GENERAL_FOLDERS = ['/home', '/root', '/etc', '/opt', '/run', '/srv', '/var/lib', ...PRIVATE_FOLDERS];
 const SOURCED_LEVELS_MAX = 3;
 const SOURCED_BYTES_MAX = 2 ** 20;
@@ -58,6 +61,17 @@ export class ProgramPathFinder {
     return [file, ...(isLone ? [] : await this.listInstallation(folder))];
   }
 
+  /** Lists the folders outside the system's own from which the dynamic linker loads libraries. */
+  async listLibraryFolders(settings = '/etc/ld.so.conf'): Promise<string[]> {
+    const names = await readdir(`${settings}.d`).catch(() => []);
+    const files = [
+      settings,
+      ...names.filter((name) => name.endsWith('.conf')).map((name) => join(`${settings}.d`, name)),
+    ];
+    const folders = (await Promise.all(files.map(readScript))).join('\n').match(/^\/[^\s#]+/gm) ?? [];
+    return this.selectNarrow(folders.filter((folder) => !SYSTEM_FOLDERS.some((one) => isInside(folder, one))));
+  }
+
   /** Lists the programs elsewhere to which the links in `folder` lead, with their installations. */
   async listLinkedPrograms(folder: string): Promise<string[]> {
     const found = await stat(folder).catch(() => undefined);
@@ -70,7 +84,11 @@ export class ProgramPathFinder {
    * access is already decided, above all those in which a job could have left a link or a script.
    */
   async listNamed(code: string, mayUse: (path: string) => boolean, level = 0): Promise<string[]> {
-    const named = await this.selectNarrow(findNamedPaths(code).filter(mayUse));
+    const mentioned = await this.selectNarrow(
+      findNamedPaths(code).filter((path) => mayUse(path) && !TOP_FOLDER.test(path)),
+    );
+    const holdsServer = await Promise.all(mentioned.map(hasServerInside));
+    const named = mentioned.filter((_, index) => !holdsServer[index]);
     const found = await Promise.all(named.map((path) => this.listAround(path)));
     for (const file of level < SOURCED_LEVELS_MAX ? findSourcedFiles(code).filter(mayUse) : []) {
       // The `env.sh` of one of Galaxy's packages names the `bin` beside it through a variable.
@@ -107,7 +125,9 @@ export class ProgramPathFinder {
   private async isTooWide(path: string): Promise<boolean> {
     const isGeneral = (one: string) =>
       dirname(one) === '/home' || [...this.homes, ...GENERAL_FOLDERS].some((folder) => isInside(folder, one));
-    return isGeneral(path) || isGeneral(await toRealPath(path)) || hasAny(path, GALAXY_SERVER_MARKS);
+    return (
+      isGeneral(path) || isGeneral(await toRealPath(path)) || hasAny(path.replace(SERVER_DATA, ''), GALAXY_SERVER_MARKS)
+    );
   }
 }
 
@@ -119,6 +139,14 @@ async function hasAny(folder: string, names: readonly string[]): Promise<boolean
   return Promise.any(names.map((name) => access(join(folder, name)))).then(
     () => true,
     () => false,
+  );
+}
+
+async function hasServerInside(folder: string): Promise<boolean> {
+  const names = (await readdir(folder).catch(() => [])).slice(0, ENTRIES_SEARCHED_MAX);
+  return hasAny(
+    folder,
+    names.flatMap((name) => GALAXY_SERVER_MARKS.map((mark) => join(name, mark))),
   );
 }
 

@@ -1,0 +1,30 @@
+/** What the sandbox infers from set-up code and from the system's settings never includes a Galaxy server. */
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { ProgramPathFinder } from '../../../../node/jobs/isolation/program-paths.js';
+
+const root = mkdtempSync(join(tmpdir(), 'program-paths-'));
+const finder = new ProgramPathFinder([]);
+afterAll(() => rmSync(root, { recursive: true }));
+
+function write(path: string, text = ''): void {
+  mkdirSync(dirname(join(root, path)), { recursive: true });
+  writeFileSync(join(root, path), text);
+}
+
+it("a variable shows a server's tools, but not its settings, its datasets or the folder around it", async () => {
+  write('site/galaxy/config/galaxy.yml');
+  const inside = ['', '/config', '/database', '/database/files', '/database/shed_tools'].map(
+    (part) => `site/galaxy${part}`,
+  );
+  const code = ['/data', ...['site', ...inside].map((path) => join(root, path))].map((path) => `A=${path}`).join('\n');
+  expect(await finder.listNamed(code, () => true)).toEqual([join(root, 'site/galaxy/database/shed_tools')]);
+});
+
+it("lists the linker's folders outside the system's", async () => {
+  write('ld.so.conf', 'include /etc/ld.so.conf.d/*.conf\n/usr/local/lib\n');
+  write('ld.so.conf.d/site.conf', '# /opt/old/lib\n/opt/compiler/lib # new\n');
+  expect(await finder.listLibraryFolders(join(root, 'ld.so.conf'))).toEqual(['/opt/compiler/lib']);
+});
