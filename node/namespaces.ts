@@ -18,7 +18,7 @@ export const NODE_DATABASE_NAMESPACES = {
   unmerged: 'unmerged',
   /** The queue of outgoing e-mail. */
   mail: 'mail',
-  /** Progress of copying the standalone node's log into the institution's log, and whether the network has imports. */
+  /** Small facts about institutions, such as whether the network has imports, and when a log was last confirmed. */
   institution: 'institution',
   /**
    * Store namespace of other institutions' users whom this node has disabled, each with the time up to which the user's

@@ -40,6 +40,7 @@ export function createRoleGroupQuotaSyncServices(
     courier: lanes,
     holders: peers,
     isFrozen: () => gate.frozen,
+    store: core.lineage.uncounted,
     clock,
     logger,
   });

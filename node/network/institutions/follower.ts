@@ -4,8 +4,9 @@
  * node sends nothing.
  * A refresh round queries the institution's nodes and the repository, then the log partners of each node that did not
  * respond. If no holder responds, the last known rights still apply, because a partitioned node must serve its users.
- * After an hour, another institution's log counts as unconfirmed and no longer grants access to data.
+ * An hour after its institution or the repository last responded, another institution's log no longer grants access.
  */
+
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { VersionVector } from '../../../protocol/log/segment.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -16,6 +17,7 @@ import { runWithTimeout, waitAtMost } from '../../../protocol/runtime/waiting/de
 import type { AccountLogTransport } from '../homes/log-collector.js';
 import { findHolder, isHolderReachable, type ReplicaHolderList } from '../replication/holders.js';
 import { rankLikelyHolders } from '../replication/placement.js';
+import { LogConfirmations, type LogConfirmationsDeps } from './confirmations.js';
 
 export const institutionLogSyncErrors = defineErrors('institution', {
   'log-unavailable': {
@@ -52,6 +54,7 @@ export interface InstitutionLogFollowerDeps {
   courier: Pick<AccountLogTransport, 'pull'>;
   holders: Pick<ReplicaHolderList, 'list' | 'get'>;
   isFrozen: () => boolean;
+  store: LogConfirmationsDeps['store'];
   clock: Clock;
   logger: Logger;
 }
@@ -68,17 +71,23 @@ interface LogCopyState {
   isAnswered: boolean;
   /** Whether one of those peers was a holder of the log. */
   isAnsweredByHolder: boolean;
-  /** Monotonic start time of the first refresh round since a holder last responded. */
-  silentSince: number | undefined;
+  /** Whether no holder has responded since the last refresh round began. */
+  isSilent: boolean;
+  /** How often the institution or the repository has responded. */
+  confirmations: number;
+  /** Whether a round has ended without such a response since the last one. An unused copy is refreshed before use. */
+  hasMissedConfirmation: boolean;
 }
 
 export class InstitutionLogFollower implements LifecycleService {
   /** The refresh state of each institution log, by log id. The member list limits its size. */
   private readonly copies = new Map<string, LogCopyState>();
   private readonly background: BackgroundTasks;
+  private readonly confirmations: LogConfirmations;
 
   constructor(private readonly deps: InstitutionLogFollowerDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
+    this.confirmations = new LogConfirmations(deps);
   }
 
   stop(): Promise<void> {
@@ -97,7 +106,7 @@ export class InstitutionLogFollower implements LifecycleService {
     if (isOnlyWriter && copy.isAnswered) return;
     const now = clock.monotonic();
     if (now - (copy.round?.startedAt ?? Number.NEGATIVE_INFINITY) > Math.min(REFRESH_AFTER_MS, maxAgeMs)) {
-      copy.silentSince ??= now;
+      copy.isSilent = true;
       const ended = this.round(id, copy).then(() => {
         copy.checkedAt = Math.max(copy.checkedAt, now);
       });
@@ -108,14 +117,12 @@ export class InstitutionLogFollower implements LifecycleService {
   }
 
   /**
-   * Whether refreshing an institution's log has failed for an hour. Never true for this node's own institution, whose
+   * Whether an institution's log was last confirmed an hour ago, or never. Never true for this node's own institution, whose
    * administrators can change the log locally, or for one with no nodes left.
    */
   isUnconfirmed(id: string): boolean {
-    const since = this.copies.get(id)?.silentSince;
-    return (
-      since !== undefined && this.deps.clock.monotonic() - since >= UNCONFIRMED_AFTER_MS && this.isWrittenElsewhere(id)
-    );
+    const hasMissed = this.copies.get(id)?.hasMissedConfirmation ?? false;
+    return hasMissed && this.confirmations.ageOf(id) >= UNCONFIRMED_AFTER_MS && this.isWrittenElsewhere(id);
   }
 
   /** Whether no holder has responded since this node started, with the exceptions of `isUnconfirmed`. */
@@ -148,7 +155,7 @@ export class InstitutionLogFollower implements LifecycleService {
     await this.refresh(id, 0);
     const copy = this.copyOf(id);
     const isOnlyWriter = this.deps.nodesOf(id).every((peer) => peer === this.deps.self);
-    return (isOnlyWriter || copy.silentSince === undefined) && !isBehind(copy, await this.deps.log.vector(id));
+    return (isOnlyWriter || !copy.isSilent) && !isBehind(copy, await this.deps.log.vector(id));
   }
 
   private copyOf(id: string): LogCopyState {
@@ -159,7 +166,9 @@ export class InstitutionLogFollower implements LifecycleService {
       announced: new Map(),
       isAnswered: false,
       isAnsweredByHolder: false,
-      silentSince: undefined,
+      isSilent: false,
+      confirmations: 0,
+      hasMissedConfirmation: false,
     };
     this.copies.set(id, copy);
     return copy;
@@ -167,9 +176,11 @@ export class InstitutionLogFollower implements LifecycleService {
 
   private async round(id: string, copy: LogCopyState): Promise<void> {
     const { self, coordinator, holders, nodesOf } = this.deps;
+    const { confirmations } = copy;
     const others = nodesOf(id).filter((peer) => peer !== self);
     const first = [coordinator, ...others].filter((peer) => this.canReach(peer)).slice(0, NODES_MAX + 1);
-    const answered = await this.pullFromPeers(id, copy, first);
+    const [answered] = await Promise.all([this.pullFromPeers(id, copy, first), this.confirmations.load(id)]);
+    if (copy.confirmations === confirmations) copy.hasMissedConfirmation = true;
     const silent = others.filter((peer) => !answered.has(peer)).slice(-NODES_MAX);
     if (silent.length === 0) return;
     const rest = holders.list().filter(({ peer }) => !first.includes(peer));
@@ -198,6 +209,7 @@ export class InstitutionLogFollower implements LifecycleService {
 
   private async pull(id: string, copy: LogCopyState, peer: string): Promise<boolean> {
     const { courier, clock, logger } = this.deps;
+    const began = { wall: clock.now(), monotonic: clock.monotonic() };
     try {
       await runWithTimeout(clock, PULL_MS, this.background.signal, (limit) =>
         courier.pull(peer, id, limit, (theirs) => copy.announced.set(peer, theirs)),
@@ -205,7 +217,12 @@ export class InstitutionLogFollower implements LifecycleService {
       copy.isAnswered = true;
       if (this.isHolder(id, peer, copy.announced.get(peer))) {
         copy.isAnsweredByHolder = true;
-        copy.silentSince = undefined;
+        copy.isSilent = false;
+      }
+      if (await this.isAuthority(id, peer, copy.announced.get(peer))) {
+        copy.confirmations += 1;
+        copy.hasMissedConfirmation = false;
+        if (this.isWrittenElsewhere(id)) await this.confirmations.note(id, began);
       }
       return true;
     } catch (error) {
@@ -220,6 +237,13 @@ export class InstitutionLogFollower implements LifecycleService {
     } finally {
       copy.announced.delete(peer);
     }
+  }
+
+  /** Whether a peer would know of a change. A repository that lacks a log which this node has would not. */
+  private async isAuthority(id: string, peer: string, theirs: VersionVector = {}): Promise<boolean> {
+    const { coordinator, nodesOf, log } = this.deps;
+    if (peer !== coordinator) return nodesOf(id).includes(peer);
+    return Object.keys(theirs).length > 0 || Object.keys(await log.vector(id)).length === 0;
   }
 
   /** Whether a peer has the log or is responsible for it. Any other peer's empty response proves nothing. */

@@ -4,6 +4,7 @@ import {
   type InstitutionLogFollowerDeps,
 } from '../../../../../node/network/institutions/follower.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
+import { MemoryStore } from '../../../../fixtures/coordinator/support.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
 const LOG_ID = 'log';
@@ -11,8 +12,11 @@ const VECTOR = { segment: { seq: 7 } };
 const HOUR_MS = 60 * 60_000;
 
 /** Follows a log that only `writer` writes, while `peer` alone is reachable and announces `theirs`. */
-function followWithOnePeer(peer: string, theirs: object) {
-  const clock = new ManualClock();
+function followWithOnePeer(
+  peer: string,
+  theirs: object,
+  { clock = new ManualClock(), store = new MemoryStore() } = {},
+) {
   const holder = { peer, domain: 'Lyon', kind: 'node', capacityBytes: 2 ** 30, serving: true, connected: true };
   const follower = new InstitutionLogFollower({
     self: 'self',
@@ -28,11 +32,12 @@ function followWithOnePeer(peer: string, theirs: object) {
     },
     holders: { list: () => [holder] },
     isFrozen: () => false,
+    store,
     clock,
     logger: silentLogger,
   } as unknown as InstitutionLogFollowerDeps);
   onTestFinished(() => follower.stop());
-  return { follower, clock };
+  return { follower, clock, store };
 }
 
 describe.each([
@@ -46,24 +51,30 @@ describe.each([
     expect(await follower.confirm(LOG_ID)).toBe(isHolder);
     expect(follower.isUnanswered(LOG_ID)).toBe(!isHolder);
   });
-
-  it(`${isHolder ? 'still' : 'no longer'} trusts the roles after an hour`, async () => {
-    const { follower, clock } = followWithOnePeer(peer, theirs);
-    await follower.refresh(LOG_ID);
-    expect(follower.isUnconfirmed(LOG_ID)).toBe(false);
-    clock.advance(HOUR_MS);
-    await follower.refresh(LOG_ID);
-    expect(follower.isUnconfirmed(LOG_ID)).toBe(!isHolder);
-  });
 });
 
-it('trusts the roles again as soon as a neighbour has a copy', async () => {
-  const theirs = {};
-  const { follower, clock } = followWithOnePeer('neighbour', theirs);
-  await follower.refresh(LOG_ID);
-  clock.advance(HOUR_MS);
-  expect(follower.isUnconfirmed(LOG_ID)).toBe(true);
-  Object.assign(theirs, VECTOR);
-  await follower.refresh(LOG_ID);
-  expect(follower.isUnconfirmed(LOG_ID)).toBe(false);
+describe.each([
+  { responder: "the institution's node", peer: 'writer', theirs: {}, confirms: true },
+  { responder: 'the repository', peer: 'coordinator', theirs: VECTOR, confirms: true },
+  { responder: 'a repository without a copy', peer: 'coordinator', theirs: {}, confirms: false },
+  { responder: 'a neighbour with a copy', peer: 'neighbour', theirs: VECTOR, confirms: false },
+])('after a restart, while only $responder responds', ({ peer, theirs, confirms }) => {
+  it(`${confirms ? 'still' : 'no longer'} trusts the roles an hour after the last confirmation`, async () => {
+    const before = followWithOnePeer('writer', VECTOR);
+    await before.follower.refresh(LOG_ID);
+    await before.follower.stop();
+    before.clock.advance(HOUR_MS - 60_000);
+    const { follower, clock } = followWithOnePeer(peer, theirs, before);
+    await follower.refresh(LOG_ID);
+    expect(follower.isUnconfirmed(LOG_ID)).toBe(false);
+    clock.advance(60_000);
+    await follower.refresh(LOG_ID);
+    expect(follower.isUnconfirmed(LOG_ID)).toBe(!confirms);
+  });
+
+  it(`${confirms ? 'trusts' : 'does not trust'} roles that were never confirmed before`, async () => {
+    const { follower } = followWithOnePeer(peer, theirs);
+    await follower.refresh(LOG_ID);
+    expect(follower.isUnconfirmed(LOG_ID)).toBe(!confirms);
+  });
 });
