@@ -82,7 +82,11 @@ export const NODE_OPTIONS = withRetiredOptions(['api.strictGalaxy'], {
     false,
     'Whether this node only rehearses the import of a Galaxy server. It then sends no mail, exports to no file source,\nuses no cluster and joins no network, and its jobs are isolated and offline.',
   ),
-  allowRegistration: defineLiveOption(z.boolean(), true, 'Whether users may create their own accounts.'),
+  allowRegistration: defineLiveOption(
+    z.boolean().nullable(),
+    null,
+    'Whether users may create their own accounts. If null, a node that other machines can reach admits only invited people, unless it can prove addresses.',
+  ),
   'accounts.providerOnly': defineLiveOption(
     z.boolean(),
     false,
@@ -139,7 +143,7 @@ export const NODE_OPTIONS = withRetiredOptions(['api.strictGalaxy'], {
   requireLogin: defineLiveOption(
     z.boolean().nullable(),
     null,
-    'Whether users must sign in before they can work. Otherwise anonymous users get a history, can upload and run tools, and\nkeep their work when they sign up or sign in. In a network, signing in is always required.\nnull: required, except on a standalone node that listens only on this machine.\ntrue: also required to open a published or linked item in the web client.',
+    'Whether users must sign in before they can work. Otherwise anonymous users get a history, can upload and run tools, and\nkeep their work when they sign up or sign in. In a network, signing in is always required.\nnull: required, except on a node that only this machine reaches.\ntrue: also required to open a published or linked item in the web client.',
   ),
   'sharing.visitors': defineLiveOption(
     z.boolean(),

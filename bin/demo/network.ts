@@ -227,6 +227,8 @@ export class DemoNetwork {
         ...(this.options.publicUrls === false ? [] : ['--public-url', 'listen']),
         ...['--log-level', this.options.logLevel],
         ...['--set', `network.listen=["/ip4/${place.address}/tcp/${peerPort}"]`],
+        // The demo has no mail server, and its visitors register without an invitation.
+        ...['--set', 'allowRegistration=true'],
         // Members run installed tools only in a sandbox, but these nodes run nothing except the demo's own.
         ...(hasSandbox ? [] : ['--set', 'jobs.isolation=off']),
         ...(this.options.nodeArguments ?? []),

@@ -4,6 +4,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { isMixedContent } from '../../coordinator/members/redirects.js';
 import { listTools } from '../../node/commands/tool-admin/tool-list.js';
 import { openToolbox } from '../../node/commands/tool-admin/toolbox-offline.js';
+import type { UnprovedUsersReport } from '../../node/commands/unproved-users.js';
 import type { ImportedServerState } from '../../node/import/state.js';
 import { readMachineSize } from '../../node/jobs/rules/machine-size.js';
 import type { PeerConnectionDiagnostics } from '../../node/network/network-snapshot.js';
@@ -18,6 +19,7 @@ import { systemClock } from '../../protocol/runtime/clock.js';
 import type { EffectiveConfig } from '../../protocol/runtime/config/live-options.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
+import { assessAddresses } from './addresses.js';
 import { checkBackupDamage, checkBackupEncryption, checkBackupTargets } from './backup.js';
 import {
   assessCoordinatorConnection,
@@ -115,6 +117,10 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
     'backup damage': () => checkBackupDamage(folder.path),
     credential: () => diagnosis && assessCredentialExpiry(diagnosis.credential, systemClock.now()),
     LDAP: () => report?.ldapProblems && createDoctorWarning(report.ldapProblems.join(' '), LDAP_PROBLEM_REMEDY),
+    async addresses() {
+      const unproved = report && (await probe.ask<UnprovedUsersReport>('user-unproved'));
+      return unproved?.isReachable ? assessAddresses(unproved.users) : undefined;
+    },
     'mail password': () => (passwordFile === null ? undefined : checkReadable(passwordFile)),
     sandbox: () =>
       options['tools.userTools'] === 'nobody'

@@ -2,6 +2,7 @@
  * The `doctor` checklist for public nodes (docs/operate/public-checklist.md). Findings are only warnings, because a
  * private node may have good reasons to differ.
  */
+import { getRegistration } from '../../node/accounts/admission/policy.js';
 import type { NodeOptions } from '../../node/options.js';
 import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
 import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
@@ -72,11 +73,14 @@ export const PUBLIC_NODE_CHECKLIST: Record<string, (input: PublicNodeChecklistIn
         'Set requireLogin to null, and publicUrl. With true, published links need a sign-in too.',
       );
     }
-    if (!options.allowRegistration) {
+    const registration = getRegistration(options, true);
+    if (registration === 'closed') {
       const others = options['accounts.authConf'] || options['accounts.proxySignIn'] ? ' and your own login' : '';
       return createDoctorOkResult(`Only administrators${others} create accounts.`);
     }
     if (options['accounts.providerOnly']) return createDoctorOkResult('Users sign up through your provider.');
+    if (registration === 'invited')
+      return createDoctorOkResult('Only invited people, and those of your own sign-in, can register.');
     if (options['mail.server'] === null || !options['accounts.verifyEmail']) {
       return createDoctorWarning(
         'Anybody can register, and addresses are not verified.',

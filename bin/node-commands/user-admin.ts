@@ -1,8 +1,10 @@
 /**
  * `galaxy-node user list`, `show`, `disable`, `enable`, `delete`, `quota` and related commands for administering users.
  */
+
 import type { Command } from 'commander';
 import type { UserStorageSummary } from '../../node/accounts/user-summary.js';
+import type { UnprovedUserCommands } from '../../node/commands/unproved-users.js';
 import type { CliUserDetails, UserAdminCommands } from '../../node/commands/user-admin.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { formatGalaxySize, formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
@@ -10,17 +12,14 @@ import { formatColumns } from '../cli/columns.js';
 import { addCommonFlags, type CommonCliFlags, printResult } from '../cli/options.js';
 import { runCommandAndExit } from '../cli/run.js';
 
-type CommandResult<K extends keyof UserAdminCommands> = Awaited<ReturnType<UserAdminCommands[K]>>;
-type SendCommand = (
-  flags: CommonCliFlags,
-  command: keyof UserAdminCommands,
-  args: Record<string, unknown>,
-) => Promise<unknown>;
+type Commands = UserAdminCommands & UnprovedUserCommands;
+type CommandResult<K extends keyof Commands> = Awaited<ReturnType<Commands[K]>>;
+type SendCommand = (flags: CommonCliFlags, command: keyof Commands, args: Record<string, unknown>) => Promise<unknown>;
 
 const LOGIN = 'e-mail address or public name';
 
 export function addUserAdminCommands(user: Command, send: SendCommand): void {
-  const run = <K extends keyof UserAdminCommands>(
+  const run = <K extends keyof Commands>(
     flags: CommonCliFlags,
     command: K,
     args: Record<string, unknown>,
@@ -39,6 +38,20 @@ export function addUserAdminCommands(user: Command, send: SendCommand): void {
     .addHelpText('after', '\nExample:\n  $ galaxy-node user list\n')
     .action((search: string | undefined, flags: CommonCliFlags & { all?: boolean }) =>
       run(flags, 'user-list', { search: search ?? null, all: flags.all ?? false }, listText),
+    );
+
+  addCommonFlags(user.command('unproved'))
+    .description("List this institution's users whose address nobody has proved.")
+    .addHelpText('after', '\nExample:\n  $ galaxy-node user unproved\n')
+    .action((flags: CommonCliFlags) =>
+      run(flags, 'user-unproved', {}, ({ users }) =>
+        users.length === 0
+          ? ["Every user's address is proved."]
+          : users.map(
+              ({ email, keepsAccess }) =>
+                `${sanitiseForDisplay(email)}  ${keepsAccess ? 'keeps its access' : 'limited'}`,
+            ),
+      ),
     );
 
   addCommonFlags(user.command('show'))

@@ -1,6 +1,7 @@
 /** `galaxy-node user …`: manages the users of a running or stopped node. */
 
 import type { Command } from 'commander';
+import type { InvitationCommands } from '../../node/commands/users.js';
 import type { OpenedOfflineNodeDataFolder } from '../../node/node.js';
 import type { NodeOptions } from '../../node/options.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
@@ -75,6 +76,23 @@ export function addUserCommands(program: Command, optionsOf: OptionsResolver<Nod
         }, flags),
       );
   }
+
+  addCommonFlags(user.command('invite'))
+    .description('Create links with which people register under the given addresses, which then count as proved.')
+    .argument('<email...>', 'e-mail addresses')
+    .addHelpText('after', '\nExample:\n  $ galaxy-node user invite ada@example.org bea@example.org\n')
+    .action((emails: string[], flags: CommonCliFlags) =>
+      runCommandAndExit(async () => {
+        const result = (await runCommandOnLiveOrStoppedNode(optionsOf(flags), 'user-invite', { emails })) as Awaited<
+          ReturnType<InvitationCommands['user-invite']>
+        >;
+        printResult(flags, result, () => [
+          ...result.invitations.map(({ email, url }) => `${email}  ${url}`),
+          `Send each link only to its address. Anyone who has it can register under that address within ${result.days} days.`,
+        ]);
+        return 0;
+      }, flags),
+    );
 
   addCommonFlags(user.command('link'))
     .description('Create a password reset link for a user. It can be used once, within a day.')

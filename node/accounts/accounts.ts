@@ -30,6 +30,7 @@ import { redactIfPurged, UserAdministration, type UserFilter } from './administr
 import { RemoteUserAdministration, type RemoteUserAdministrationDeps } from './administration/remote-users.js';
 import { Admins } from './admins.js';
 import { SignUpAndSignInGuard, type SignUpAndSignInGuardDeps } from './admission/admission.js';
+import { UserInvitations, type UserInvitationsDeps } from './admission/invitations.js';
 import type { EmailAddressSource, SignUpAndSignInRules } from './admission/policy.js';
 import { AnonymousUsers, type AnonymousUsersDeps } from './anonymous-users.js';
 import {
@@ -73,7 +74,9 @@ import { UserLookup } from './user-lookup.js';
 import { type PasswordAttempt, PasswordRules, type SignInSite } from './vouching/password-rules.js';
 import { VouchedUsers } from './vouching/vouched-users.js';
 
-export interface AccountsDeps extends Pick<SignUpAndSignInGuardDeps, 'audit' | 'isOwnUser'> {
+export interface AccountsDeps
+  extends Pick<SignUpAndSignInGuardDeps, 'audit' | 'isOwnUser' | 'reachability'>,
+    Pick<UserInvitationsDeps, 'isOwnNode'> {
   /** Returns this node's storage limit for a user of another institution. Null for its own users or if unlimited. */
   hostedQuota: (account: string) => number | null;
   store: KeyValueStore;
@@ -127,6 +130,7 @@ export class Accounts implements LifecycleService {
   readonly viewerLinks: ViewerLinks;
   readonly admins: Admins;
   readonly admission: SignUpAndSignInGuard;
+  readonly invitations: UserInvitations;
   readonly keys: AccountApiKeys;
   readonly toolCredentials: ToolCredentials;
   readonly identities: LinkedIdentities;
@@ -158,6 +162,7 @@ export class Accounts implements LifecycleService {
     this.viewerLinks = new ViewerLinks({ ...deps, trust, mustBeHere: (account) => this.mustBeHere(account) });
     this.admins = new Admins({ store, clock });
     this.admission = new SignUpAndSignInGuard(deps, options.rules);
+    this.invitations = new UserInvitations(deps);
     this.rights = deps.rights;
     this.roles = new UserRoleAndGroupService(deps);
     this.courseRoles = new CourseRoles({ ...deps, roles: this.roles });
@@ -389,6 +394,7 @@ export class Accounts implements LifecycleService {
     await this.deps.accountLog.append(account, (view) => [
       ...(username === before.username ? [] : buildFormerLinkDrafts(view, before.username)),
       createDraftEntry('account.updated', { id: account, email, username }),
+      ...(email.toLowerCase() === before.email.toLowerCase() ? [] : this.admission.draftsForNewAddress(before, source)),
     ]);
   }
 

@@ -11,13 +11,11 @@ import { z } from 'zod';
 import type { DraftLogEntry } from '../../protocol/account/entry.js';
 import { type AccountView, isAnonymousAccount, listUnpurged } from '../../protocol/account/records.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../protocol/log/account-log.js';
-import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../protocol/runtime/event-loop-yielder.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
 import { type KeyValueStore, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
@@ -74,23 +72,6 @@ export interface RemoteAnonymousDataImporter {
 /** Yields the ids of the stored anonymous accounts. */
 export async function* listAnonymousAccounts(store: Pick<KeyValueStore, 'iterate'>): AsyncIterable<string> {
   for await (const [account] of store.iterate(NS)) yield account;
-}
-
-/** Whether the options allow anonymous use of a standalone node. By default only a loopback-only node does. */
-export function allowsAnonymousUsers({
-  requireLogin,
-  listen,
-  publicUrl,
-  trustedProxies,
-}: {
-  requireLogin: boolean | null;
-  listen: string;
-  publicUrl: string | null;
-  trustedProxies: readonly string[];
-}): boolean {
-  if (requireLogin !== null) return !requireLogin;
-  const isPublic = publicUrl !== null && publicUrl !== 'listen' && !isLoopbackHost(new URL(publicUrl).hostname);
-  return isLoopbackHost(splitHostPort(listen).host) && !isPublic && trustedProxies.length === 0;
 }
 
 export class AnonymousUsers implements LifecycleService {

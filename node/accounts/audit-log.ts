@@ -142,6 +142,11 @@ export class AuditLog implements LifecycleService {
     });
   }
 
+  /** The sequence number of the newest event. */
+  get lastSeq(): number {
+    return this.seq;
+  }
+
   /** The newest events that match, newest first. */
   async find({
     limit,

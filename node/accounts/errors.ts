@@ -37,6 +37,21 @@ export const accountErrors = defineErrors('accounts', {
     say: 'The option accounts.providerOnly is set and openid.providers is empty, so nobody could sign in.',
     mend: 'Configure a provider, or turn accounts.providerOnly off.',
   },
+  'not-invited': {
+    kind: 'forbidden',
+    say: 'This Galaxy admits only invited people.',
+    mend: 'Ask its administrator for an invitation, or open the link of your course first.',
+  },
+  'bad-invitation': {
+    kind: 'bad-request',
+    say: 'This invitation has expired, is incomplete, or is for another institution.',
+    mend: 'Ask the administrator for a new one.',
+  },
+  'other-invitation': {
+    kind: 'forbidden',
+    say: 'Your invitation is for {email}.',
+    mend: 'Register with that address.',
+  },
   'email-domain': {
     kind: 'forbidden',
     say: 'This Galaxy accepts only e-mail addresses at {domains}.',
@@ -129,6 +144,11 @@ export const accountErrors = defineErrors('accounts', {
   'no-role': { kind: 'not-found', say: 'There is no role with id {id} on this node.', mend: '' },
   'no-group': { kind: 'not-found', say: 'There is no group with id {id} on this node.', mend: '' },
   'no-quota': { kind: 'not-found', say: 'There is no quota with id {id} on this node.', mend: '' },
+  'does-not-fit': {
+    kind: 'forbidden',
+    say: 'This file does not fit: it has {size}, and {free} of your disk quota of {limit} is free.',
+    mend: 'Ask the administrator for a larger quota, or make room if you can.',
+  },
   'over-quota': {
     kind: 'forbidden',
     say: 'You are over your disk quota: you are using {used} of {limit}.',

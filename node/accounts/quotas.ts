@@ -4,6 +4,7 @@
  * A user's limit is the largest `=` quota assigned to the user or the user's groups (or else the default), adjusted by
  * all `+` and `-` quotas.
  */
+import { formatGalaxySize } from '../../protocol/runtime/text/amounts.js';
 import { accountErrors } from './errors.js';
 import { type DefaultQuotaUserKind, pickDefaultQuota, selectApplicableQuotas } from './institution/quota-choice.js';
 import {
@@ -174,4 +175,16 @@ export function parseQuotaAmount(text: string): number | null | undefined {
   if (number === undefined) return undefined;
   const bytes = Math.trunc(Number(number) * 1024 ** UNITS.indexOf((unit ?? '').toUpperCase()));
   return Number.isSafeInteger(bytes) ? bytes : undefined;
+}
+
+/** Formats an amount for a form, so that `parseQuotaAmount` reads exactly the same number back. */
+export function formatQuotaAmount(bytes: number | null): string {
+  if (bytes === null) return 'unlimited';
+  if (parseQuotaAmount(formatGalaxySize(bytes)) === bytes) return formatGalaxySize(bytes);
+  const candidates = UNITS.map(
+    (unit, power) => `${Number((bytes / 1024 ** power).toFixed(3))} ${unit ? `${unit}B` : 'bytes'}`,
+  );
+  return (
+    candidates.findLast((text) => Number.parseFloat(text) >= 1 && parseQuotaAmount(text) === bytes) ?? `${bytes} bytes`
+  );
 }

@@ -33,7 +33,7 @@ export class DiskQuotaChecker {
 
   /**
    * Checks the quota before an operation that uses storage. `more` is the expected size in bytes, if known.
-   * @throws `accounts/over-quota`, `log/read-only`
+   * @throws `accounts/over-quota`, `accounts/does-not-fit`, `log/read-only`
    */
   async requireRoom(account: string, more = 0): Promise<void> {
     await this.deps.institutions.refresh(account);
@@ -43,6 +43,10 @@ export class DiskQuotaChecker {
     if (limit === undefined) return;
     const { bytes } = view.usage();
     if (bytes + more <= limit && bytes < limit) return;
+    if (bytes < limit) {
+      const [size, free] = [formatGalaxySize(more), formatGalaxySize(limit - bytes)];
+      throw accountErrors('does-not-fit', { size, free, limit: formatGalaxySize(limit) });
+    }
     throw accountErrors('over-quota', { used: formatGalaxySize(bytes), limit: formatGalaxySize(limit) });
   }
 }

@@ -38,14 +38,25 @@ export class UserLookup {
     );
   }
 
-  /** Returns the current e-mail address of a user of any node. Uses local logs if the directory is unreachable. */
+  /** Returns the current e-mail address of a user of any node. */
   async addressOf(account: string): Promise<string | undefined> {
+    return (await this.namesOf(account))?.email;
+  }
+
+  async nameOf(account: string): Promise<string | undefined> {
+    return (await this.namesOf(account))?.username;
+  }
+
+  /** Uses local logs if the directory is unreachable. */
+  private async namesOf(account: string): Promise<{ email: string; username: string } | undefined> {
     try {
-      return (await this.deps.directory.byId(account))?.email;
+      return await this.deps.directory.byId(account);
     } catch (error) {
       if (!isDomainError(error)) throw error;
-      return (await this.deps.accountLog.view(account, { inPassing: true, kinds: ['account'] })).get('account', account)
-        ?.email;
+      return (await this.deps.accountLog.view(account, { inPassing: true, kinds: ['account'] })).get(
+        'account',
+        account,
+      );
     }
   }
 }

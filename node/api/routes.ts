@@ -70,6 +70,7 @@ import { emailAndTermsRoutes } from './users/admission.js';
 import { customGenomeBuildRoutes } from './users/custom-builds.js';
 import { favoriteRoutes } from './users/favorites.js';
 import { impersonationRoutes } from './users/impersonation.js';
+import { invitationRoutes } from './users/invitations.js';
 import { apiKeysPageRoutes } from './users/keys-page.js';
 import { notificationRoutes } from './users/notifications.js';
 import { openIdRoutes } from './users/openid.js';
@@ -108,6 +109,7 @@ export const API_ROUTE_MODULES: readonly ApiRouteModuleInstaller[] = [
   suspectResultsPageRoutes,
   toolCredentialRoutes,
   emailAndTermsRoutes,
+  invitationRoutes,
   favoriteRoutes,
   userFormRoutes,
   roleRoutes,

@@ -11,8 +11,13 @@ import { createJobCliCommandHandlers } from '../commands/jobs.js';
 import { findLostFiles } from '../commands/lost-files.js';
 import { createPoolCommandHandlers } from '../commands/pool.js';
 import { listJobEnvironments } from '../commands/tool-admin/environment-use.js';
+import { createUnprovedUserCommands } from '../commands/unproved-users.js';
 import { createUserAdminHandlers } from '../commands/user-admin.js';
-import { createPasswordResetLinkCommands, createUserCommandHandlers } from '../commands/users.js';
+import {
+  createInvitationCommands,
+  createPasswordResetLinkCommands,
+  createUserCommandHandlers,
+} from '../commands/users.js';
 import { checkWorkflowOnNode } from '../commands/workflow-check.js';
 import { createWorkflowCliSocketHandlers, listMissingWorkflowTools } from '../commands/workflows.js';
 import { describeOpenImport, listImportStates } from '../import/state.js';
@@ -83,6 +88,8 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
     ...createBackupHandlers({ folder, store, blobs: () => blobs, clock, log: logger }),
     ...createUserCommandHandlers(accounts),
     ...createPasswordResetLinkCommands(accounts, passwords),
+    ...createInvitationCommands(accounts, deps.url),
+    ...createUnprovedUserCommands(core),
     ...createUserAdminHandlers({
       accounts,
       histories,

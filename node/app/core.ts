@@ -467,7 +467,7 @@ async function openData(
 function createAccounts(
   { options, live, runtime, key, lifecycle }: CoreBase,
   { store, lineage }: Storage,
-  { membership, ids, unclaimed, guests, neighbours, tombstones, keyRing, secrets }: Ownership,
+  { membership, reachability, ids, unclaimed, guests, neighbours, tombstones, keyRing, secrets }: Ownership,
   { log, institutions, importedServers }: Pick<NodeCore, 'log' | 'institutions' | 'importedServers'>,
   isOwnUser: NodeCore['isOwnUser'],
 ) {
@@ -510,7 +510,7 @@ function createAccounts(
         log: logger,
         hasher: runtime.hasher,
         visitors: {
-          ...createAnonymousRules(options, () => membership.record === undefined),
+          ...createAnonymousRules(options, reachability, () => membership.record === undefined),
           onCome: (account) => unclaimed.add(account),
           elsewhere: () => neighbours.now.accountCalls,
         },
@@ -519,6 +519,9 @@ function createAccounts(
         signInSites: () => neighbours.now.listSignInSites?.() ?? [],
         audit,
         isOwnUser,
+        reachability,
+        isOwnNode: (peerId) =>
+          membership.record !== undefined && membership.members?.institutionOf(peerId) === membership.record.name,
         hostedQuota: (account) => (isOwnUser(account) ? null : options['hosting.quotaBytes']),
         institutions,
         rights: new LogBackedRoleGroupQuotaStore({ self: key.peerId, store, institutions }),

@@ -10,6 +10,7 @@ import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { isRoleGroupQuotaLogId } from '../../protocol/trust/institution.js';
 import { getTimeFromId } from '../../protocol/wire/ids.js';
 import type { HistoryUse } from '../accounts/cleanup/history-use.js';
+import { ShareGrants, type ShareGrantsDeps } from '../accounts/share-grants.js';
 import { BulkAccountLogWriteService } from '../data/bulk/changes.js';
 import { DatasetCollectionService } from '../data/collections/collections.js';
 import type { UnloggedJobStateChangeTracker } from '../data/datasets/activity.js';
@@ -25,7 +26,6 @@ import { InstitutionLibraryMirror } from '../data/libraries/library-mirror.js';
 import type { UserDataAccessSettings } from '../data/sharing/access.js';
 import { refreshCopyControls } from '../data/sharing/copy-control.js';
 import { SharedItemOwnerLookup } from '../data/sharing/owners.js';
-import { ShareGrants, type ShareGrantsDeps } from '../data/sharing/share-grants.js';
 import { Uploads } from '../data/uploads/uploads.js';
 import { createThreadedFileInspector } from '../formats/datatypes/inspection-thread.js';
 import type { DeletedOutputsJobCanceller } from '../jobs/dispatch/unwanted.js';
@@ -113,6 +113,7 @@ export function createShareableItemDeps(core: NodeCore, use?: Pick<HistoryUse, '
           accounts.courseRoles.grants(account, role, owner) ||
           (owner !== undefined && core.importedServers.isUserOf(role, account, owner)),
       }),
+      isInstitutionRole: (role) => core.importedServers.has(role),
       isUnconfirmed: (role, owner) => core.institutions.isUnconfirmed(core.institutions.idDefining(role, owner)),
       admitsVisitors: options['sharing.visitors'],
       isLocalOnly: (account) => core.placement.isLocalOnly(account),

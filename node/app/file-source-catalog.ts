@@ -1,11 +1,13 @@
 /** Builds the catalogue of file sources, and keeps it current with a node's options. Part of the composition root. */
+
+import { getRecordedProof } from '../../protocol/account/address-proof.js';
 import { isAnonymousAccount } from '../../protocol/account/kinds/account.js';
 import { getShortNodeHash } from '../../protocol/account/needs.js';
 import type { AccountRecord } from '../../protocol/account/records.js';
 import { listAddedFolders } from '../../protocol/blobs/location-file.js';
 import { needsEmailVerification } from '../accounts/admission/policy.js';
+import type { UserStanding } from '../data/file-sources/catalog.js';
 import { EMPTY_SOURCE_CONF, FileSourceCatalog, type FileSourceConf } from '../data/file-sources/catalog.js';
-import type { FileSourceConfOptions } from '../data/file-sources/configured/conf-file.js';
 import { type CurrentUserNames, SourceNameRegistry } from '../data/file-sources/configured/name-registry.js';
 import { PersonalSources } from '../data/file-sources/configured/personal-sources.js';
 import { type FileSource, toLinkedFolderSources } from '../data/file-sources/file-sources.js';
@@ -27,7 +29,11 @@ export function createFileSourceCatalog(core: CoreParts): FileSourceCatalog {
   const { options, live, accounts, log, isOwnUser } = core;
   const { clock, logger } = core.runtime;
   const findRecord = async (account: string) => (await log.view(account)).get('account', account);
-  const isAnonymous = (account: string) => findRecord(account).then((record) => !!record && isAnonymousAccount(record));
+  const standingOf = async (account: string): Promise<UserStanding> => {
+    const record = await findRecord(account);
+    if (record && isAnonymousAccount(record)) return 'anonymous';
+    return record && getRecordedProof(record) === 'none' ? 'stranger' : 'known';
+  };
   const personal = new PersonalSources({
     registry: new SourceNameRegistry(core.store),
     currentNames: async (account) => getCurrentNames(core, await findRecord(account)),
@@ -42,7 +48,7 @@ export function createFileSourceCatalog(core: CoreParts): FileSourceCatalog {
     findNode: (shortHash) => findNodeByHash(core, shortHash),
   });
   return new FileSourceCatalog(
-    { membershipsOf: (account) => accounts.membershipsOf(account), isAnonymous, personal, places },
+    { membershipsOf: (account) => accounts.membershipsOf(account), standingOf, personal, places },
     live.follow(() => ({
       sources: options['uploads.fileSources'],
       linkedFolders: toLinkedFolderSources(options['uploads.linkedFolders']),
@@ -83,16 +89,17 @@ export async function readFileSourceConf(
   const { 'uploads.fileSourcesConf': file, 'uploads.userFolder': userFolder } = options;
   if (file === null && userFolder === null) return undefined;
   const { loadFileSourceConf } = await import('../data/file-sources/configured/conf-file.js');
-  const unprovenNames: FileSourceConfOptions['unprovenNames'] = needsEmailVerification(options, 'user')
-    ? ['username']
-    : ['username', 'email'];
   const confOptions = {
     file,
     userFolder,
     environment: process.env,
     takenIds: options['uploads.fileSources'].map(({ id }) => id),
     ownPaths: [...listOwnFolders(options), ...(nodeFile === undefined ? [] : [nodeFile])],
-    unprovenNames: options.allowRegistration && !options['accounts.providerOnly'] ? unprovenNames : [],
+    // An account without proof gets no folder, but whoever proves any address can choose any name.
+    areNamesClaimable:
+      options.allowRegistration !== false &&
+      !options['accounts.providerOnly'] &&
+      needsEmailVerification(options, 'user'),
   };
   return loadFileSourceConf(confOptions, undefined, adminFiles);
 }

@@ -23,6 +23,7 @@ import { nodeStatusRoutes } from '../api/site/node-status.js';
 import { dataPlacementRoutes, enforceDataPlacementOnProxies } from '../api/site/placement.js';
 import { preferredNodeRoutes } from '../api/site/preferred-node.js';
 import { reachabilityRoutes } from '../api/site/reachability.js';
+import { isRegistrationOffered } from '../api/users/invitations.js';
 import { listMissingWorkflowTools } from '../commands/workflows.js';
 import { createNetworkUrlDownCheck } from '../network/address-check.js';
 import type { WriteReplicationWaiter } from '../network/replication/second-holder.js';
@@ -73,6 +74,7 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
       visualizations,
       networkUrl,
       welcome: ({ caller }) => userCopies?.welcome(caller.view),
+      mayRegister: (request) => isRegistrationOffered(core, request),
       adviseOnSetup: createSetupAdviser(deps),
       describeHome: async ({ caller, session, clientAddress }) => {
         const account = session?.visitor ? undefined : caller.account;

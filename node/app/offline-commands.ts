@@ -2,10 +2,13 @@
 
 import { PasswordResetLinks } from '../accounts/auth/password-links.js';
 import { OutgoingMailQueue } from '../accounts/mail/mail.js';
+import { createUnprovedUserCommands, type UnprovedUserCommands } from '../commands/unproved-users.js';
 import { createUserAdminHandlers, type UserAdminCommands } from '../commands/user-admin.js';
 import {
+  createInvitationCommands,
   createPasswordResetLinkCommands,
   createUserCommandHandlers,
+  type InvitationCommands,
   type PasswordResetLinkCommands,
   type UserCreateAndPasswordCommands,
 } from '../commands/users.js';
@@ -13,7 +16,11 @@ import type { NodeCore } from './core.js';
 
 export function createOfflineUserCommands(
   core: NodeCore,
-): UserCreateAndPasswordCommands & PasswordResetLinkCommands & UserAdminCommands {
+): UserCreateAndPasswordCommands &
+  PasswordResetLinkCommands &
+  InvitationCommands &
+  UnprovedUserCommands &
+  UserAdminCommands {
   const { options, accounts, leases, key, membership } = core;
   const { clock, logger } = core.runtime;
   const own =
@@ -32,6 +39,8 @@ export function createOfflineUserCommands(
   return {
     ...createUserCommandHandlers(accounts),
     ...createPasswordResetLinkCommands(accounts, passwords),
+    ...createInvitationCommands(accounts, () => own),
+    ...createUnprovedUserCommands(core),
     ...createUserAdminHandlers({
       accounts,
       mayHaveMoved: membership.record !== undefined,

@@ -4,6 +4,7 @@
  */
 
 import type { ToolOrDataRequirement } from '../../protocol/account/needs.js';
+import { SignInTimes } from '../accounts/administration/sign-in-times.js';
 import { Impersonations } from '../accounts/auth/impersonations.js';
 import { SignInTicketRedeemer } from '../accounts/auth/tickets.js';
 import type { Courses } from '../accounts/courses/courses.js';
@@ -174,6 +175,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
       clock,
     }),
     genomeBuilds: new CustomGenomeBuilds({ log, ids, clock, blobs, datasets: historyServices.datasets }),
+    signInTimes: new SignInTimes(core),
     shareGrants: createShareGrants(core, sharing, notifications),
     pages: new GalaxyPageService(sharing),
     workflows: new Workflows(sharing),

@@ -2,11 +2,14 @@
  * This folder implements the `galaxy-node` commands for users, jobs, workflows, bundles and tools. This file holds
  * their shared errors, and the handlers that create users and set passwords on a running or stopped node.
  */
+
 import { z } from 'zod';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import { formatSchemaProblem, validateWithSchema } from '../../protocol/runtime/text/schema-messages.js';
+import { checkEmail } from '../accounts/account-rules.js';
 import type { Accounts } from '../accounts/accounts.js';
 import { sendAdminActionToHome } from '../accounts/administration/user-actions.js';
+import { INVITATION_DAYS, INVITATION_PATH } from '../accounts/admission/invitations.js';
 import type { PasswordResetLinks } from '../accounts/auth/password-links.js';
 
 export const nodeCliCommandErrors = defineErrors('command', {
@@ -60,6 +63,7 @@ const createArgs = z.object({
   password: z.string(),
 });
 const promoteArgs = z.object({ login: z.string(), admin: z.boolean() });
+const inviteArgs = z.object({ emails: z.array(z.string().max(320)).max(1000) });
 const linkArgs = z.object({ login: z.string() });
 const passwdArgs = z.object({ login: z.string(), password: z.string(), revokeKeys: z.boolean().optional() });
 
@@ -140,6 +144,35 @@ export function createPasswordResetLinkCommands(
       if (await remote.has(found.account))
         return sendAdminActionToHome(remote, found.account, { type: 'password-link' });
       return passwords.issue(found.account);
+    },
+  };
+}
+
+export interface InvitationCommands {
+  /** @throws `command/user-exists`, `accounts/invalid`, `accounts/provider-only` */
+  'user-invite'(
+    args: Record<string, unknown>,
+  ): Promise<{ invitations: { email: string; url: string }[]; days: number }>;
+}
+
+/** `url` is this node's own address, because the network's may lead to another institution. */
+export function createInvitationCommands(
+  accounts: Pick<Accounts, 'byLogin' | 'invitations' | 'admission'>,
+  url: () => string,
+): InvitationCommands {
+  return {
+    async 'user-invite'(args) {
+      const invitations = [];
+      for (const typed of new Set(parseControlCommandArguments(inviteArgs, args).emails)) {
+        const email = checkEmail(typed);
+        accounts.admission.require({ action: 'sign-up', email, source: 'invitation' });
+        if (await accounts.byLogin(email)) throw nodeCliCommandErrors('user-exists', { email });
+        invitations.push({
+          email,
+          url: `${url().replace(/\/$/, '')}${INVITATION_PATH}?token=${accounts.invitations.issue(email)}`,
+        });
+      }
+      return { invitations, days: INVITATION_DAYS };
     },
   };
 }

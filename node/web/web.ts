@@ -67,7 +67,7 @@ export interface WebFrontendDeps {
   log: Logger;
   identity: { name: string; peerId: string };
   options: Pick<NodeOptions, 'client.folder' | 'dataFolder' | 'brand'> &
-    Partial<Pick<NodeOptions, 'interactive.enabled' | 'allowRegistration' | 'accounts.providerOnly'>>;
+    Partial<Pick<NodeOptions, 'interactive.enabled'>>;
   /** Returns the folder of a visualisation's static files, by the visualisation's name. */
   visualizations?: { files(name: string): string | undefined };
   /** The network's address, which the /node page queries for the user's home node. */
@@ -76,6 +76,7 @@ export interface WebFrontendDeps {
   welcome?: (request: FastifyRequest) => Promise<string[]> | undefined;
   /** Returns a signed-in user's institution and choices of a home node. */
   describeHome: (request: FastifyRequest) => Promise<HomeSectionFacts | undefined>;
+  mayRegister: (request: FastifyRequest) => boolean;
   /** Returns the advice on setting the node up that the caller may read. */
   adviseOnSetup: (request: FastifyRequest) => string[];
   /** Replaces the web client download in tests. */
@@ -277,7 +278,7 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
           const [paragraphs, home] = await Promise.all([deps.welcome?.(request), deps.describeHome(request)]);
           const viewer = {
             isSignedIn: request.caller?.via === 'session',
-            mayRegister: Boolean(deps.options.allowRegistration) && !deps.options['accounts.providerOnly'],
+            mayRegister: deps.mayRegister(request),
             setupAdvice: deps.adviseOnSetup(request),
           };
           return html(reply, renderWelcomePage(deps.identity, paragraphs, sitePage, home, viewer));

@@ -1,4 +1,5 @@
 /** Decides what may be written to an imported account while the old server is still the source of its changes. */
+import { DISABLED_BY_ADMIN } from './deletion.js';
 import type { DraftLogEntry } from './entry.js';
 import type { AccountView } from './records.js';
 
@@ -31,7 +32,11 @@ export function isAccountReadOnly(view: Pick<AccountView, 'account' | 'get'>): b
 
 export function isPermittedWhileReadOnly({ type, payload }: DraftLogEntry): boolean {
   if (type === 'account.updated') {
-    return Object.entries(payload).every(
+    // An administrator's deletion carries a mark.
+    const { preferences, ...fields } = payload;
+    if (preferences !== undefined && !(fields.deleted && Object.keys(preferences ?? {}).join() === DISABLED_BY_ADMIN))
+      return false;
+    return Object.entries(fields).every(
       ([field, value]) => value === undefined || PERMITTED_ACCOUNT_FIELDS.has(field) || (field === 'deleted' && value),
     );
   }

@@ -128,7 +128,14 @@ export const homeNodeAccountCalls = {
     protocol: 'account',
     name: 'check-recipient',
     request: z.object({ account: entityId }),
-    response: z.object({ isDeleted: z.boolean() }),
+    response: z.object({ isDeleted: z.boolean(), isAddressClaimed: z.boolean() }),
+  }),
+  /** When the user last signed in at her home, as far as its audit log goes back. */
+  lastSignIn: defineCall({
+    protocol: 'account',
+    name: 'last-sign-in',
+    request: z.object({ account: entityId }),
+    response: z.object({ at: z.number().nullable() }),
   }),
   /** Notifies a user of an item that its owner has shared with her. It has no names, which could never be erased. */
   announceShare: defineCall({

@@ -71,12 +71,17 @@ export class UserAdministration {
    * @throws `accounts/unverified-admin`, because anyone can register the address of a future administrator
    */
   async grantAdmin(account: string): Promise<void> {
+    const email = await this.findDoubtfulAddress(account);
+    if (email !== undefined) throw accountErrors('unverified-admin', { email });
+    await this.deps.accounts.admins.grant(account);
+  }
+
+  /** Returns the user's address, if it may be somebody else's. */
+  async findDoubtfulAddress(account: string): Promise<string | undefined> {
     const { accounts } = this.deps;
-    const source = (await accounts.remote.has(account)) ? accounts.remote : this.deps.accountLog;
+    const source = accounts.remote.isElsewhere(account) ? accounts.remote : this.deps.accountLog;
     const record = (await source.view(account)).get('account', account);
-    if (record && accounts.admission.isAddressInDoubt(record))
-      throw accountErrors('unverified-admin', { email: record.email });
-    await accounts.admins.grant(account);
+    return record && accounts.admission.isAddressInDoubt(record) ? record.email : undefined;
   }
 
   /** Whether an impersonating administrator is still signed in and still administers this node and the user. */

@@ -43,6 +43,11 @@ export class RemoteUserAdministration {
     return (await this.deps.userHomes?.()?.isOwnUser(account)) ?? false;
   }
 
+  /** Whether a user of any institution has another home, which this node can ask. */
+  isElsewhere(account: string): boolean {
+    return this.deps.leases.current(account) === undefined && this.deps.userHomes?.() !== undefined;
+  }
+
   /**
    * Refreshes and returns a remote user's account view.
    * @throws `accounts/unconfirmed`

@@ -5,7 +5,15 @@
  * That state is stored in reserved account preferences, so it follows the user to another home node and older nodes
  * replicate it unchanged. No route lets a user choose the name of a preference.
  */
+
 import { hash } from 'node:crypto';
+import {
+  buildProofDraft,
+  getRecordedProof,
+  isAddressClaimed,
+  PROOF_PREFERENCE,
+  SIGN_UP_STATUS_PREFERENCE_PREFIX,
+} from '../../../protocol/account/address-proof.js';
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
@@ -13,14 +21,17 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { AuditLog } from '../audit-log.js';
 import {
   type EmailAddressSource,
+  getProofOfSource,
+  getRegistration,
   getSignUpOrSignInRuleError,
+  isTypedByStranger,
   needsEmailVerification,
   OPEN_SIGN_UP_AND_SIGN_IN_RULES,
+  type Registration,
   type SignUpAndSignInRules,
   type SignUpOrSignInPolicyRequest,
 } from './policy.js';
 
-export const SIGN_UP_STATUS_PREFERENCE_PREFIX = 'admission:';
 const UNVERIFIED = `${SIGN_UP_STATUS_PREFERENCE_PREFIX}unverified`;
 const UNPROVEN = `${SIGN_UP_STATUS_PREFERENCE_PREFIX}unproven`;
 
@@ -33,6 +44,7 @@ export interface SignUpAndSignInGuardDeps {
   audit: Pick<AuditLog, 'record'> | undefined;
   /** Whether the user signed up at this institution. */
   isOwnUser: (account: string) => boolean;
+  reachability: { readonly isReachable: boolean };
 }
 
 export class SignUpAndSignInGuard {
@@ -42,19 +54,47 @@ export class SignUpAndSignInGuard {
     readonly rules: SignUpAndSignInRules = OPEN_SIGN_UP_AND_SIGN_IN_RULES,
   ) {}
 
+  get registration(): Registration {
+    return getRegistration(this.rules, this.deps.reachability.isReachable);
+  }
+
   /** Throws if the admission policy rejects the request. `account` is omitted for a sign-up. */
   require(request: SignUpOrSignInPolicyRequest, account?: string): void {
-    const rejection = getSignUpOrSignInRuleError(this.rulesFor(account), request);
+    const rejection = getSignUpOrSignInRuleError(this.rulesFor(account), request, this.deps.reachability.isReachable);
     if (rejection !== undefined) throw rejection;
   }
 
   allowsPassword(account: string): boolean {
-    return getSignUpOrSignInRuleError(this.rulesFor(account), { action: 'use-password' }) === undefined;
+    return (
+      getSignUpOrSignInRuleError(
+        this.rulesFor(account),
+        { action: 'use-password' },
+        this.deps.reachability.isReachable,
+      ) === undefined
+    );
   }
 
   /** The entries that must be written together with a new account. */
   draftsForNew(account: string, source: EmailAddressSource): DraftLogEntry[] {
-    return needsEmailVerification(this.rules, source) ? [buildEmailUnverifiedDraft(account, true)] : [];
+    const isPending = needsEmailVerification(this.rules, source);
+    const proof = isPending ? 'none' : getProofOfSource(source);
+    return [
+      ...(isPending ? [buildEmailUnverifiedDraft(account, true)] : []),
+      ...(this.deps.reachability.isReachable ? [buildProofDraft(account, proof)] : []),
+    ];
+  }
+
+  /** The entries that must be written together with a changed address, to which the old one's proof does not extend. */
+  draftsForNewAddress(record: Pick<AccountRecord, 'id' | 'preferences'>, source: EmailAddressSource): DraftLogEntry[] {
+    const before = getRecordedProof(record);
+    if (before === undefined && !this.deps.reachability.isReachable) return [];
+    if (!isTypedByStranger(source)) return [buildProofDraft(record.id, 'address')];
+    return before === 'none' ? [] : [buildProofDraft(record.id, 'person')];
+  }
+
+  /** Whether a mailed link would confirm the account's present address. */
+  canVerify(record: WithPreferences): boolean {
+    return this.awaitsVerification(record) || isAddressClaimed(record);
   }
 
   awaitsVerification(record: WithPreferences): boolean {
@@ -66,7 +106,11 @@ export class SignUpAndSignInGuard {
    * working, but counts as unconfirmed wherever an address that a user types would.
    */
   isAddressInDoubt(record: WithPreferences): boolean {
-    return isEmailUnverified(record) || (isEmailUnproven(record) && needsEmailVerification(this.rules, 'user'));
+    return (
+      isEmailUnverified(record) ||
+      isAddressClaimed(record) ||
+      (isEmailUnproven(record) && needsEmailVerification(this.rules, 'user'))
+    );
   }
 
   pendingStep(record: WithPreferences): PendingSignUpRequirement | undefined {
@@ -76,7 +120,11 @@ export class SignUpAndSignInGuard {
   }
 
   setVerified(account: string): Promise<void> {
-    return this.save(account, 'email.verified', { [UNVERIFIED]: null, [UNPROVEN]: null });
+    return this.save(account, 'email.verified', {
+      [UNVERIFIED]: null,
+      [UNPROVEN]: null,
+      [PROOF_PREFERENCE]: 'address',
+    });
   }
 
   acceptTerms(account: string, url: string): Promise<void> {
@@ -103,6 +151,11 @@ export class SignUpAndSignInGuard {
 /** Whether the account's e-mail address is unconfirmed. False if no verification was required at sign-up. */
 export function isEmailUnverified({ preferences }: WithPreferences): boolean {
   return preferences[UNVERIFIED] === true;
+}
+
+/** Whether a link or an administrator has confirmed the address, also in a release that recorded no proof. */
+export function wasEmailVerified({ preferences }: WithPreferences): boolean {
+  return preferences[UNVERIFIED] === null;
 }
 
 export function buildEmailUnverifiedDraft(account: string, isUnverified: boolean): DraftLogEntry {

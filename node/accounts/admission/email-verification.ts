@@ -42,7 +42,7 @@ export class EmailVerification {
   async send(account: string, clientAddress: string, newEmail?: string): Promise<void> {
     const { accounts, mail, sealer, clock } = this.deps;
     const { record } = await accounts.administration.user(account);
-    if (newEmail === undefined && !accounts.admission.awaitsVerification(record)) return;
+    if (newEmail === undefined && !accounts.admission.canVerify(record)) return;
     if (!this.attempts.allowed(account, clientAddress)) throw accountErrors('too-many-mails');
     this.attempts.failed(account, clientAddress);
     const email = newEmail ?? record.email;
@@ -96,7 +96,7 @@ export class EmailVerification {
     const record = await accounts.record(account);
     if (until <= clock.now() || ![email, currentEmail].includes(record.email)) throw accountErrors('bad-verification');
     await accounts.rename(account, { email }, 'user');
-    if (accounts.admission.awaitsVerification(record) || isEmailUnproven(record))
+    if (accounts.admission.canVerify(await accounts.record(account)) || isEmailUnproven(record))
       await accounts.admission.setVerified(account);
   }
 }

@@ -3,8 +3,10 @@
  * and bound to the current password, so it needs no storage and expires when the password changes.
  * Only the home node may change a password; other nodes forward the request to it.
  */
+
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
+import { isAddressClaimed } from '../../../protocol/account/address-proof.js';
 import type { AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
@@ -28,6 +30,8 @@ const tokenSchema = z.object({
   replaces: z.string().length(32),
   until: z.number().int().nonnegative(),
   lease: z.string().max(2048).optional(),
+  /** A digest of the address to which the link was mailed. */
+  mailedTo: z.string().length(32).optional(),
 });
 
 /** Client that forwards password reset requests to the account's home node. */
@@ -64,7 +68,11 @@ export class PasswordResetLinks {
    * Creates a password reset link without sending it.
    * @throws `accounts/not-found`, `accounts/elsewhere`, `accounts/deleted`
    */
-  async issue(account: string, lifetimeMs = ADMIN_LINK_LIFETIME_MS): Promise<{ url: string; hours: number }> {
+  async issue(
+    account: string,
+    lifetimeMs = ADMIN_LINK_LIFETIME_MS,
+    mailedTo?: string,
+  ): Promise<{ url: string; hours: number }> {
     const { leases, signer, clock, url } = this.deps;
     const { passwordHash, deleted } = await this.deps.accounts.record(account);
     if (deleted) throw accountErrors('deleted');
@@ -74,6 +82,7 @@ export class PasswordResetLinks {
       account,
       replaces: digest(passwordHash),
       until: clock.now() + lifetimeMs,
+      ...(mailedTo === undefined ? {} : { mailedTo: digest(mailedTo) }),
       ...(lease && lease.epoch > 0 ? { lease: lease.token } : {}),
     });
     return { url: `${url().replace(/\/$/, '')}/login/start?token=${token}`, hours: lifetimeMs / HOUR_MS };
@@ -101,7 +110,7 @@ export class PasswordResetLinks {
       if (isDomainError(error) && error.kind === 'forbidden') return;
       throw error;
     }
-    const { url } = await this.issue(account, MAIL_LINK_LIFETIME_MS);
+    const { url } = await this.issue(account, MAIL_LINK_LIFETIME_MS, email);
     await mail.send({
       // A fixed id queues at most one reset e-mail per account, which limits flooding by repeated requests.
       id: `password-${account}`,
@@ -133,11 +142,14 @@ export class PasswordResetLinks {
       return { account, here: false, ...defined(await elsewhere().choose(account, token, password, revokesKeys)) };
     }
     const isTrusted = canSignForAccount(signer, payload, this.deps.trust());
-    const { passwordHash, deleted } = await accounts.record(account);
+    const record = await accounts.record(account);
+    const { passwordHash, deleted } = record;
     const isValid = isTrusted && !deleted && payload.until > this.deps.clock.now();
     if (!isValid || payload.replaces !== digest(passwordHash)) throw accountErrors('bad-link');
     await accounts.changePassword(account, { password, ...(confirm === undefined ? {} : { confirm }) });
     if (revokesKeys) await accounts.keys.revokeAll(account);
+    if (payload.mailedTo === digest(record.email) && isAddressClaimed(record))
+      await accounts.admission.setVerified(account);
     log.info({ account, revokesKeys }, 'password changed with a reset link');
     return accounts.signedIn(account, 'password-link');
   }
@@ -156,6 +168,6 @@ function defined({ home, handOff }: { home: string; handOff: string | undefined 
   return { home, ...(handOff === undefined ? {} : { handOff }) };
 }
 
-function digest(passwordHash: string): string {
-  return createHash('sha256').update(`replaces ${passwordHash}`).digest('hex').slice(0, 32);
+function digest(text: string): string {
+  return createHash('sha256').update(`replaces ${text}`).digest('hex').slice(0, 32);
 }

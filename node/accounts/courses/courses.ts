@@ -29,7 +29,7 @@ const COURSES_MAX = 10_000;
 
 export interface CoursesDeps {
   institutions: InstitutionRoleGroupQuotaLogs;
-  accounts: Pick<Accounts, 'byLogin' | 'person' | 'people' | 'rights'>;
+  accounts: Pick<Accounts, 'byLogin' | 'person' | 'people' | 'rights' | 'administration'>;
   ids: { next(): string };
   clock: Pick<Clock, 'now'>;
   random: Random;
@@ -252,7 +252,13 @@ export class Courses {
   }
 
   private async resolveUsers(logins: readonly string[]): Promise<string[]> {
-    return [...new Set(await Promise.all(logins.map((login) => this.resolveUser(login))))];
+    const resolve = async (login: string) => {
+      const account = await this.resolveUser(login);
+      const isClaimed = login.includes('@') && (await this.deps.accounts.administration.findDoubtfulAddress(account));
+      if (isClaimed) throw courseErrors('unproved-trainer', { login });
+      return account;
+    };
+    return [...new Set(await Promise.all(logins.map(resolve)))];
   }
 
   private async resolveUser(login: string): Promise<string> {

@@ -49,6 +49,11 @@ export const courseErrors = defineErrors('courses', {
     say: 'There is no user "{login}".',
     mend: 'Give the e-mail address or public name of a registered user.',
   },
+  'unproved-trainer': {
+    kind: 'conflict',
+    say: 'Whoever has registered {login} has not proved that address.',
+    mend: "If you know that the account is your trainer's, run `galaxy-node user verify {login}`, or give its public name.",
+  },
   'no-participant': {
     kind: 'bad-request',
     say: '"{login}" is not a participant of this course.',

@@ -60,6 +60,10 @@ export class ImportedServerRegistry {
     this.announcement = 'saved';
   }
 
+  has(server: string): boolean {
+    return this.servers.has(server);
+  }
+
   list(): ImportedServer[] {
     return [...this.servers.values()];
   }

@@ -140,6 +140,8 @@ export class VouchedUsers {
       if (!isDomainError(error, 'vouching/no-password') && !isDomainError(error, 'log/read-only')) throw error;
     });
     await runAdminActionOnUser(this.deps, account, { type: 'revoke-access', identities: true });
+    // From now on, only the person who has this address at the institution gets in.
+    await runAdminActionOnUser(this.deps, account, { type: 'verify' });
     await this.expect(account, email, source, 'expected');
   }
 
@@ -235,7 +237,7 @@ export class VouchedUsers {
     const namesake = await accounts.byLogin(name);
     if (namesake && this.get(namesake.account)?.state === 'expected') throw vouchingErrors('name-in-doubt');
     if (!identity.mayCreate) throw vouchingErrors('no-account');
-    const source = identity.isAddressTyped ? 'provider' : ADDRESS_SOURCE;
+    const source = identity.isAddressTyped ? 'directory-user' : ADDRESS_SOURCE;
     accounts.admission.require({ action: 'sign-up', email, source });
     const id = ids.next();
     // The record comes first. After a crash, an account without one would keep its own user from the address.

@@ -25,7 +25,7 @@ import { entityIdParam, parseRequestInput } from '../http/validation.js';
 import { renderCourseList, renderCourseMessage, renderJoinPage, renderTrainerPage } from './pages.js';
 
 /** Holds the token of the link that a visitor opened before signing in. */
-const COURSE_COOKIE = 'galaxycourse';
+export const COURSE_COOKIE = 'galaxycourse';
 const COURSE_COOKIE_SECONDS = 3600;
 const TOKEN = /^[0-9a-f]{48}$/;
 

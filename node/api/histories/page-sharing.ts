@@ -24,11 +24,10 @@ export async function shareEmbeddedItems(
   const closed = deps.shareGrants.listClosedInPage(view, id);
   if (option === undefined) return closed;
   const idsOf = (kind: ClosedItem['kind']) => closed.flatMap((one) => (one.canOpen && one.kind === kind ? one.id : []));
-  const isForAll = option === 'make_public' || page.importable || page.published;
   await deps.histories.sharing.openEmbedded(
     view.account,
     idsOf('dataset'),
-    isForAll ? 'all' : Object.keys(page.sharedWith),
+    option === 'make_public' ? 'all' : Object.keys(page.sharedWith),
   );
   // An embedding counts as having the item's link, which is secret.
   for (const item of idsOf('workflow')) await deps.workflows.shown.show(view.account, item, { importable: true });

@@ -62,6 +62,9 @@ const LINK_ACCESS: Record<string, SharingSettingsChange> = {
   unpublish: { published: false },
 };
 
+/** Stands in a share where the recipient's id otherwise does. */
+const BY_PUBLIC_NAME = 'by public name';
+
 type Uses = 'histories' | 'datasets' | 'accounts' | 'pages' | 'savedVisualizations' | 'workflows' | 'shareGrants';
 
 export const sharingRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
@@ -236,34 +239,41 @@ async function withAddresses(accounts: ApiDeps['accounts'], status: ReturnType<t
   const users = [];
   for (const { id, email } of status.users_shared_with ?? []) {
     if (await accounts.people.isRemoved(id)) continue;
-    users.push({ id, email: (email === id && (await accounts.people.addressOf(id))) || email });
+    // Anybody can read a public name, which therefore must not lead to the address, or to the id that would give it.
+    const name = email === BY_PUBLIC_NAME ? ((await accounts.people.nameOf(id)) ?? id) : undefined;
+    if (name !== undefined) users.push({ id: name, email: name });
+    else users.push({ id, email: (email === id && (await accounts.people.addressOf(id))) || email });
   }
   return { ...status, users_shared_with: users };
 }
 
 /**
- * Finds users of any node by address or id. Only ids are stored, because an address in another user's log could never
+ * Finds users of any node by address, id or public name. Only ids are stored, because an address in another user's log could never
  * be erased.
  */
 async function findPeople(
   { accounts, shareGrants }: Pick<ApiDeps, 'accounts' | 'shareGrants'>,
   owner: string,
   named: readonly string[],
-  present: object,
+  present: Readonly<Record<string, string>>,
 ): Promise<{ people: ShareRecipient[]; problems: string[] }> {
   const people = new Map<string, ShareRecipient>();
   const problems: string[] = [];
   for (const text of new Set(named.filter((one) => one !== ''))) {
-    const found = await accounts.person(text);
-    if (found === undefined) problems.push(`${text} is not a valid Galaxy user.`);
-    else if (found.account === owner) problems.push('You cannot share resources with yourself.');
+    // The id comes first, because anyone can take another user's id as a public name.
+    const known = (await accounts.person(text))?.account;
+    const account =
+      known ??
+      (text.includes('@') ? undefined : ((await accounts.named(text.toLowerCase())) ?? (await accounts.named(text))));
+    if (account === undefined) problems.push(`${text} is not a valid Galaxy user.`);
+    else if (account === owner) problems.push('You cannot share resources with yourself.');
     else {
       // A form sends the present recipients again, and must stay usable whatever has become of them.
-      const obstacle = Object.hasOwn(present, found.account)
+      const obstacle = Object.hasOwn(present, account)
         ? undefined
-        : await shareGrants.findObstacle(owner, found.account);
+        : await shareGrants.findObstacle(owner, account, text.includes('@'));
       if (obstacle !== undefined) problems.push(`${text} ${obstacle}`);
-      else people.set(found.account, { account: found.account, email: found.account });
+      else people.set(account, { account, email: present[account] ?? known ?? BY_PUBLIC_NAME });
     }
   }
   return { people: [...people.values()], problems };

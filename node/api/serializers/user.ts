@@ -1,6 +1,7 @@
 /** Serialises users for Galaxy's API. */
 
 import type { components } from '@galaxyproject/galaxy-api-client';
+import { SIGN_UP_STATUS_PREFERENCE_PREFIX } from '../../../protocol/account/address-proof.js';
 import {
   type AccountRecord,
   type AccountView,
@@ -8,7 +9,7 @@ import {
   isAnonymousAccount,
 } from '../../../protocol/account/records.js';
 import type { Accounts } from '../../accounts/accounts.js';
-import { isEmailUnverified, SIGN_UP_STATUS_PREFERENCE_PREFIX } from '../../accounts/admission/admission.js';
+import { isEmailUnverified } from '../../accounts/admission/admission.js';
 import { formatGalaxySize, formatGalaxyTime } from './time.js';
 
 type Schemas = components['schemas'];

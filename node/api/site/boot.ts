@@ -66,7 +66,7 @@ export function createClientBootstrap(
         root: '/',
         user: serializeCurrentUser(view, deps.accounts),
         config: {
-          ...buildClientConfiguration({ ...deps, server }, request.caller, startedAt),
+          ...buildClientConfiguration({ ...deps, server }, request, startedAt),
           // Chooses the page for history exports: the wizard with its records, or the simpler one with a lasting link.
           enable_celery_tasks: !hasNoAccount(request) && deps.fileSourceCatalog.hasWritableFor(account),
           active_view: 'analysis',

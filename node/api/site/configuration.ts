@@ -5,7 +5,7 @@
  * the fields that the client or BioBlend is known to read.
  */
 
-import type { FastifyInstance } from 'fastify';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { isAccountReadOnly } from '../../../protocol/account/read-only.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import { needsEmailVerification } from '../../accounts/admission/policy.js';
@@ -23,6 +23,7 @@ import { reads, withRules } from '../http/route-rules.js';
 import { entityIdParam } from '../http/validation.js';
 import { parseLibraryFolderId } from '../libraries/library-folders.js';
 import { END_IMPERSONATION_PATH } from '../users/impersonation.js';
+import { isRegistrationOffered } from '../users/invitations.js';
 
 /** Size of a TUS upload chunk: small enough for any proxy, and large enough to be fast. */
 const UPLOAD_CHUNK_BYTES = 10 * 2 ** 20;
@@ -47,7 +48,7 @@ export function configurationRoutes(
   const app = withRules(parent, { administration: true });
   const startedAt = deps.clock.now();
   app.get('/api/configuration', reads(), async (request) => ({
-    ...buildClientConfiguration(deps, request.caller, startedAt),
+    ...buildClientConfiguration(deps, request, startedAt),
     // Galaxy's clients read this to learn that exports of invocations and changes of datatype are offered.
     enable_celery_tasks: true,
   }));
@@ -108,9 +109,11 @@ function mastheadTheme(color: string, text: string, chosen: string): Record<stri
 
 export function buildClientConfiguration(
   deps: Pick<ApiDeps, ConfigurationUses> & WithNetwork,
-  caller: Pick<ApiCaller, 'admin' | 'isActing' | 'account' | 'view' | 'via'>,
+  request: Pick<FastifyRequest, 'caller' | 'cookies'>,
   startedAt: number,
 ) {
+  const { caller } = request;
+  const hasForm = isRegistrationOffered(deps, request);
   const { options, identity } = deps;
   const hasStock = (uriRoot: string) => deps.fileSourceCatalog.hasStockSource(caller.account, uriRoot);
   return {
@@ -125,8 +128,8 @@ export function buildClientConfiguration(
 
     require_login: caller.via !== 'visitor' && !deps.accounts.visitors.mayCome,
     single_user: false,
-    allow_user_creation: options.allowRegistration,
-    allow_local_account_creation: options.allowRegistration && !options['accounts.providerOnly'],
+    allow_user_creation: hasForm || (options.allowRegistration ?? options['openid.providers'].length > 0),
+    allow_local_account_creation: hasForm,
     allow_user_dataset_purge: true,
     allow_user_impersonation: options.allowUserImpersonation,
     // In a network, users of other institutions may be sent to this sign-in page and need its password form.

@@ -6,13 +6,13 @@ import { UNCOMPRESSED } from '../../../protocol/runtime/http/response-compressio
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { capitalise } from '../../../protocol/runtime/text/text.js';
 import { resetUserPassword, runAdminActionOnUser } from '../../accounts/administration/user-actions.js';
+import { formatQuotaAmount } from '../../accounts/quotas.js';
 import type { Role, UserGroup } from '../../accounts/roles.js';
 import { requireAdmin } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors, requireFound } from '../http/errors.js';
 import { reads, rules, withRules } from '../http/route-rules.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
-import { formatGalaxySize } from '../serializers/time.js';
 import { changeQuota, createQuota } from './quotas.js';
 import { REVOKE_KEYS_INPUT } from './user-forms.js';
 
@@ -289,7 +289,7 @@ function quotaForms(accounts: Accounts): AdminForm[] {
       kind: 'quota',
       async show(id) {
         const before = quota(id);
-        const value = before.amount === null ? 'unlimited' : formatGalaxySize(before.amount);
+        const value = formatQuotaAmount(before.amount);
         return { title: `Size of the quota ${before.name}`, inputs: [amount(value), operation(before.operation)] };
       },
       save: (id, body) => changeQuota(accounts, id, body),

@@ -3,14 +3,17 @@
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountRecord } from '../../../protocol/account/records.js';
+import { formatDuration } from '../../../protocol/runtime/text/amounts.js';
 import { isEmailUnverified } from '../../accounts/admission/admission.js';
+import { formatQuotaAmount } from '../../accounts/quotas.js';
+import { listUserStorageSummaries } from '../../accounts/user-summary.js';
 import { requireAdmin } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { reads, withRules } from '../http/route-rules.js';
 import { integerParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxySize, formatGalaxyTime } from '../serializers/time.js';
 
-type Uses = 'accounts' | 'tables' | 'datatypes' | 'toolbox' | 'jobs';
+type Uses = 'accounts' | 'tables' | 'datatypes' | 'toolbox' | 'jobs' | 'signInTimes' | 'clock';
 type Row = Record<string, unknown> & { id: string; deleted: boolean };
 
 const query = z.object({
@@ -24,18 +27,30 @@ const lock = z.object({ active: z.boolean() });
 
 export const adminGridRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
   const app = withRules(parent, { administration: true });
-  const { accounts, tables, datatypes, toolbox, jobs } = deps;
+  const { accounts, tables, datatypes, toolbox, jobs, signInTimes, clock } = deps;
   const { roles, quotas } = accounts;
-  const groupNames = (ids: readonly string[]) => ids.map((id) => roles.group(id)?.name ?? id).join(', ');
+  const groupNames = (ids: readonly string[]) => joinNames(ids.map((id) => roles.group(id)));
 
   const grids: [path: string, rows: () => Promise<Row[]> | Row[]][] = [
-    ['/admin/roles_list', () => both((deleted) => roles.list({ deleted })).map(named)],
+    [
+      '/admin/roles_list',
+      () => {
+        const grants = roles
+          .listGroups({ deleted: false })
+          .flatMap((group) => group.roles.map((role) => ({ role, group })));
+        const byRole = Map.groupBy(grants, ({ role }) => role);
+        return both((deleted) => roles.list({ deleted })).map((role) => ({
+          ...named(role),
+          groups: joinNames(byRole.get(role.id)?.map(({ group }) => group) ?? []),
+        }));
+      },
+    ],
     [
       '/admin/groups_list',
       () =>
         both((deleted) => roles.listGroups({ deleted })).map((group) => ({
           ...named(group),
-          roles: group.roles.map((id) => roles.get(id)?.name ?? id).join(', '),
+          roles: joinNames(group.roles.map((id) => roles.get(id))),
         })),
     ],
     [
@@ -43,7 +58,7 @@ export const adminGridRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
       () =>
         both((deleted) => quotas.list({ deleted })).map((quota) => ({
           ...named(quota),
-          amount: `${quota.operation} ${quota.amount === null ? 'unlimited' : formatGalaxySize(quota.amount)}`,
+          amount: `${quota.operation} ${formatQuotaAmount(quota.amount)}`,
           groups: groupNames(quota.groups),
           default_type: quota.defaultFor,
         })),
@@ -58,14 +73,26 @@ export const adminGridRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
     });
   }
 
+  /** Returns the values by which to sort, if the column's text is computed only for the rows of a page. */
+  const getNumericOrder = async (request: FastifyRequest): Promise<ReadonlyMap<string, number> | undefined> => {
+    const { sort_by: by } = parseRequestInput(query, request.query);
+    if (by === 'last_login') return signInTimes.listLocal();
+    if (by !== 'disk_usage') return undefined;
+    return new Map((await listUserStorageSummaries(accounts)).map(({ id, bytes }) => [id, bytes]));
+  };
+
   app.get('/admin/users_list', reads(), async (request) => {
     requireAdmin(request);
     const onIncomplete = () => request.caller.markIncomplete?.('unconfirmed');
     const all = await accounts.list({ deleted: 'either' }, onIncomplete);
     all.sort((a, b) => Number(a.deleted ?? false) - Number(b.deleted ?? false));
-    const { rows, rows_total } = paged(request, all.map(userRow));
+    const { rows, rows_total } = paged(request, all.map(userRow), await getNumericOrder(request));
+    const signIns = await Promise.all(rows.map(({ id }) => signInTimes.find(id)));
     // Disk usage needs the account's view, so compute it only for the rows on this page.
-    for (const row of rows) {
+    for (const [index, row] of rows.entries()) {
+      const at = signIns[index];
+      row.last_login = typeof at === 'number' ? `${formatDuration(Math.max(0, clock.now() - at))} ago` : at;
+      row.external = accounts.vouched.get(row.id)?.state === 'active';
       row.disk_usage = formatGalaxySize((await accounts.homed.view(row.id)).usage().bytes);
       row.groups = roles
         .groupsOf(row.id)
@@ -143,6 +170,11 @@ export const adminGridRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
   });
 };
 
+/** A deleted role or group gives nothing, and is left out. */
+function joinNames(records: readonly (Pick<Named, 'name' | 'deleted'> | undefined)[]): string {
+  return records.flatMap((one) => (one && !one.deleted ? one.name : [])).join(', ');
+}
+
 function both<T>(list: (deleted: boolean) => T[]): T[] {
   return [...list(false), ...list(true)];
 }
@@ -169,15 +201,17 @@ function userRow(record: AccountRecord): Row {
     deleted: record.deleted ?? false,
     purged: record.purged,
     active: !isEmailUnverified(record),
-    external: false,
-    status: record.deleted ? 'deleted' : 'ok',
-    last_login: null,
+    status: record.purged ? 'purged' : record.deleted ? 'deleted' : 'ok',
     create_time: formatGalaxyTime(record.createdAt),
   };
 }
 
 /** Filters, sorts and pages grid rows. The search accepts words, `field:word` and `is:deleted`. */
-function paged(request: FastifyRequest, rows: Row[]): { rows: Row[]; rows_total: number } {
+function paged(
+  request: FastifyRequest,
+  rows: Row[],
+  order?: ReadonlyMap<string, number>,
+): { rows: Row[]; rows_total: number } {
   const { limit, offset, search, sort_by: by, sort_desc } = parseRequestInput(query, request.query);
   const words: string[] = search.toLowerCase().match(/(?:[^\s"']+|"[^"]*"|'[^']*')+/g) ?? [];
   const wantsDeleted = words.includes('is:deleted');
@@ -189,7 +223,7 @@ function paged(request: FastifyRequest, rows: Row[]): { rows: Row[]; rows_total:
       const values = field === undefined ? Object.values(row) : [row[field]];
       return values.some((value) => typeof value === 'string' && value.toLowerCase().includes(text));
     });
-  const key = (row: Row) => String(row[by] ?? '').toLowerCase();
+  const key = (row: Row) => (order ? (order.get(row.id) ?? 0) : String(row[by] ?? '').toLowerCase());
   const found = rows.filter(fits).sort((a, b) => (key(a) < key(b) ? -1 : Number(key(a) > key(b))));
   if (sort_desc === 'true') found.reverse();
   return { rows: found.slice(offset, offset + limit), rows_total: found.length };

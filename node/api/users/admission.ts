@@ -57,6 +57,7 @@ export async function sendSignUpVerification(
   request: FastifyRequest,
   account: string,
 ): Promise<void> {
+  if (!context.accounts.admission.awaitsVerification(await context.accounts.record(account))) return;
   await context.verification?.send(account, request.clientAddress).catch((err: unknown) => {
     context.log.warn({ account, err }, 'failed to send the verification e-mail');
   });
@@ -114,7 +115,7 @@ export const emailAndTermsRoutes: ApiRouteModuleInstaller = (app, context) => {
   const resend = async (request: FastifyRequest, accountOf: () => string) => {
     if (verification === undefined || options['mail.server'] === null) throw accountErrors('cannot-verify');
     const { record } = await accounts.administration.user(accountOf());
-    if (!accounts.admission.awaitsVerification(record)) throw accountErrors('already-verified');
+    if (!accounts.admission.canVerify(record)) throw accountErrors('already-verified');
     await verification.send(record.id, request.clientAddress);
     return { message: 'A new confirmation link has been sent by e-mail.' };
   };

@@ -87,7 +87,7 @@ export const openIdRoutes: ApiRouteModuleInstaller = (parent, context) => {
             303,
           );
         case 'new': {
-          if (!options.allowRegistration) throw accountErrors('no-registration');
+          if (options.allowRegistration === false) throw accountErrors('no-registration');
           setStateCookie(request, reply, outcome.keep);
           const search = new URLSearchParams({ confirm: 'true', provider, provider_token: outcome.token });
           return reply.redirect(`/login/start?${search}`, 303);
@@ -107,7 +107,7 @@ export const openIdRoutes: ApiRouteModuleInstaller = (parent, context) => {
   });
 
   app.post('/authnz/:provider/create_user', async (request, reply) => {
-    if (!options.allowRegistration) throw accountErrors('no-registration');
+    if (options.allowRegistration === false) throw accountErrors('no-registration');
     const { token } = parseRequestInput(z.object({ token: z.string().max(64) }), request.query);
     const { caller } = request;
     const visitor = caller.via === 'visitor' ? caller.account : undefined;

@@ -129,7 +129,7 @@ export async function createQuota(
 export async function changeQuota(accounts: ApiDeps['accounts'], id: string, input: unknown): Promise<string> {
   const before = accounts.quotas.get(id);
   const body = parseRequestInput(change, input);
-  const after = await accounts.quotas.change(id, {
+  const fields = {
     ...(body.name ? { name: body.name } : {}),
     ...(body.description == null ? {} : { description: body.description }),
     ...(body.amount == null ? {} : { amount: bytesOf(body.amount) }),
@@ -137,7 +137,9 @@ export async function changeQuota(accounts: ApiDeps['accounts'], id: string, inp
     ...(body.default == null ? {} : { defaultFor: body.default === 'no' ? null : body.default }),
     ...(body.in_users ? { users: await usersOf(accounts, body.in_users) } : {}),
     ...(body.in_groups ? { groups: groupsOf(accounts, body.in_groups) } : {}),
-  });
+  };
+  if (before && (body.operation != null || body.default != null)) checkDefaultOperation({ ...before, ...fields });
+  const after = await accounts.quotas.change(id, fields);
   return describeChanges(before ?? after, after);
 }
 

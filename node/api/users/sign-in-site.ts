@@ -12,7 +12,7 @@ const query = z.object({ login: z.string().min(1).max(2048) });
 /** Enough for a course behind one address. */
 const LOOKUPS_PER_CLIENT_MINUTE = 200;
 
-export const signInSiteRoutes: ApiRouteModuleInstaller = (app, { accounts, options, clock, server }) => {
+export const signInSiteRoutes: ApiRouteModuleInstaller = (app, { accounts, clock, server }) => {
   const quota = new PeerRateLimiter({ perMinute: LOOKUPS_PER_CLIENT_MINUTE });
 
   app.get('/user/sign_in_site', beforeAdmission({ changesState: false }), async (request, reply) => {
@@ -30,7 +30,7 @@ export const signInSiteRoutes: ApiRouteModuleInstaller = (app, { accounts, optio
     return {
       url: (staysHere ? undefined : owner?.site?.url) ?? null,
       // Where anybody may register, that form reveals the same.
-      is_unknown: owner === undefined && !isSite && options.allowRegistration,
+      is_unknown: owner === undefined && !isSite && accounts.admission.registration === 'open',
     };
   });
 };

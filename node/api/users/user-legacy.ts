@@ -28,10 +28,11 @@ import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { reads, rules } from '../http/route-rules.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';
 import { beforeAdmission, sendSignUpVerification } from './admission.js';
+import { findAddressSource, INVITATION_COOKIE } from './invitations.js';
 import { prepareProxySignOut } from './proxy-sign-in.js';
 
 /** Rejections of a newcomer whom another institution may admit. */
-const ADMISSION_REJECTIONS = ['accounts/no-registration', 'accounts/email-domain'];
+const ADMISSION_REJECTIONS = ['accounts/no-registration', 'accounts/not-invited', 'accounts/email-domain'];
 
 const text = z.string().max(2048);
 const loginForm = z.object({
@@ -123,9 +124,13 @@ export const signInUpAndOutFormRoutes: ApiRouteModuleInstaller = (app, context) 
 
   async function signUp(request: FastifyRequest, reply: FastifyReply, form: z.output<typeof createForm>) {
     const byAdmin = request.caller.admin && request.caller.account !== undefined;
-    // Check registration here too, because an embedding program may have created `accounts` without admission rules.
-    if (!options.allowRegistration && !byAdmin) throw accountErrors('no-registration');
-    const vouched = byAdmin ? undefined : await accounts.passwordRules.chain?.signUp({ ...form, ...originOf(request) });
+    const source = byAdmin ? 'admin' : await findAddressSource(context, request, form.email);
+    const isInvited = source === 'admin' || source === 'invitation';
+    // A directory would admit its people although the form is closed.
+    if (!isInvited && options.allowRegistration === false) throw accountErrors('no-registration');
+    const vouched = isInvited
+      ? undefined
+      : await accounts.passwordRules.chain?.signUp({ ...form, ...originOf(request) });
     if (vouched !== undefined) {
       await sendSignUpVerification(context, request, vouched.account);
       const redirect = await getRedirect(request, reply, vouched, form.redirect);
@@ -134,7 +139,8 @@ export const signInUpAndOutFormRoutes: ApiRouteModuleInstaller = (app, context) 
     }
     const { caller } = request;
     const visitor = caller.via === 'visitor' ? caller.account : undefined;
-    const signedIn = await accounts.signUp(form, visitor, byAdmin ? 'admin' : 'user');
+    const signedIn = await accounts.signUp(form, visitor, source);
+    if (source === 'invitation') reply.clearCookie(INVITATION_COOKIE, { path: '/' });
     // An administrator who creates an account for another user stays signed in as the administrator.
     if (byAdmin) return { message: `Created new user account (${form.email}).`, status: 'info' };
     await sendSignUpVerification(context, request, signedIn.account);

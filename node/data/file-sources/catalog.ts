@@ -26,11 +26,13 @@ interface UserMemberships {
   groups: readonly string[];
 }
 
+/** An `anonymous` user has not signed in, and a `stranger` has registered without any proof. */
+export type UserStanding = 'anonymous' | 'stranger' | 'known';
+
 export interface FileSourceCatalogDeps {
   /** The names of an account's roles and groups at this node. */
   membershipsOf(account: string): UserMemberships & { isAdmin: boolean };
-  /** Whether the account is that of a visitor who has not signed in. */
-  isAnonymous?(account: string): Promise<boolean>;
+  standingOf(account: string): Promise<UserStanding>;
   /** Without it, no source may depend on a user's names. */
   personal?: PersonalSources;
   /** Without it, the node counts as standalone. */
@@ -84,6 +86,8 @@ export interface UserFileSourceProvider {
 
 const ALL_OWN_SOURCES = { id: '_own', label: 'Your own storage', doc: '', uriRoot: USER_SOURCE_SCHEME, isHidden: true };
 
+const NEEDS_PROOF = 'it is only for users whose address is proved. Ask the administrator to verify yours';
+
 export class FileSourceCatalog {
   conf = EMPTY_SOURCE_CONF;
   private provider: UserFileSourceProvider | undefined;
@@ -134,8 +138,9 @@ export class FileSourceCatalog {
 
   private async listLocalSources(account: string | undefined, roots?: readonly string[]): Promise<OfferedFileSource[]> {
     if (roots?.length === 0) return [];
+    const standing = account === undefined ? 'known' : await this.deps.standingOf(account);
     // A visitor can name a source in an imported archive, whose deferred datasets a tool then reads.
-    if (account !== undefined && (await this.deps.isAnonymous?.(account))) {
+    if (standing === 'anonymous') {
       const open = await this.listLocalSources(undefined, roots);
       return open.map((source) => toUnavailableSource(source, 'it needs a registered account. Sign in first'));
     }
@@ -151,7 +156,19 @@ export class FileSourceCatalog {
       ...offers.filter((source) => source !== undefined),
       ...select([...this.listPlainSources(account), ...(hasOwn ? await this.ownSources(account, roots) : [])]),
     ];
-    return sources.map((source) => ('connection' in source ? { ...source, account } : source));
+    const owned = sources.map((source) => ('connection' in source ? { ...source, account } : source));
+    if (standing !== 'stranger') return owned;
+    const unearned = this.listSourcesWithoutRole();
+    const close = (source: OfferedFileSource) => ({ ...toUnavailableSource(source, NEEDS_PROOF), isHidden: true });
+    return owned.map((source) => (unearned.has(source.id) ? close(source) : source));
+  }
+
+  /** Lists the site's sources that a user gets without any role or group. */
+  private listSourcesWithoutRole(): Set<string> {
+    const nobody = { roles: [], groups: [] };
+    const configured = this.conf.sources.filter((source) => source.isOpen || source.admits(nobody));
+    const sources = [...configured.map(({ identity }) => identity), ...this.listPlainSources(undefined)];
+    return new Set(sources.map(({ id }) => id));
   }
 
   /** Whether Galaxy's client should offer remote files to an account. */

@@ -15,7 +15,7 @@ import { splitLongFileLists } from '../datasets/content-files.js';
 import { buildDatasetCopyDraft } from '../datasets/copies.js';
 import { CopiedItemToJobLinker } from '../provenance/job-links.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
-import { hasAllRequiredRoles, type UserDataAccessSettings } from '../sharing/access.js';
+import { createReaderOf, hasAllRequiredRoles, type UserDataAccessSettings } from '../sharing/access.js';
 import { isCopyOpen } from '../sharing/copy-control.js';
 import type { HistoryWithOwner } from '../sharing/owners.js';
 import { toDiscardedElement } from '../sharing/withheld.js';
@@ -53,7 +53,7 @@ export function* generateHistoryItemCopySteps(
     if (dataset.isWithheld || !isCopyOpen(source.view, dataset)) return false;
     if (!sharesJob && isInOtherHistory(dataset) && !mayRead?.('dataset', dataset.id)) return false;
     // Skip restricted datasets, because a copy would give permanent access to their content.
-    return sharesJob || hasAllRequiredRoles(account, source.view, dataset, community);
+    return sharesJob || hasAllRequiredRoles(createReaderOf(account), source.view, dataset, community);
   };
   const wanted: DatasetRecord[] = [];
   for (const dataset of datasetsToCopy(source, includeDeleted)) {

@@ -194,7 +194,7 @@ export class DataLibraryService {
     const account = reader.view?.account;
     if ((reader.admin && !this.writer.isForeign(view)) || account === view.account) return true;
     return (
-      account !== undefined && (item[right] ?? []).some((role) => hasRole(account, view, role, this.deps.community))
+      account !== undefined && (item[right] ?? []).some((role) => hasRole(reader, view, role, this.deps.community))
     );
   }
 

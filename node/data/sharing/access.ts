@@ -6,6 +6,7 @@
  * makes that decision for every route. See docs/design/decisions/058-private-unless-shared.md.
  */
 
+import { isStranger } from '../../../protocol/account/address-proof.js';
 import { isAccountWithdrawn } from '../../../protocol/account/deletion.js';
 import type { HybridTimeWriterStamp } from '../../../protocol/account/entry.js';
 import { listImportedServers } from '../../../protocol/account/read-only.js';
@@ -66,6 +67,8 @@ export interface UserDataAccessSettings {
    * Returns the roles that administrators gave an account, directly or through groups, that apply to `owner`'s data.
    */
   rolesOf(account: string, owner?: string): Pick<ReadonlySet<string>, 'has'>;
+  /** Whether the role is that of an imported server, which all of its institution's users have. */
+  isInstitutionRole(role: string): boolean;
   /** Whether this node's copy of the role's membership is too old to rely on. */
   isUnconfirmed(role: string, owner: string): boolean;
   /** Whether anonymous users may read items that are published or shared by link. */
@@ -79,6 +82,8 @@ export interface UserDataAccessSettings {
   /** Audits a read of another user's record. Called by the services, never by the access checks in this file. */
   onRead: ((read: { actor: string | undefined; owner: string; kind: string; id: string }) => void) | undefined;
 }
+
+type RoleSettings = 'rolesOf' | 'isInstitutionRole';
 
 /** Returns the account id of a signed-in reader. Undefined for an anonymous user, even one with a temporary account. */
 export function getSignedInAccount({ view }: Pick<UserRequestingDataAccess, 'view'>): string | undefined {
@@ -134,7 +139,7 @@ export function mayRead(
   reader: UserRequestingDataAccess,
   ownedBy: AccountView,
   record: SharingFields & { id?: string },
-  policy: Pick<UserDataAccessSettings, 'admitsVisitors' | 'isReadById' | 'isLocalOnly' | 'rolesOf'>,
+  policy: Pick<UserDataAccessSettings, 'admitsVisitors' | 'isReadById' | 'isLocalOnly' | RoleSettings>,
 ): boolean {
   const owner = ownedBy.account;
   if (isReadBlockedByDataPlacement(reader, owner, policy)) return false;
@@ -153,11 +158,20 @@ export function isInAudience(
   reader: UserRequestingDataAccess,
   owner: string,
   { audience }: Pick<SharingFields, 'audience'>,
-  policy: Pick<UserDataAccessSettings, 'rolesOf'>,
+  policy: Pick<UserDataAccessSettings, RoleSettings>,
 ): boolean {
-  if (!audience) return true;
+  return !audience || isGivenRole(reader, owner, audience, policy);
+}
+
+function isGivenRole(
+  reader: Pick<UserRequestingDataAccess, 'view'>,
+  owner: string,
+  role: string,
+  policy: Pick<UserDataAccessSettings, RoleSettings>,
+): boolean {
   const account = getSignedInAccount(reader);
-  return account !== undefined && policy.rolesOf(account, owner).has(audience);
+  if (account === undefined || (policy.isInstitutionRole(role) && isStranger(reader.view))) return false;
+  return policy.rolesOf(account, owner).has(role);
 }
 
 /**
@@ -396,7 +410,7 @@ function satisfiesRestrictions(
   const account = getSignedInAccount(reader);
   const library = findContainingLibrary(view, record.history);
   if (library && !mayAccessLibrary(reader, view, library, policy)) return false;
-  if (account !== undefined) return hasAllRequiredRoles(account, view, record, policy);
+  if (account !== undefined) return hasAllRequiredRoles(reader, view, record, policy);
   if (!policy.admitsVisitors || getRequiredRoles(view, record).length > 0) return false;
   // For an anonymous user, a reference in a page or collection is not enough: the owner must have shared the data
   // itself.
@@ -426,17 +440,17 @@ export function mayAccessLibrary(
   const account = getSignedInAccount(reader);
   if (deleted) return false;
   if (!access?.length) return account !== undefined || policy.admitsVisitors;
-  return account !== undefined && access.some((role) => hasRole(account, view, role, policy));
+  return access.some((role) => hasRole(reader, view, role, policy));
 }
 
-/** Whether an account other than the owner's has all the roles of a dataset's restriction. */
+/** Whether a reader other than the owner has all the roles of a dataset's restriction. */
 export function hasAllRequiredRoles(
-  account: string,
+  reader: Pick<UserRequestingDataAccess, 'view'>,
   view: AccountView,
   record: Pick<DatasetRecord, 'access' | 'copiedFrom'>,
-  policy: Pick<UserDataAccessSettings, 'rolesOf' | 'isUnconfirmed'>,
+  policy: Pick<UserDataAccessSettings, RoleSettings | 'isUnconfirmed'>,
 ): boolean {
-  return getRequiredRoles(view, record).every((role) => hasRole(account, view, role, policy));
+  return getRequiredRoles(view, record).every((role) => hasRole(reader, view, role, policy));
 }
 
 /** Whether the reader may change a dataset's permissions. */
@@ -444,26 +458,28 @@ export function mayManagePermissions(
   reader: UserRequestingDataAccess,
   view: AccountView,
   { manage }: Pick<DatasetRecord, 'manage'>,
-  policy: Pick<UserDataAccessSettings, 'rolesOf' | 'isUnconfirmed'>,
+  policy: Pick<UserDataAccessSettings, RoleSettings | 'isUnconfirmed'>,
 ): boolean {
   const account = reader.view?.account;
   if (reader.admin || account === view.account) return true;
-  return account !== undefined && (manage ?? []).some((role) => hasRole(account, view, role, policy));
+  return account !== undefined && (manage ?? []).some((role) => hasRole(reader, view, role, policy));
 }
 
 /**
- * Whether an account has a role. A private role has the account's id, and a sharing role is in the owner's log.
+ * Whether the reader has a role. A private role has the account's id, and a sharing role is in the owner's log.
  * @throws `sharing/rights-unconfirmed` if the membership is stale; returning false would silently omit data from copies
  * and exports
  */
 export function hasRole(
-  account: string,
+  reader: Pick<UserRequestingDataAccess, 'view'>,
   view: AccountView,
   role: string,
-  policy: Pick<UserDataAccessSettings, 'rolesOf' | 'isUnconfirmed'>,
+  policy: Pick<UserDataAccessSettings, RoleSettings | 'isUnconfirmed'>,
 ): boolean {
+  const account = getSignedInAccount(reader);
+  if (account === undefined) return false;
   if (role === account || view.get('role', role)?.users.includes(account)) return true;
-  if (!policy.rolesOf(account, view.account).has(role)) return false;
+  if (!isGivenRole(reader, view.account, role, policy)) return false;
   if (policy.isUnconfirmed(role, view.account)) throw remoteAccountReadErrors('rights-unconfirmed');
   return true;
 }

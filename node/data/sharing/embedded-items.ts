@@ -1,4 +1,5 @@
 /** Finds the owner's items that a page embeds but its readers cannot open. All functions are pure. */
+
 import type { AccountView, PageRecord } from '../../../protocol/account/records.js';
 import {
   createReaderOf,
@@ -11,7 +12,7 @@ import {
 import { getCopyControl } from './copy-control.js';
 import { iterateIndirectShares } from './references.js';
 import { isItemRemoved } from './removal.js';
-import { getItemName } from './share-notices.js';
+import { getRequiredRoles } from './restrictions.js';
 
 export interface ClosedItem {
   kind: 'dataset' | 'collection' | 'job' | 'invocation' | 'history' | 'workflow' | 'visualization';
@@ -61,6 +62,9 @@ function canOpenDataset(view: AccountView, id: string): boolean {
   const record = view.get('dataset', id);
   const history = record && view.get('history', record.history);
   if (!record || !history || history.deleted) return false;
+  // Replacing another role would lock its members out, and replacing several would admit those who have only one.
+  const [role = view.account, ...more] = getRequiredRoles(view, record);
+  if (more.length > 0 || (role !== view.account && view.get('role', role) === undefined)) return false;
   return !isItemRemoved(view, 'dataset', id) && getCopyControl(view, record) === undefined;
 }
 
@@ -71,4 +75,9 @@ function listReaders(page: PageRecord, { admitsVisitors }: UserDataAccessSetting
     ...(isOpen ? [{ ...anybody, links: new Set([getSharingLinkKey(page)]) }] : []),
     ...Object.keys(page.sharedWith).map(createReaderOf),
   ];
+}
+
+export function getItemName(record: object): string {
+  const { title, name } = record as { title?: string; name?: string };
+  return title ?? name ?? '';
 }

@@ -14,6 +14,7 @@ import {
   type SharingFields,
 } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { type DomainError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
 import { historyErrors } from '../histories/errors.js';
 import {
@@ -111,11 +112,23 @@ export class ItemSharingService<K extends ShareableItemKind> {
     username: string,
     slug: string,
   ): Promise<ShareableItemWithOwner<K> | undefined> {
+    let outage: DomainError | undefined;
+    // The former owner comes first, or whoever takes a freed name could take over a link in a paper.
+    const renamed = await this.owners
+      .viewWith(deriveFormerLinkId(username, this.kind, slug), reader)
+      .catch((error: unknown) => {
+        // An outage elsewhere must not close the links of the name's present owner.
+        if (!isDomainError(error) || error.kind !== 'unavailable') throw error;
+        outage = error;
+        return undefined;
+      });
+    const former = renamed && this.openLink(reader, renamed, slug);
+    if (former) return former;
     const account = await this.owners.named(username);
-    const found = account && this.openLink(reader, await this.owners.viewOf(account, reader), slug);
-    if (found) return found;
-    const renamed = await this.owners.viewWith(deriveFormerLinkId(username, this.kind, slug), reader);
-    return renamed && this.openLink(reader, renamed, slug);
+    const found =
+      account === undefined ? undefined : this.openLink(reader, await this.owners.viewOf(account, reader), slug);
+    if (found === undefined && outage !== undefined) throw outage;
+    return found;
   }
 
   private openLink(

@@ -17,6 +17,7 @@ import { iterateHistoryRecords } from '../histories/item-walk.js';
 import { MultiLogDataLibraryView } from '../libraries/library-view.js';
 import { DataLibraryLogWriter } from '../libraries/library-writer.js';
 import {
+  createReaderOf,
   hasAllRequiredRoles,
   mayManagePermissions,
   type UserDataAccessSettings,
@@ -94,7 +95,7 @@ export class HistorySharingService {
         if (one.purged) continue;
         datasets.push(one);
         if (added.some((person) => getCopyAccess(now, one, person.account) === 'closed')) controlled.push(one);
-        else if (added.some((person) => !hasAllRequiredRoles(person.account, now, one, community)))
+        else if (added.some((person) => !hasAllRequiredRoles(createReaderOf(person.account), now, one, community)))
           restricted.push(one);
       }
       const problems = added.length > 0 && datasets.length === 0 ? ['You cannot share an empty history.'] : [];
@@ -130,8 +131,14 @@ export class HistorySharingService {
       name: 'opening the datasets of a page',
       *steps(now) {
         const datasets = ids.flatMap((id) => now.get('dataset', id) ?? []).filter((one) => !getCopyControl(now, one));
-        if (readers !== 'all') yield* opened(now, datasets, readers, 'make_accessible_to_shared');
-        else yield* datasets.map(({ id }) => buildAccessRestrictionDraft(id, []));
+        for (const one of datasets) {
+          if (readers === 'all') yield buildAccessRestrictionDraft(one.id, []);
+          else {
+            // Those with whom the dataset is shared already keep it.
+            const present = getRequiredRoles(now, one).flatMap((role) => now.get('role', role)?.users ?? []);
+            yield* opened(now, [one], [...present, ...readers], 'make_accessible_to_shared');
+          }
+        }
       },
     });
   }

@@ -22,22 +22,22 @@ const BY_SLUG = Object.fromEntries(
 
 /** The length of the random end of a link that must not be guessed, in hexadecimal digits. */
 export const SLUG_SECRET_CHARS = 20;
-const SECRET_END = new RegExp(`(^|-)[0-9a-f]{${SLUG_SECRET_CHARS},}$`);
 
 export function isSecretSlug(slug: string | null | undefined): boolean {
-  return SECRET_END.test(slug ?? '');
+  const end = slug?.split('-').at(-1) ?? '';
+  return end.length >= SLUG_SECRET_CHARS && /^[0-9a-f]+$/.test(end);
 }
 
 /**
- * Whether a change of an item's sharing needs a new secret slug. A link that is being opened must not be guessable, and
- * everybody knows that of an item which was published.
+ * Whether a change of an item's sharing needs a new secret slug. A link that is being opened must be neither guessable nor one
+ * that was withdrawn, and everybody knows that of an item which was published.
  */
 export function needsSecretSlug(
-  before: Pick<SharingFields, 'slug' | 'importable' | 'published'>,
+  before: Pick<SharingFields, 'importable' | 'published'>,
   change: { importable?: boolean | undefined; published?: boolean | undefined },
 ): boolean {
   if (change.published ?? before.published) return false;
-  return Boolean(before.published || (change.importable && !before.importable && !isSecretSlug(before.slug)));
+  return Boolean(before.published || (change.importable && !before.importable));
 }
 
 export function isSlug(text: string): boolean {

@@ -35,7 +35,7 @@ export async function planFileSources(context: GalaxySetupContext): Promise<void
   const entries = old.map((entry) => ({ ...relocateEntry(settings, entry), ...audience }));
   const path = join('imported-setup', `${context.label}-file_sources_conf.yml`);
   const [file, text] = [join(dataFolder, path), stringify(entries, { lineWidth: 0 })];
-  const checked = { file, userFolder, takenIds: [], ownPaths: [dataFolder], unprovenNames: [] };
+  const checked = { file, userFolder, takenIds: [], ownPaths: [dataFolder], areNamesClaimable: false };
   try {
     // Also without entries, because an unusable folder for users would keep the node from starting.
     const { problems } = await loadFileSourceConf({ ...checked, environment: process.env }, text);
@@ -57,7 +57,7 @@ export async function planFileSources(context: GalaxySetupContext): Promise<void
 /** Proposes options that give every user access to files, unless more people can register here than at the old server. */
 export function proposeSourceOptions(context: GalaxySetupContext, setting: string, options: SetupChange[]): void {
   const { settings, config } = context;
-  const admitsMore = !allowsRegistration(settings) && readOption(config, 'allowRegistration') === true;
+  const admitsMore = !allowsRegistration(settings) && readOption(config, 'allowRegistration') !== false;
   for (const option of options) {
     if (!admitsMore || option.current === option.wanted) context.propose(option);
     else context.report('source-withheld', setting, option.remedy ?? option.key);

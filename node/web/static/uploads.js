@@ -1,11 +1,12 @@
 /**
  * Shows why the node rejected an upload, such as a full disk or an oversized file. Galaxy's client retries every ten
- * seconds without showing the reason. This script only observes the responses.
+ * seconds without showing the reason. When it gives up, it shows a dump of the request, which this script replaces.
  */
 (() => {
   const UPLOADS = '/api/upload/resumable_upload';
   /** Statuses that need no banner, because the upload client or follow.js handles them. */
   const HANDLED_STATUSES = new Set([401, 403, 404, 409, 410, 423]);
+  const DUMP_WAIT_MS = 3000;
   let banner;
 
   function hide() {
@@ -46,8 +47,19 @@
     }
   }
 
+  /** Waits for the text that the client makes of the response, and shows only the reason instead. */
+  function replaceDump(responseText, reason) {
+    const observer = new MutationObserver(() => {
+      const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
+      while (texts.nextNode()) if (texts.currentNode.data.includes(responseText)) texts.currentNode.data = reason;
+    });
+    observer.observe(document.body, { childList: true, characterData: true, subtree: true });
+    setTimeout(() => observer.disconnect(), DUMP_WAIT_MS);
+  }
+
   function onResponse({ status, responseText }) {
     if (status < 400) return hide();
+    if (status === 403 && reasonIn(responseText)) replaceDump(responseText, reasonIn(responseText));
     if (HANDLED_STATUSES.has(status)) return;
     const reason = reasonIn(responseText) ?? 'The node gave no reason.';
     showBanner(`Your upload was rejected. ${reason} This page keeps retrying until you reload it.`);

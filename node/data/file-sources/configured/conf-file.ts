@@ -9,7 +9,7 @@ import { isInside } from '../../../../protocol/runtime/paths.js';
 import { AdminFiles, parseAdminYaml } from '../../../formats/admin-files.js';
 import { type ConfigFilePlace, ConfigProblemCollector } from '../../../formats/config-problems.js';
 import { fileSourceErrors } from '../../../remote/errors.js';
-import { type ConfiguredSource, type FileSourceConf, namesPrivateRole } from '../catalog.js';
+import type { ConfiguredSource, FileSourceConf } from '../catalog.js';
 import { SOURCE_ID_PATTERN } from '../file-sources.js';
 import { FileSourceTemplate } from '../own/template.js';
 import {
@@ -32,8 +32,8 @@ export interface FileSourceConfOptions {
   takenIds: readonly string[];
   /** The folders and files of the node itself, which no source may expose. */
   ownPaths: readonly string[];
-  /** The names that users can give themselves without proof. */
-  unprovenNames: readonly ('email' | 'username')[];
+  /** Whether anybody can register, and choose a public name. */
+  areNamesClaimable: boolean;
   environment: Readonly<Record<string, string | undefined>>;
 }
 
@@ -104,8 +104,6 @@ export async function loadFileSourceConf(
       if (SOURCE_ID_PATTERN.test(closed.identity.id)) conf.sources.push(closed);
     } else {
       conf.sources.push(result);
-      const used = [...result.userFields, ...(namesPrivateRole(result) ? ['email'] : [])];
-      const unproven = options.unprovenNames.filter((name) => used.includes(name));
       const inner = results.find(({ result: other }) => 'identity' in other && exposesFolder(result, other));
       if (inner)
         problems.add(
@@ -113,7 +111,12 @@ export async function loadFileSourceConf(
           place,
           `Its users can reach the files of ${inner.place.entity}, whose folder it contains.`,
         );
-      if (unproven.length > 0) problems.add('warning', place, formatUnprovenNames(unproven));
+      if (options.areNamesClaimable && result.userFields.includes('username'))
+        problems.add(
+          'warning',
+          place,
+          'Whoever registers first with a name gets its files. Turn off allowRegistration.',
+        );
     }
   }
   const closedFolders: string[] = [];
@@ -130,11 +133,6 @@ function exposesFolder(outer: ConfiguredSource, inner: ConfiguredSource): boolea
   const isPersonal = inner.userFields.length > 0;
   if (isPersonal && outer.userFields.length > 0 && outer.folder === inner.folder) return false;
   return (isPersonal || !inner.isOpen) && isInside(inner.folder, outer.folder);
-}
-
-function formatUnprovenNames(names: FileSourceConfOptions['unprovenNames']): string {
-  const remedy = names.includes('username') ? '' : ', or turn on accounts.verifyEmail';
-  return `Whoever registers first with a ${names.includes('username') ? 'name' : 'given address'} gets its files. Turn off allowRegistration${remedy}.`;
 }
 
 /** Keeps an entry's URIs answering with the cause, for those who could have used it. */

@@ -1,5 +1,7 @@
 /** Creates, changes, tests and purges the file sources that users add themselves. They are in the account log. */
+
 import { isDeepStrictEqual } from 'node:util';
+import { isStranger } from '../../../../protocol/account/address-proof.js';
 import { createDraftEntry } from '../../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
 import type {
@@ -75,7 +77,10 @@ export class UserSources {
 
   /** Lists the forms for new sources, and those that Galaxy's pages need to edit sources that came with the account. */
   listForms({ account, view }: UserSourceOwner): TemplateForm[] {
-    const offered = this.resolver.templatesFor(account).map((template) => this.toForm(template));
+    const offered = this.resolver
+      .templatesFor(account)
+      .filter((template) => mayUseTemplate(view, template))
+      .map((template) => this.toForm(template));
     const used = listUserSources(view).flatMap((record) => (record.purged ? [] : this.describe(account, record).form));
     const forms = new Map<string, TemplateForm>();
     for (const form of [...offered, ...used]) {
@@ -122,7 +127,7 @@ export class UserSources {
     return this.write(owner, names.uuid, async (view) => {
       if (listUserSources(view).filter(({ purged }) => !purged).length >= SOURCES_PER_ACCOUNT_MAX)
         throw userSourceErrors('many', { max: SOURCES_PER_ACCOUNT_MAX });
-      const state = this.planNew(owner.account, given);
+      const state = this.planNew(owner, given);
       requireSecrets(state.template.definition.secrets, state.secrets);
       const settings = await this.seal(view, names, state);
       return [
@@ -174,7 +179,7 @@ export class UserSources {
   async testNew({ account, view }: UserSourceOwner, given: NewUserSource & { name: string }) {
     const names = { uuid: createUuid(this.deps.random), name: given.name, description: null, hidden: false };
     try {
-      return await this.test(view, names, () => this.planNew(account, given));
+      return await this.test(view, names, () => this.planNew({ account, view }, given));
     } finally {
       await this.deps.forgetHostKeys(names.uuid, account);
     }
@@ -232,8 +237,10 @@ export class UserSources {
     return changed;
   }
 
-  private planNew(account: string, given: NewUserSource): UserSourceState {
-    const template = this.requireTemplate(account, given.templateId, given.templateVersion);
+  private planNew({ account, view }: UserSourceOwner, given: NewUserSource): UserSourceState {
+    const { templateId: id, templateVersion: version } = given;
+    const template = this.requireTemplate(account, id, version);
+    if (!mayUseTemplate(view, template)) throw userSourceErrors('unknown-template', { id, version });
     return this.merge({ template, variables: {}, secrets: {}, follows: false }, given);
   }
 
@@ -349,4 +356,9 @@ function hasAllSecrets({ template, secrets }: UserSourceState): boolean {
 /** Galaxy's schema requires version 4. */
 function createUuid(random: Random): string {
   return randomHex(random, 15).replace(/^(.{8})(.{4})(.{3})(.{3})/, '$1-$2-4$3-8$4-');
+}
+
+/** A template that is not portable gives the site's own folders or secrets. */
+function mayUseTemplate(view: AccountView | undefined, { portable }: FileSourceTemplate): boolean {
+  return portable !== undefined || !isStranger(view);
 }

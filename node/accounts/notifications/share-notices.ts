@@ -5,8 +5,9 @@ import type { NotificationRecord } from '../../../protocol/account/kinds/notific
 import { type AccountView, SHAREABLE_ITEM_KINDS, type ShareableItemKind } from '../../../protocol/account/records.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
-import type { NewNotification } from '../../accounts/notifications/notifications.js';
-import { isSecretSlug } from './slugs.js';
+import { getItemName } from '../../data/sharing/embedded-items.js';
+import { isSecretSlug } from '../../data/sharing/slugs.js';
+import type { NewNotification } from './notifications.js';
 
 export interface Share {
   owner: string;
@@ -33,11 +34,6 @@ export function buildShareNotice(share: Share): NewNotification {
 
 export function readSharedItem({ category, content }: NotificationRecord): Share | undefined {
   return category === 'new_shared_item' ? shareSchema.safeParse(content.share).data : undefined;
-}
-
-export function getItemName(record: object): string {
-  const { title, name } = record as { title?: string; name?: string };
-  return title ?? name ?? '';
 }
 
 /** Fills the names into a notice's content, from the view of the item's owner. */

@@ -1,22 +1,28 @@
 /** Checks a share before it is made, and tells its recipient afterwards, wherever her home is. */
 
-import type { NotificationRecord } from '../../../protocol/account/kinds/notification.js';
-import type { AccountView } from '../../../protocol/account/records.js';
-import { homeNodeAccountCalls } from '../../../protocol/calls/account.js';
-import type { AccountLog } from '../../../protocol/log/account-log.js';
-import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import type { HomeCalls } from '../../accounts/home-calls.js';
-import type { Notifications } from '../../accounts/notifications/notifications.js';
-import { createReaderOf, isReadBlockedByDataPlacement, mayRead, type UserDataAccessSettings } from './access.js';
-import { type ClosedItem, listClosedEmbeddedItems } from './embedded-items.js';
+import { isAddressClaimed } from '../../protocol/account/address-proof.js';
+import type { NotificationRecord } from '../../protocol/account/kinds/notification.js';
+import type { AccountView } from '../../protocol/account/records.js';
+import { homeNodeAccountCalls } from '../../protocol/calls/account.js';
+import type { AccountLog } from '../../protocol/log/account-log.js';
+import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import {
+  createReaderOf,
+  isReadBlockedByDataPlacement,
+  mayRead,
+  type UserDataAccessSettings,
+} from '../data/sharing/access.js';
+import { type ClosedItem, listClosedEmbeddedItems } from '../data/sharing/embedded-items.js';
+import type { HomeCalls } from './home-calls.js';
+import type { Notifications } from './notifications/notifications.js';
 import {
   buildGuessableLinkNotice,
   buildShareNotice,
   readSharedItem,
   type Share,
   withShareNames,
-} from './share-notices.js';
+} from './notifications/share-notices.js';
 
 export interface ShareGrantsDeps {
   log: Pick<AccountLog, 'view'>;
@@ -24,22 +30,38 @@ export interface ShareGrantsDeps {
   notifications: Pick<Notifications, 'send'>;
   community: UserDataAccessSettings;
   /** Brings this node's copy of an owner's log up to date. */
-  fetchOwner(account: string): Promise<unknown>;
+  fetchOwner(account: string): Promise<AccountView | undefined>;
   logger: Logger;
 }
 
+interface RecipientState {
+  isDeleted: boolean;
+  isAddressClaimed: boolean;
+}
+
+const OTHER_WAYS = "Ask the person for her public name and share with that, use her course's role, or send her a link.";
+
+function describeRecipient(view: AccountView | undefined): RecipientState | undefined {
+  const record = view?.get('account', view.account);
+  return record && { isDeleted: record.deleted ?? false, isAddressClaimed: isAddressClaimed(record) };
+}
+
 export class ShareGrants {
-  private readonly checkAtHome: (request: { account: string }) => Promise<{ isDeleted: boolean }>;
+  private readonly checkAtHome: (request: { account: string }) => Promise<RecipientState>;
   private readonly announceAtHome: (request: Share & { account: string }) => Promise<unknown>;
   /** The accounts whose links this process has looked at. */
   private readonly reviewed = new Set<string>();
 
   constructor(private readonly deps: ShareGrantsDeps) {
     const { homeCalls, log, notifications } = deps;
-    this.checkAtHome = homeCalls.serve(homeNodeAccountCalls.checkRecipient, async ({ account }) => ({
-      isDeleted:
-        (await log.view(account, { inPassing: true, kinds: ['account'] })).get('account', account)?.deleted ?? false,
-    }));
+    this.checkAtHome = homeCalls.serve(
+      homeNodeAccountCalls.checkRecipient,
+      async ({ account }) =>
+        describeRecipient(await log.view(account, { inPassing: true, kinds: ['account'] })) ?? {
+          isDeleted: true,
+          isAddressClaimed: true,
+        },
+    );
     this.announceAtHome = homeCalls.serve(homeNodeAccountCalls.announceShare, async ({ account, ...share }) => {
       await notifications.send(account, buildShareNotice(share));
       await this.attempt('fetch the names of a shared item', deps.fetchOwner(share.owner));
@@ -48,12 +70,20 @@ export class ShareGrants {
   }
 
   /** Returns why a share with this user would not work, as the end of a sentence about her, or undefined. */
-  async findObstacle(owner: string, account: string): Promise<string | undefined> {
+  async findObstacle(owner: string, account: string, isByAddress: boolean): Promise<string | undefined> {
     if (isReadBlockedByDataPlacement(createReaderOf(account), owner, this.deps.community))
       return 'cannot open it, because your account is local-only and that one is not. Ask your administrator to make both local-only.';
-    // A home that is down must not prevent sharing, and a share gives a deleted user nothing.
-    const checked = await this.attempt('check the recipient of a share', this.checkAtHome({ account }));
-    return checked?.isDeleted ? 'is not a valid Galaxy user.' : undefined;
+    const state =
+      (await this.attempt('check the recipient of a share', this.checkAtHome({ account }))) ??
+      describeRecipient(await this.attempt('fetch the recipient of a share', this.deps.fetchOwner(account)));
+    if (state?.isDeleted) return 'is not a valid Galaxy user.';
+    // Otherwise a home that is down does not prevent sharing, because a share gives a deleted user nothing.
+    if (!isByAddress) return undefined;
+    if (state === undefined)
+      return `cannot be checked now, because the node of that account is not responding. ${OTHER_WAYS}`;
+    return state.isAddressClaimed
+      ? `was registered by somebody who has not proved that address. ${OTHER_WAYS}`
+      : undefined;
   }
 
   listClosedInPage(view: AccountView, id: string): ClosedItem[] {

@@ -1,0 +1,77 @@
+/** Finds what admits a newcomer: an invitation or a course link, which her browser has opened before the form. */
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import { escapeHtml } from '../../../protocol/runtime/text/text.js';
+import { INVITATION_PATH } from '../../accounts/admission/invitations.js';
+import type { EmailAddressSource } from '../../accounts/admission/policy.js';
+import { findJoinObstacle } from '../../accounts/courses/rules.js';
+import { accountErrors } from '../../accounts/errors.js';
+import { COURSE_COOKIE } from '../courses/page-routes.js';
+import { cookieOptions } from '../http/auth.js';
+import type { ApiDeps } from '../http/context.js';
+import { renderFormPage, sendFormPage } from '../http/form-page.js';
+import type { ApiRouteModuleInstaller } from '../http/route-file.js';
+import { reads } from '../http/route-rules.js';
+import { parseRequestInput } from '../http/validation.js';
+import { renderMessagePage } from './admission-pages.js';
+
+export const INVITATION_COOKIE = 'galaxyinvitation';
+const COOKIE_SECONDS = 3600;
+
+const query = z.object({ token: z.string().max(2048).default('') });
+
+export const invitationRoutes: ApiRouteModuleInstaller = (app, { accounts, options, identity }) => {
+  app.get(INVITATION_PATH, reads(), async (request, reply) => {
+    const { token } = parseRequestInput(query, request.query);
+    try {
+      const email = accounts.invitations.open(token);
+      const isUsed = (await accounts.byLogin(email)) !== undefined;
+      const cookie = { ...cookieOptions(request, options.publicUrl), maxAge: COOKIE_SECONDS };
+      if (!isUsed) reply.setCookie(INVITATION_COOKIE, token, cookie);
+      const address = `<strong>${escapeHtml(email)}</strong>`;
+      const body = isUsed
+        ? `<p>${address} has an account already.</p>\n<p><a href="/login/start">Sign in</a></p>`
+        : `<p>Create your account with the address ${address}.</p>\n<p><a href="/register/start">Register</a></p>`;
+      return sendFormPage(reply, renderFormPage(`Your invitation to ${identity.name}`, body));
+    } catch (error) {
+      if (!isDomainError(error, 'accounts/bad-invitation')) throw error;
+      return sendFormPage(reply.code(400), renderMessagePage('This invitation does not work', describeError(error)));
+    }
+  });
+};
+
+/** Whether to offer the registration form. It only looks at the cookies, which `findAddressSource` checks. */
+export function isRegistrationOffered(
+  { accounts, options }: Pick<ApiDeps, 'accounts' | 'options'>,
+  { cookies }: Pick<FastifyRequest, 'cookies'>,
+): boolean {
+  if (options['accounts.providerOnly']) return false;
+  if (cookies[INVITATION_COOKIE] !== undefined) return true;
+  const { registration } = accounts.admission;
+  // A directory can check the form's password, and so admit its own people.
+  const mayBeAdmitted = cookies[COURSE_COOKIE] !== undefined || options['accounts.authConf'] !== null;
+  return registration === 'open' || (registration === 'invited' && mayBeAdmitted);
+}
+
+/**
+ * Returns what stands behind the address in a registration form.
+ * @throws `accounts/bad-invitation`, `accounts/other-invitation`
+ */
+export async function findAddressSource(
+  { accounts, courses, enrolments, clock }: Pick<ApiDeps, 'accounts' | 'courses' | 'enrolments' | 'clock'>,
+  { cookies }: Pick<FastifyRequest, 'cookies'>,
+  email: string,
+): Promise<EmailAddressSource> {
+  const [invitation, link] = [cookies[INVITATION_COOKIE], cookies[COURSE_COOKIE]];
+  const invited = invitation === undefined ? undefined : accounts.invitations.open(invitation);
+  if (invited?.toLowerCase() === email.trim().toLowerCase()) return 'invitation';
+  if (accounts.admission.registration === 'open') return 'user';
+  if (invited !== undefined) throw accountErrors('other-invitation', { email: invited });
+  if (link === undefined) return 'user';
+  const found = await enrolments.open(link, undefined);
+  const obstacle = findJoinObstacle(found.course, '', clock.now());
+  if (obstacle) throw obstacle;
+  // Another institution's course must not open this one's registration.
+  return courses.isOwn(found) ? 'participant' : 'user';
+}
