@@ -169,7 +169,7 @@ const SCENARIOS: Record<string, Scenario> = {
     async make() {
       await post(`/api/histories/${history}`, { name: 'For Bob' }, 'PUT');
       await post(`/api/histories/${history}/publish`, {}, 'PUT');
-      await post(`/api/histories/${history}/share_with_users`, { user_ids: ['bob@example.org'] }, 'PUT');
+      await post(`/api/histories/${history}/share_with_users`, { user_ids: ['bob'] }, 'PUT');
       await post(`/api/datasets/${table}/permissions`, { action: 'make_private' }, 'PUT');
       return [
         `/api/histories/${history}/sharing`,

@@ -98,6 +98,8 @@ class User {
   async changeSecrets(folder: string): Promise<string> {
     const { id } = await this.visitor.whoAmI();
     const key = await this.visitor.api<string>(`/api/users/${id}/api_key`, { method: 'POST' });
+    // A reset would revoke the keys of an account whose address is not proved.
+    await sendControlCommand(folder, 'user-verify', { login: this.name });
     this.password = `another ${this.password}`;
     await sendControlCommand(folder, 'user-passwd', { login: this.name, password: this.password });
     return key;

@@ -8,7 +8,10 @@ describe('an open page, with nodes at their own public URLs', () =>
     publicUrls: true,
     expected: [
       { matches: /failed response: 410 GET /, because: 'the account has moved' },
-      { matches: /failed request: net::ERR_CONNECTION_(REFUSED|RESET) GET /, because: 'the node was killed' },
+      {
+        matches: /failed request: net::ERR_(CONNECTION_(REFUSED|RESET)|SOCKET_NOT_CONNECTED) GET /,
+        because: 'the node was killed',
+      },
       {
         matches: /console error: .*\b(410|Network Error|Failed to fetch)\b/,
         because: 'the client logs these failures',

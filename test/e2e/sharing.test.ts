@@ -9,7 +9,13 @@ import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
-import { CHEAP_HASHING_SETTING, eventually, promoteTestUser, signUpTestUser } from '../support/stand-alone.js';
+import {
+  CHEAP_HASHING_SETTING,
+  eventually,
+  promoteTestUser,
+  signUpTestUser,
+  verifyTestUser,
+} from '../support/stand-alone.js';
 
 const scratch = scratchFolder('galaxy-sharing-');
 const network = new DemoNetwork({
@@ -79,7 +85,7 @@ it('a colleague at another node sees the same history by the same link, and keep
 
   await ana.api(`/api/histories/${history}/share_with_users`, {
     method: 'PUT',
-    json: { user_ids: ['bob@example.org'] },
+    json: { user_ids: ['bob'] },
   });
   await eventually('the history is listed as shared', async () => {
     const shared = await bob.api<History[]>('/api/histories/shared_with_me');
@@ -117,7 +123,11 @@ it('a shared page opens by link and is listed for its recipient on another node'
   const { visitor: max } = await signUpTestUser(network.node('south').ready.url, 'max');
   const text = { title: 'What we found', content: '# Phages', content_format: 'markdown' };
   const { id } = await zoe.api<History>('/api/pages', { method: 'POST', json: text });
-  await zoe.api(`/api/pages/${id}/share_with_users`, { method: 'PUT', json: { user_ids: ['max@example.org'] } });
+  const share = () =>
+    zoe.api(`/api/pages/${id}/share_with_users`, { method: 'PUT', json: { user_ids: ['max@example.org'] } });
+  expect(await share()).toMatchObject({ errors: [expect.stringContaining('has not proved')] });
+  await verifyTestUser(network.folderOf('south'), 'max');
+  expect(await share()).toMatchObject({ errors: [] });
   await eventually('the link leads to the page', async () => {
     const page = await max.fetch('/u/zoe/p/what-we-found', { headers: { accept: 'text/html' } });
     return page.status === 200 && new URL(page.url).search === `?id=${id}`;

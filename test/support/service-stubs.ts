@@ -24,7 +24,11 @@ export const unusedServiceStubs = {
   dynamicTools: {},
   workflows: {},
   fileSourceCatalog: new FileSourceCatalog(
-    { membershipsOf: () => ({ roles: [], groups: [], isAdmin: false }), places: undefined },
+    {
+      membershipsOf: () => ({ roles: [], groups: [], isAdmin: false }),
+      standingOf: async () => 'known',
+      places: undefined,
+    },
     { sources: [] },
   ),
   datatypes: { all: () => [] },

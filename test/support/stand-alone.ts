@@ -29,11 +29,12 @@ export async function startStandaloneTestNode(options: StandaloneTestNodeOptions
   return { program, ready, url: ready.url };
 }
 
+/** Registration is open, so that a test's users need no invitation where it makes the node reachable. */
 export function buildNodeStartArguments({ folder, listen, more = [] }: StandaloneTestNodeOptions): string[] {
   const address = listen.includes(':') ? listen : `${listen}:0`;
   return [
     ...['start', '--init', '--json', '--data', folder, '--listen', address],
-    ...['--log-level', 'warn', '--set', CHEAP_HASHING_SETTING, ...more],
+    ...['--log-level', 'warn', '--set', CHEAP_HASHING_SETTING, '--set', 'allowRegistration=true', ...more],
   ];
 }
 
@@ -89,8 +90,21 @@ export function isAlive(pid: number): boolean {
 /** Makes an existing user an administrator. `packageFolder` is that of an earlier release, which lacks `user promote`. */
 export async function promoteTestUser(folder: string, name: string, packageFolder?: string): Promise<void> {
   const email = `${name}@example.org`;
+  if (packageFolder === undefined) await verifyTestUser(folder, name);
   const args = packageFolder ? ['create', '--admin', '--email', email, '--password-stdin'] : ['promote', email];
   const options = { packageFolder, input: `${getTestPassword(name)}\n` };
   const { code, stderr } = await runProgramToExit('galaxy-node', ['user', ...args, '--data', folder], options);
+  if (code !== 0) throw new Error(stderr);
+}
+
+/** Proves the address of a user who has registered at a reachable node. */
+export async function verifyTestUser(folder: string, name: string): Promise<void> {
+  const { code, stderr } = await runProgramToExit('galaxy-node', [
+    'user',
+    'verify',
+    `${name}@example.org`,
+    '--data',
+    folder,
+  ]);
   if (code !== 0) throw new Error(stderr);
 }

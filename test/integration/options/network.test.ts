@@ -215,7 +215,7 @@ it('applies changes to the quota of hosted accounts and to the hosted institutio
       await scene.rehome(anna, host);
       await set('hosting.quotaBytes', 10, host);
       const quotaCheck = host.ask(({ accounts }) => accounts.usage.requireRoom(anna.account ?? '', 11));
-      await expect(scene.world.until(quotaCheck)).rejects.toMatchObject({ code: 'accounts/over-quota' });
+      await expect(scene.world.until(quotaCheck)).rejects.toMatchObject({ code: 'accounts/does-not-fit' });
       await set('hosting.institutions', [], host);
       await scene.untilAt(anna, home);
     },

@@ -22,7 +22,7 @@ it('heartbeats stay recent between nodes whose clocks differ, and are not stored
       scene.node('Uppsala').calendar.offsetMs = 3_600_000;
       scene.node('Freiburg').calendar.offsetMs = 7_200_000;
       await world.pass(60_000);
-      const commits: unknown[] = [];
+      const commits: (readonly { ns: string }[])[] = [];
       const { onCommit } = scene.node('Lyon');
       scene.node('Lyon').onCommit = (ops) => commits.push(ops) && onCommit(ops);
       for (let sample = 0; sample < 12; sample++) {
@@ -33,7 +33,8 @@ it('heartbeats stay recent between nodes whose clocks differ, and are not stored
           expect(Math.max(...ages)).toBeLessThan(AGE_MS_MAX);
         }
       }
-      expect(commits).toEqual([]);
+      // An idle node only renews the limit of its ids.
+      expect(commits.flat().filter(({ ns }) => ns !== 'ids')).toEqual([]);
       for (const node of world.nodes) node.calendar.offsetMs = 0;
       await scene.restart(world.coordinator);
     },

@@ -338,15 +338,22 @@ describe('a local-only account', () => {
         const [asAnna, asBob] = [await createSimApiClient(scene, anna), await createSimApiClient(scene, bob)];
         const id = getFirstHistoryId(anna);
         await asAnna('PUT', `/api/histories/${id}/publish`, home, {});
-        await asAnna('PUT', `/api/histories/${id}/share_with_users`, home, { user_ids: [bob.account] });
+        const share = () => asAnna('PUT', `/api/histories/${id}/share_with_users`, home, { user_ids: [bob.account] });
+        expect((await share()).body).toMatchObject({
+          users_shared_with: [],
+          errors: [expect.stringContaining('local-only')],
+        });
         const lists = async () => [
           (await asBob('GET', '/api/histories/published', home)).body,
           (await asBob('GET', '/api/histories/shared_with_me', home)).body,
         ];
         expect(await lists()).toEqual([[], []]);
         await runLocalOnlyCommand(scene, home, bob, true);
+        await share();
         expect(await lists()).toMatchObject([[{ id }], [{ id }]]);
-        for (const user of [anna, bob]) await runLocalOnlyCommand(scene, home, user, false);
+        await runLocalOnlyCommand(scene, home, bob, false);
+        expect(await lists()).toEqual([[], []]);
+        await runLocalOnlyCommand(scene, home, anna, false);
       },
       { nodes: 3, setups: {}, hasWeb: true },
     ));

@@ -2,7 +2,6 @@
 import { expect, it } from 'vitest';
 import { computeTextBlobId } from '../../sim/executor.js';
 import { getFirstHistoryId, runSimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
-import { SIM_USER_PASSWORD } from '../../sim/user.js';
 import { createTimedSimApiClient } from '../../support/scene-api.js';
 
 const play = (script: (scene: SimScenarioDriver) => Promise<void>) =>
@@ -163,9 +162,7 @@ it('a hidden library of an unreachable node gets the same response as a nonexist
   play(async (scene) => {
     const { world, home, anna, api } = await setUp(scene);
     const admin = await scene.user('admin', home);
-    await world.until(
-      home.command('user-promote', { login: admin.email, admin: true }),
-    );
+    await world.until(home.command('user-promote', { login: admin.email, admin: true }));
     const adminApi = await createTimedSimApiClient(scene, admin);
     const hidden = String((await adminApi(home, 'POST', '/api/libraries', { name: 'Cohort' })).body.id);
     const role = await adminApi(home, 'POST', '/api/roles', { name: 'cohort', description: 'cohort' });

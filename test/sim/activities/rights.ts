@@ -8,7 +8,6 @@ import { InvariantViolation, requireSingleHomeNode } from '../checks.js';
 import type { NodeMachine } from '../node-machine.js';
 import type { SimRandom } from '../random.js';
 import type { SimResearcher } from '../researcher.js';
-import { SIM_USER_PASSWORD } from '../user.js';
 import { requireSuccessBody, type SimApiResponse } from '../web.js';
 import type { SimCluster } from '../world.js';
 import type { SimUserActivity } from './activity.js';

@@ -13,6 +13,7 @@ export interface ResponseDifference {
 
 const VARIABLE_TEXTS: [pattern: RegExp, replacement: string][] = [
   [/(?<![0-9a-f])[0-9a-f]{8}(-?[0-9a-f]{4}){3}-?[0-9a-f]{12}(?![0-9a-f])/g, '<uuid>'],
+  [/(?<=-)[0-9a-f]{20}(?![0-9a-f])/g, '<secret of a link>'],
   [/(?<![0-9a-f])[0-9a-f]{16}(?![0-9a-f])/g, '<id>'],
   [/\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?( [AP]M)?/g, '<time>'],
   [/\b127(\.\d+){3}(:|%3A)\d+/g, '<address>'],

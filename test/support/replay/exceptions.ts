@@ -89,4 +89,40 @@ const ONE_BEHAVIOUR = [
   },
 ];
 
-export const REPLAY_EXCEPTIONS: ReplayException[] = ONE_BEHAVIOUR.map((selector) => ({ ...selector, ...LISTED }));
+const SAFE_DEFAULTS = [
+  {
+    request: /./,
+    changes: [/\S*\.(slug|username_and_slug|url) was .* and is ".*-<secret>"/],
+    note: 'The link of an item that is not published cannot be guessed.',
+  },
+  {
+    request: /^GET \/u\/owner\/.\/open/,
+    changes: ['status 302 became 404', 'status 200 became 404'],
+    note: 'A link is read from `username_and_slug`, and not composed.',
+  },
+  {
+    request: /\/can-stop$/,
+    changes: [/\.onlyHere\.changes was .*/],
+    note: 'New slugs and notifications are changes.',
+  },
+  {
+    request: /^GET \/api\/notifications/,
+    callers: ['other'],
+    changes: [/(the body|\.notifications) also has .*/, '.total_unread_count was 0 and is 4'],
+    note: 'The recipient of a share is notified.',
+  },
+];
+
+const CORRECTIONS = [
+  { request: /^GET \/admin\/users_list/, changes: [/\.rows\[\]\.last_login was null .*/], note: 'Sign-ins are shown.' },
+  {
+    request: /^GET \/api\/licenses/,
+    changes: [/\.referenceNumber was .*/],
+    note: 'SPDX numbers its licences anew in each edition.',
+  },
+];
+
+export const REPLAY_EXCEPTIONS: ReplayException[] = [
+  ...[...ONE_BEHAVIOUR, ...SAFE_DEFAULTS].map((selector) => ({ ...selector, ...LISTED })),
+  ...CORRECTIONS.map((selector) => ({ ...selector, ...LISTED, reason: 'the old result was wrong' as const })),
+];

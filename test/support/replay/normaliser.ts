@@ -17,6 +17,7 @@ const VARIABLE_TEXTS: [pattern: RegExp, replacement: string][] = [
   [/\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|\+00:00)?/g, '<time>'],
   [/\b127(\.\d+){3}((:|%3A)\d+)?/g, '<address>'],
   [/[\w./-]*\/galaxy-replay-[\w./-]*/g, '<path>'],
+  [/(?<=-)[0-9a-f]{20}(?![0-9a-f])/g, '<secret>'],
   [/12D3Koo\w+/g, '<peer>'],
 ];
 /** Times of background passes, which are null until the first one. */

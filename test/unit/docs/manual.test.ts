@@ -107,6 +107,12 @@ describe('the rendered manual', () => {
       ['accounts/bad-link', 'reference/errors.html#row-accounts-bad-link'],
       ['This password reset link has already been used', 'reference/errors.html#row-accounts-bad-link'],
       ['galaxy-node backup verify', 'reference/cli.html#galaxy-node-backup-verify'],
+      ['change password', 'users/guide.html#change-your-password'],
+      ['forgot password', 'users/guide.html#if-you-forgot-your-password'],
+      ['delete my account', 'users/sharing.html#delete-your-account'],
+      ['quota', 'operate/groups.html#set-a-quota'],
+      ['create a group', 'operate/groups.html#create-a-group'],
+      ['data library', 'operate/groups.html#create-a-data-library'],
       ['How do I share a history?', 'users/sharing.html'],
     ])('for %s', (query, page) => {
       expect(search(query)[0]?.url).toContain(`${MANUAL_PATH}/${page}`);

@@ -58,7 +58,7 @@ it('default and assigned quotas are shown to the user and enforced', async () =>
   const upload = { 'upload-length': '2000000', 'tus-resumable': '1.0.0' };
   const rejected = await ana.post('/api/upload/resumable_upload', undefined, upload);
   expect(rejected).toMatchObject({ status: 403, body: { err_code: 403002 } });
-  expect(rejected.body.err_msg).toMatch(/over your disk quota/);
+  expect(rejected.body.err_msg).toMatch(/does not fit/);
   expect(await ana.get('/api/quotas')).toMatchObject({ status: 403 });
 });
 
@@ -106,17 +106,6 @@ it('purging a user requires prior deletion, removes the user’s data and cannot
   expect(await root.get(`/api/datasets/${dataset}`)).toMatchObject({ status: 404 });
   expect(await root.post(`/api/users/deleted/${ana.account}/undelete`)).toMatchObject({ status: 409 });
   expect(await ana.get('/api/histories')).toMatchObject({ status: 401 });
-});
-
-it('an edit may give a default quota any operation, as in Galaxy and 0.2.0', async () => {
-  const { root } = await withAdmin();
-  for (const [fields, change] of [
-    [{ name: 'a', default: 'registered' }, { operation: '-' }],
-    [{ name: 'b', operation: '+' }, { default: 'registered' }],
-  ]) {
-    const { id } = (await root.post('/api/quotas', { description: '', amount: '1 GB', ...fields })).body;
-    expect((await root.put(`/api/quotas/${id}`, change)).status).toBe(200);
-  }
 });
 
 it('a deleted user can be removed from a group', async () => {

@@ -98,8 +98,7 @@ describe('an anonymous user', () => {
     expect((await other.get(`/api/datasets/${dataset.id}/display`)).status).toBe(403);
     expect((await visitor.get(`/api/histories/${own.id}`)).status).toBe(403);
     expect((await visitor.get(`/api/datasets/${anasDataset.id}/display`)).status).toBe(403);
-    await ana.put(`/api/histories/${own.id}/enable_link_access`);
-    await visitor.get('/u/ana/h/of-ana');
+    await visitor.get(`/${(await ana.put(`/api/histories/${own.id}/enable_link_access`)).body.username_and_slug}`);
     expect((await visitor.get(`/api/datasets/${anasDataset.id}/display`)).text).toBe('of Ana\n');
     const copy = (await visitor.post('/api/histories', { history_id: own.id })).body;
     expect(copy.name).toBe("Copy of 'Of Ana'");

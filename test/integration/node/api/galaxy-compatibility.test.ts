@@ -254,8 +254,8 @@ it('a history’s sharing link redirects to the history, or returns 404 if it is
     status: 404,
     text: expect.stringContaining('Shared history not found'),
   });
-  await ana.put(`/api/histories/${history}/enable_link_access`);
-  expect(await bob.get('/u/ana/h/work')).toMatchObject({
+  const link = (await ana.put(`/api/histories/${history}/enable_link_access`)).body.username_and_slug;
+  expect(await bob.get(`/${link}`)).toMatchObject({
     status: 302,
     headers: { location: `/published/history?id=${history}` },
   });

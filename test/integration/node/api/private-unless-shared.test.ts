@@ -15,6 +15,11 @@ async function permit(user: TestUser, id: string, body: object): Promise<void> {
   expect((await user.put(`/api/datasets/${id}/permissions`, body)).status).toBe(200);
 }
 
+/** Turns an item's link on, and returns its path. */
+async function openLink(owner: TestUser, url: string): Promise<string> {
+  return `/${(await owner.put(`${url}/enable_link_access`)).body.username_and_slug}`;
+}
+
 async function setUp() {
   const api = await openTestApi();
   const [ana, bob, root] = [await api.user('ana'), await api.user('bob'), await api.user('root', { admin: true })];
@@ -35,9 +40,8 @@ describe('a sharing link', () => {
     const { ana, bob, browser, url, dataset } = await setUp();
     // Enabling the link lifts this restriction, which must not make the dataset public.
     await permit(ana, dataset, { action: 'make_private' });
-    await ana.put(`${url}/enable_link_access`);
     const [invited, stranger] = [browser(), browser()];
-    await invited.get('/u/ana/h/reads');
+    await invited.get(await openLink(ana, url));
     const reads = async (user: TestUser) => [(await user.get(url)).status, await status(user, dataset)];
     expect(await reads(invited)).toEqual([200, 200]);
     expect([await reads(stranger), await reads(bob)].flat()).toEqual([403, 403, 403, 403]);
@@ -52,8 +56,8 @@ describe('a sharing link', () => {
   it('does not grant access to the owner’s other link-shared histories', async () => {
     const { ana, bob, url } = await setUp();
     const other = `/api/histories/${await newHistory(ana, 'Other')}`;
-    for (const one of [url, other]) await ana.put(`${one}/enable_link_access`);
-    await bob.get('/u/ana/h/reads');
+    await openLink(ana, other);
+    await bob.get(await openLink(ana, url));
     expect([(await bob.get(url)).status, (await bob.get(other)).status]).toEqual([200, 403]);
   });
 });
@@ -209,7 +213,7 @@ describe('an access restriction', () => {
     await root.delete(`/api/libraries/datasets/${inLibrary}`);
     expect(await statuses(bob, [dataset, inLibrary])).toEqual([403, 403]);
     await ana.delete(`/api/datasets/${first}?purge=true`);
-    expect((await bob.get(`/api/datasets/${first}`)).body.peek).not.toContain('ACGT');
+    expect(await status(bob, first)).toBe(403);
   });
 
   it('on an imported copy leaves the library dataset accessible', async () => {

@@ -309,8 +309,8 @@ describe('the query of a source URL', () => {
   });
 });
 
-describe('what was removed before the sharing began', () => {
-  it('is in no list, count, export or copy of a history, even after it is deleted again', async () => {
+describe('what was removed', () => {
+  it('is in no list, count, export or copy of a history, whether it was deleted before or after the sharing began', async () => {
     const { ana, bob, url, paste, collect, share, readAll, importHistory } = await setUp();
     const [early, late] = [await paste(SECRET, undefined, `${SECRET}\n`), await paste('late')];
     const [deletedList, list] = [await collect(SECRET, { late }), await collect('list', { early })];
@@ -325,11 +325,11 @@ describe('what was removed before the sharing began', () => {
     await ana.put(`/api/datasets/${early}`, { deleted: true });
     await ana.delete(`${url}/contents/dataset_collections/${deletedList}`);
     await ana.delete(`/api/datasets/${late}`);
-    expect((await bob.get(`${url}/contents`)).body).toMatchObject([{ id: late, deleted: true }, { id: list }]);
-    expect((await bob.get(url)).body).toMatchObject({ size: 5, contents_active: { active: 1, deleted: 1 } });
+    expect((await bob.get(`${url}/contents`)).body).toMatchObject([{ id: list }]);
+    expect((await bob.get(url)).body).toMatchObject({ size: 0, contents_active: { active: 1, deleted: 0 } });
     const paths = [`datasets/${late}`, `datasets/${early}`, `dataset_collections/${deletedList}`];
     expect(await Promise.all(paths.map(async (path) => (await bob.get(`/api/${path}`)).status))).toEqual([
-      200, 403, 403,
+      403, 403, 403,
     ]);
     expect((await readAll(bob)) + (await readAll(bob, await importHistory()))).not.toContain(SECRET);
     await ana.put(`/api/datasets/${early}`, { deleted: false });
@@ -369,29 +369,26 @@ describe('what was removed before the sharing began', () => {
     }
   });
 
-  it('does not grow when a sharing setting is repeated', async () => {
-    const { ana, anonymous, url, paste } = await setUp();
-    const dataset = `/api/datasets/${await paste('withdrawn')}`;
+  it('does not include a page’s revisions since it was shared, when a sharing setting is repeated', async () => {
+    const { ana, anonymous, url } = await setUp();
     const page = `/api/pages/${(await ana.post('/api/pages', { title: 'Results', content: 'first' })).body.id}`;
     for (const path of [url, page]) await ana.put(`${path}/publish`);
-    await ana.delete(dataset);
     await ana.put(page, { content: 'second' });
     for (const path of [url, page]) {
       await ana.put(`${path}/publish`);
       expect((await ana.put(path, { published: true, importable: true, deleted: false })).status).toBe(200);
     }
-    expect((await anonymous.get(dataset)).status).toBe(200);
     expect((await anonymous.get(`${page}/revisions`)).body).toHaveLength(2);
   });
 
-  it('depends on when each reader got access', async () => {
+  it('is closed whenever each reader got access', async () => {
     const { ana, bob, anonymous, url, paste, share } = await setUp();
     const id = await paste('withdrawn');
     await share();
     await ana.delete(`/api/datasets/${id}`);
     await ana.put(`${url}/publish`);
     const path = `/api/datasets/${id}`;
-    expect([(await bob.get(path)).status, (await anonymous.get(path)).status]).toEqual([200, 403]);
+    expect([(await bob.get(path)).status, (await anonymous.get(path)).status]).toEqual([403, 403]);
   });
 
   it('includes the earlier revisions and titles of a page', async () => {

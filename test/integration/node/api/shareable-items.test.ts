@@ -34,15 +34,12 @@ describe.each(KINDS)('$path', ({ path, letter, page, made, shown }) => {
 
   it('is accessible by link until the owner disables the link', async () => {
     const { ana, bob, browser, id, url } = await withItem();
-    const link = `/u/ana/${letter}/what-we-found`;
     expect(await bob.get(url)).toMatchObject({ status: 403 });
-    expect(await bob.get(link)).toMatchObject({ status: 404 });
     expect((await ana.get(`${url}/sharing`)).body).toMatchObject({ title: 'What we found', importable: false });
-    expect((await ana.put(`${url}/enable_link_access`)).body).toMatchObject({
-      importable: true,
-      published: false,
-      username_and_slug: link.slice(1),
-    });
+    const opened = (await ana.put(`${url}/enable_link_access`)).body;
+    expect(opened).toMatchObject({ importable: true, published: false });
+    const link = `/${opened.username_and_slug}`;
+    expect(await bob.get(`/u/ana/${letter}/what-we-found`)).toMatchObject({ status: 404 });
     for (const reader of [bob, browser()]) {
       expect(await reader.get(url)).toMatchObject({ status: 403 });
       expect(await reader.get(link)).toMatchObject({

@@ -75,12 +75,12 @@ it('keeps the sign-in page for work, for restricted datasets and for ids that na
 });
 
 it('opens an item that is shared by link only after the link, and gives its reader no history', async () => {
-  const { browser, history, share } = await openScene();
-  await share('enable_link_access');
+  const { ana, browser, history } = await openScene();
+  const link = (await ana.put(`/api/histories/${history}/enable_link_access`)).body.username_and_slug;
   const reader = browser();
   const address = `/published/history?id=${history}`;
   expect(await decide(reader, [address])).toEqual({ [address]: 'sign-in' });
-  expect((await reader.get('/u/ana/h/reads', NAVIGATION)).headers.location).toBe(address);
+  expect((await reader.get(`/${link}`, NAVIGATION)).headers.location).toBe(address);
   expect(await decide(reader, [address])).toEqual({ [address]: 'read-only' });
   expect((await reader.get('/history/current_history_json')).text).toBe('null');
   expect((await reader.post('/api/histories', { history_id: history })).status).toBe(403);

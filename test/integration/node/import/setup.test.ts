@@ -503,7 +503,7 @@ describe('the settings', () => {
     expect(report.settings.map(({ name, outcome, command, option }) => [name, outcome, command ?? option])).toEqual([
       ['brand', 'option', 'brand'],
       ['require_login', 'recommended', set('requireLogin true')],
-      ['allow_user_creation', 'option', 'allowRegistration'],
+      ['allow_user_creation', 'optional', set('allowRegistration true')],
       ['allow_user_impersonation', 'optional', set('allowUserImpersonation true')],
       ['smtp_server', 'recommended', set('mail.server mail.example.org:25')],
       ['smtp_password', 'recommended', set('mail.passwordFile /PATH/OF/PASSWORD_FILE')],

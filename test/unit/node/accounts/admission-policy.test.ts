@@ -25,8 +25,8 @@ it.each([
   ['ada@un\u0456.example', false],
 ])('the domain list allows %s: %s', (email, isAllowed) => {
   for (const action of ['sign-up', 'change-email'] as const) {
-    expect(getSignUpOrSignInRuleError(rules, { action, email, source: 'user' }) === undefined).toBe(isAllowed);
-    expect(getSignUpOrSignInRuleError(rules, { action, email, source: 'admin' })).toBeUndefined();
+    expect(getSignUpOrSignInRuleError(rules, { action, email, source: 'user' }, true) === undefined).toBe(isAllowed);
+    expect(getSignUpOrSignInRuleError(rules, { action, email, source: 'admin' }, true)).toBeUndefined();
   }
 });
 

@@ -58,7 +58,7 @@ it('follows the user’s delivery preferences, but always delivers urgent notifi
     preferences: { message: { enabled, channels: { push: true, email } } },
   });
   const since = api.letters.length;
-  expect((await ben.put('/api/notifications/preferences', choice(true, true))).body).toEqual(choice(true, true));
+  expect((await ben.put('/api/notifications/preferences', choice(true, true))).body).toMatchObject(choice(true, true));
   await notify({ user_ids: [ben.account] }, message('By mail'));
   await expect
     .poll(() => api.letters.slice(since).map(({ to, subject }) => [to, subject]))

@@ -127,7 +127,7 @@ it.each([
   [true, 'accepted'],
 ])('counts only live pages towards the limit (10,000 pages with deleted = %s)', async (deleted, outcome) => {
   const append = async (_account: string, build: (view: unknown) => unknown) => {
-    build({ list: () => Array(10_000).fill({ deleted }) });
+    build({ get: () => undefined, list: () => Array(10_000).fill({ deleted }) });
     throw new Error('accepted');
   };
   const pages = new GalaxyPageService({ log: { append }, ids: { next: () => 'a' }, clock: { now: () => 0 } } as never);

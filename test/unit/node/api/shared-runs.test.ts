@@ -79,6 +79,7 @@ it('a reader of a run needs access to both its history and its workflow', async 
   const readerView = await api.core.log.view(bert.account);
   const policy = {
     rolesOf: () => new Set<string>(),
+    isInstitutionRole: () => false,
     isUnconfirmed: () => false,
     admitsVisitors: false,
     isReadById: () => false,

@@ -145,7 +145,12 @@ it("a page's author is asked about the datasets that its readers cannot open", a
   const opened = (await owner.put(`/api/pages/${id}/publish`)).body;
   expect(opened).toMatchObject({ extra: { can_change: [{ id: dataset }], cannot_change: [] } });
   expect(await isOpenTo(api.anonymous)).toBe(false);
-  const answer = { user_ids: [], share_option: 'make_accessible_to_shared' };
+  await owner.put(`/api/pages/${id}/share_with_users`, {
+    user_ids: [bob.account],
+    share_option: 'make_accessible_to_shared',
+  });
+  expect([await isOpenTo(api.anonymous), await isOpenTo(bob)]).toEqual([false, true]);
+  const answer = { user_ids: [], share_option: 'make_public' };
   expect((await owner.put(`/api/pages/${id}/share_with_users`, answer)).body).toMatchObject({ extra: null });
   expect(await isOpenTo(api.anonymous)).toBe(true);
   await owner.put(`/api/pages/${id}/disable_link_access`);

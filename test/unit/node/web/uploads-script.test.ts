@@ -41,9 +41,31 @@ function openPage() {
       entry,
     };
   };
+  const texts: { data: string }[] = [];
+  let onChange = () => {};
+  /** Shows a text in the page, and returns what the script leaves of it. */
+  const render = (data: string) => {
+    texts.push({ data });
+    onChange();
+    return texts.at(-1)?.data;
+  };
+  const createTreeWalker = () => {
+    const rest = [...texts];
+    const walker = { currentNode: rest[0], nextNode: () => (walker.currentNode = rest.shift()) };
+    return walker;
+  };
   const window: Record<string, unknown> = {
     location: { href: 'https://node.example/', origin: 'https://node.example' },
+    MutationObserver: class {
+      constructor(run: () => void) {
+        onChange = run;
+      }
+      observe(): void {}
+    },
+    NodeFilter: {},
+    setTimeout: () => {},
     document: {
+      createTreeWalker,
       createElement: (tag: string) => (tag === 'div' ? banner() : { style: {} }),
       body: { append: (part: ReturnType<typeof banner>) => shown.push(part.entry) },
     },
@@ -56,8 +78,16 @@ function openPage() {
     request.open(method, url);
     request.send(status, body);
   };
-  return { shown, call };
+  return { shown, call, render };
 }
+
+it("replaces the client's dump of a forbidden upload by the reason", () => {
+  const { call, render } = openPage();
+  const body = JSON.stringify({ err_msg: 'This file does not fit.' });
+  call('POST', UPLOADS, 403, body);
+  expect(render(`tus: unexpected response (response text: ${body}, request id: n/a)`)).toBe('This file does not fit.');
+  expect(render('reads.fastq')).toBe('reads.fastq');
+});
 
 it('shows one banner with the reason for a rejected upload, until the upload continues', () => {
   const { shown, call } = openPage();

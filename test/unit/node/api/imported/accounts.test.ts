@@ -71,10 +71,8 @@ it('keeps the limit until the owner publishes the item anew', async () => {
   const { user, share, url, history } = await importUser('bea', { requiresSignIn: true });
   await share(PUBLISHED);
   await user.put(url, { ...PUBLISHED, name: 'Renamed' });
-  await user.put(`${url}/unpublish`);
-  expect([(await api.anonymous.get('/u/bea/h/reads')).status, (await reader.get('/u/bea/h/reads')).status]).toEqual([
-    404, 302,
-  ]);
+  const link = `/${(await user.put(`${url}/unpublish`)).body.username_and_slug}`;
+  expect([(await api.anonymous.get(link)).status, (await reader.get(link)).status]).toEqual([404, 302]);
   await user.put(`${url}/publish`);
   expect([(await api.anonymous.get(url)).status, await isListed(api.anonymous, history)]).toEqual([200, true]);
 });

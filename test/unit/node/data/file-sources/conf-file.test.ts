@@ -21,7 +21,7 @@ afterAll(() => rmSync(root, { recursive: true }));
 const NAMES = { id: '1', email: 'ada@example.org', username: 'ada' };
 
 function load(text: string, more: Partial<FileSourceConfOptions> = {}, adminFiles?: AdminFiles) {
-  const fixed = { file, userFolder: null, takenIds: [], ownPaths: [join(root, 'node')], unprovenNames: [] };
+  const fixed = { file, userFolder: null, takenIds: [], ownPaths: [join(root, 'node')], areNamesClaimable: false };
   return loadFileSourceConf({ ...fixed, environment: { SECRET: 's3cret' }, ...more }, text, adminFiles);
 }
 
@@ -33,9 +33,12 @@ async function buildOne(entry: string) {
 
 async function openCatalog(text: string, user: { roles?: string[]; groups?: string[]; isAdmin?: boolean }) {
   const membershipsOf = () => ({ roles: [], groups: [], isAdmin: false, ...user });
-  return Object.assign(new FileSourceCatalog({ membershipsOf, places: undefined }, { sources: [] }), {
-    conf: await load(text),
-  });
+  return Object.assign(
+    new FileSourceCatalog({ membershipsOf, standingOf: async () => 'known', places: undefined }, { sources: [] }),
+    {
+      conf: await load(text),
+    },
+  );
 }
 
 it.each([
@@ -233,10 +236,10 @@ it('offers an entry with preferences as a template whose host is checked', async
 });
 
 it('warns if a folder is named after something that anyone can register', async () => {
-  const { problems } = await load('', { userFolder: '/srv/incoming', unprovenNames: ['email'] });
+  const entry = (field: string) => `- {type: posix, id: a, root: '/srv/a/\${user.${field}}'}`;
+  const { problems } = await load(entry('username'), { areNamesClaimable: true });
   expect(problems).toMatchObject([{ level: 'warning', message: expect.stringContaining('allowRegistration') }]);
-  const named = await load('- {type: posix, id: a, root: /srv/a, requires_roles: a@b.c}', { unprovenNames: ['email'] });
-  expect(named.problems).toMatchObject([{ level: 'warning' }]);
+  expect((await load(entry('email'), { areNamesClaimable: true })).problems).toEqual([]);
 });
 
 it('warns of an open folder that contains those of users', async () => {

@@ -13,7 +13,11 @@ const router = new JobRouter(
   {
     belongsTo: () => ({ roles: [], groups: [] }),
     fileSourceCatalog: new FileSourceCatalog(
-      { membershipsOf: () => ({ roles: [], groups: [], isAdmin: false }), places: undefined },
+      {
+        membershipsOf: () => ({ roles: [], groups: [], isAdmin: false }),
+        standingOf: async () => 'known',
+        places: undefined,
+      },
       { sources: [{ id: 'runs', label: 'Runs', doc: '', folder: '/srv/runs' }] },
     ),
     isInstitutionNode: (peer) => peer === 'sibling',

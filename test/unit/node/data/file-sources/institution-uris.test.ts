@@ -75,7 +75,7 @@ function createDeferred({ account = 'ada', sourceNode, copiedFrom }: Record<stri
 
 const createCatalog = (places: SourcePlaces) =>
   new FileSourceCatalog(
-    { membershipsOf: () => ({ roles: [], groups: [], isAdmin: false }), places },
+    { standingOf: async () => 'known', membershipsOf: () => ({ roles: [], groups: [], isAdmin: false }), places },
     { sources: SOURCES.slice(0, 1) },
   );
 

@@ -38,9 +38,12 @@ async function openCatalog(folderName = '$user.username', text = '') {
     ...{ clock: systemClock, logger: silentLogger },
   });
   const membershipsOf = () => ({ roles: [], groups: [], isAdmin: false });
-  const catalog = new FileSourceCatalog({ membershipsOf, personal, places: undefined }, { sources: [] });
+  const catalog = new FileSourceCatalog(
+    { membershipsOf, personal, standingOf: async () => 'known', places: undefined },
+    { sources: [] },
+  );
   const base = join(root, 'incoming');
-  const fixed = { takenIds: [], ownPaths: [], unprovenNames: [], environment: {} };
+  const fixed = { takenIds: [], ownPaths: [], areNamesClaimable: false, environment: {} };
   catalog.conf = await loadFileSourceConf(
     { ...fixed, file: join(root, 'conf.yml'), userFolder: `${base}/${folderName}` },
     text,
