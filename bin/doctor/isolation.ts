@@ -11,12 +11,7 @@ import {
   selectRefusedJobs,
 } from '../../node/jobs/isolation/requirement.js';
 import type { JobRunSpec } from '../../node/jobs/run-spec.js';
-import {
-  describeProfileRemedy,
-  findAppArmorRemedy,
-  findContainerRemedy,
-  probeBubblewrap,
-} from '../../node/jobs/runners/bubblewrap.js';
+import { describeProfileRemedy, findSandboxRemedy, probeBubblewrap } from '../../node/jobs/runners/bubblewrap.js';
 import { prepareLaunchCommand, type ToolCommandWorkload } from '../../node/jobs/runners/start.js';
 import type { NodeOptions } from '../../node/options.js';
 import { type AddressOptions, explainReachability } from '../../node/remote/reachability.js';
@@ -69,10 +64,7 @@ export async function checkSandbox(): Promise<DoctorCheckResult> {
     const [program = '', ...words] = prepareLaunchCommand(spec, work, start).argv;
     const { hasWorked, said } = await tryRunProgramOnSearchPath([program, ...words], PATH);
     if (hasWorked) return createDoctorOkResult('bubblewrap works.');
-    return createDoctorWarning(
-      `bubblewrap does not work (${said.split('\n')[0]}). ${effect}`,
-      findContainerRemedy() ?? findAppArmorRemedy() ?? 'Allow user namespaces, as docs/tools/isolation.md describes.',
-    );
+    return createDoctorWarning(`bubblewrap does not work (${said.split('\n')[0]}). ${effect}`, findSandboxRemedy());
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }

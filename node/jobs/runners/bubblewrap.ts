@@ -95,11 +95,14 @@ export async function probeBubblewrap(searchPath: string): Promise<JobIsolationS
   }
   return {
     cause: `bubblewrap does not work on this machine (${failure})`,
-    remedy:
-      findContainerRemedy() ??
-      findAppArmorRemedy() ??
-      'Allow user namespaces for the node (see docs/tools/isolation.md), and restart it.',
+    remedy: findSandboxRemedy(),
   };
+}
+
+/** A container on a machine with AppArmor may need both remedies. */
+export function findSandboxRemedy(): string {
+  const found = [findContainerRemedy(), findAppArmorRemedy()].filter(Boolean).join(' ');
+  return found || 'Allow user namespaces for the node (see docs/tools/isolation.md), and restart it.';
 }
 
 /** Returns what to do about a failing bubblewrap if this process runs in a container, which its engine marks with a file. */
