@@ -185,6 +185,8 @@ const SCENARIOS: Record<string, Scenario> = {
         return shared.some(({ id }) => id === history) && visited.status === 200;
       });
       await post(`/api/histories/${history}/unpublish`, {}, 'PUT');
+      // Unpublishing replaces the link, which is read again after the failback.
+      await post(`/api/histories/${history}/slug`, { new_slug: 'for-bob' }, 'PUT');
     },
   },
 

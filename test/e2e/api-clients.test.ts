@@ -6,10 +6,9 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
-import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
-import { CHEAP_HASHING_SETTING, eventually, getTestPassword } from '../support/stand-alone.js';
+import { CHEAP_HASHING_SETTING, eventually, promoteTestUser } from '../support/stand-alone.js';
 import { FakeToolShed, readRepositoryFiles } from '../support/tool-shed.js';
 import { UpgradeTestUser } from '../support/upgrade/user.js';
 
@@ -118,8 +117,7 @@ beforeAll(async () => {
   Object.assign(urls, { node: node.ready.url, network: network.networkUrl });
   for (const name of ['admin', 'user', 'other'] as const)
     keys[name] = (await UpgradeTestUser.signUp(name, urls.node)).key;
-  const admin = { email: 'admin@example.org', username: 'admin', admin: true, password: getTestPassword('admin') };
-  await sendControlCommand(node.folder, 'user-create', admin);
+  await promoteTestUser(node.folder, 'admin');
   await eventually('the network serves the user', () => new Client(urls.network, keys.user).json('users/current'));
 });
 

@@ -148,6 +148,8 @@ function buildRequestOptions({ things }: ApiFixtureUser): Record<string, Request
     'POST /api/unprivileged_tools': { body: { src: 'representation', representation: USER_TOOL } },
     'POST /api/unprivileged_tools/build': { body: { src: 'representation', representation: USER_TOOL } },
     'POST /api/unprivileged_tools/runtime_model': { body: { src: 'representation', representation: USER_TOOL } },
+    'POST /api/users/{user_id}/api_key': { body: { keep_existing: true } },
+    'PUT /api/users/{user_id}/api_key/inputs': { body: { keep_existing: true } },
     'POST /api/users': {
       body: { username: 'by-an-admin', email: 'by-an-admin@example.org', password: 'long enough' },
     },

@@ -50,16 +50,17 @@ describe.each(Object.entries(CONTROLS))('%s:', (_subject, table) => {
 });
 
 describe.each([
-  ['histories', 'history', '/u/ada/h/phage-history'],
-  ['pages', 'page', '/u/ada/p/phage-notes'],
-  ['workflows', 'workflow', '/u/ada/w/phage-workflow'],
-  ['visualizations', 'visualization', '/u/ada/v/phage-table'],
-])('the sharing page of %s', (kind, item, link) => {
+  ['histories', 'history'],
+  ['pages', 'page'],
+  ['workflows', 'workflow'],
+  ['visualizations', 'visualization'],
+])('the sharing page of %s', (kind, item) => {
   const address = `/${kind}/sharing?id={${item}}`;
   const toggle = (control: string) => (page: Page) =>
     page.locator(`.make-${control} label`).click({ position: { x: 5, y: 5 } });
   const canColleagueRead = async () => {
-    await colleague.open(link);
+    const sharing = await walker.page.request.get(`${url}/api/${kind}/${items[item]}/sharing`);
+    await colleague.open(`/${(await sharing.json()).username_and_slug}`);
     return (await colleague.fetch(`/api/${kind}/${items[item]}`)).status === 200;
   };
   const isListed = async () =>

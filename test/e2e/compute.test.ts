@@ -39,7 +39,12 @@ beforeAll(async () => {
     destinations: { here: { runner: 'local' } },
   };
   writeFileSync(at('tpv.yml'), JSON.stringify(rules));
-  const options = { 'tools.folders': [at('tools')], 'jobs.tpv': [at('tpv.yml')], 'storage.minFreeBytes': 2 ** 20 };
+  const options = {
+    'tools.folders': [at('tools')],
+    'jobs.readable': [scratch.path],
+    'jobs.tpv': [at('tpv.yml')],
+    'storage.minFreeBytes': 2 ** 20,
+  };
   const more = Object.entries(options).flatMap(([name, value]) => ['--set', `${name}=${JSON.stringify(value)}`]);
   ({ visitor, history } = await signUpTestUser(
     (await startStandaloneTestNode({ folder, listen: getLoopbackAddress(3, 61), more })).url,

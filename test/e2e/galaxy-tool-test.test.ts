@@ -9,7 +9,7 @@ import { packageRoot } from '../../protocol/runtime/package.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { programPath } from '../support/programs.js';
-import { getTestPassword, startStandaloneTestNode } from '../support/stand-alone.js';
+import { startStandaloneTestNode } from '../support/stand-alone.js';
 import { UpgradeTestUser } from '../support/upgrade/user.js';
 
 const RUNNER = process.env.GALAXY_TEST_TOOL_RUNNER ?? programPath('galaxy-tool-test');
@@ -57,8 +57,7 @@ describe.skipIf(RUNNER === undefined && process.env.CI !== 'true')('galaxy-tool-
       more,
     });
     admin = await UpgradeTestUser.signUp('admin', url);
-    const account = { email: 'admin@example.org', username: 'admin', admin: true, password: getTestPassword('admin') };
-    await sendControlCommand(join(folder, 'node'), 'user-create', account);
+    await sendControlCommand(join(folder, 'node'), 'user-promote', { login: 'admin', admin: true });
   });
 
   it.each(['pick_column', 'cat1', '__SAMPLE_SHEET_TO_TABULAR__'])('passes the tests of %s', async (tool) => {

@@ -108,8 +108,6 @@ it('a node without an administrator says how to create one, but shows its paths 
   expect(text).toMatch(/^Galaxy node\s+Try an example.*Upload your data.*Read the guide.*no administrator/s);
   expect(text).toContain(command ?? 'no command was printed');
   expect(text).not.toContain('introductory');
-  const proxied = await fetch(`${url}/welcome`, { headers: { 'x-forwarded-for': '192.0.2.1' } });
-  expect(await proxied.text()).not.toContain('user create');
 });
 
 it('a visitor registers, and sees the right chart without another click', async () => {
@@ -189,4 +187,10 @@ it('the example says so when the quota is full', async () => {
     .getByText(/did not finish.*over your disk quota/)
     .waitFor();
   await browser.screenshot('quota');
+});
+
+it('after a request through a proxy, the node offers neither registration nor its paths', async () => {
+  const text = await (await fetch(`${url}/welcome`, { headers: { 'x-forwarded-for': '192.0.2.1' } })).text();
+  expect(text).toContain('Sign in and run the example');
+  expect(text).not.toMatch(/Register|--data/);
 });

@@ -69,7 +69,7 @@ const TOOL_PAGES: PageTable = {
 
 const INVOCATION = '/workflows/invocations/{invocation}';
 const WORKFLOW_PAGES: PageTable = {
-  '/workflows/list': ['Phage workflow 2 steps', 'workflow of ada'],
+  '/workflows/list': ['Phage workflow never run', 'workflow of ada'],
   '/workflows/list_shared_with_me': ['workflow of grace'],
   '/workflows/list_published': ['Phage workflow ada'],
   '/workflows/create': ['Create workflow', 'Workflow annotation'],
