@@ -91,7 +91,7 @@ export const accountErrors = defineErrors('accounts', {
   'unverified-admin': {
     kind: 'conflict',
     say: 'The address {email} was registered but never confirmed, so the account was not made an administrator.',
-    mend: 'If the account belongs to the right person, run `galaxy-node user verify` first.',
+    mend: 'If the account belongs to the right person, run `galaxy-node user verify {email}` first.',
   },
   'no-mail': {
     kind: 'not-implemented',

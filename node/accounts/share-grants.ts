@@ -39,7 +39,8 @@ interface RecipientState {
   isAddressClaimed: boolean;
 }
 
-const OTHER_WAYS = "Ask the person for her public name and share with that, use her course's role, or send her a link.";
+const OTHER_WAYS =
+  "Nothing was changed. Replace this entry by the person's public name, or use her course's role or a link.";
 
 function describeRecipient(view: AccountView | undefined): RecipientState | undefined {
   const record = view?.get('account', view.account);

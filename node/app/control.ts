@@ -1,5 +1,6 @@
 /** Builds the handlers for the commands that a running node receives on its control socket. Called by node.ts. */
 
+import { httpBaseUrlSchema } from '../../protocol/calls/shapes.js';
 import { formatBackupStatus, readBackupStatus } from '../../protocol/ops/backup/record.js';
 import { createBackupHandlers } from '../../protocol/ops/backup/service.js';
 import { createConfigControlHandlers } from '../../protocol/runtime/config/live-options.js';
@@ -88,7 +89,7 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
     ...createBackupHandlers({ folder, store, blobs: () => blobs, clock, log: logger }),
     ...createUserCommandHandlers(accounts),
     ...createPasswordResetLinkCommands(accounts, passwords),
-    ...createInvitationCommands(accounts, deps.url),
+    ...createInvitationCommands(accounts, () => httpBaseUrlSchema.safeParse(options.publicUrl).data ?? deps.url()),
     ...createUnprovedUserCommands(core),
     ...createUserAdminHandlers({
       accounts,

@@ -33,5 +33,6 @@ export async function shareEmbeddedItems(
   for (const item of idsOf('workflow')) await deps.workflows.shown.show(view.account, item, { importable: true });
   for (const item of idsOf('visualization'))
     await deps.savedVisualizations.shown.show(view.account, item, { importable: true });
-  return [];
+  // Opening a dataset to named users leaves it closed to those with the page's link, so the author is asked again.
+  return deps.shareGrants.listClosedInPage(view, id).filter(({ canOpen }) => canOpen);
 }
