@@ -12,7 +12,7 @@ import { type FaultyFront, STUCK_FAULT, startFaultyFront } from '../support/file
 import { type FileServer, startWebDavServer } from '../support/file-servers/file-servers.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { itWithPrograms, programPath } from '../support/programs.js';
-import { CHEAP_HASHING_SETTING, eventually } from '../support/stand-alone.js';
+import { CHEAP_HASHING_SETTING, eventually, verifyTestUser } from '../support/stand-alone.js';
 import { UpgradeTestUser } from '../support/upgrade/user.js';
 
 const it = itWithPrograms('rclone');
@@ -111,6 +111,7 @@ beforeAll(async () => {
   await network.join('first');
   ada = (await UpgradeTestUser.signUp('ada', network.node('first').ready.url, network.networkUrl)).script;
   history = (await eventually('the user is served', () => post('/api/histories', { name: 'work' }))).id;
+  await verifyTestUser(network.folderOf('first'), 'ada');
   reads = await paste('ACGT\n', 'reads');
 });
 

@@ -1,4 +1,5 @@
 /** Open pages wait for changes instead of polling, in Chromium at the network's address over HTTP/1.1. */
+
 import type { Page, Request } from 'playwright-core';
 import { afterAll, beforeAll, expect } from 'vitest';
 import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
@@ -6,7 +7,13 @@ import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { TestBrowser } from '../support/chromium.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
-import { CHEAP_HASHING_SETTING, eventually, getTestPassword, signUpTestUser } from '../support/stand-alone.js';
+import {
+  CHEAP_HASHING_SETTING,
+  eventually,
+  getTestPassword,
+  promoteTestUser,
+  signUpTestUser,
+} from '../support/stand-alone.js';
 
 const WAIT_PATH = '/history/wait_for_change';
 const POLL_PATH = '/history/current_history_json';
@@ -82,7 +89,7 @@ it('an idle page does not poll for notifications, and shows a new one', async ()
   };
   await eventually('the page has asked the node', async () => !(await isAnsweredByPage()) || asked > 0);
   await eventually('the page answers the poll', isAnsweredByPage);
-  await network.node('uppsala').command('user', 'promote', 'ada@example.org');
+  await promoteTestUser(network.folderOf('uppsala'), 'ada');
   const content = { category: 'message', subject: 'Maintenance', message: 'Tonight' };
   const notification = { source: 'admin', category: 'message', variant: 'info', content };
   await ada.visitor.api('/api/notifications', {

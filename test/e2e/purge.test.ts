@@ -2,6 +2,7 @@
  * Datasets of every origin show their peeks at any node, and leave no content on any disk after a purge and its grace
  * period. The tests use real processes, and build on each other.
  */
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
@@ -13,7 +14,7 @@ import type { BlobGarbageCollectionStatus } from '../../protocol/deletion/deleti
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { createErasureTestUser, type ErasureTestUser, uploadTextAndWait } from '../support/erased-user.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
-import { CHEAP_HASHING_SETTING, eventually } from '../support/stand-alone.js';
+import { CHEAP_HASHING_SETTING, eventually, verifyTestUser } from '../support/stand-alone.js';
 import { buildTarArchive } from '../support/tar.js';
 import { findTextsInDataFolder, findTextsInFiles } from '../support/traces.js';
 import { createDatasetFromUpload, tusCreate, tusSend } from '../support/tus.js';
@@ -115,6 +116,7 @@ beforeAll(async () => {
   await startAll();
   await Promise.all([network.join('uppsala'), network.join('freiburg')]);
   ada = await createErasureTestUser(network.node('uppsala').ready.url, 'ada');
+  await verifyTestUser(network.folderOf('uppsala'), 'ada');
   ben = await createErasureTestUser(network.node('freiburg').ready.url, 'ben');
   await uploadTextAndWait(ben, 'notes', UNPURGED);
 });

@@ -116,7 +116,7 @@ describeWithRelease('0.5.0')('a network of 0.6.0 with a member of 0.5.0', () => 
     await raiseToGatedFormat({ folder, clock: systemClock, logger: silentLogger }, { release: GATED_RELEASE });
     await network.launch('visitor');
     const line = await network.demo.invite(network.nameOf('visitor'), undefined);
-    const tryJoin = () => runProgramToExit('galaxy-node', ['join', '--data', folder.path], { input: `${line}\n` });
+    const tryJoin = () => runProgramToExit('galaxy-node', ['join', line, '--data', folder.path]);
     expect(await tryJoin()).toMatchObject({ code: 1, stderr: expect.stringContaining('release gate is shut') });
 
     await network.stop('melbourne');

@@ -16,7 +16,13 @@ import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { runUserEraseCommand } from '../support/erased-user.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { programPath } from '../support/programs.js';
-import { CHEAP_HASHING_SETTING, eventually, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
+import {
+  CHEAP_HASHING_SETTING,
+  eventually,
+  promoteTestUser,
+  signUpTestUser,
+  startStandaloneTestNode,
+} from '../support/stand-alone.js';
 
 const MiB = 2 ** 20;
 const WRAPPER = `<tool id="script" name="script" version="1" profile="23.0">
@@ -270,7 +276,7 @@ describe.skipIf(!canRun)('a member that loses a disk', () => {
   });
 
   it('gets no drain receipt while the only copy of a file is on the missing disk', async () => {
-    await sendControlCommand(one, 'user-promote', { login: 'ada@example.org', admin: true });
+    await promoteTestUser(one, 'ada');
     const json = { option: 'replication.paused', value: true };
     const headers = { origin: network.node('one').ready.url };
     await ada.visitor.api('/api/node/admin/switches', { method: 'PUT', json, headers });

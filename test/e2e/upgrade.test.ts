@@ -95,8 +95,7 @@ describeWithRelease('0.1.0')('a network of version 0.1.0', () => {
     await network.restart('uppsala', '0.6.0');
     await eventually('Ada is served', () => ada.script.api('/api/histories'));
     await ada.script.importWorkflow(WORKFLOW);
-    await network.serveAt(ada, 'freiburg');
-    await bothWork('at one node');
+    await bothWork('one node is newer');
   });
 
   it('is upgraded during a job, which ends, and applies the unknown entries that it had stored', async () => {
@@ -111,6 +110,7 @@ describeWithRelease('0.1.0')('a network of version 0.1.0', () => {
     await ada.waitUntilOk(output);
     expect(await ada.read(output)).toBe('slow\n');
     await ada.note();
+    await network.serveAt(ada, 'freiburg');
     expect(await ada.script.api('/api/workflows')).toMatchObject([{ name: 'twice' }]);
     await bothWork('upgraded');
     await Promise.all([ada.expectSignIn(), bea.expectSignIn()]);

@@ -172,6 +172,12 @@ describe.skipIf(!hasRelease('0.3.0') && process.env.CI !== 'true')(
       await ada.script.answerPause(invocation, (await getStep(2))?.id ?? '');
       const job = await eventually('the step has a job', async () => (await getStep(3))?.jobs[0]?.id);
       expect(JSON.stringify(await get(`/api/jobs/${job}`))).toContain(signed);
+      // A running job has its parameters in its folder.
+      await eventually('the job has ended', async () =>
+        /"state":"(ok|error)"/.test(JSON.stringify(await get(`/api/jobs/${job}`))),
+      );
+      const jobs = join(network.folderOf('freiburg'), 'jobs');
+      await eventually('its folder is gone', () => !readdirSync(jobs).some((name) => name.startsWith(job)));
       expect(await get(`/api/workflows/${workflow}/download`).then(JSON.stringify)).toContain(signed);
       expect(await listNotices(ada)).toEqual([]);
     });

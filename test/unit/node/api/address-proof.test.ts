@@ -152,6 +152,8 @@ it('an account from before the node was reachable keeps its access, and is liste
   const [old, ada] = [await register(api, 'old'), await api.user('ada')];
   await api.core.reachability.noteRequest({ via: 'proxy' });
   const eve = await register(api, 'eve');
+  const gone = await register(api, 'gone');
+  await gone.delete(`/api/users/${gone.account}`);
   expect((await (await createHistory(ada)).share('old@example.org')).errors).toEqual([]);
   expect((await createUnprovedUserCommands(api.core)['user-unproved']()).users).toEqual([
     { id: old.account, email: 'old@example.org', keepsAccess: true },
