@@ -78,7 +78,7 @@ it('the usage tables start no real thread or process, which virtual time would n
 
 it('a random simulation exercises every activity, so no check passes vacuously', async () => {
   const lines: string[] = [];
-  const { broken } = await simulate({ seed: 3, minutes: 1, nodes: 3, users: 16, write: (line) => lines.push(line) });
+  const { broken } = await simulate({ seed: 4, minutes: 1, nodes: 3, users: 16, write: (line) => lines.push(line) });
   expect(broken).toBeUndefined();
   const steps = [
     / submits a job /,
