@@ -19,6 +19,7 @@ import {
   type StandaloneTestNode,
   signUpTestUser,
   startStandaloneTestNode,
+  verifyTestUser,
 } from '../support/stand-alone.js';
 import { buildTarArchive } from '../support/tar.js';
 
@@ -136,6 +137,7 @@ describe('an isolated job', () => {
     put('data/marker');
     symlinkSync(at('disk'), at('data/moved'));
     ({ visitor, history } = await signUpTestUser(node.url, 'ada'));
+    await verifyTestUser(at('data'), 'ada');
     await visitor.waitForDataset((await visitor.paste(history, SECRET)).id);
   });
 
