@@ -186,7 +186,7 @@ const SCENARIOS: Record<string, Scenario> = {
       });
       await post(`/api/histories/${history}/unpublish`, {}, 'PUT');
       // Unpublishing replaces the link, which is read again after the failback.
-      await post(`/api/histories/${history}/slug`, { new_slug: 'for-bob' }, 'PUT');
+      await ada.fetch(`/api/histories/${history}/slug`, { method: 'PUT', json: { new_slug: 'for-bob' } });
     },
   },
 

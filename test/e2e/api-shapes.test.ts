@@ -31,6 +31,11 @@ const ACCEPTED_DIFFERENCES: readonly { endpoint: string; message: string; why: s
     why: 'our ids do not encode a number; BioBlend returns the value unchanged',
   },
   {
+    endpoint: 'PUT /api/histories/{history_id}/exports',
+    message: 'no such status',
+    why: "Galaxy's types give no body for 202, although its clients read the export's job from it",
+  },
+  {
     endpoint: 'GET /api/histories/{history_id}/exports',
     message: "Types of property 'job_id' are incompatible.",
     why: 'the default export is listed before anybody has requested it, and has no job until then',

@@ -70,6 +70,8 @@ describe.each([
     const use = async (act: (page: Page) => Promise<unknown>, shows: string) => {
       const save = (page: Page) => walker.browser.answerTo(new RegExp(`^/api/${kind}/`), 'PUT', () => act(page));
       await walker.visit(address, { act: save, shows: [shows] });
+      // A page's author may now be asked about its embedded items.
+      await walker.page.reload();
       return { canRead: await canColleagueRead(), isListed: await isListed() };
     };
     const withdrawLink = () => use(toggle('accessible'), 'currently restricted');
