@@ -292,7 +292,7 @@ function quotaForms(accounts: Accounts): AdminForm[] {
         const value = formatQuotaAmount(before.amount);
         return { title: `Size of the quota ${before.name}`, inputs: [amount(value), operation(before.operation)] };
       },
-      save: (id, body) => changeQuota(accounts, id, body),
+      save: (id, body) => changeQuota(accounts, id, body, { isForm: true }),
     },
     {
       path: '/admin/set_quota_default',
@@ -301,7 +301,7 @@ function quotaForms(accounts: Accounts): AdminForm[] {
         const { name, defaultFor } = quota(id);
         return { title: `Set the quota ${name} as a default`, inputs: [byDefault(defaultFor ?? 'no')] };
       },
-      save: (id, body) => changeQuota(accounts, id, body),
+      save: (id, body) => changeQuota(accounts, id, body, { isForm: true }),
     },
     {
       path: '/admin/manage_users_and_groups_for_quota',

@@ -58,7 +58,7 @@ export const adminGridRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
       () =>
         both((deleted) => quotas.list({ deleted })).map((quota) => ({
           ...named(quota),
-          amount: `${quota.operation} ${formatQuotaAmount(quota.amount)}`,
+          amount: `${quota.defaultFor ? '=' : quota.operation} ${formatQuotaAmount(quota.amount)}`,
           groups: groupNames(quota.groups),
           default_type: quota.defaultFor,
         })),

@@ -123,10 +123,16 @@ export async function createQuota(
 }
 
 /**
- * Updates a quota and resolves with a description of the changes.
+ * Updates a quota and resolves with a description of the changes. A default quota ignores its operation, so a form
+ * rejects any but `=`. Galaxy's API accepts them, and BioBlend relies on that.
  * @throws `accounts/no-quota`, `accounts/quota-exists`
  */
-export async function changeQuota(accounts: ApiDeps['accounts'], id: string, input: unknown): Promise<string> {
+export async function changeQuota(
+  accounts: ApiDeps['accounts'],
+  id: string,
+  input: unknown,
+  { isForm = false } = {},
+): Promise<string> {
   const before = accounts.quotas.get(id);
   const body = parseRequestInput(change, input);
   const fields = {
@@ -138,7 +144,7 @@ export async function changeQuota(accounts: ApiDeps['accounts'], id: string, inp
     ...(body.in_users ? { users: await usersOf(accounts, body.in_users) } : {}),
     ...(body.in_groups ? { groups: groupsOf(accounts, body.in_groups) } : {}),
   };
-  if (before && (body.operation != null || body.default != null)) checkDefaultOperation({ ...before, ...fields });
+  if (before && isForm) checkDefaultOperation({ ...before, ...fields });
   const after = await accounts.quotas.change(id, fields);
   return describeChanges(before ?? after, after);
 }

@@ -30,11 +30,11 @@ it.each([
   expect((await read(`/api/quotas/${id}`)).bytes).toBe(bytes);
 });
 
-it('a default quota never has the operation "-", and an upload that is too large is told what is free', async () => {
+it('no form gives a default quota the operation "-", and an upload that is too large is told what is free', async () => {
   const minus = await createQuota('minus', { amount: '1 MB', operation: '-' });
-  expect((await admin.put(`/api/quotas/${minus}`, { default: 'registered' })).status).toBe(400);
+  expect((await admin.put(`/admin/set_quota_default?id=${minus}`, { default: 'registered' })).status).toBe(400);
   const id = await createQuota('all', { amount: '1 MB', default: 'registered' });
-  expect((await admin.put(`/api/quotas/${id}`, { operation: '-' })).status).toBe(400);
+  expect((await admin.put(`/admin/edit_quota?id=${id}`, { operation: '-' })).status).toBe(400);
   const headers = { 'tus-resumable': '1.0.0', 'upload-length': String(4 * 2 ** 20) };
   const { text } = await admin.request('POST', '/api/upload/resumable_upload', undefined, headers);
   expect(text).toContain('This file does not fit: it has 4.0 MB, and 1.0 MB of your disk quota');
