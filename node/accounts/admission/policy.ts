@@ -39,7 +39,7 @@ export type EmailAddressSource =
   | 'invitation'
   | 'admin';
 
-/** Who may use the registration form. An invitation also admits its bearer where it is `closed`. */
+/** The registration mode of a node. A user with an invitation can register in every mode, including `closed`. */
 export type Registration = 'open' | 'invited' | 'closed';
 
 /** Unless the administrator has decided, strangers may register only where their address can be proved. */
