@@ -44,14 +44,16 @@ export interface CollectionOpResult {
 
 export type CollectionOpRequest = Pick<JobRecord, 'params' | 'inputs'>;
 
+/** The downloads and conversions that an operation reads instead of its input datasets, by the input's id. */
+export type InputSubstitutes = ReadonlyMap<string, DatasetRecord>;
+
 /** Gives a collection operation access to its job's parameters, datasets and collections. */
 export class CollectionOpInputs {
   constructor(
     private readonly view: AccountView,
     private readonly job: CollectionOpRequest,
     private readonly texts: ReadonlyMap<string, string>,
-    /** The fetched copies of deferred inputs, by the id of the deferred dataset. */
-    private readonly downloads?: ReadonlyMap<string, DatasetRecord>,
+    private readonly substitutes?: InputSubstitutes,
   ) {}
 
   /** Returns the elements of the collection passed as the parameter `path`, such as `inputs_0|input`. */
@@ -133,7 +135,7 @@ export class CollectionOpInputs {
    * @throws `operations/impossible` if there is no download, so that an absent file is never taken for an empty one
    */
   fetched(dataset: DatasetRecord): DatasetRecord {
-    const source = this.content(dataset)?.deferred ? this.downloads?.get(dataset.id) : dataset;
+    const source = this.content(dataset)?.deferred ? this.substitutes?.get(dataset.id) : dataset;
     if (source === undefined) throw invalidCollectionOpError(`"${dataset.name}" is deferred and was not downloaded`);
     return source;
   }

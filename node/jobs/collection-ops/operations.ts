@@ -9,7 +9,7 @@ import type { AccountView, DatasetRecord } from '../../../protocol/account/recor
 import { getDatasetContent } from '../../../protocol/account/records.js';
 import type { CollectionOperationId } from '../../toolbox/operation-ids.js';
 import { applyRulesToCollection } from './apply-rules.js';
-import type { CollectionOpInputs, CollectionOpResult } from './elements.js';
+import type { CollectionOpInputs, CollectionOpResult, InputSubstitutes } from './elements.js';
 import { filterFromFile, relabelFromFile, tagFromFile } from './from-file.js';
 import {
   buildListCollection,
@@ -108,20 +108,17 @@ export function readsDeferredInput(operation: CollectionOperation, path: string,
   return path === 'input' && (operation.readsSizes === true || operation.looksInto?.(dataset, 0) === true);
 }
 
-/**
- * Returns the input datasets whose content the operation reads, each with its main file. `downloads` has the fetched
- * copies of deferred datasets.
- */
+/** Returns the input datasets whose content the operation reads, each with its main file or that of its substitute. */
 export function getOperationInputFiles(
   operation: CollectionOperation,
   view: AccountView,
   inputs: Readonly<Record<string, readonly { kind: 'dataset' | 'collection'; id: string }[]>>,
   datasets: readonly DatasetRecord[],
-  downloads?: ReadonlyMap<string, DatasetRecord>,
+  substitutes?: InputSubstitutes,
 ): { dataset: DatasetRecord; file: DatasetPrimaryFile }[] {
   const named = new Set((operation.files ?? []).flatMap((path) => (inputs[path] ?? []).map(({ id }) => id)));
   return datasets.flatMap((dataset) => {
-    const source = downloads?.get(dataset.id) ?? dataset;
+    const source = substitutes?.get(dataset.id) ?? dataset;
     const file = getPrimaryFile(getDatasetContent(view, source));
     if (file === undefined || file.size === 0) return [];
     if (!named.has(dataset.id) && !operation.looksInto?.(source, file.size)) return [];

@@ -25,10 +25,11 @@ import {
   type CollectionOpRequest,
   type CollectionOpResult,
   collectLeafDatasets,
+  type InputSubstitutes,
   invalidCollectionOpError,
 } from './elements.js';
 import { type CollectionOperation, findCollectionOperation, getOperationInputFiles } from './operations.js';
-import { checkCollectionOpReadiness, needsDeferredContent } from './readiness.js';
+import { checkCollectionOpReadiness, mayReadSubstitutes } from './readiness.js';
 import { collectionOpElementsToJson } from './selection.js';
 import { buildSkippedStepResult, replaceDatasetsWithNulls, withOutputChanges } from './step-effects.js';
 
@@ -41,9 +42,15 @@ export interface CollectionOperationRunnerDeps {
   links: Pick<LinkedDatasetFileReader, 'path'>;
   /** Evaluates the job of an expression tool. */
   evaluate?(view: AccountView, job: JobRecord): Promise<CollectionOpResult>;
-  /** Returns the fetched copies of the job's deferred inputs, by the id of the deferred dataset. */
-  downloadsOf?(view: AccountView, job: JobRecord): ReadonlyMap<string, DatasetRecord>;
   clock: Clock;
+}
+
+/** A job, or a submission that has yet to become one. */
+type OperationJob = Pick<JobRecord, 'tool' | 'toolVersion' | 'history' | 'params' | 'inputs' | 'createdAt'>;
+
+export interface SubstituteFinder {
+  /** Returns undefined while a download or conversion of the job's inputs is unfinished. */
+  substitutesOf(view: AccountView, job: OperationJob): InputSubstitutes | undefined;
 }
 
 /** Maximum size of a file that an operation reads. It allows long identifiers for the largest collection. */
@@ -59,7 +66,7 @@ export class CollectionOperationRunner {
   readonly reservedHids = new LruCache<string, number>(RESERVATIONS_MAX);
 
   constructor(
-    private readonly deps: CollectionOperationRunnerDeps,
+    private readonly deps: CollectionOperationRunnerDeps & SubstituteFinder,
     /** PeerId of this node. */
     private readonly executor: string,
   ) {}
@@ -69,21 +76,23 @@ export class CollectionOperationRunner {
    * @returns The number of datasets in each output collection, if the operation can run now.
    * @throws `operations/impossible`
    */
-  async check(view: AccountView, tool: string, job: CollectionOpRequest): Promise<Map<string, number> | undefined> {
-    const operation = findCollectionOperation(tool);
+  async check(view: AccountView, job: OperationJob): Promise<Map<string, number> | undefined> {
+    const operation = findCollectionOperation(job.tool);
     if (operation === undefined) return undefined;
+    const substitutes = this.findSubstitutes(view, job, operation);
     const needed = new Set<string>();
     const hasBlob = (blob: string) => {
       needed.add(blob);
       return this.deps.blobs.has(blob);
     };
-    const context = { peerId: this.executor, hasBlob, isPaused: () => false };
+    const context = { peerId: this.executor, hasBlob, isPaused: () => false, substitutes };
     const ready = checkCollectionOpReadiness(view, job, operation, context);
     if (ready.is === 'failed') throw invalidCollectionOpError(ready.reason.replace(/\.$/, ''));
     // Skip the check if a file is damaged. The job fetches the file again and is validated then.
     for (const blob of needed) if (!(await hasIntactBlob(this.deps.blobs, blob))) return undefined;
-    if (ready.is !== 'ready' || needsDeferredContent(view, job, operation)) return undefined;
-    const result = operation.make(await this.inputs(view, job, operation));
+    if (ready.is !== 'ready' || substitutes === undefined) return undefined;
+    const texts = await this.texts(view, job, operation, substitutes);
+    const result = operation.make(new CollectionOpInputs(view, job, texts, substitutes));
     validateCollectionOpResult(result);
     return new Map(
       Object.entries(result.collections ?? {}).map(([name, all]) => [name, collectLeafDatasets(all).length]),
@@ -100,11 +109,11 @@ export class CollectionOperationRunner {
     const submitted = before.get('job', id);
     const operation =
       submitted && (findCollectionOperation(submitted.tool) ?? (await this.evaluated(before, submitted)));
-    const isDeferred = submitted && operation && needsDeferredContent(before, submitted, operation);
-    const downloads = isDeferred ? this.deps.downloadsOf?.(before, submitted) : undefined;
+    const substitutes = submitted && operation ? this.findSubstitutes(before, submitted, operation) : new Map();
+    if (substitutes === undefined) throw invalidCollectionOpError('an input changed while it was being converted');
     const texts =
-      submitted && operation ? await this.texts(before, submitted, operation, downloads) : new Map<string, string>();
-    const inputsIn = (view: AccountView, job: JobRecord) => new CollectionOpInputs(view, job, texts, downloads);
+      submitted && operation ? await this.texts(before, submitted, operation, substitutes) : new Map<string, string>();
+    const inputsIn = (view: AccountView, job: JobRecord) => new CollectionOpInputs(view, job, texts, substitutes);
     const finish =
       submitted && operation && (await this.stepEffects(submitted, operation, inputsIn(before, submitted)));
     // The operation's output elements are stored as a blob only to resolve conflicts between home nodes, so a
@@ -175,23 +184,23 @@ export class CollectionOperationRunner {
     return (inputs) => withOutputChanges(make(inputs), job, inputs, ({ id }, type) => inspected.get(id + type));
   }
 
-  private async inputs(
+  private findSubstitutes(
     view: AccountView,
-    job: CollectionOpRequest,
+    job: OperationJob,
     operation: CollectionOperation,
-  ): Promise<CollectionOpInputs> {
-    return new CollectionOpInputs(view, job, await this.texts(view, job, operation));
+  ): InputSubstitutes | undefined {
+    return mayReadSubstitutes(view, job, operation) ? this.deps.substitutesOf(view, job) : new Map();
   }
 
   private async texts(
     view: AccountView,
     job: CollectionOpRequest,
     operation: CollectionOperation,
-    downloads?: ReadonlyMap<string, DatasetRecord>,
+    substitutes: InputSubstitutes,
   ): Promise<Map<string, string>> {
     const datasets = listJobInputDatasets(view, job).flatMap(({ dataset }) => dataset ?? []);
     const texts = new Map<string, string>();
-    for (const { dataset, file } of getOperationInputFiles(operation, view, job.inputs, datasets, downloads)) {
+    for (const { dataset, file } of getOperationInputFiles(operation, view, job.inputs, datasets, substitutes)) {
       const { blobs, links } = this.deps;
       const path = file.linked ? await links.path(file.linked, dataset.name) : blobs.path(file.id);
       texts.set(dataset.id, await this.read(path, dataset.name));

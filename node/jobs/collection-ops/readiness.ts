@@ -13,6 +13,7 @@ import {
   listJobInputDatasets,
   waitForUnknownInput,
 } from '../rules/job-inputs.js';
+import type { InputSubstitutes } from './elements.js';
 import { type CollectionOperation, getOperationInputFiles, readsDeferredInput } from './operations.js';
 import { getDatatypeOverrides } from './step-effects.js';
 
@@ -21,19 +22,19 @@ export interface CollectionOpReadinessContext {
   peerId: string;
   hasBlob(blob: string): boolean;
   isPaused(job: string): boolean;
-  /** The fetched copies of deferred inputs, by the id of the deferred dataset. */
-  downloads?: ReadonlyMap<string, DatasetRecord>;
+  substitutes?: InputSubstitutes | undefined;
 }
 
-/** Whether the operation reads the content of a deferred input, which must be downloaded first. */
-export function needsDeferredContent(
+/** Whether an input whose content the operation reads may have to be downloaded or converted first. */
+export function mayReadSubstitutes(
   view: AccountView,
   job: Pick<JobRecord, 'inputs'>,
   operation: CollectionOperation,
 ): boolean {
+  if (operation.files?.some((path) => job.inputs[path]?.length)) return true;
   return Object.entries(job.inputs).some(
     ([path, given]) =>
-      (operation.looksInto !== undefined || operation.files?.includes(path)) &&
+      operation.looksInto !== undefined &&
       listJobInputDatasets(view, { inputs: { [path]: given } }).some(
         ({ dataset }) =>
           dataset && getDatasetContent(view, dataset)?.deferred && readsDeferredInput(operation, path, dataset),
@@ -52,7 +53,7 @@ export function checkCollectionOpReadiness(
   view: AccountView,
   job: Pick<JobRecord, 'inputs' | 'outputChanges'>,
   operation: CollectionOperation,
-  { hasBlob, isPaused, peerId, downloads }: CollectionOpReadinessContext,
+  { hasBlob, isPaused, peerId, substitutes }: CollectionOpReadinessContext,
 ): InputReadiness {
   const found = listJobInputDatasets(view, job);
   const unknown = found.find(({ dataset }) => dataset === undefined);
@@ -92,7 +93,7 @@ export function checkCollectionOpReadiness(
       return { is: 'failed', reason };
     }
   }
-  const read = getOperationInputFiles(operation, view, job.inputs, datasets, downloads);
+  const read = getOperationInputFiles(operation, view, job.inputs, datasets, substitutes);
   for (const { dataset, file } of read) {
     if (file.linked === undefined || file.linked.node === peerId) continue;
     const reason = `Dataset ${getHistoryItemNumber(dataset)} (${dataset.name}) is a linked file that can only be read at ${file.linked.nodeName}.`;

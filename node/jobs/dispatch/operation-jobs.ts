@@ -6,12 +6,16 @@ import { describeError, isDomainError } from '../../../protocol/runtime/errors.j
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { createDeferred } from '../../../protocol/runtime/waiting/deferred.js';
-import { CollectionOperationRunner, type CollectionOperationRunnerDeps } from '../collection-ops/operator.js';
+import {
+  CollectionOperationRunner,
+  type CollectionOperationRunnerDeps,
+  type SubstituteFinder,
+} from '../collection-ops/operator.js';
 import type { JobQueue } from '../queue/queue.js';
 import type { JobPhase, TrackedJob } from '../queue/tracked.js';
 import type { JobDispatcher } from './dispatcher.js';
 
-export interface CollectionOperationJobsDeps extends CollectionOperationRunnerDeps {
+export interface CollectionOperationJobsDeps extends CollectionOperationRunnerDeps, SubstituteFinder {
   keeper: {
     move(item: TrackedJob, phase: JobPhase, reason: string): void;
     forget(item: TrackedJob): void;

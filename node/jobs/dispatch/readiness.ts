@@ -7,7 +7,7 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { createCustomGenomeLengthsLookup } from '../../data/datasets/genome-builds.js';
 import { getEffectiveGenomeBuild } from '../../toolbox/dataset-attributes.js';
 import type { CollectionOperation } from '../collection-ops/operations.js';
-import { checkCollectionOpReadiness, needsDeferredContent } from '../collection-ops/readiness.js';
+import { checkCollectionOpReadiness, mayReadSubstitutes } from '../collection-ops/readiness.js';
 import {
   checkCollectionsPopulated,
   type InputReadiness,
@@ -18,7 +18,7 @@ import {
   conversionFailedError,
   createConvertedInputLookup,
   type InputConversionStatus,
-  indexFinishedDownloads,
+  indexInputSubstitutes,
   isDeferredDatasetDownload,
 } from '../submit/conversions.js';
 import { findRemoteLinkedInput } from '../submit/refusals.js';
@@ -138,7 +138,7 @@ export function checkInputReadiness(
   return { is: 'waiting', reason, jobs: [], refresh: outdated.map(({ id }) => id) };
 }
 
-/** Like `checkCollectionOpReadiness`, but also waits for the downloads of the deferred inputs that the operation reads. */
+/** Like `checkCollectionOpReadiness`, but also waits for the downloads and conversions that the operation reads. */
 export function checkOperationInputs(
   view: AccountView,
   job: JobRecord,
@@ -146,10 +146,10 @@ export function checkOperationInputs(
   context: JobInputReadinessContext,
 ): JobInputReadiness {
   const ready = checkCollectionOpReadiness(view, job, operation, context);
-  if (ready.is !== 'ready' || !needsDeferredContent(view, job, operation)) return ready;
+  if (ready.is !== 'ready' || !mayReadSubstitutes(view, job, operation)) return ready;
   const conversions = context.conversions?.(job) ?? [];
-  const downloads = indexFinishedDownloads(conversions);
-  return checkConversions(conversions) ?? checkCollectionOpReadiness(view, job, operation, { ...context, downloads });
+  const substitutes = indexInputSubstitutes(conversions);
+  return checkConversions(conversions) ?? checkCollectionOpReadiness(view, job, operation, { ...context, substitutes });
 }
 
 function checkConversions(conversions: readonly InputConversionStatus[]): JobInputReadiness | undefined {

@@ -23,7 +23,7 @@ import { LenderCooldowns } from '../rules/failed-runs.js';
 import { findClosedInput } from '../rules/job-inputs.js';
 import { getLentJobAccountView } from '../rules/loan.js';
 import type { PersistedJobRunState } from '../run-folder/run-state.js';
-import { getDeferredDownloads, getRequiredConversions, indexFinishedDownloads } from '../submit/conversions.js';
+import { getRequiredConversions, indexInputSubstitutes } from '../submit/conversions.js';
 import { DatatypeConversionSubmitter } from './conversion-submitter.js';
 import { JobDispatcher, type JobDispatcherDeps, type JobDispatcherOptions } from './dispatcher.js';
 import { JobStartWriteCoalescer } from './early-start.js';
@@ -121,7 +121,7 @@ export class JobTracker {
       {
         ...deps,
         evaluate: createExpressionToolEvaluator(deps),
-        downloadsOf: (view, job) => indexFinishedDownloads(getDeferredDownloads(deps, view, job)),
+        substitutesOf: (view, job) => indexInputSubstitutes(getRequiredConversions(deps, view, job)),
         keeper: this,
         dispatcher: this.dispatcher,
       },

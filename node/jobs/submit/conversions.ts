@@ -88,19 +88,22 @@ export function getRequiredConversions(
   const given = createToolParameterDataLookup(view, job.history, deps);
   const fetched = getDeferredDownloads(deps, view, job, given);
   // Wait for downloads first, because a deferred dataset's datatype depends on its content.
-  if (fetched.some(({ is }) => is !== 'made') || findCollectionOperation(job.tool)) return fetched;
+  if (fetched.some(({ is }) => is !== 'made')) return fetched;
   const tool = deps.toolbox.conversions && findJobTool(deps, view, job);
   if (tool === undefined) return fetched;
-  const { job: asked, context } = applyFinishedConversions(
-    view,
-    { state: job.params, inputs: job.inputs },
-    given,
-    fetched,
-  );
+  const inputs = selectConvertibleInputs(job);
+  const { job: asked, context } = applyFinishedConversions(view, { state: job.params, inputs }, given, fetched);
   const wanted = deps.toolbox.conversions?.(tool, asked, context) ?? [];
   const statuses = wanted.flatMap((conversion) => getProgress(deps, view, job, conversion) ?? []);
   // A conversion that another node has begun counts, so that a lender or a new home gives the job the same input.
   return [...fetched, ...statuses.filter((one) => !one.isSkippable || view.get('job', one.job) !== undefined)];
+}
+
+/** A collection operation reads only its file of names. It passes the other datasets on as they are. */
+function selectConvertibleInputs({ tool, inputs }: DependentJob): DependentJob['inputs'] {
+  const operation = findCollectionOperation(tool);
+  if (operation === undefined) return inputs;
+  return Object.fromEntries(Object.entries(inputs).filter(([path]) => operation.files?.includes(path)));
 }
 
 /**
@@ -135,9 +138,20 @@ export function findRequestedDownloads(
   return getDeferredDownloads(deps, view, { tool: '', toolVersion: '', history, params: {}, inputs, createdAt: since });
 }
 
-/** Returns the finished downloads by the id of their deferred dataset. */
-export function indexFinishedDownloads(downloads: readonly InputConversionStatus[]): Map<string, DatasetRecord> {
-  return new Map(downloads.flatMap((one) => (one.is === 'made' ? [[one.source.record.id, one.dataset]] : [])));
+/**
+ * Returns the datasets that a collection operation reads instead of its inputs, by the input's id. Undefined while a
+ * download or conversion is unfinished.
+ */
+export function indexInputSubstitutes(
+  conversions: readonly InputConversionStatus[],
+): Map<string, DatasetRecord> | undefined {
+  const results = new Map<string, DatasetRecord>();
+  for (const one of conversions) {
+    if (one.is !== 'made') return undefined;
+    results.set(one.source.record.id, one.dataset);
+  }
+  // A downloaded deferred dataset may itself have been converted.
+  return new Map(Array.from(results, ([input, result]) => [input, results.get(result.id) ?? result]));
 }
 
 export function isDeferredDatasetDownload({ tool }: Pick<ImplicitConversion, 'tool'>): boolean {

@@ -47,10 +47,11 @@ export function assertSubmissionsRunnable(
     for (const tool of known) programs.refuse(tool);
   }
   for (const one of jobs) {
-    // Collection operations only rearrange datasets, so the content may be on any node.
-    if (findCollectionOperation(one.tool)) continue;
+    const operation = findCollectionOperation(one.tool);
+    if (operation && operation.files === undefined) continue;
     const conversions = getRequiredConversions(deps, view, one);
-    const remote = findRemoteLinkedInput(view, one, conversions, peerId);
+    // Collection operations only rearrange datasets, so the content may be on any node.
+    const remote = operation ? undefined : findRemoteLinkedInput(view, one, conversions, peerId);
     if (remote) throw fileSourceErrors('linked-elsewhere', { name: remote.dataset.name, node: remote.linked.nodeName });
     const failed = programs && conversions.find(({ is }) => is === 'failed');
     if (failed?.is === 'failed') throw conversionFailedError(failed, failed.reason);

@@ -163,8 +163,8 @@ export class JobSubmitter {
     await checkInBatches(running, async (some) => {
       assertSubmissionsRunnable(checked, view, some, { peerId: this.peerId, now: this.deps.clock.now() });
       for (const one of some) {
-        const { tool, state: params, inputs, skipped } = one;
-        const counts = !skipped && (await this.deps.keeper.operations.operator.check(view, tool, { params, inputs }));
+        const job = { ...one, params: one.state, createdAt: this.deps.clock.now() };
+        const counts = !one.skipped && (await this.deps.keeper.operations.operator.check(view, job));
         if (counts && implicit.length === 0) elementCounts.set(one, counts);
       }
     });

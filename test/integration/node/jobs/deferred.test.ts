@@ -47,13 +47,13 @@ afterAll(async () => {
   removeCollectionTools();
 });
 
-async function defer(name: string, bytes: string | Buffer, extension = 'auto') {
+async function defer(name: string, bytes: string | Buffer, extension = 'auto', isDeferred = true) {
   const source = { kind: 'url', url: `base64://${Buffer.from(bytes).toString('base64')}` } as const;
   const options = { genomeBuild: '?', toPosixLines: true, spaceToTab: false, autoDecompress: true, tags: [] };
   const { job, outputs } = await fixture.jobs.submitFetch(ANNA_ACCOUNT_ID, {
     history: JOB_HISTORY_ID,
     tool: '__DATA_FETCH__',
-    items: [{ ...options, name, extension, source, isDeferred: true }],
+    items: [{ ...options, name, extension, source, isDeferred }],
   });
   await fixture.ended(job);
   return { src: 'hda', id: outputs.output0 ?? '' };
@@ -103,6 +103,13 @@ it('a collection operation downloads the deferred datasets that it reads, and no
   expect((await run('__FILTER_FROM_FILE__', { input, how })).names).toEqual(['blank']);
   expect(await downloadsOf(good)).toEqual([]);
   expect((await run('__FILTER_EMPTY_DATASETS__', { input })).names).toEqual(['good']);
+});
+
+it.each([true, false])('a collection operation reads a CSV file as a table (deferred: %s)', async (isDeferred) => {
+  const input = await listOf({ run1: await defer('reads', 'reads\n') });
+  const labels = await defer('names.csv', `old,new\nrun1,"liver, ${isDeferred}"\n`, 'csv', isDeferred);
+  const { names } = await run('__RELABEL_FROM_FILE__', { input, how: { how_select: 'tabular', labels } });
+  expect(names).toEqual([`liver, ${isDeferred}`]);
 });
 
 it('the download gets the detected datatype, unless the user has set one', async () => {
