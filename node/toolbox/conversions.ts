@@ -6,14 +6,15 @@
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
 import {
+  CLEAN_TABLE,
   COMPRESS_GZIP,
+  COMPRESSED_EXTENSION,
   CONVERTERS,
   CONVERTERS_WITH_TARGET,
   DECOMPRESS_BZIP2,
   DECOMPRESS_GZIP,
-  OPTIONAL_CONVERTERS,
 } from './converter-table.js';
-import { getEffectiveExtension, getEffectiveGenomeBuild } from './dataset-attributes.js';
+import { getEffectiveGenomeBuild } from './dataset-attributes.js';
 import type { LoadedToolParameter } from './loaded.js';
 import { isObject } from './parameters/data-reference.js';
 import { getActiveCaseInputs } from './parameters/state-map.js';
@@ -46,8 +47,9 @@ export function dependsOnGenomeBuild(from: string, to: string): boolean {
 }
 
 export const CONVERTER_TOOL_IDS: ReadonlySet<string> = new Set([
+  CLEAN_TABLE,
   DECOMPRESS_BZIP2,
-  ...[...CONVERTERS, ...OPTIONAL_CONVERTERS].map(([, , tool]) => tool),
+  ...CONVERTERS.map(([, , tool]) => tool),
 ]);
 
 type DatatypeLookup = Pick<Datatypes, 'accepts' | 'get'>;
@@ -57,22 +59,18 @@ export type FindConverter = (formats: readonly string[], extension: string) => D
 
 export const NO_CONVERTERS: FindConverter = () => undefined;
 
-/**
- * Creates a converter lookup that only considers the converter tools installed on this node.
- * @param allowsOptional Whether the conversions in `OPTIONAL_CONVERTERS` apply
- */
+/** Creates a converter lookup that only considers the converter tools installed on this node. */
 export function createConverterFinder(
   datatypes: DatatypeLookup,
   isInstalled: (tool: string) => boolean,
-  allowsOptional = true,
 ): FindConverter {
   const oneStep = (formats: readonly string[], extension: string): DatatypeConverter | undefined => {
-    for (const { to, tool, only, isOptional } of [
+    for (const { to, tool, only } of [
       ...listCandidates(datatypes, extension),
       ...listInheritedCompressions(datatypes, extension),
     ]) {
       const wanted = only ? formats.filter((format) => only(format.toLowerCase(), to)) : formats;
-      if (datatypes.accepts(wanted, to) && isInstalled(tool) && (!isOptional || allowsOptional)) return { to, tool };
+      if (datatypes.accepts(wanted, to) && isInstalled(tool)) return { to, tool };
     }
     return undefined;
   };
@@ -88,15 +86,9 @@ export function createConverterFinder(
   };
 }
 
-/** Whether release 0.3.0 gave a tool the dataset without this conversion. It rejected compressed ones. */
-export function isOptionalConversion({ tool, after }: DatatypeConverter): boolean {
-  return after === undefined && OPTIONAL_CONVERTERS.some(([, , optional]) => optional === tool);
-}
-
 /** A possible conversion. If set, `only` selects the requested formats that may trigger it. */
 type Candidate = DatatypeConverter & {
   only?: ((format: string, to: string) => boolean) | undefined;
-  isOptional?: boolean;
 };
 
 /** Lists the single-step conversions of a datatype, which Galaxy's client offers for whole collections. */
@@ -121,16 +113,11 @@ function listCandidates(datatypes: DatatypeLookup, extension: string): Candidate
   return [
     ...(plain ? [plain] : []),
     ...kinds.flatMap((kind) =>
-      [CONVERTERS, OPTIONAL_CONVERTERS].flatMap((table) =>
-        table
-          .filter(([from, to]) => from === kind && to !== extension)
-          .map(([, to, tool, when]) => ({
-            to,
-            tool,
-            only: when === 'asked' ? isExactFormat : undefined,
-            isOptional: table === OPTIONAL_CONVERTERS,
-          })),
-      ),
+      CONVERTERS.filter(([from, to]) => from === kind && to !== extension).map(([, to, tool, when]) => ({
+        to,
+        tool,
+        only: when === 'asked' ? isExactFormat : undefined,
+      })),
     ),
     // Compressing a `vcf` gives `vcf_bgzip`, which also serves as `vcf.gz`.
     ...(datatypes.get(compressed) ? [{ to: compressed, tool: COMPRESS_GZIP, only: isGzipFormat }] : []),
@@ -142,7 +129,7 @@ function listInheritedCompressions(datatypes: DatatypeLookup, extension: string)
   const kinds = [extension, ...(datatypes.get(extension)?.parents ?? [])];
   if (kinds.some((kind) => COMPRESSED_EXTENSION.test(kind))) return [];
   return kinds.flatMap((kind) =>
-    datatypes.get(`${kind}.gz`) ? { to: `${kind}.gz`, tool: COMPRESS_GZIP, only: isExactFormat, isOptional: true } : [],
+    datatypes.get(`${kind}.gz`) ? { to: `${kind}.gz`, tool: COMPRESS_GZIP, only: isExactFormat } : [],
   );
 }
 
@@ -161,44 +148,25 @@ function findDecompressor(datatypes: DatatypeLookup, extension: string): Datatyp
   return { to: plain, tool: compression === 'gz' ? DECOMPRESS_GZIP : DECOMPRESS_BZIP2 };
 }
 
-const COMPRESSED_EXTENSION = /^(?:gz|bz2|xz|zip|tgz|bgzip)$|.[._](?:gz|bz2|xz|zip|tgz|bgzip)$/;
-
-/**
- * Creates a check that returns the reason to reject an unconvertible input. Only compressed datasets are rejected,
- * because many tools would exit successfully with garbage output. Other datasets pass unchanged, as in Galaxy.
- */
-export function createCompressedInputRejecter(
-  datatypes: DatatypeLookup,
-): (formats: readonly string[], extension: string) => string | undefined {
-  return (formats, extension) => {
-    if (datatypes.accepts(formats, extension)) return undefined;
-    const kinds = [extension.toLowerCase(), ...(datatypes.get(extension)?.parents ?? [])];
-    return kinds.some((kind) => COMPRESSED_EXTENSION.test(kind))
-      ? 'The dataset is compressed, and no converter produces that datatype.'
-      : undefined;
-  };
-}
+/** Returns a function that says what must happen to a dataset at an input for `formats`, if anything. */
+export type InputRule = (
+  formats: readonly string[],
+) => (source: ToolInputDataset) => Omit<ImplicitConversion, 'path' | 'source'> | undefined;
 
 /** Lists the conversions that a job needs, based on the currently known datatypes of its inputs. */
 export function findRequiredConversions(
   parameters: readonly LoadedToolParameter[],
   job: ExpandedJobParameters,
   context: ToolParameterDataLookup,
-  find: FindConverter,
-  checkUnconvertible: (formats: readonly string[], extension: string) => string | undefined = () => undefined,
+  rule: InputRule,
 ): ImplicitConversion[] {
   const found: ImplicitConversion[] = [];
   for (const [path, { formats = ['data'] }] of dataParameters(parameters, job.state, '')) {
-    const known = new Map<string, DatatypeConverter | undefined>();
+    const decide = rule(formats);
     for (const source of resolveInputDatasets(job.inputs[path] ?? [], context)) {
       // A dataset in the `empty` state needs no conversion.
-      if (source.content?.state === 'empty') continue;
-      const extension = getEffectiveExtension(source);
-      if (!known.has(extension)) known.set(extension, find(formats, extension));
-      const converter = known.get(extension);
-      const hopeless = converter ? undefined : checkUnconvertible(formats, extension);
-      if (converter) found.push({ path, source, ...converter });
-      else if (hopeless !== undefined) found.push({ path, source, to: formats.join(' or '), tool: '', hopeless });
+      const conversion = source.content?.state === 'empty' ? undefined : decide(source);
+      if (conversion) found.push({ path, source, ...conversion });
     }
   }
   return found;
@@ -269,6 +237,7 @@ export function substituteConvertedInputs(
   }
   const inputs = { ...job.inputs };
   let { state } = job;
+  for (const { parameters } of conversions) if (parameters) state = { ...state, ...parameters };
   for (const [path, converted] of byPath) {
     const renamed = new Map<string, string>();
     inputs[path] = (inputs[path] ?? []).map((reference) => {

@@ -4,6 +4,9 @@ import type { ToolParameter } from './tool.js';
 export const DECOMPRESS_GZIP = 'CONVERTER_gz_to_uncompressed';
 export const DECOMPRESS_BZIP2 = 'CONVERTER_bz2_to_uncompressed';
 export const COMPRESS_GZIP = 'CONVERTER_uncompressed_to_gz';
+export const CLEAN_TABLE = 'CONVERTER_clean_table';
+export const CSV_TO_TABULAR = 'csv_to_tabular';
+export const TABULAR_TO_CSV = 'tabular_to_csv';
 const SORT = 'CONVERTER_to_coordinate_sorted_bam';
 const SORT_BY_NAME = 'CONVERTER_to_qname_sorted_bam';
 const VCF_TO_BGZIP = 'CONVERTER_vcf_to_vcf_bgzip_0';
@@ -11,6 +14,8 @@ const READ_COVERAGE = 'CONVERTER_bam_to_bigwig_0';
 const BCF = 'CONVERTER_bcf_uncompressed_to_bcf';
 const BIOM = 'CONVERTER_biom';
 const MOLECULES = 'CONVERTER_molecules';
+
+export const COMPRESSED_EXTENSION = /^(?:gz|bz2|xz|zip|tgz|bgzip)$|.[._](?:gz|bz2|xz|zip|tgz|bgzip)$/;
 
 /** The converters with several results, which must be told the one that is wanted. */
 export const CONVERTERS_WITH_TARGET: ReadonlySet<string> = new Set([BCF, BIOM, MOLECULES]);
@@ -32,8 +37,8 @@ type Conversion = readonly [from: string, to: string, tool: string, when?: 'aske
  * requests exactly the target datatype: SAM is tabular, but a tool that wants a table does not want alignments.
  */
 export const CONVERTERS: readonly Conversion[] = [
-  ['csv', 'tabular', 'csv_to_tabular'],
-  ['tabular', 'csv', 'tabular_to_csv', 'asked'],
+  ['csv', 'tabular', CSV_TO_TABULAR],
+  ['tabular', 'csv', TABULAR_TO_CSV, 'asked'],
   ['fasta', 'tabular', 'CONVERTER_fasta_to_tabular'],
   ['fasta', 'len', 'CONVERTER_fasta_to_len'],
   ['fasta', 'bowtie_base_index', 'CONVERTER_fasta_to_bowtie_base_index', 'asked'],
@@ -72,14 +77,6 @@ export const CONVERTERS: readonly Conversion[] = [
   ['gff', 'bigwig', 'CONVERTER_bed_gff_or_vcf_to_bigwig_0', 'asked'],
   ['vcf', 'bigwig', 'CONVERTER_bed_gff_or_vcf_to_bigwig_0', 'asked'],
   ['bed', 'fli', 'CONVERTER_bed_to_fli_0', 'asked'],
-  ['parquet', 'csv', 'CONVERTER_parquet_to_csv', 'asked'],
-];
-
-/**
- * The conversions that release 0.3.0 did not make. It passed these datasets on unchanged, which still happens for
- * bundled tools, whose results must stay the same, and if the converter's program is missing.
- */
-export const OPTIONAL_CONVERTERS: readonly Conversion[] = [
   ['fasta', 'twobit', 'CONVERTER_fasta_to_2bit', 'asked'],
   ['mothur.ref.taxonomy', 'mothur.seq.taxonomy', 'CONVERTER_ref_to_seq_taxomony', 'asked'],
   ['parquet', 'csv', 'CONVERTER_parquet_to_csv'],
@@ -100,15 +97,29 @@ export const OPTIONAL_CONVERTERS: readonly Conversion[] = [
   ),
 ];
 
+/** The conversions between two kinds of text, or two binary formats, that Galaxy makes and a node cannot. */
+export const MISSING_CONVERTERS: readonly (readonly [from: string, to: string])[] = Object.entries({
+  'dbnsfp.tabular': 'snpsiftdbnsfp',
+  dcd: 'trr xtc',
+  fastq: 'fqtoc',
+  gff: 'interval_index fli',
+  gro: 'pdb',
+  len: 'linecount',
+  lped: 'fped pbed',
+  pbed: 'lped ldindep',
+  pdb: 'gro',
+  tar: 'directory',
+  trr: 'dcd xtc',
+  xtc: 'dcd trr',
+}).flatMap(([from, targets]) => targets.split(' ').map((to) => [from, to] as const));
+
 /**
  * Lists the converters to the datatypes that a tool's inputs name. A general type such as `txt` is also reached from
  * molecules and BIOM files, whose programs few sites need.
  */
 export function listInputConverters(parameters: readonly ToolParameter[]): string[] {
   return parameters.flatMap(({ formats = [], inputs = [], cases = [] }) => [
-    ...[...CONVERTERS, ...OPTIONAL_CONVERTERS].flatMap(([from, to, tool]) =>
-      formats.includes(to) && !formats.includes(from) ? tool : [],
-    ),
+    ...CONVERTERS.flatMap(([from, to, tool]) => (formats.includes(to) && !formats.includes(from) ? tool : [])),
     ...(formats.some((one) => /^fastq\w*$/.test(one) && !formats.includes(`${one}.bz2`)) ? [DECOMPRESS_BZIP2] : []),
     ...listInputConverters([...inputs, ...cases.flatMap((one) => one.inputs)]),
   ]);

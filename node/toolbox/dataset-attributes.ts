@@ -8,12 +8,17 @@ import type { ToolInputDataset } from './tool.js';
  * Returns a dataset's datatype: the one set by the user or the wrapper, otherwise the one detected from its content.
  */
 export function getEffectiveExtension({ record, content }: ToolInputDataset): string {
-  const undecided = record.extension === '' || record.extension === 'auto' || record.extension === '_sniff_';
+  const undecided = isDatatypeDetected({ record });
   // Like an unfinished upload, a deferred dataset whose name does not tell its datatype has none yet.
   const isUnknown = content?.deferred && /^(?:data|txt|gz|bz2|zip)$/.test(content.extension);
   if (isUnknown && (undecided || (record.extension === content.extension && content.deferred?.extension === 'auto')))
     return 'auto';
   return undecided ? (content?.extension ?? (record.extension || 'auto')) : record.extension;
+}
+
+/** Whether nobody has chosen a dataset's datatype, so that it follows from the content. */
+export function isDatatypeDetected({ record }: Pick<ToolInputDataset, 'record'>): boolean {
+  return record.extension === '' || record.extension === 'auto' || record.extension === '_sniff_';
 }
 
 export function getEffectiveGenomeBuild({ record, content }: Pick<ToolInputDataset, 'record' | 'content'>): string {

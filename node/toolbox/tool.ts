@@ -247,6 +247,8 @@ export interface ToolInputCollection {
 /** The datasets, collections and data tables that parameters are resolved against. Supplied by the API layer. */
 export interface ToolParameterDataLookup {
   dataset(id: string): ToolInputDataset | undefined;
+  /** Whether a dataset was uploaded, rather than made by a tool. */
+  isUpload?(dataset: DatasetRecord): boolean;
   /** Looks up a collection by id, including nested collections. */
   collection(id: string): ToolInputCollection | undefined;
   /** The target history's datasets, visible and not deleted, newest first: choices for the form. */
@@ -304,9 +306,9 @@ export interface ImplicitConversion extends DatatypeConverter {
   path: string;
   source: ToolInputDataset;
   /** Why the dataset cannot be converted. If set, there is no converter tool and the job must not run. */
-  hopeless?: string | undefined;
-  /** This node lacks the converter's program. Unless a result exists, the job then reads the dataset as it is. */
-  isSkippable?: boolean;
+  rejection?: string | undefined;
+  /** Values that replace the job's own, because they describe the dataset before its conversion. */
+  parameters?: JsonObject | undefined;
 }
 
 /** Describes how the outputs of jobs mapped over collections are assembled into collections, one element per job. */
@@ -485,6 +487,8 @@ export interface Toolbox {
   ): PlannedJobOutputCollection[];
   /** Lists the implicit datatype conversions that the job's inputs are known to need (conversions.ts). */
   conversions?(tool: Tool, job: ExpandedJobParameters, context: ToolParameterDataLookup): ImplicitConversion[];
+  /** Finds the conversion that a form shows for a dataset of another datatype. */
+  converterFor(formats: readonly string[], extension: string): DatatypeConverter | undefined;
   /** Lists the single-step conversions of a datatype that this node can run. */
   convertersOf?(extension: string): DatatypeConverter[];
   /**

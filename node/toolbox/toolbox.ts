@@ -13,10 +13,8 @@ import { packageRoot } from '../../protocol/runtime/package.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
 import type { SiteDatatypes } from '../formats/datatypes/site-datatypes.js';
 import {
-  createCompressedInputRejecter,
   createConverterFinder,
   findRequiredConversions,
-  isOptionalConversion,
   listConverters,
   predictConvertedDataset,
   substituteConvertedInputs,
@@ -25,6 +23,7 @@ import { addDataSourceInputs } from './data-source.js';
 import { serializeToolForApi } from './describe.js';
 import { toolErrors } from './errors.js';
 import { readToolIcon } from './icon.js';
+import { createInputRule } from './input-rule.js';
 import type { LoadedTool } from './loaded.js';
 import { planOutputs } from './outputs/outputs.js';
 import { buildToolForm } from './parameters/form.js';
@@ -186,26 +185,21 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
   }
 
   const isInstalled = (tool: string) => catalogue.versions.has(tool);
-  const hasPrograms = (id: string) => catalogue.versions.get(id)?.some((one) => !deps.programs?.lacks(one)) === true;
   const findDefault = (matches: readonly LoadedTool[]) => {
     const newest = matches.find((tool) => !isOptInVersion(tool));
     if (newest?.repository === undefined || deps.programs === undefined) return newest;
     return chooseDefaultVersion(catalogue.versions.get(getVersionlessToolId(newest)) ?? [newest], deps.programs);
   };
-  // Forms cache their offers for each finder, so there are only these two.
-  const forBundled = createConverterFinder(deps.datatypes, isInstalled, false);
-  const forInstalled = createConverterFinder(deps.datatypes, isInstalled);
-  const getConverterFinder = ({ bundled }: Tool) => (bundled ? forBundled : forInstalled);
-  const checkUnconvertible = createCompressedInputRejecter(deps.datatypes);
-  const conversions = (tool: Tool, job: ExpandedJobParameters, context: ToolParameterDataLookup) =>
-    findRequiredConversions(loaded(tool).inputs, job, context, getConverterFinder(tool), checkUnconvertible).map(
-      (one) => (isOptionalConversion(one) && !hasPrograms(one.tool) ? { ...one, isSkippable: true } : one),
-    );
+  const converterFor = createConverterFinder(deps.datatypes, isInstalled);
+  const conversions = (tool: Tool, job: ExpandedJobParameters, context: ToolParameterDataLookup) => {
+    const rule = createInputRule({ datatypes: deps.datatypes, converterFor }, tool, job.state, context);
+    return findRequiredConversions(loaded(tool).inputs, job, context, rule);
+  };
   const edamFormat = (extension: string) => deps.datatypes.get(extension)?.edamFormat;
   const planDeps = (context: ToolParameterDataLookup) => ({ context, accepts, edamFormat, log });
   const outputPlan = (tool: Tool, job: ExpandedJobParameters, context: ToolParameterDataLookup): JobOutputPlan => {
     if (tool.dataSource) return planOutputs(addDataSourceInputs(loaded(tool), job.state), job, planDeps(context));
-    const expected = conversions(tool, job, context).filter(({ isSkippable }) => !isSkippable);
+    const expected = conversions(tool, job, context);
     const given = substituteConvertedInputs(job, context, expected, predictConvertedDataset);
     return planOutputs(loaded(tool), given.job, planDeps(given.context));
   };
@@ -250,7 +244,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
         getInputsWithLegacyOptions(loaded(tool), inputs),
         migrateToolState(tool, inputs),
         context,
-        getConverterFinder(tool),
+        converterFor,
         {
           effort,
           keepsInvalid,
@@ -269,6 +263,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     plan: (...job) => outputPlan(...job).outputs,
     planCollections: (...job) => outputPlan(...job).collections,
     conversions,
+    converterFor,
     convertersOf: (extension) => listConverters(deps.datatypes, isInstalled, extension),
     prepare: (tool, job, context, files) => renderJobCommand(loaded(tool), job, planDeps(context), files),
     evaluate(tool, job, context, files) {
@@ -310,7 +305,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
       const { datatypes } = deps;
       const form = buildToolForm(
         loaded(tool),
-        { datatypes, converterFor: getConverterFinder(tool), context, versions: versions.reverse() },
+        { datatypes, converterFor, context, versions: versions.reverse() },
         inputs,
       );
       return addMissingSoftwareNotice(form, deps.programs?.lacks(tool));

@@ -6,12 +6,18 @@ import type { LoadedToolParameter } from '../toolbox/loaded.js';
 import { isObject } from '../toolbox/parameters/data-reference.js';
 import { ToolFormParameterModelBuilder } from '../toolbox/parameters/parameter-model.js';
 import { indexSubmittedInputs } from '../toolbox/parameters/parameters.js';
-import type { ToolParameterDataLookup, ToolSelectOption } from '../toolbox/tool.js';
+import type { Toolbox, ToolParameterDataLookup, ToolSelectOption } from '../toolbox/tool.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
 import { isTrue, normalizeInputChoices, type WorkflowParameterSelectOption } from './input-state.js';
 import { isFileOrCollectionDefault } from './step-defaults.js';
 import { resolveStepTool, type WorkflowEditorStepModelDeps } from './step-model.js';
 import { buildToolStepForm } from './tool-form.js';
+
+interface RunFormInputDeps {
+  datatypes: Pick<Datatypes, 'accepts' | 'get'>;
+  context: ToolParameterDataLookup;
+  toolbox: Pick<Toolbox, 'converterFor'>;
+}
 
 /**
  * Builds the run form of an input step, which has one field named `input`. `choices` override the input's restrictions.
@@ -19,12 +25,12 @@ import { buildToolStepForm } from './tool-form.js';
 export function buildRunFormInput(
   { steps }: Pick<WorkflowDefinition, 'steps'>,
   index: number,
-  deps: { datatypes: Pick<Datatypes, 'accepts' | 'get'>; context: ToolParameterDataLookup },
+  { datatypes, context, toolbox }: RunFormInputDeps,
   formats: readonly string[],
   choices?: readonly WorkflowParameterSelectOption[],
 ): JsonObject[] {
   const step = steps[index] as WorkflowStep;
-  const inputs = new ToolFormParameterModelBuilder(deps).group(
+  const inputs = new ToolFormParameterModelBuilder({ datatypes, context, converterFor: toolbox.converterFor }).group(
     [parameterOf(step, formats, choices)],
     indexSubmittedInputs({}),
   );

@@ -5,12 +5,17 @@
 import type { DatasetContent } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { correctBlurb } from '../../formats/datatypes/blurb.js';
-import { getDatatypeLineage, getMetadataFields } from '../../formats/datatypes/metadata-names.js';
+import {
+  getDatatypeLineage,
+  getMetadataFields,
+  stripCompressionSuffix,
+} from '../../formats/datatypes/metadata-names.js';
+import { hasTableDialect } from '../../formats/datatypes/table-dialect.js';
 
 type StoredContent = Pick<DatasetContent, 'metadata' | 'peek'>;
 
 export function hasOutdatedMetadata(extension: string, content: StoredContent): boolean {
-  if (lacksExpectedField(extension, content)) return true;
+  if (lacksExpectedField(extension, content) || lacksDialect(extension, content)) return true;
   const { comment_lines: comments, columns, column_types: types } = content.metadata;
   const lacksTypes = Boolean(columns) && types === undefined;
   return hasHeaderLine(extension) && (comments !== 1 || lacksTypes || hasSkippedHeader(content));
@@ -51,6 +56,11 @@ export function applyPeekCorrections<T extends StoredContent & { blurb: string }
 
 function lacksExpectedField(extension: string, { metadata }: StoredContent): boolean {
   return Object.entries(getMetadataFields(extension)).some(([name, field]) => field.isExpected && !(name in metadata));
+}
+
+/** Whether a table was stored without its dialect, by a release before 0.7.0 or by an import. */
+function lacksDialect(extension: string, { metadata }: StoredContent): boolean {
+  return hasTableDialect([stripCompressionSuffix(extension)]) && metadata.dialect === undefined;
 }
 
 function hasHeaderLine(extension: string): boolean {

@@ -27,7 +27,13 @@ import {
   readDecompressedPrefix,
   readLeadingFileBytes,
 } from './prefix.js';
-import { detectCsvDelimiter } from './sniffing/csv.js';
+import {
+  detectCsvDelimiter,
+  detectTableDialect,
+  formatCleanStart,
+  hasTableDialect,
+  listTableQuirks,
+} from './table-dialect.js';
 import {
   type DetectedTextEncoding,
   decodeFileStartAsText,
@@ -79,7 +85,7 @@ export async function inspectFile(
     return { extension, state: 'ok', peek: getBinaryPeek(extension), blurb: formatGalaxySize(size), metadata };
   }
   const text = decodeFileStartAsText(prefix.bytes);
-  const table = tableForm(is, text);
+  const table = tableForm(is, text, prefix.truncated);
   const whole = packing || prefix.truncated ? undefined : prefix.bytes;
   const comment = is('sam') ? '@' : '#';
   const { counts, fault } = await countLines(file, { packing, form, size, comment, whole }, options);
@@ -96,7 +102,8 @@ export async function inspectFile(
   if (table) {
     const more = prefix.truncated ? await readStart(file, packing, TABLE_BYTES) : undefined;
     const rows = more ? decodeFileStartAsText(more.bytes) : text;
-    Object.assign(metadata, detectColumnMetadata(rows, more?.truncated ?? false, table));
+    const describe = hasTableDialect(kind.lineage) ? describeSavedTable(is('csv'), counts) : detectColumnMetadata;
+    Object.assign(metadata, describe(rows, more?.truncated ?? false, table));
   }
   if (is('csv') || is('tsv')) Object.assign(metadata, getCountsBelowHeader(metadata));
   if (is('sra_manifest.tabular')) metadata.comment_lines = 1;
@@ -125,13 +132,28 @@ function readStart(
 }
 
 /** Returns a datatype's delimiter, comment and header conventions, or undefined if it is not tabular. */
-function tableForm(is: (type: string) => boolean, text: string): DelimitedTextFormat | undefined {
-  if (is('csv')) return { delimiter: detectCsvDelimiter(text), comment: /^#/, header: 'always' };
+function tableForm(is: (type: string) => boolean, text: string, truncated: boolean): DelimitedTextFormat | undefined {
+  if (is('csv')) return { delimiter: detectCsvDelimiter(text, truncated), comment: /^#/, header: 'always' };
   if (is('sam')) return { delimiter: '\t', comment: /^@/, header: 'never' };
   if (is('interval')) return { delimiter: '\t', comment: /^(?:#|track\b|browser\b)/, header: 'never' };
   if (is('gff') || is('vcf')) return { delimiter: '\t', comment: /^#/, header: 'never' };
   if (is('tsv') || is('sra_manifest.tabular')) return { delimiter: '\t', comment: /^#/, header: 'always' };
   return is('tabular') ? { delimiter: '\t', comment: /^#/, header: 'perhaps' } : undefined;
+}
+
+/** Like `detectColumnMetadata`, for a table that has a dialect. */
+function describeSavedTable(isCsv: boolean, counts: LineCounts | undefined): typeof detectColumnMetadata {
+  return (text, truncated, form) => {
+    const dialect = detectTableDialect(text, truncated, isCsv);
+    const { delimiter } = dialect;
+    const quirks = listTableQuirks(dialect, counts?.blanks ?? 0);
+    // Nearly every tool reads a CSV file through its clean copy, so forms must offer the columns of that copy.
+    const columns =
+      isCsv && (dialect.shortHeaderLine !== undefined || dialect.hasDecimalCommas)
+        ? detectColumnMetadata(formatCleanStart(text, truncated, dialect), false, { ...form, delimiter: '\t' })
+        : detectColumnMetadata(text, truncated, { ...form, delimiter });
+    return { ...columns, delimiter, dialect: quirks };
+  };
 }
 
 interface CountOptions {

@@ -4,7 +4,7 @@
  */
 import { detectTableCellType, iterateTableRows, splitFields } from './columns.js';
 import { classifyHtmlOrXmlResponse } from './server-responses.js';
-import { detectCsvDelimiter } from './sniffing/csv.js';
+import { detectTableDialect, formatCleanStart, listTableQuirks, type TableQuirk } from './table-dialect.js';
 
 export interface UploadedTextSample {
   /** The start of the file. `truncated` is true if the file is longer. */
@@ -23,7 +23,6 @@ const SHOWN_CHARS = 40;
 /** A column counts as mostly numeric with at least `NUMBERS_MIN` numbers and at most `ODD_MAX` other values. */
 const NUMBERS_MIN = 2;
 const ODD_MAX = 2;
-const QUOTED = /^\s*"[^"]*"\s*$/;
 const DECIMAL_COMMA = /^\s*[+-]?\d+,\d+\s*$/;
 /** A number such as 3,400 or 1,250,000, whose commas may separate thousands. */
 const GROUPED_DIGITS = /^\s*[+-]?[1-9]\d{0,2}(?:,\d{3})+(?:\.\d+)?\s*$/;
@@ -41,7 +40,7 @@ export function getUploadWarnings(given: UploadedTextSample): string[] {
     return [`${name} is an XML error message. The site it came from may have returned an error instead of the data.`];
   }
   if (extension === 'txt') return checkSeparators(given);
-  if (extension === 'tabular' || extension === 'csv' || extension === 'tsv') return checkNumericColumns(given);
+  if (extension === 'tabular' || extension === 'csv' || extension === 'tsv') return checkTable(given);
   return [];
 }
 
@@ -66,10 +65,13 @@ function checkSeparators({ text, truncated }: Pick<UploadedTextSample, 'text' | 
   const all = text.split('\n', LINES_MAX).map((line, index): Line => ({ number: index + 1, text: line }));
   if (truncated) all.pop();
   const lines = all.filter((line) => !ONLY_SEPARATORS.test(line.text));
-  for (const [separator, name] of SEPARATORS) {
+  // Decimal commas can divide the rows almost as evenly as the real separator.
+  const splits = SEPARATORS.map(([separator, name]) => {
     const rows = lines.map((line) => splitFields(line.text, separator));
     const usual = mostFrequent(rows.map((row) => row.length));
-    const fitting = rows.filter((row) => row.length === usual);
+    return { separator, name, rows, usual, fitting: rows.filter((row) => row.length === usual) };
+  });
+  for (const { separator, name, rows, usual, fitting } of splits.sort((a, b) => b.fitting.length - a.fitting.length)) {
     if (usual < 2 || fitting.length < 3 || fitting.length < lines.length * 0.6) continue;
     // Rule out prose, where commas are followed by spaces.
     const isTight = fitting.every((row) => row.every((field) => !field.startsWith(' ')));
@@ -81,9 +83,9 @@ function checkSeparators({ text, truncated }: Pick<UploadedTextSample, 'text' | 
       ];
     }
     if (separator === '\t' || (separator === ',' && !isTight)) return [];
-    if (separator === ',') {
+    if (separator !== '|') {
       return [
-        `The file has ${usual} columns separated by commas but no recognisable header, so it was detected as plain text. If it is a table, change its datatype to csv.`,
+        `The file's ${usual} columns are separated by ${name}, but it has the datatype txt. If it is a table, change its datatype to csv.`,
       ];
     }
     return [
@@ -129,9 +131,26 @@ interface Column {
   odd: { row: number; field: string }[];
 }
 
-/** Warns about non-numeric values in numeric columns: units, totals, spreadsheet errors and decimal commas. */
-function checkNumericColumns({ text, truncated, extension }: UploadedTextSample): string[] {
-  const delimiter = extension === 'csv' ? detectCsvDelimiter(text) : '\t';
+const QUIRK_NAMES: Partial<Record<TableQuirk, string>> = {
+  quotes: 'quotes around its cells',
+  'short-header': 'no title for its first column',
+  'decimal-commas': 'decimal commas',
+};
+
+/** Says what the clean copy of a table changes, and warns about what it cannot. */
+function checkTable({ text, truncated, extension }: UploadedTextSample): string[] {
+  const dialect = detectTableDialect(text, truncated, extension === 'csv');
+  const quirks = listTableQuirks(dialect, 0).flatMap((quirk) => QUIRK_NAMES[quirk] ?? []);
+  if (dialect.delimiter === ';') quirks.unshift('semicolons between its columns');
+  const notes = checkNumericColumns(formatCleanStart(text, truncated, dialect), truncated);
+  if (quirks.length === 0) return notes;
+  const found = new Intl.ListFormat('en-GB').format(quirks);
+  return [...notes, `The table has ${found}. The bundled table tools allow for that, but other tools may not.`];
+}
+
+/** Warns about non-numeric values in numeric columns: units, totals, spreadsheet errors and ambiguous commas. */
+function checkNumericColumns(text: string, truncated: boolean): string[] {
+  const delimiter = '\t';
   const columns: Column[] = [];
   let names: readonly string[] | undefined;
   let last: readonly string[] = [];
@@ -155,11 +174,6 @@ function checkNumericColumns({ text, truncated, extension }: UploadedTextSample)
       if (type === 'int' || type === 'float') column.numbers += 1;
       else if (type !== undefined && column.odd.length <= ODD_MAX) column.odd.push({ row, field });
     }
-  }
-  if (delimiter === '\t' && last.length > 1 && last.every((field) => QUOTED.test(field))) {
-    return [
-      'The values are in quotes, which tools treat as part of each value. Save the file without quotes and upload it again.',
-    ];
   }
   if (names?.length === 1 && last.length > 1) {
     return [
@@ -197,13 +211,7 @@ function checkNumericColumns({ text, truncated, extension }: UploadedTextSample)
     ];
   }
   const odd = columns[found]?.odd[0];
-  if (odd === undefined) {
-    return delimiter === ';'
-      ? [
-          'The columns are separated by semicolons, which some CSV tools cannot read. Convert the dataset to tabular for those tools.',
-        ]
-      : [];
-  }
+  if (odd === undefined) return [];
   return [
     `${columnLabel(found)} is treated as text rather than numbers, because of ${quote(odd.field)} in row ${odd.row}.`,
   ];

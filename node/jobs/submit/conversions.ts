@@ -94,9 +94,7 @@ export function getRequiredConversions(
   const inputs = selectConvertibleInputs(job);
   const { job: asked, context } = applyFinishedConversions(view, { state: job.params, inputs }, given, fetched);
   const wanted = deps.toolbox.conversions?.(tool, asked, context) ?? [];
-  const statuses = wanted.flatMap((conversion) => getProgress(deps, view, job, conversion) ?? []);
-  // A conversion that another node has begun counts, so that a lender or a new home gives the job the same input.
-  return [...fetched, ...statuses.filter((one) => !one.isSkippable || view.get('job', one.job) !== undefined)];
+  return [...fetched, ...wanted.flatMap((conversion) => getProgress(deps, view, job, conversion) ?? [])];
 }
 
 /** A collection operation reads only its file of names. It passes the other datasets on as they are. */
@@ -165,8 +163,8 @@ function getProgress(
   job: DependentJob,
   conversion: ConversionStep,
 ): InputConversionStatus | undefined {
-  const { after, source, path, hopeless } = conversion;
-  if (hopeless !== undefined) return { ...conversion, reads: source, job: '', is: 'failed', reason: hopeless };
+  const { after, source, path, rejection } = conversion;
+  if (rejection !== undefined) return { ...conversion, reads: source, job: '', is: 'failed', reason: rejection };
   if (after === undefined) return lookUp(deps, view, job, { ...conversion, reads: source });
   const passesOnBuild = dependsOnGenomeBuild(after.to, conversion.to);
   const before = getProgress(deps, view, job, { path, source, ...after, passesOnBuild });
@@ -242,8 +240,15 @@ function lookUp(
       if (isLost || record.createdAt < dependent.createdAt) continue;
       return { ...conversion, job, is: 'failed', reason: whyFailed(record) };
     }
-    if (!isGone) return { ...conversion, job, is: 'made', dataset };
+    if (!isGone && !wasRunByOtherCode(deps, record)) return { ...conversion, job, is: 'made', dataset };
   }
+}
+
+/** Whether a conversion that this release submitted ran after its account had moved to a node of another release. */
+function wasRunByOtherCode({ toolbox }: DatatypeConversionDeps, { tool, outcome }: JobRecord): boolean {
+  const converter = tool === FETCH ? undefined : toolbox.tool(tool);
+  const digest = outcome?.digests?.tool;
+  return converter !== undefined && digest !== undefined && digest !== computeNodeSpecificToolDigest(converter);
 }
 
 /** Describes a failed conversion in one line, including the end of the converter's stderr. */

@@ -29,21 +29,21 @@ export function computeJobCacheDigests(view: AccountView, tool: Tool, params: Js
 
 /**
  * Gives each submission the outcome of an equal earlier job, if there is one. Jobs without digests (those of earlier
- * releases, and collection operations) are never reused. Without `tool`, only its id and version are compared.
+ * releases, and collection operations) are never reused.
  * The other submissions are marked, and are compared by their commands once their inputs are ready (../reuse/).
  */
 export async function applyJobCache(
   view: AccountView,
   submissions: readonly JobSubmission[],
-  tool?: Tool,
+  tool: Tool,
   service?: Pick<JobService, 'isCurrent'>,
 ): Promise<JobSubmission[]> {
-  const digest = tool && computeNodeSpecificToolDigest(tool);
+  const digest = computeNodeSpecificToolDigest(tool);
   const isReusable = (job: JobRecord) =>
     job.outcome?.state === 'ok' &&
     !job.outcome.found &&
     !isSuspectJob(view, job) &&
-    (digest === undefined || job.outcome.digests?.tool === digest) &&
+    job.outcome.digests?.tool === digest &&
     areAllJobOutputsUndeleted(view, job);
   const jobs = await findJobsByTool(view, [...new Set(submissions.map((one) => one.tool))], isReusable);
   // A result that the user has had computed afresh goes before one from a published history.

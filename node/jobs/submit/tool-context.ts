@@ -21,6 +21,7 @@ import type { HistoryContentsPage, HistoryContentsQuery } from '../../data/datas
 import { datasetErrors } from '../../data/datasets/errors.js';
 import { getChromosomeLengthsPath, listCustomBuilds } from '../../data/datasets/genome-builds.js';
 import { NO_LIVE_JOB_STATES } from '../../data/datasets/item-info.js';
+import { isUploadJob } from '../../data/datasets/job-state.js';
 import { isLargeMetadataFile, readLargeMetadata } from '../../data/datasets/large-metadata.js';
 import { listHistoryItems } from '../../data/datasets/listing.js';
 import { type LazyHistoryContentsPage, preloadCollectionElements } from '../../data/datasets/long-lists.js';
@@ -173,6 +174,7 @@ export function createToolParameterDataLookup(
     return lines;
   };
   return {
+    isUpload: ({ job = '' }) => isUploadJob(view.get('job', job) ?? { tool: '' }),
     historyId,
     pausesOnFailedInputs,
     tables: cacheTables(tables),

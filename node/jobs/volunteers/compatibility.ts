@@ -23,11 +23,13 @@ const REVISIONS = {
   wrappers: 1,
   /** Discovered datasets and tool-provided metadata. */
   discovery: 1,
-  sniffing: 1,
+  sniffing: 2,
   'site-datatypes': 1,
   'datatype-table': digestOfJson(DATATYPE_TABLE.map(({ extension, parent }) => [extension, parent])).slice(0, 12),
   /** The metadata, peek and index of a datatype and its descendants. Add a key such as `metadata:bam` to change one. */
   'metadata:data': 1,
+  'metadata:tabular': 2,
+  'metadata:csv': 2,
 };
 
 export const VOLUNTEER_FEATURES: string[] = Object.entries(REVISIONS).map(([name, revision]) => `${name}/${revision}`);

@@ -44,6 +44,8 @@ async function run(command: string, input: string, out: LineWriter, args: string
       return (await import('./bigbed.js')).checkBigBedLines(input, out, await lengths());
     case 'check-chromosomes':
       return (await import('./wiggle.js')).checkChromosomes(input, await lengths());
+    case 'clean-table':
+      return (await import('./clean-table.js')).writeCleanTable(input, out, first === 'csv');
     case 'compute':
       return (await import('./compute.js')).runComputeColumnsTool(input, out, parameters(), columnTypes());
     case 'convert':

@@ -49,15 +49,6 @@ function areEvenRows(rows: Iterable<string[]>, isStrict: boolean, truncated: boo
   return seen >= 2;
 }
 
-/**
- * Detects a CSV file's delimiter: spreadsheets use semicolons in decimal-comma locales. `csv_to_tabular.awk` uses the
- * same rule.
- */
-export function detectCsvDelimiter(text: string): ',' | ';' {
-  const [first = ''] = /^[^\r\n]*/.exec(text) ?? [];
-  return !first.includes(',') && first.includes(';') ? ';' : ',';
-}
-
 /** Yields CSV records. Quoted fields may contain delimiters and newlines. */
 export function* readCsvRows(text: string, dialect: CsvDialect): Generator<string[], undefined> {
   for (let at = 0; at < text.length;) {
@@ -72,23 +63,34 @@ export function* readCsvRows(text: string, dialect: CsvDialect): Generator<strin
  * Parses the CSV record at `start`. A quote is only special at the start of a field, so 5" is literal. `end` is the
  * offset of the next record, or past the text if there is no final newline.
  */
-export function readCsvRow(
-  text: string,
-  start: number,
-  { delimiter, quote }: CsvDialect,
-): { fields: string[]; end: number } {
+export function readCsvRow(text: string, start: number, { delimiter, quote }: CsvDialect): CsvRow {
   const fields: string[] = [];
+  const quoted: number[] = [];
+  let hasStrayQuote = false;
   for (let at = start; ;) {
     const field = text[at] === quote ? readQuoted(text, at, delimiter, quote) : readPlain(text, at, '', delimiter);
     at = field.end;
     const char = text[at];
     const isBlank = fields.length === 0 && field.text === '' && !field.isQuoted && char !== delimiter;
+    if (field.isQuoted) quoted.push(fields.length);
+    hasStrayQuote ||= field.isQuoted ? !field.isOpen && text[at - 1] !== quote : field.text.includes(quote);
     if (!isBlank) fields.push(field.text);
     at++;
     if (char === delimiter) continue;
     if (char === '\r' && text[at] === '\n') at++;
-    return { fields, end: at };
+    return { fields, end: at, quoted, hasStrayQuote, isOpen: field.isOpen === true };
   }
+}
+
+interface CsvRow {
+  fields: string[];
+  end: number;
+  /** The indexes of the fields that began with a quote. */
+  quoted: number[];
+  /** Whether a quote stands inside an unquoted field, or text follows a closing one. */
+  hasStrayQuote: boolean;
+  /** Whether the text ends inside a quoted field. */
+  isOpen: boolean;
 }
 
 interface Field {
@@ -96,6 +98,7 @@ interface Field {
   /** Offset of the delimiter or newline that ends the field. */
   end: number;
   isQuoted?: boolean;
+  isOpen?: boolean;
 }
 
 function readPlain(text: string, start: number, before: string, delimiter: string): Field {
@@ -109,7 +112,7 @@ function readQuoted(text: string, start: number, delimiter: string, quote: strin
   for (let at = start + 1; ;) {
     const end = text.indexOf(quote, at);
     parts.push(text.slice(at, end < 0 ? undefined : end));
-    if (end < 0) return { text: parts.join(quote), end: text.length, isQuoted: true };
+    if (end < 0) return { text: parts.join(quote), end: text.length, isQuoted: true, isOpen: true };
     at = end + 2;
     if (text[end + 1] !== quote) return { ...readPlain(text, end + 1, parts.join(quote), delimiter), isQuoted: true };
   }

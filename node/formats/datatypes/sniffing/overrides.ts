@@ -2,6 +2,7 @@
  * Rules that deliberately override Galaxy's datatype detection, each with its reason. A rule runs just before the one
  * named in `ahead`, or last if there is none.
  */
+import { isDelimitedTable } from '../table-dialect.js';
 import { isSamHeader } from './alignments.js';
 import { isTar } from './archives.js';
 import { isHtmlPage } from './documents.js';
@@ -87,6 +88,11 @@ export const SNIFF_OVERRIDES: readonly SniffOverride[] = [
     ahead: 'gtf',
     galaxy: 'tabular',
     reason: 'Track and browser lines are part of the BED format, and BED tools accept them.',
+  },
+  {
+    rule: ['csv', 'text', ({ text, truncated }) => isDelimitedTable(text, truncated)],
+    galaxy: 'txt',
+    reason: 'Spreadsheets also separate columns with semicolons, R with spaces, and a table of text has a header too.',
   },
   {
     rule: ['tar', 'any', isTar],

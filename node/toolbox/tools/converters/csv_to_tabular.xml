@@ -1,16 +1,10 @@
 <tool id="csv_to_tabular" name="Convert CSV to tabular" version="1.0.0" profile="24.2" hidden="true">
   <description>with columns separated by tabs</description>
-  <macros>
-    <import>../shared/citations.xml</import>
-  </macros>
   <edam_operations>
     <edam_operation>operation_0335</edam_operation>
   </edam_operations>
-  <required_files>
-    <include path="csv_to_tabular.awk"/>
-  </required_files>
   <command detect_errors="exit_code"><![CDATA[
-LC_ALL=C awk -f '$__tool_directory__/csv_to_tabular.awk' '$csv' > '$tabular'
+$__table_program__ clean-table '$csv' '$tabular' csv
   ]]></command>
   <inputs>
     <param name="csv" type="data" format="csv" label="Choose file with comma-separated values"/>
@@ -28,7 +22,7 @@ LC_ALL=C awk -f '$__tool_directory__/csv_to_tabular.awk' '$csv' > '$tabular'
       <output name="tabular" ftype="tabular">
         <assert_contents>
           <has_line line="gene&#9;length"/>
-          <has_line line="nu1&#9;1,5"/>
+          <has_line line="nu1&#9;1.5"/>
           <has_n_columns n="2"/>
         </assert_contents>
       </output>
@@ -38,7 +32,10 @@ LC_ALL=C awk -f '$__tool_directory__/csv_to_tabular.awk' '$csv' > '$tabular'
 **What it does**
 
 Writes comma-separated values as columns separated by tabs, without the quotes around fields. Tabs and line breaks
-within a field become spaces.
+within a field become spaces. Semicolons may separate the columns. Decimal commas become points, empty rows are left
+out, and R's column of row names gets an empty title.
   ]]></help>
-  <expand macro="cite_awk"/>
+  <citations>
+    <citation type="doi">10.17487/RFC4180</citation>
+  </citations>
 </tool>

@@ -9,16 +9,14 @@
   <command detect_errors="exit_code"><![CDATA[
 LC_ALL=C awk '
 BEGIN { FS = "\t"; OFS = ","; ORS = "\r\n" }
-{ sub(/\r\$/, ""); if (sub(/^ +/, "") + sub(/[ \t\r]+\$/, "") > 0) trimmed++ }
-END { if (trimmed) print "Removed empty last cells or outer spaces from " trimmed " line(s)." > "note.txt" }
+{ sub(/\r\$/, "") }
 \$0 == "" { print "\"\""; next }
 {
   for (i = 1; i <= NF; i++) if (\$i ~ /[",]/) { gsub(/"/, "\"\"", \$i); \$i = "\"" \$i "\"" }
   \$1 = \$1;
   print
 }
-' '$tabular' > '$csv' &&
-if [ -e note.txt ] ; then cat note.txt ; fi
+' '$tabular' > '$csv'
   ]]></command>
   <inputs>
     <param name="tabular" type="data" format="tsv,tabular" label="Choose tabular file"/>
@@ -33,7 +31,7 @@ if [ -e note.txt ] ; then cat note.txt ; fi
         <assert_contents>
           <has_line_matching expression="name,note,count\r?"/>
           <has_line_matching expression="B,&quot;one, two&quot;,2\r?"/>
-          <has_line_matching expression="C,&quot;a &quot;&quot;third&quot;&quot; one&quot;\r?"/>
+          <has_line_matching expression="C,&quot;a &quot;&quot;third&quot;&quot; one&quot;,\r?"/>
         </assert_contents>
       </output>
     </test>
@@ -42,7 +40,7 @@ if [ -e note.txt ] ; then cat note.txt ; fi
 **What it does**
 
 Writes columns separated by tabs as comma-separated values. Fields with commas or quotes are quoted. Lines end with CR
-LF. Empty cells at the end of a line are omitted.
+LF.
   ]]></help>
   <expand macro="cite_awk"/>
 </tool>

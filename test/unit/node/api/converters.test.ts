@@ -60,6 +60,22 @@ it('lists all converters and those suitable for a collection, and runs one over 
   expect(await ana.post('/api/tools/csv_to_tabular/convert', { src: 'hda' })).toMatchObject({ status: 400 });
 });
 
+it("offers a CSV file in the run form of a workflow that reads a table, as the tool's own form does", async () => {
+  writeFileSync(join(folder, 'csv_to_tabular.xml'), CONVERTER);
+  writeFileSync(
+    join(folder, 'reader.xml'),
+    CONVERTER.replace('csv_to_tabular', 'reader').replace('"csv"', '"tabular"'),
+  );
+  const ana = await (await openToolApi(folder)).user('ana');
+  const history = (await ana.post('/api/histories', {})).body.id;
+  const { id, name } = (await ana.paste(history, 'a,b\n1,2\n', { file_type: 'csv' })).body.outputs[0];
+  const steps = [{ tool_id: 'reader', in: { input1: 'table' } }];
+  const workflow = { class: 'GalaxyWorkflow', inputs: { table: 'data' }, steps };
+  const stored = (await ana.post('/api/workflows', { workflow })).body.id;
+  const form = (await ana.get(`/api/workflows/${stored}/download?style=run&history_id=${history}`)).body;
+  expect(form.steps[0].inputs[0].options.hda).toMatchObject([{ id, name: `${name} (as tabular)` }]);
+});
+
 it("converts a dataset on its edit page like any job, for the dataset's owner", async () => {
   writeFileSync(join(folder, 'csv_to_tabular.xml'), CONVERTER);
   const api = await openToolApi(folder);

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
-import { createCompressedInputRejecter, createConverterFinder } from '../../../../../node/toolbox/conversions.js';
+import { createConverterFinder } from '../../../../../node/toolbox/conversions.js';
 
 const datatypes = createDatatypes();
 
@@ -37,25 +37,4 @@ it.each([
   ['biom2', 'biom1', 'biom1'],
 ])('converts %s at an input for %s to %s', (extension, formats, to) => {
   expect(createConverterFinder(datatypes, () => true)(formats.split(','), extension)?.to).toBe(to);
-});
-
-it.each([
-  ['maf', 'fasta', undefined],
-  ['wig', 'interval', undefined],
-  ['picard_interval_list', 'bed', undefined],
-  ['biom2', 'biom1', undefined],
-  ['parquet', 'txt', undefined],
-  ['parquet', 'csv', 'csv'],
-  ['sam', 'bam', 'bam'],
-])('without the optional converters, treats %s at an input for %s as release 0.3.0 did', (extension, format, to) => {
-  const find = createConverterFinder(datatypes, () => true, false);
-  expect(find([format], extension)?.to).toBe(to);
-});
-
-it.each([
-  ['gro', 'pdb', false],
-  ['bigwig', 'tabular', false],
-  ['fastqsanger.gz', 'pdb', true],
-])('rejects %s at an input for %s only if it is compressed', (extension, format, isRejected) => {
-  expect(createCompressedInputRejecter(datatypes)([format], extension) !== undefined).toBe(isRejected);
 });

@@ -1,5 +1,4 @@
-import { execFileSync } from 'node:child_process';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
@@ -7,6 +6,8 @@ import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
 import { computePeek, getPeekSourceBytes } from '../../../../../node/formats/datatypes/peek.js';
+import { writeCleanTable } from '../../../../../node/toolbox/table-program/clean-table.js';
+import { LineWriter } from '../../../../../node/toolbox/table-program/lines.js';
 import { formatGalaxySize } from '../../../../../protocol/runtime/text/amounts.js';
 
 const datatypes = createDatatypes();
@@ -186,7 +187,7 @@ describe('inspection reports', () => {
   it.each<[text: string, types: string[]]>([
     ['id,primer,n\n1,5" end,3\n2,x,4\n3,y,5\n', ['int', 'str', 'int']],
     ['id,size,n\n1,3.5",3\n2,"a\nb",4\n3,,5\n', ['int', 'str', 'int']],
-    ['id;name;val\n1;a;2,5\n2;"b;c";3\n', ['int', 'str', 'list']],
+    ['id;name;val\n1;a;2,5\n2;"b;c";3\n', ['int', 'str', 'float']],
     ['a;b,n\n1;2,3\n', ['str', 'int']],
   ])('the same CSV columns as the converter produces (example %#)', async (text, types) => {
     const path = await file(text);
@@ -194,10 +195,10 @@ describe('inspection reports', () => {
       columns: types.length,
       column_types: types,
     });
-    const converted = execFileSync('awk', ['-f', 'node/toolbox/tools/converters/csv_to_tabular.awk', path], {
-      encoding: 'utf8',
-    });
-    const widths = converted
+    const out = new LineWriter(`${path}.clean`);
+    writeCleanTable(path, out, true);
+    out.close();
+    const widths = (await readFile(`${path}.clean`, 'utf8'))
       .trimEnd()
       .split('\n')
       .map((line) => line.split('\t').length);

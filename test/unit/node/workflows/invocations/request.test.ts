@@ -63,7 +63,12 @@ it('offers options for a restricted parameter that a request then accepts', () =
     parameter({ parameter_type: 'text', restrictions: ['chr1:1-100', 'a,b', { value: 'c', label: 'C' }] }),
   );
   const context = { dataset: () => undefined, collection: () => undefined, choices: () => [], historyId: '' };
-  const [model] = buildRunFormInput(places, 0, { datatypes: createDatatypes(), context }, []);
+  const [model] = buildRunFormInput(
+    places,
+    0,
+    { datatypes: createDatatypes(), context, toolbox: { converterFor: () => undefined } },
+    [],
+  );
   const offered = model?.options as [label: string, value: string, selected: boolean][];
   expect(offered.map(([label]) => label)).toEqual(['chr1:1-100', 'a,b', 'C']);
   for (const [, value] of offered) {
@@ -94,7 +99,7 @@ it('asks for the columns of a sample sheet, and offers the sheets that have them
     collections,
     historyId: '',
   };
-  const deps = { datatypes: createDatatypes(), context };
+  const deps = { datatypes: createDatatypes(), context, toolbox: { converterFor: () => undefined } };
   const [model] = buildRunFormInput(
     buildTestWorkflow(buildWorkflowStep('data_collection_input', { state })),
     0,

@@ -1,0 +1,64 @@
+/**
+ * The rule that passes, converts or refuses one input dataset. Requests from forms, scripts and workflows, and collection
+ * operations, all reach it through `findRequiredConversions`.
+ */
+import type { JsonObject } from '../../protocol/account/entry.js';
+import type { Datatypes } from '../formats/datatypes/datatypes.js';
+import { stripCompressionSuffix } from '../formats/datatypes/metadata-names.js';
+import type { FindConverter, InputRule } from './conversions.js';
+import { CLEAN_TABLE, CSV_TO_TABULAR, TABULAR_TO_CSV } from './converter-table.js';
+import { getEffectiveExtension, isDatatypeDetected } from './dataset-attributes.js';
+import { findTableInput } from './table-inputs.js';
+import type { DatatypeConverter, Tool, ToolInputDataset, ToolParameterDataLookup } from './tool.js';
+import { explainUnreadableInput } from './unreadable-inputs.js';
+
+export interface InputRuleDeps {
+  datatypes: Pick<Datatypes, 'accepts' | 'get'>;
+  converterFor: FindConverter;
+}
+
+/** Creates the rule for the inputs of one job. */
+export function createInputRule(
+  { datatypes, converterFor }: InputRuleDeps,
+  tool: Pick<Tool, 'id' | 'bundled'>,
+  state: JsonObject,
+  context: Pick<ToolParameterDataLookup, 'isUpload'>,
+): InputRule {
+  const findCleaner = (formats: readonly string[], source: ToolInputDataset, after?: DatatypeConverter) => {
+    const { delimiter = '\t', dialect } = source.content?.metadata ?? {};
+    const extension = after?.to ?? getEffectiveExtension(source);
+    if (!tool.bundled) {
+      // Galaxy would detect such a file as `txt`, so a tool for CSV has never seen one, unless the user said so.
+      const isForeign = extension === 'csv' && delimiter !== '\t' && delimiter !== ',' && isDatatypeDetected(source);
+      if (!isForeign || datatypes.accepts(formats, 'txt')) return undefined;
+      return { to: 'csv', tool: TABULAR_TO_CSV, after: { to: 'tabular', tool: CSV_TO_TABULAR, after } };
+    }
+    const input = findTableInput(tool.id, formats, state, String(delimiter));
+    if (input === undefined) return undefined;
+    const { parameters, tolerates } = input;
+    if (datatypes.accepts(['csv'], extension) && extension !== 'auto')
+      return { to: 'tabular', tool: CSV_TO_TABULAR, after, parameters };
+    const hasQuirks = Array.isArray(dialect) && dialect.some((quirk) => quirk !== tolerates);
+    return hasQuirks ? { to: 'tabular', tool: CLEAN_TABLE, after } : undefined;
+  };
+  return (formats) => {
+    // A collection has many datasets, but few datatypes.
+    const converters = new Map<string, DatatypeConverter | undefined>();
+    return (source) => {
+      const extension = getEffectiveExtension(source);
+      if (datatypes.accepts(formats, extension)) return findCleaner(formats, source);
+      const converter = converters.getOrInsertComputed(extension, () => converterFor(formats, extension));
+      if (converter === undefined) {
+        const rejection = explainUnreadableInput(datatypes, formats, {
+          extension,
+          isFinished: source.content !== undefined,
+          isTypeCertain: isDatatypeDetected(source) || context.isUpload?.(source.record) === true,
+          hasLines: source.content?.metadata.data_lines !== undefined,
+        });
+        return rejection === undefined ? undefined : { to: formats.join(' or '), tool: '', rejection };
+      }
+      const onlyDecompresses = converter.after === undefined && converter.to === stripCompressionSuffix(extension);
+      return (onlyDecompresses && findCleaner(formats, source, converter)) || converter;
+    };
+  };
+}

@@ -1,0 +1,151 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it } from 'vitest';
+import { hasOutdatedMetadata } from '../../../../../node/data/datasets/outdated-metadata.js';
+import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
+import { writeCleanTable } from '../../../../../node/toolbox/table-program/clean-table.js';
+import { LineWriter } from '../../../../../node/toolbox/table-program/lines.js';
+
+const datatypes = createDatatypes();
+const folder = mkdtempSync(join(tmpdir(), 'galaxy-dialect-'));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+/** Detects a file's datatype and dialect, and returns them with the text that a table tool would get. */
+async function read(text: string, declared = 'auto') {
+  const [input, output] = [join(folder, 'input'), join(folder, 'output')];
+  writeFileSync(input, text);
+  const { extension, metadata } = await datatypes.inspect(input, declared);
+  const isCleaned = extension === 'csv' || (Array.isArray(metadata.dialect) && metadata.dialect.length > 0);
+  if (!isCleaned) return { extension, metadata, clean: text };
+  const out = new LineWriter(output);
+  try {
+    writeCleanTable(input, out, extension === 'csv');
+  } finally {
+    out.close();
+  }
+  return { extension, metadata, clean: readFileSync(output, 'utf8') };
+}
+
+const ROWS = 'g1\tkinase, putative\t12.5\t0.001\ng2\t5" end\t8\t1.2E-08\ng3\tMalmö\t-1234.5\tNA\n';
+
+describe('a table as programs save it', () => {
+  it.each([
+    [
+      'a spreadsheet, with commas',
+      'gene,name,mass,p\r\ng1,"kinase, putative",12.5,0.001\r\ng2,"5"" end",8,1.2E-08\r\ng3,Malmö,-1234.5,NA\r\n,,,\r\n,,,\r\n',
+    ],
+    [
+      'a spreadsheet, with semicolons',
+      '\ufeffgene;name;mass;p\ng1;kinase, putative;12,5;0,001\ng2;"5"" end";8;1,2E-08\n;;;\ng3;Malmö;-1.234,5;NA\n',
+    ],
+    [
+      'a spreadsheet, with tabs',
+      'gene\tname\tmass\tp\ng1\t"kinase, putative"\t12,5\t0,001\ng2\t"5"" end"\t8\t1,2E-08\ng3\tMalmö\t-1234,5\tNA\n\t\t\t\n',
+    ],
+    [
+      'a program that quotes everything',
+      '"gene","name","mass","p"\n"g1","kinase, putative","12,5","0,001"\n"g2","5"" end","8","1,2E-08"\n"g3","Malmö","-1234,5","NA"\n',
+    ],
+  ])('has the cells of the clean file if it comes from %s', async (_, text) => {
+    expect((await read(text)).clean).toBe(`gene\tname\tmass\tp\n${ROWS}`);
+  });
+
+  it.each([
+    [
+      'write.table',
+      '"name" "mass" "p"\n"g1" "kinase, putative" 12.5 0.001\n"g2" "5\\" end" 8 1.2E-08\n"g3" "Malmö" -1234.5 NA\n',
+    ],
+    [
+      'write.table with tabs',
+      '"name"\t"mass"\t"p"\n"g1"\t"kinase, putative"\t12.5\t0.001\n"g2"\t"5\\" end"\t8\t1.2E-08\n"g3"\t"Malmö"\t-1234.5\tNA\n',
+    ],
+    ['write.table without quotes', `name\tmass\tp\n${ROWS}`],
+    [
+      'write.csv',
+      '"","name","mass","p"\n"g1","kinase, putative",12.5,0.001\n"g2","5"" end",8,1.2E-08\n"g3","Malmö",-1234.5,NA\n',
+    ],
+    [
+      'write.csv2',
+      '"";"name";"mass";"p"\n"g1";"kinase, putative";12,5;0,001\n"g2";"5"" end";8;1,2E-08\n"g3";"Malmö";-1234,5;NA\n',
+    ],
+  ])("has each title above its column if it comes from R's %s", async (_, text) => {
+    expect((await read(text)).clean).toBe(`\tname\tmass\tp\n${ROWS}`);
+  });
+
+  it.each([
+    [
+      'a comma in a title',
+      'id;mass (g, dry);n\nP1;12,5;100\nP2;8,5;200\n',
+      'id\tmass (g, dry)\tn\nP1\t12.5\t100\nP2\t8.5\t200\n',
+    ],
+    ['semicolons in a cell', 'otu1,5,k;p;c\notu2,7,k;q;d\n', 'otu1\t5\tk;p;c\notu2\t7\tk;q;d\n'],
+    ['only text', 'sample,tissue\nfirst,liver\nsecond,lung\n', 'sample\ttissue\nfirst\tliver\nsecond\tlung\n'],
+    ['spaces after its commas', 'id, n\na, 1\nb, 2\n', 'id\tn\na\t1\nb\t2\n'],
+    ['a line break in a cell', 'id,note,n\na,"two\nlines",1\nb,x,2\n', 'id\tnote\tn\na\ttwo lines\t1\nb\tx\t2\n'],
+    ['an empty row among its header lines', 'Results\t\n\t\nid\tn\na\t1\n\nb\t2\n', 'Results\t\n\nid\tn\na\t1\nb\t2\n'],
+    [
+      'a short header above text',
+      'condition\ttype\ns1\ttreated\tpaired\ns2\tcontrol\tsingle\n',
+      '\tcondition\ttype\ns1\ttreated\tpaired\ns2\tcontrol\tsingle\n',
+    ],
+  ])('is read correctly with %s', async (_, text, clean) => {
+    expect((await read(text)).clean).toBe(clean);
+  });
+
+  it('offers the columns of the clean copy in forms', async () => {
+    const { metadata } = await read('"mass";"p"\n"g1";12,5;0,5\n"g2";8;0,25\n');
+    expect(metadata).toMatchObject({
+      delimiter: ';',
+      columns: 3,
+      column_names: ['', 'mass', 'p'],
+      column_types: ['str', 'float', 'float'],
+    });
+  });
+
+  it('loses its empty rows also after the part that decides the dialect', async () => {
+    const rows = 'a\t1\n'.repeat(20_000);
+    expect((await read(`${rows}\t\n`)).clean).toBe(rows);
+  });
+
+  it('fails with the line of a quote that has no end', async () => {
+    await expect(read('id,note\na,x\nb,"open\nc,y\n', 'csv')).rejects.toThrow(
+      /^Line 3 has a quoted cell that has no end/,
+    );
+  });
+});
+
+describe('a table whose cells only look like a dialect', () => {
+  it.each([
+    ['pairs of allele depths', 'id\tdepths\nv1\t12,5\nv2\t0,25\n'],
+    ['commas that may group thousands', 'id\treads\na\t1,050\nb\t12,000\n'],
+    ['lists beside decimal points', 'id\tstarts\tp\na\t0,05\t0.5\nb\t10,20\t0.25\n'],
+    ['a quoted value from a GTF file', 'chr1\tgene_id\t"g1"\nchr1\tgene_id\t"g2"\n'],
+    ['ditto marks', 'id\tplace\tn\na\tLund\t1\nb\t"\t2\nc\t"\t3\n'],
+    ['quality scores', 'r1\tACG\t"II\nr2\tACG\tII"\n'],
+    ['a first row without its last cell', 'g1\tkinase\ng2\tporin\t3\ng3\tligase\t4\n'],
+    ['a title', 'Results\na\t1\nb\t2\n'],
+    ['rows that end in a tab', 'id\tn\na\t1\t\nb\t2\t\n'],
+    ['missing values in its only column', 'a\n\nb\n\n'],
+  ])('stays unchanged with %s', async (_, text) => {
+    expect((await read(text, 'tabular')).metadata.dialect).toEqual([]);
+  });
+
+  it.each([
+    ['numbers with decimal commas', '0,5\n0,75\n12,25\n'],
+    ['prose', 'First, wash the cells\nThen, spin them down\n'],
+    ['statements', 'x = 1;\ny = 2;\n'],
+  ])('is no CSV file if it is %s', async (_, text) => {
+    expect((await read(text)).extension).toBe('txt');
+  });
+});
+
+it('inspects a table again that was stored without its dialect', () => {
+  const stored = (metadata: object) => ({
+    peek: '',
+    metadata: { columns: 2, column_types: ['str', 'int'], ...metadata },
+  });
+  expect(hasOutdatedMetadata('tabular', stored({}))).toBe(true);
+  expect(hasOutdatedMetadata('tabular', stored({ dialect: [] }))).toBe(false);
+  expect(hasOutdatedMetadata('vcf', stored({}))).toBe(false);
+});
