@@ -128,7 +128,7 @@ export type JobRunWorkload =
       setUp?: string;
       /** Whether the job gets the locale and the Python settings that wrappers expect. Bundled tools do not. */
       hasWrapperEnvironment?: boolean;
-      /** The inputs whose encoding may matter to such a job. */
+      /** The files that such a job reads. It runs in the C locale if one is a text that is not UTF-8. */
       textInputs?: string[];
       /** Programs that PATH has under another name, by the name that the wrapper calls. */
       renamedPrograms?: Record<string, string>;
@@ -487,8 +487,10 @@ export function getJobRunFolderPaths(folder: string) {
     entered: `${folder}/tmp/.entered`,
     /** Marker file that is created if the `setUp` script fails. */
     setUpFailed: `${folder}/tmp/.set_up_failed`,
-    /** Marker file that is created if a wrapper's locale does not use UTF-8. */
+    /** Marker file that tells the run's shell that an input is not UTF-8. */
     byteLocale: `${folder}/tmp/.byte_locale`,
+    /** Lists the exit codes and names of the programs that were missing or have crashed. */
+    programFaults: `${folder}/tmp/.program_faults`,
     /** Marker file that is created if the job's machine lacks a storage folder. */
     storageMissing: `${folder}/tmp/.storage_missing`,
     /**

@@ -15,7 +15,6 @@ import { getJobRunnerAndHandler } from '../../data/datasets/job-queries.js';
 import { getJobState, type InMemoryActiveJobState, isUploadJob, type JobState } from '../../data/datasets/job-state.js';
 import { RUN_AFRESH_ADVICE } from '../../data/provenance/reused-result.js';
 import type { JobQueueEstimate } from '../../jobs/job.js';
-import { withoutEncodingNote } from '../../jobs/outputs/encoding-note.js';
 import { describeVolunteerCheck, type JobPlaceDescription } from '../../jobs/rules/job-place.js';
 import { parseReuseReason } from '../../jobs/rules/reuse-reasons.js';
 import { describeUncheckedPrograms, selectUncheckedPrograms } from '../../toolbox/requirements/readiness.js';
@@ -111,7 +110,7 @@ export function serializeFullJob(facts: JobWithAccountAndLiveState): FullJobResp
     tool_stdout: outcome?.stdout ?? '',
     tool_stderr: outcome?.stderr ?? '',
     job_stdout: '',
-    job_stderr: withoutEncodingNote(outcome?.message) ?? waiting ?? '',
+    job_stderr: outcome?.message ?? waiting ?? '',
     dependencies: (outcome?.programs ?? []).map(({ name, version, by, source, exact }) => ({
       name,
       version: version ?? null,
@@ -171,7 +170,7 @@ export function serializeReusedFrom({ outcome, notReused }: JobRecord, historyNa
 
 /** Returns stderr as Galaxy displays it: the node's message about the job, followed by the tool's stderr. */
 export function getDisplayedStderr(outcome: JobRecord['outcome']): string {
-  return [withoutEncodingNote(outcome?.message) ?? '', outcome?.stderr ?? ''].filter((text) => text !== '').join('\n');
+  return [outcome?.message ?? '', outcome?.stderr ?? ''].filter((text) => text !== '').join('\n');
 }
 
 /** Encodes each job parameter as a JSON string, as Galaxy does. */

@@ -15,7 +15,6 @@ import type { ToolCredentials } from '../../accounts/tool-credentials/tool-crede
 import type { Datasets } from '../../data/datasets/datasets.js';
 import type { JobService } from '../../jobs/job.js';
 import { readDiscoveredOutputList } from '../../jobs/outputs/discovered-list.js';
-import { withoutEncodingNote } from '../../jobs/outputs/encoding-note.js';
 import { createToolParameterDataLookup } from '../../jobs/submit/tool-context.js';
 import { planToolRunAsync } from '../../jobs/submit/tool-run.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
@@ -312,7 +311,7 @@ export class ToolTestRunner {
     result: AttemptResult,
   ): void {
     // Prepend the job's message (such as a matched <stdio> rule) to the tool's own output.
-    const said = withoutEncodingNote(outcome?.message);
+    const said = outcome?.message;
     const prefix = said ? `${said}\n` : '';
     const texts = [
       ['the command', test.command, jobInfo.commandLine],

@@ -25,7 +25,6 @@ import type { DataTableRowList } from '../isolation/reference-files.js';
 import { pickStorageProbes } from '../isolation/staged-inputs.js';
 import type { SpooledUploadItem } from '../job.js';
 import { extraFilesFolder } from '../outputs/collect.js';
-import { mayHaveTextEncoding } from '../outputs/encoding-note.js';
 import { listJobInputDatasets } from '../rules/job-inputs.js';
 import { isSafeRelativePath } from '../run-folder/work-files.js';
 import {
@@ -150,7 +149,6 @@ export async function prepareJobRun(
   const inputBlobs: Record<string, string> = {};
   const links: JobInputFileLink[] = [];
   const linked = new Map<string, string>();
-  const textFiles: string[] = [];
   const unfitIndexes = new Map<string, string | undefined>();
   const missingIndexes: (MissingIndex & { hid: number })[] = [];
   const conversions = getRequiredConversions(deps, view, job);
@@ -165,8 +163,6 @@ export async function prepareJobRun(
     const index = unfitIndexes.get(id) ?? findAbsentIndex(view, dataset, toolbox.siteDatatypes);
     if (dataset && index !== undefined) missingIndexes.push({ dataset: id, name: index, hid: dataset.hid });
     const extra = content.files.filter(({ role, path }) => role === 'extra' && isSafeRelativePath(path));
-    const isText = !tool.bundled && mayHaveTextEncoding(content.extension);
-    if (isText && !main.linked) textFiles.push(deps.blobs.path(main.id));
     if (extra.length === 0 && main.linked === undefined) continue;
     // Link the input under a standard name. Tools expect extra files in a folder named after the main file, and a
     // linked file's own name could contain shell syntax.
@@ -176,7 +172,6 @@ export async function prepareJobRun(
       const { size, changedAt } = main.linked;
       const target = await deps.links.path(main.linked, dataset?.name ?? id);
       linkedFiles.push(target);
-      if (isText) textFiles.push(target);
       links.push({ path: file, target, stays: { size, changedAt, name: dataset?.name ?? id } });
     } else links.push({ path: file, target: blobs.path(main.id) });
     for (const one of extra)
@@ -308,7 +303,7 @@ export async function prepareJobRun(
   const credentials = tool.credentials && deps.toolCredentials?.buildEnvironment(view, tool, job.credentials ?? []);
   const storageProbes = run.batch !== undefined && place === undefined ? pickStorageProbes(reads) : [];
   const visible = new Set([...reads, ...linkedFiles]);
-  const textInputs = [...new Set(textFiles)].filter((file) => visible.has(file));
+  const textInputs = tool.bundled ? [] : [...visible];
   const work: JobRunWorkload = {
     kind: 'command',
     command,

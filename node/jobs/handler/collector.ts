@@ -21,12 +21,11 @@ import {
   isAutoDetectExtension,
 } from '../outputs/collect.js';
 import { type DiscoveredOutputs, discoverDatasets } from '../outputs/discover.js';
-import { addNoteToResult, findEncodingNote } from '../outputs/encoding-note.js';
 import { applyToolFailureRules, OUT_OF_MEMORY_MESSAGE } from '../outputs/failure-detection.js';
 import { describeHiddenModule, describeHiddenPath } from '../outputs/hidden-path.js';
 import type { JobOutputFileIndexer } from '../outputs/index-files.js';
 import { checkLinkedInputsUnchanged } from '../outputs/linked-inputs.js';
-import { describeMissingProgram, findMissingProgram, MISSING_PROGRAM_NOTE } from '../outputs/missing-program.js';
+import { describeProgramFault, NOT_STARTED_EXIT_CODES, readProgramFault } from '../outputs/program-fault.js';
 import { readToolProvidedMetadata, type ToolProvidedMetadata } from '../outputs/provided-metadata.js';
 import {
   appendJobRunStateLine,
@@ -171,13 +170,6 @@ export class JobRunResultCollector {
       const judged = await this.assessAndCollect(run, work, end, logs, context);
       if ('lost' in judged) return judged;
       result = { ...base, ...judged };
-      const stderr = () => readStderrEnds(logs);
-      if (result.state === 'ok' && findProgramMissedBy(work, logs))
-        result = addNoteToResult(result, MISSING_PROGRAM_NOTE);
-      // grep exits with 1 if it matches no line, so the encoding can also be why a tool has failed.
-      const mayBeAffected = result.state === 'ok' || (end.stopped === undefined && end.exitCode === 1);
-      const note = mayBeAffected && (await findEncodingNote(spec, stderr, context.signal));
-      if (note) result = addNoteToResult(result, note);
     } catch (error) {
       if (context.signal.aborted || isOutOfSpaceError(error)) throw error;
       this.deps.log.warn(
@@ -363,15 +355,16 @@ export class JobRunResultCollector {
     const rules = work.command.failureRules;
     const needsText = exitCode !== 0 || rules.some((rule) => rule.when === 'output');
     const read = (log: CapturedJobStdoutOrStderr) => (needsText ? readFullJobLog(log) : '');
-    const assessment = applyToolFailureRules(
+    const judged = applyToolFailureRules(
       { exitCode, signal, stdout: await read(logs.stdout), stderr: await read(logs.stderr) },
       rules,
     );
-    if (assessment.state === 'ok') {
-      const missing = findProgramMissedBy(work, logs);
-      if (!missing?.isInPipeline) return assessment;
-      return { state: 'error', message: describeMissingProgram(missing), failure: 'tool_detected_failure' };
-    }
+    // No rule of a wrapper can excuse a program that is missing or has crashed.
+    const isUnstarted = judged.state === 'ok' && exitCode !== null && NOT_STARTED_EXIT_CODES.includes(exitCode);
+    const fault = (await readProgramFault(spec.folder)) ?? (isUnstarted ? describeProgramFault(exitCode) : undefined);
+    const message = [judged.message, fault].filter(Boolean).join('\n');
+    const assessment = fault === undefined ? judged : { ...judged, state: 'error' as const, message };
+    if (assessment.state === 'ok') return assessment;
     if (assessment.message?.includes(OUT_OF_MEMORY_MESSAGE)) return { ...assessment, failure: 'memory_limit_reached' };
     const isHeld = spec.bounds?.by === 'prlimit' && spec.limits.memoryMbMax !== undefined;
     if (isHeld && NO_MEMORY.test(readJobLogTail(logs.stderr))) {
@@ -400,10 +393,6 @@ function withHiddenPathNote(
   const stderr = readStderrEnds(logs);
   const note = paths && (describeHiddenPath(stderr, paths, folder) ?? describeHiddenModule(stderr, setUp));
   return note ? { ...assessment, message: [assessment.message, note].filter(Boolean).join('\n') } : assessment;
-}
-
-function findProgramMissedBy({ command }: ToolCommandWorkload, logs: Logs) {
-  return logs.stderr.head === '' ? undefined : findMissingProgram(command.script, readStderrEnds(logs));
 }
 
 function validating(datatypes: Datatypes): Datatypes {

@@ -32,6 +32,7 @@ import {
   UNISOLATED_RUN_FILE,
 } from '../run-folder/run-state.js';
 import { getLocalRunPath } from '../run-folder/shared-run.js';
+import { writeFileWithoutFollowingLink } from '../run-folder/work-files.js';
 import {
   getJobRunFolderPaths,
   isConfinedAsUntrusted,
@@ -54,6 +55,7 @@ import { runUploadJob } from '../upload/fetch-run.js';
 import { ActiveJobRun } from './active-run.js';
 import { JobRunResultCollector } from './collector.js';
 import { waitForRunExit } from './follow-run.js';
+import { InputEncodingCache } from './input-encoding.js';
 import { JobNetworkAccess } from './network-access.js';
 import {
   buildToolEnvVarsWithSearchPath,
@@ -111,6 +113,7 @@ export class JobRunSupervisor {
   /**
    * Launch commands of the runs whose folder was created in advance, while the record of their start was being fsynced.
    */
+  private readonly encodings = new InputEncodingCache();
   private readonly prepared = new LruCache<string, JobLaunchCommand>(PREPARED_MAX);
   private readonly runners: Runners;
   private readonly collector: JobRunResultCollector;
@@ -248,6 +251,8 @@ export class JobRunSupervisor {
   private async runTool(spec: JobRunSpec, work: ToolCommandWorkload, active: ActiveJobRun): Promise<Ending> {
     const start = this.prepared.get(runKey(spec)) ?? this.setUpRun(spec, work);
     this.prepared.delete(runKey(spec));
+    if (work.textInputs && (await this.encodings.hasOtherEncoding(work.textInputs, active.signal)))
+      writeFileWithoutFollowingLink(getJobRunFolderPaths(spec.folder).byteLocale, '');
     const isolation = work.isolation ?? work.batchIsolation;
     if (isolation) await stageInputs(spec.folder, isolation.blobs, active.signal, isolation.copied);
     else if (work.copiesInputs) await copyLinkedInputs(spec.folder, work.links ?? [], active.signal);

@@ -11,6 +11,7 @@ import {
   type JobRunSpec,
 } from '../run-spec.js';
 import { UNPROBED_MACHINE } from '../runners/machine-probe.js';
+import { addProgramChecks } from '../runners/program-checks.js';
 import type { ToolCommandWorkload } from '../runners/start.js';
 import { buildAliasScript, WRAPPER_JOB_VARIABLES } from '../runners/wrapper-environment.js';
 
@@ -60,9 +61,10 @@ export function isJobRunFolderMissing({ folder }: JobRunSpec): boolean {
 
 /** Creates a tool run's folder with its script, config files and input links, and the run's state folder. */
 export function createToolRunFolder(spec: JobRunSpec, work: ToolCommandWorkload, probe = UNPROBED_MACHINE): void {
-  const { command, outputs, links = [] } = work;
+  const { outputs, links = [] } = work;
   const { folder, localPath } = spec;
   const paths = getJobRunFolderPaths(folder);
+  const command = addProgramChecks(work.command, paths.programFaults);
   if (localPath !== undefined) {
     // Create the link first, because removing the run finds the shared part through it.
     linkSharedRun(localPath, folder);

@@ -22,7 +22,7 @@ import { buildContainerOomCheck } from './resource-limits.js';
 import { buildSandboxCommand, type SandboxSystemFolder } from './sandbox.js';
 import { canDisableUserNamespaces } from './sandbox-program.js';
 import { quoteShellArguments } from './supervisor.js';
-import { buildLocaleReport, buildWrapperPrelude } from './wrapper-environment.js';
+import { buildByteLocaleChoice, buildWrapperPrelude } from './wrapper-environment.js';
 
 export type ToolCommandWorkload = Extract<JobRunWorkload, { kind: 'command' }>;
 
@@ -185,7 +185,7 @@ function prepareSetUp(
   }
   if (work.hasWrapperEnvironment && purpose !== 'index')
     lines.push(buildWrapperPrelude(paths.commands, work.renamedPrograms !== undefined, probe.hasUtf8Locale));
-  if (work.textInputs && purpose === 'tool') lines.push(buildLocaleReport(paths.byteLocale));
+  if (work.textInputs && purpose === 'tool') lines.push(buildByteLocaleChoice(paths.byteLocale));
   return lines;
 }
 

@@ -55,7 +55,7 @@ if ${isNeeded}; then
 fi >/dev/null 2>&1`;
 }
 
-/** Builds the shell code that creates `marker` unless the locale that was finally chosen uses UTF-8. */
-export function buildLocaleReport(marker: string): string {
-  return `case \${LC_ALL:-\${LC_CTYPE:-\${LANG:-}}} in *[Uu][Tt][Ff]*) ;; *) true 2>/dev/null >${quoteForShell(marker)} || : ;; esac`;
+/** Builds the shell code that chooses the C locale if `marker` exists. The start of a run is prepared before that is known. */
+export function buildByteLocaleChoice(marker: string): string {
+  return `[ ! -e ${quoteForShell(marker)} ] || export LC_ALL=C`;
 }

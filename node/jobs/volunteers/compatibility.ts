@@ -19,8 +19,10 @@ const REVISIONS = {
   protocol: 1,
   /** A command's environment, the detection of its failure, and the collection of declared outputs. */
   run: 1,
+  /** The detection of a missing or crashed program whose exit code is not the command's. */
+  'program-checks': 1,
   /** The further environment of tools that are not bundled. */
-  wrappers: 1,
+  wrappers: 2,
   /** Discovered datasets and tool-provided metadata. */
   discovery: 1,
   sniffing: 2,
@@ -43,6 +45,8 @@ export interface JobFeatureNeeds {
   /** Whether the job discovers datasets, or describes its own outputs. */
   hasDiscovery: boolean;
   hasSiteDatatypes?: boolean;
+  /** Whether the command could succeed although one of its programs is missing or crashes. */
+  canHideFault?: boolean;
   /** The outputs' datatypes with their ancestors, or `any` if the run decides on one. */
   datatypes: readonly string[] | 'any';
 }
@@ -84,10 +88,11 @@ export function checkJobFeatures(report: VolunteerProgram, job: JobFeatureNeeds)
 
 function isNeeded(
   feature: string,
-  { isBundled, hasDiscovery, hasSiteDatatypes = false, datatypes }: JobFeatureNeeds,
+  { isBundled, hasDiscovery, hasSiteDatatypes = false, canHideFault = false, datatypes }: JobFeatureNeeds,
 ): boolean {
   const [name, datatype = ''] = feature.split(':');
   if (name === 'wrappers') return !isBundled;
+  if (name === 'program-checks') return canHideFault;
   if (name === 'site-datatypes') return hasSiteDatatypes;
   if (name === 'discovery') return hasDiscovery;
   if (name === 'sniffing' || name === 'datatype-table') return datatypes === 'any';

@@ -18,7 +18,6 @@ import {
   listDiscoveredFiles,
   readDiscoveredOutputList,
 } from '../outputs/discovered-list.js';
-import { findMissingProgram } from '../outputs/missing-program.js';
 import type { VolunteerRun } from '../queue/queue.js';
 import { sumFileSizes } from '../rules/loan.js';
 import { isSafeRelativePath } from '../run-folder/work-files.js';
@@ -60,9 +59,6 @@ export function buildVolunteerOutcome(
   for (const content of Object.values(reported.outputs)) assertPlainContent(content);
   const { attempt, exitCode, matchedRules, commandLine, stdout, stderr, stdoutBlob, stderrBlob } = reported;
   const { outputs, toolVersion, found, programs, message } = reported;
-  // A volunteer fails such a run itself, but is not trusted to.
-  const missing = findMissingProgram(commandLine, stderr);
-  if (missing?.isInPipeline) throw reject('a program of its pipeline could not be started');
   // The volunteer's clock may be wrong, so only the run's length is taken from it.
   const claimedMs = reported.endedAt - (reported.startedAt ?? reported.endedAt);
   const ranMs = Math.max(0, Math.min(claimedMs, now - run.startedAt) - pausedMs);

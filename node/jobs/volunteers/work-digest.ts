@@ -20,6 +20,7 @@ import { mayProvideMetadata } from '../../toolbox/tool-digest.js';
 import { type JobOffloadCheckDeps, renderForComparison } from '../lending/lendable.js';
 import { isAutoDetectExtension } from '../outputs/collect.js';
 import { createLentJobAccountView, listLentJobInputFiles } from '../rules/loan.js';
+import { canHideProgramFault } from '../runners/program-checks.js';
 import { checkJobFeatures, type JobFeatureNeeds } from './compatibility.js';
 
 type WorkDeps = Pick<JobOffloadCheckDeps, 'toolbox' | 'tables' | 'blobs'>;
@@ -95,6 +96,7 @@ async function describeWork(
     digest: digestOfJson([canonicalJson(JSON.parse(portable)), datatypes]),
     needs: {
       hasSiteDatatypes: records.datatypes !== undefined,
+      canHideFault: canHideProgramFault(work.command),
       isBundled: Boolean(tool.bundled),
       hasDiscovery: providesMetadata || rules.length > 0,
       datatypes: providesMetadata || extensions.some(isAutoDetectExtension) ? 'any' : datatypes,

@@ -95,15 +95,14 @@ itWithPrograms('samtools')(
   },
 );
 
-itWithPrograms('perl')('a missing script fails its pipeline, and another missing program is noted', async () => {
+itWithPrograms('perl')('a missing script or program fails its job, also before the last command', async () => {
   const input = await paste(sam(5));
   expect(await run('piped', input)).toMatchObject({
     state: 'error',
     misc_info: expect.stringContaining('one-per-line.pl could not be started'),
   });
   expect(await run('listed', input)).toMatchObject({
-    state: 'ok',
-    text: '3',
-    misc_info: expect.stringContaining('may be incomplete'),
+    state: 'error',
+    misc_info: expect.stringContaining('could not be started'),
   });
 });

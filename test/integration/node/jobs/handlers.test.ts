@@ -103,30 +103,33 @@ describe('a job', () => {
   });
 
   it.each([
-    ['Latin-1', "printf 'caf\\351\\n'", 'grep caf $in', true],
-    ['Latin-1 after much ASCII', "{ seq 100000; printf '\\351'; }", 'sed s/.$// $in', true],
-    ['compressed Latin-1', "printf 'caf\\351\\n' | gzip", 'zcat < $in | sed s/.$//', true],
-    ['Latin-1', "printf 'caf\\351\\n'", 'p=gr; "$p"ep caf $in', true],
-    ['Latin-1', "printf 'caf\\351\\n'", 'cat --version | grep cat; cat $in', false],
-    ['Latin-1', "printf 'caf\\351\\n'", 'LC_ALL=C grep caf $in', false],
-    ['UTF-8', 'yes é | head -n 100000', 'grep é $in', false],
-    ['binary data', "printf 'caf\\351\\0'", 'grep -a caf $in', false],
-  ])('that reads %s (%s) with `%s` has a note on the encoding: %s', async (_name, write, read, hasNote) => {
-    const { output } = await fixture.submit(`${write} > $out_out`);
-    const { job } = await fixture.submit(`${read} > $out_out; echo said`, { input: output });
-    const { state, message = '', outputs } = await fixture.ended(job);
-    const notes = [message, outputs.out?.info].map((info) => info?.startsWith('An input is not UTF-8'));
-    expect([state, ...notes]).toEqual(['ok', hasNote, hasNote]);
-    expect(outputs.out?.info).toContain('said');
+    ['Latin-1', "printf 'caf\\351\\n'", 'C'],
+    ['Latin-1 after much ASCII', "{ seq 400000; printf '\\351'; }", 'C'],
+    ['Latin-1 in gzip', "printf 'caf\\351\\n' | gzip", 'C'],
+    ['Latin-1 in the name of a read', "printf '@caf\\351\\nA\\n+\\nI\\n'", 'C'],
+    ['UTF-8 whose characters cross the ends of chunks', 'yes é | head -n 1000000', ''],
+    ['binary data', "printf 'caf\\351\\0'", ''],
+    ['a truncated gzip file', 'seq 1000 | gzip | head -c 100', ''],
+  ])('that reads %s (%s) has the LC_ALL "%s"', async (_name, write, locale) => {
+    const { output: input } = await fixture.submit(`${write} > $out_out`);
+    const { job, output } = await fixture.submit(': $in; echo "$LC_ALL" > $out_out', { input });
+    expect((await fixture.ended(job)).state).toBe('ok');
+    expect(await text(output)).toBe(`${locale}\n`);
   });
 
-  it('that fails because of an input in Latin-1 has the note too', async () => {
-    const { output } = await fixture.submit("printf 'M\\374ller\\n' > $out_out");
-    const { job } = await fixture.submit('grep M.ller $in > $out_out', { input: output });
-    expect(await fixture.ended(job)).toMatchObject({
-      state: 'error',
-      message: expect.stringMatching(/^An input is not UTF-8/),
-    });
+  it('keeps the lines of an input in Latin-1', async () => {
+    const { output: input } = await fixture.submit("printf 'Miller\\nM\\374ller\\nJones\\n' > $out_out");
+    const { job, output } = await fixture.submit('grep M.ller $in > $out_out', { input });
+    expect((await fixture.ended(job)).message).toBeUndefined();
+    expect((await fixture.bytes(output)).toString('latin1')).toBe('Miller\nMüller\n');
+  });
+
+  it.each([
+    ["sh -c 'kill -SEGV $$' | sort > $out_out", 'sh was ended by signal SIGSEGV'],
+    ['no_such_mapper 2> log | sort > $out_out', 'no_such_mapper could not be started'],
+  ])('fails with the cause in `%s`', async (command, cause) => {
+    const { job } = await fixture.submit(command);
+    expect(await fixture.ended(job)).toMatchObject({ state: 'error', message: expect.stringContaining(cause) });
   });
 
   it('reads the output of another job', async () => {

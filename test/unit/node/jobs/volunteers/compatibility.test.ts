@@ -96,6 +96,9 @@ it.each([
   ['discovery', 'bed', '', true],
   ['discovery', 'bed', '2> galaxy.json', false],
   ['wrappers', 'bed', '', false],
+  ['program-checks', 'bed', '&amp;&amp; sync', true],
+  ['program-checks', 'bed', '| cat', false],
+  ['program-checks', 'bed', '&amp;&amp; sync; sync', false],
 ])('with another revision of %s, a job that writes %s %s is sent: %s', async (feature, extension, ending, isSent) => {
   const sponsor = await createMachine('features', ending);
   const { refusal } = await matchVolunteerProgram(sponsor, withRevised(feature), createJob(extension));
