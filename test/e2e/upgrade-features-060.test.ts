@@ -21,7 +21,7 @@ describeWithRelease('0.6.0')('a network of version 0.6.0', () => {
   let library: RestrictedLibrary;
   let cleanup: { expired: string; expiring: string; notice: string };
   let resumeWorkflow: () => Promise<void>;
-  let [history, controlled, download, secondKey] = ['', '', '', ''];
+  let [history, controlled, download, secondKey, tableFromR] = ['', '', '', '', ''];
 
   /** Stores a job that took the result of one on an equal dataset, which is compared only after the submission. */
   async function storeCachedJob(): Promise<void> {
@@ -34,6 +34,21 @@ describeWithRelease('0.6.0')('a network of version 0.6.0', () => {
     const [first, second] = [await runCached(), await runCached()];
     expect(await cleo.script.api(`/api/jobs/${second}`)).toMatchObject({ copied_from_job_id: first });
     await responses.remember(cleo, `/api/jobs/${second}`);
+  }
+
+  async function cutWithCache(): Promise<string> {
+    const inputs = { input: hda(tableFromR), columnList: 'c1,c3', delimiter: 'T', use_cached_job: true };
+    const output = (await cleo.script.runTool(history, 'Cut1', inputs)).outputs[0]?.id ?? '';
+    await cleo.waitUntilOk(output);
+    return cleo.read(output);
+  }
+
+  /** Stores a result whose titles stand above the wrong columns. */
+  async function storeWrongResult(): Promise<void> {
+    tableFromR = await cleo.upload(history, 'mean\tfold\tpadj\ng1\t100\t2.5\t0.001\ng2\t50\t0.1\t0.9\n', {
+      ext: 'tabular',
+    });
+    expect(await cutWithCache()).toBe('mean\tpadj\ng1\t2.5\ng2\t0.1\n');
   }
 
   /** Stores the link of a download, whose history then gets another dataset. */
@@ -51,7 +66,7 @@ describeWithRelease('0.6.0')('a network of version 0.6.0', () => {
     await network.makeAdministrator(tess);
     library = await RestrictedLibrary.create(tess, cleo);
     controlled = await library.copyTo(cleo, history);
-    await Promise.all([storeCachedJob(), storePreparedDownload()]);
+    await Promise.all([storeCachedJob(), storePreparedDownload(), storeWrongResult()]);
     resumeWorkflow = (await startPausedWorkflow(cleo, history, await cleo.upload(history, 'paused\n'))).resume;
     secondKey = await cleo.post<string>(`/api/users/${(await cleo.script.whoAmI()).id}/api_key`);
   }
@@ -99,6 +114,10 @@ describeWithRelease('0.6.0')('a network of version 0.6.0', () => {
     expect(status).toBe(200);
     const archive = gunzipSync(body).toString();
     expect([archive.includes('in the archive\n'), archive.includes('added later\n')]).toEqual([true, false]);
+  });
+
+  it("the job cache does not reuse a wrong result, and a stored table's dialect is found", async () => {
+    expect(await cutWithCache()).toBe('\tfold\ng1\t2.5\ng2\t0.1\n');
   });
 
   it('a paused workflow continues', () => resumeWorkflow());
