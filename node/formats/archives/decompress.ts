@@ -27,7 +27,8 @@ async function* gunzip(file: string): AsyncGenerator<Buffer> {
   yield* gunzipStream(createReadStream(file, { highWaterMark: CHUNK_BYTES }));
 }
 
-async function* gunzipStream(source: Readable): AsyncGenerator<Buffer> {
+/** @throws `UnreadableArchiveError` */
+export async function* gunzipStream(source: Readable): AsyncGenerator<Buffer> {
   const unzipped = createGunzip({ chunkSize: CHUNK_BYTES });
   source.on('error', (error) => unzipped.destroy(error));
   try {

@@ -33,6 +33,18 @@ export async function readLeadingFileBytes(file: string, bytesMax = FILE_PREFIX_
   }
 }
 
+export async function readTrailingFileBytes(file: string, bytesMax: number): Promise<Buffer> {
+  const handle = await open(file, 'r');
+  try {
+    const { size } = await handle.stat();
+    const bytes = Buffer.alloc(Math.min(bytesMax, size));
+    await handle.read(bytes, 0, bytes.length, size - bytes.length);
+    return bytes;
+  } finally {
+    await handle.close();
+  }
+}
+
 /** Reads the start of a compressed file's content. Undefined if nothing can be decompressed. */
 export async function readDecompressedPrefix(
   file: string,

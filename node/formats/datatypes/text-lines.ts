@@ -1,9 +1,9 @@
 /** Scans uploaded text for encoding and line ending problems in one pass, and normalises line endings and blanks. */
 import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
-import { Transform, type TransformCallback } from 'node:stream';
+import { Readable, Transform, type TransformCallback } from 'node:stream';
 import { type CountedText, LineCounter } from './line-counts.js';
-import { getCompleteUtf8Length } from './text-encoding.js';
+import { type DetectedTextEncoding, DOS_EOF_BYTE, getCompleteUtf8Length, transcodeToUtf8 } from './text-encoding.js';
 import { getTruncationWarnings } from './upload-warnings.js';
 
 const LF = 0x0a;
@@ -78,6 +78,8 @@ export type TruncationWarnings = Record<'reads' | 'table', string[]>;
 
 export interface TextEnding {
   hasReturns: boolean;
+  /** Whether the last line has no line ending. */
+  isOpen: boolean;
   truncation: TruncationWarnings;
 }
 
@@ -104,7 +106,8 @@ export class TextTailBuffer {
   }
 
   ending(): TextEnding {
-    return { hasReturns: this.hasReturns, truncation: findTruncationWarnings(this.lines(), this.isOpen) };
+    const { hasReturns, isOpen } = this;
+    return { hasReturns, isOpen, truncation: findTruncationWarnings(this.lines(), isOpen) };
   }
 
   get isOpen(): boolean {
@@ -126,6 +129,26 @@ function countValidLines(bytes: Buffer): number {
     lines += 1;
   }
   return lines;
+}
+
+/** With `posix`, converts text to UTF-8 with Unix line endings and no marks. With `tabs`, converts blanks to tabs. */
+export function repairText(
+  bytes: AsyncIterable<Buffer>,
+  form: DetectedTextEncoding,
+  how: { posix: boolean; tabs: boolean },
+): AsyncIterable<Buffer> {
+  const text = dropDosEndMark(how.posix ? transcodeToUtf8(bytes, form) : bytes);
+  return Readable.from(text, { objectMode: false }).compose(new LineEndingAndSpaceNormalizer(how));
+}
+
+async function* dropDosEndMark(text: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  let last: Buffer | undefined;
+  for await (const chunk of text) {
+    if (chunk.length === 0) continue;
+    if (last) yield last;
+    last = chunk;
+  }
+  if (last) yield last.at(-1) === DOS_EOF_BYTE ? last.subarray(0, -1) : last;
 }
 
 /** Stream that optionally converts line endings to LF, and runs of blanks to single tabs. */

@@ -1,6 +1,6 @@
 /**
- * Creates a dataset that links to a file on this node instead of copying it. The file is never modified, and inspection
- * reads only a limited amount, because linked files tend to be large.
+ * Creates a dataset that links to a file on this node instead of copying it. The file is never modified. Inspection
+ * reads only a limited amount, because linked files tend to be large, but gzip without an end marker is read to its end.
  */
 import { rm, symlink } from 'node:fs/promises';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -11,14 +11,24 @@ import { toBareUri } from '../../data/file-sources/institution-uris.js';
 import { getSizeAndMtime, parseLinkableUri } from '../../data/file-sources/linked-files.js';
 import { openFileInFolderSource, requireUnchangedFile } from '../../data/file-sources/source-folder.js';
 import { computeFileChecksum } from '../../formats/archives/archive.js';
+import { assertNotTruncated } from '../../formats/archives/decompress.js';
 import type { Datatypes, FileLineCountingLimits } from '../../formats/datatypes/datatypes.js';
-import { detectCompression, readDecompressedPrefix, readLeadingFileBytes } from '../../formats/datatypes/prefix.js';
+import {
+  COMPRESSION_HEAD_BYTES,
+  detectCompression,
+  readDecompressedPrefix,
+  readLeadingFileBytes,
+} from '../../formats/datatypes/prefix.js';
 import { detectTextEncoding } from '../../formats/datatypes/text-encoding.js';
+import { assertEndMarker, readBgzfTextEnding } from '../../formats/datatypes/truncation.js';
 import { fileSourceErrors } from '../../remote/errors.js';
 import type { FileHash } from '../job.js';
 import { inspectOutput } from '../outputs/collect.js';
 import type { JobRunOutputResult, UploadJobFileSpec } from '../run-spec.js';
+import { isCompressedTextType } from './compressed-text.js';
 import { checkDeclaredDatatype, isTextType } from './datatype-check.js';
+import { listTextDefects } from './text-notes.js';
+import { getDecompressionLimit } from './unpack-upload.js';
 
 /** Maximum size of a link's URI, so that an outcome with many links fits in one log entry. */
 const LINK_BYTES_MAX = 1024;
@@ -55,7 +65,7 @@ export async function linkFileAsDataset(
     await symlink(real, output.file);
     await checkHashes(output.file, item.hashes);
     const notes = stat.size === 0 ? [] : await findWarnings(deps, item);
-    const { file: _, info, ...seen } = await deps.indexed(await inspectOutput(deps, output, '', LIMITS));
+    const { file: _, info, ...seen } = await deps.indexed(await inspectComplete(deps, item));
     if (clock) await awaitQuietPeriod(clock, stat.mtimeMs);
     await requireUnchangedFile(file, uri, stat);
     const infoText = [item.info ?? '', info, ...notes].filter((line) => line !== '').join('\n');
@@ -64,6 +74,22 @@ export async function linkFileAsDataset(
     await file.close();
     await rm(output.file, { force: true });
   }
+}
+
+/** Inspects the file, and throws a user-facing error if it is truncated or damaged. */
+async function inspectComplete(
+  deps: LinkFileAsDatasetDeps,
+  { output }: UploadJobFileSpec,
+): Promise<JobRunOutputResult> {
+  const { file } = output;
+  await assertEndMarker(file);
+  const { fault, ...seen } = await inspectOutput(deps, output, '', LIMITS);
+  if (fault !== undefined) throw new Error(fault);
+  const packing = detectCompression((await readLeadingFileBytes(file, COMPRESSION_HEAD_BYTES)).bytes);
+  const isChecked = seen.metadata.data_lines !== undefined || (packing === 'gzip' && (await readBgzfTextEnding(file)));
+  if (packing !== undefined && packing !== 'xz' && !isChecked)
+    await assertNotTruncated(file, packing, await getDecompressionLimit(file));
+  return seen;
 }
 
 /** Verifies a file's checksums, and throws a user-facing error on a mismatch. */
@@ -86,13 +112,10 @@ async function findWarnings(deps: LinkFileAsDatasetDeps, item: UploadJobFileSpec
   if (head === undefined || compression === 'xz') return [];
   const notes = checkDeclaredDatatype(deps, item, head);
   const form = detectTextEncoding(head.bytes);
-  const isText = form && (extension === 'auto' || isTextType(deps, extension));
-  const problems = [
-    ...(form && form.encoding !== 'utf-8' ? ['is not in UTF-8'] : []),
-    ...(form && form.encoding === 'utf-8' && form.markBytes > 0 ? ['begins with a byte-order mark'] : []),
-    ...(head.bytes.includes('\r\n') ? ['has Windows line endings (CRLF)'] : []),
-  ];
-  if (!isText || problems.length === 0) return notes;
+  if (!form || !(extension === 'auto' || isTextType(deps, extension) || isCompressedTextType(deps, extension)))
+    return notes;
+  const problems = listTextDefects(form, { hasReturns: head.bytes.includes('\r\n'), isOpen: false });
+  if (problems.length === 0) return notes;
   return [
     ...notes,
     `The text ${problems.join(' and ')}, which many tools cannot read. Linked files are not converted; import a copy instead to convert it.`,

@@ -6,34 +6,31 @@
  */
 
 import { constants, createReadStream } from 'node:fs';
-import { copyFile, link, mkdir, open, rm, stat } from 'node:fs/promises';
+import { copyFile, link, mkdir, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { getFileStamp } from '../../../protocol/blobs/manifest-hasher.js';
-import { assertNotTruncated, hasBgzfEndMarker, isBgzf } from '../../formats/archives/decompress.js';
+import { assertNotTruncated, type StreamCompression } from '../../formats/archives/decompress.js';
 import { type ContentScan, scanFile } from '../../formats/datatypes/content-scan.js';
 import type { Datatypes, FileLineCountingLimits } from '../../formats/datatypes/datatypes.js';
-import { stripCompressionSuffix } from '../../formats/datatypes/inspect.js';
-import { type LeadingFileBytes, readDecompressedPrefix, readLeadingFileBytes } from '../../formats/datatypes/prefix.js';
 import {
-  type DetectedTextEncoding,
-  DOS_EOF_BYTE,
-  decodeFileStartAsText,
-  detectTextEncoding,
-  transcodeToUtf8,
-} from '../../formats/datatypes/text-encoding.js';
+  type LeadingFileBytes,
+  readDecompressedPrefix,
+  readLeadingFileBytes,
+  readTrailingFileBytes,
+} from '../../formats/datatypes/prefix.js';
+import { DOS_EOF_BYTE, detectTextEncoding } from '../../formats/datatypes/text-encoding.js';
 import {
   findTruncationWarnings,
   type LineEndingAndEncodingScan,
   LineEndingAndSpaceNormalizer,
   lastLines,
+  repairText,
   scanLineEndingsAndEncoding,
   TEXT_TAIL_BYTES,
-  type TextEnding,
   TextTailBuffer,
-  type TruncationWarnings,
 } from '../../formats/datatypes/text-lines.js';
-import { getFormatMismatchWarning, getUploadWarnings } from '../../formats/datatypes/upload-warnings.js';
+import { readBgzfTextEnding } from '../../formats/datatypes/truncation.js';
 import { isOutOfSpaceError, writeWithSpaceCheck } from '../disk-space.js';
 import {
   describeJobOutputError,
@@ -44,11 +41,14 @@ import {
 } from '../outputs/collect.js';
 import { isSafeRelativePath } from '../run-folder/work-files.js';
 import type { JobRunOutputResult, UploadJobFileSpec } from '../run-spec.js';
+import { isCompressedTextType, rewriteCompressedText } from './compressed-text.js';
 import { checkDeclaredDatatype, isTextType, warnAboutNulCharacters } from './datatype-check.js';
 import { writeAndScan } from './scanned-write.js';
 import { isCsvSraManifest, readSraManifestAsTabular } from './sra-manifest.js';
+import { encodingNotes, listTextDefects, textNotes } from './text-notes.js';
 import {
   type DecompressedUpload,
+  getDecompressionLimit,
   removeUnpackedUploadFiles,
   type UploadSizeOptions,
   unpackUpload,
@@ -56,10 +56,6 @@ import {
 
 /** Number of leading bytes inspected to detect whether a file is text, and its encoding. */
 const PROBE_BYTES = 64 * 1024;
-
-/** Decompression bomb limit: a compressed file is read up to this size plus `READ_RATIO` times its own size. */
-const READ_BYTES = 1024 ** 3;
-const READ_RATIO = 50;
 
 /** Converts one uploaded file. A problem with the file becomes a failed output, but a full disk or an abort throws. */
 export async function convertUploadedFile(
@@ -114,32 +110,101 @@ async function convert(
     ? await readDecompressedPrefix(file, packing, PROBE_BYTES)
     : await readLeadingFileBytes(file, PROBE_BYTES);
   if (head !== undefined) notes.push(...checkDeclaredDatatype(deps, item, head));
-  const written = packing === undefined ? await writeUncompressed(deps, item, unpacked, options) : undefined;
-  if (written === undefined) await linkOrCopy(file, output.file);
-  else notes.push(...written.notes);
-  const { scan } = written ?? unpacked;
-  const bytesMax = Math.min(options.bytesMax, READ_BYTES + READ_RATIO * (await stat(output.file)).size);
-  const end = new TextTailBuffer();
-  const limits: FileLineCountingLimits = {
-    countedBytesMax: options.bytesMax,
-    decompressedBytesMax: bytesMax,
-    counted: scan?.counted,
+  const stored =
+    packing === undefined
+      ? await storeUncompressed(deps, item, unpacked, options)
+      : await storeCompressed(deps, item, { ...unpacked, packing }, head, options);
+  const { seen, scan } = stored;
+  return {
+    ...seen,
+    ...(scan && { hashed: scan.hashed }),
+    info: infoText(item, [seen.info, ...notes, ...stored.notes]),
   };
-  if (packing !== undefined) limits.onText = (part) => end.add(part);
-  const { fault, ...seen } = await inspectOutput(
-    deps,
-    { ...output, extension: written?.extension ?? output.extension },
-    '',
-    limits,
-  );
+}
+
+interface StoredOutput {
+  seen: JobRunOutputResult;
+  scan: ContentScan | undefined;
+  notes: string[];
+}
+
+async function storeUncompressed(
+  deps: { datatypes: Datatypes },
+  item: UploadJobFileSpec,
+  unpacked: DecompressedUpload,
+  options: UploadSizeOptions,
+): Promise<StoredOutput> {
+  const { notes, scan, extension = item.output.extension } = await writeUncompressed(deps, item, unpacked, options);
+  const limits = await getReadLimits(item.output.file, scan, options);
+  const { fault, ...seen } = await inspectOutput(deps, { ...item.output, extension }, '', limits);
   if (fault !== undefined) throw new Error(fault);
-  // Without a line count, the inspection did not reach the end of the file, so check its integrity separately.
-  if (packing !== undefined && seen.metadata.data_lines === undefined && scan?.ending === undefined) {
-    await assertNotTruncated(output.file, packing, bytesMax);
+  return { seen, scan, notes };
+}
+
+/** Stores a file that stays compressed. It is written anew only if its text needs the repair that the user asked for. */
+async function storeCompressed(
+  deps: { datatypes: Datatypes },
+  item: UploadJobFileSpec,
+  { file, packing, scan }: DecompressedUpload & { packing: StreamCompression },
+  head: LeadingFileBytes | undefined,
+  options: UploadSizeOptions,
+): Promise<StoredOutput> {
+  const { output } = item;
+  await linkOrCopy(file, output.file);
+  const { seen, ending, bytesMax } = await inspectCompressed(deps, item, packing, scan, options);
+  const form = head && detectTextEncoding(head.bytes);
+  if (!head || !form || !isCompressedTextType(deps, seen.extension)) return { seen, scan, notes: [] };
+  const defects = listTextDefects(form, { ...ending, hasReturns: ending.hasReturns || head.bytes.includes('\r') });
+  if (!item.spaceToTab && !(item.toPosixLines && defects.length > 0)) {
+    const notes = textNotes(deps, item, { head, extension: seen.extension, truncation: ending.truncation });
+    if (defects.length > 0) {
+      notes.unshift(
+        `The text in this file ${defects.join(' and ')}, which many tools misread. To convert it, upload it again with "Use POSIX standard" (to_posix_lines) enabled.`,
+      );
+    }
+    return { seen, scan, notes };
   }
-  if (packing !== undefined)
-    notes.push(...(await compressedFileWarnings(deps, item, seen, head, scan?.ending ?? end.ending())));
-  return { ...seen, ...(scan && { hashed: scan.hashed }), info: infoText(item, [seen.info, ...notes]) };
+  // The output is a link to the source, which must stay as it is.
+  await rm(output.file);
+  const written = await rewriteCompressedText({ file, packing, form }, item, { ...options, bytesMax });
+  const repaired = await inspectCompressed(deps, item, packing, written, options);
+  const sample = {
+    head: (await readDecompressedPrefix(output.file, packing, PROBE_BYTES)) ?? head,
+    extension: repaired.seen.extension,
+    truncation: repaired.ending.truncation,
+  };
+  const notes = [...encodingNotes(form, item.toPosixLines, {}), ...textNotes(deps, item, sample)];
+  return { seen: repaired.seen, scan: written, notes };
+}
+
+/** Inspects the item's compressed output, and checks that it is complete. `ending` has no `truncation` if it was not read. */
+async function inspectCompressed(
+  deps: { datatypes: Datatypes },
+  { output }: UploadJobFileSpec,
+  packing: StreamCompression,
+  scan: ContentScan | undefined,
+  options: UploadSizeOptions,
+) {
+  const tail = new TextTailBuffer();
+  const limits = await getReadLimits(output.file, scan, options);
+  const { fault, ...seen } = await inspectOutput(deps, output, '', { ...limits, onText: (part) => tail.add(part) });
+  if (fault !== undefined) throw new Error(fault);
+  const bytesMax = limits.decompressedBytesMax;
+  // Without a line count, the inspection did not reach the end of the file.
+  const ending = scan?.ending ?? (seen.metadata.data_lines === undefined ? undefined : tail.ending());
+  if (ending !== undefined) return { seen, ending, bytesMax };
+  await assertNotTruncated(output.file, packing, bytesMax);
+  const last = isCompressedTextType(deps, seen.extension) ? await readBgzfTextEnding(output.file) : undefined;
+  return { seen, ending: last ?? { hasReturns: tail.hasReturns, isOpen: false, truncation: undefined }, bytesMax };
+}
+
+async function getReadLimits(
+  file: string,
+  scan: ContentScan | undefined,
+  { bytesMax }: UploadSizeOptions,
+): Promise<FileLineCountingLimits> {
+  const decompressedBytesMax = Math.min(bytesMax, await getDecompressionLimit(file));
+  return { countedBytesMax: bytesMax, decompressedBytesMax, counted: scan?.counted };
 }
 
 async function storeExtraFiles(
@@ -205,7 +270,7 @@ async function writeUncompressed(
     return { notes, scan: arrived, extension };
   }
   const { size } = await stat(file);
-  const end = !isWide && (await lastByte(file)) === DOS_EOF_BYTE ? size - 1 : size;
+  const end = !isWide && (await readTrailingFileBytes(file, 1))[0] === DOS_EOF_BYTE ? size - 1 : size;
   const hasMarks = form.markBytes > 0 || end < size;
   let scan = isWide || hasMarks ? arrived : (arrived ?? (await scanFile(file, options.signal)));
   const lines: LineEndingAndEncodingScan = isWide
@@ -217,10 +282,9 @@ async function writeUncompressed(
     scan = await writeAndScan(readSraManifestAsTabular(file, form), output.file, options);
     notes.push('The run table was converted from CSV.');
   } else if (isNormalised) {
-    const bytes = createReadStream(file, { end: Math.max(0, end - 1), highWaterMark: 256 * 1024 });
+    const bytes = createReadStream(file, { highWaterMark: 256 * 1024 });
     scan = await pipeline(
-      toPosixLines ? transcodeToUtf8(bytes, form) : bytes,
-      new LineEndingAndSpaceNormalizer({ posix: toPosixLines, tabs: spaceToTab }),
+      repairText(bytes, form, { posix: toPosixLines, tabs: spaceToTab }),
       (converted) => writeAndScan(converted, output.file, options),
       { signal: options.signal },
     );
@@ -228,115 +292,9 @@ async function writeUncompressed(
   notes.push(...encodingNotes(form, toPosixLines, lines));
   if (isAuto && (isWide || isRunTable || isNormalised)) extension = await deps.datatypes.sniff(output.file);
   const head = await readLeadingFileBytes(output.file);
-  const tail = lastLines(await endBytes(output.file, TEXT_TAIL_BYTES), TEXT_TAIL_BYTES);
+  const tail = lastLines(await readTrailingFileBytes(output.file, TEXT_TAIL_BYTES), TEXT_TAIL_BYTES);
   notes.push(...textNotes(deps, item, { head, extension, truncation: findTruncationWarnings(tail, lines.isOpen) }));
   return { notes, scan, extension };
-}
-
-const FORMATS = [
-  ['fastq', 'reads'],
-  ['fasta', 'sequences'],
-  ['interval', 'intervals'],
-  ['tabular', 'table'],
-  ['csv', 'table'],
-] as const;
-
-interface TextSample {
-  /** The beginning of the text. */
-  head: LeadingFileBytes;
-  extension: string;
-  /** Undefined if the end of the text was not read. */
-  truncation: TruncationWarnings | undefined;
-}
-
-/** Returns warnings about unexpected content in a text file, compressed or not. */
-function textNotes(
-  deps: { datatypes: Datatypes },
-  { name }: UploadJobFileSpec,
-  { head, truncation, ...seen }: TextSample,
-) {
-  const text = decodeFileStartAsText(head.bytes);
-  const extension = stripCompressionSuffix(seen.extension);
-  const kinds = [extension, ...(deps.datatypes.get(extension)?.parents ?? [])];
-  const format = FORMATS.find(([kind]) => kinds.includes(kind))?.[1];
-  const mismatch = format && getFormatMismatchWarning(text, format);
-  if (mismatch !== undefined) return [mismatch];
-  const notes = getUploadWarnings({ text, truncated: head.truncated, extension, name });
-  const kind = format === 'reads' ? format : kinds.includes('tabular') ? 'table' : undefined;
-  if (kind !== undefined && truncation !== undefined) notes.push(...truncation[kind]);
-  return notes;
-}
-
-/** Returns warnings for a file that stays compressed, including problems that conversion would otherwise have fixed. */
-async function compressedFileWarnings(
-  deps: { datatypes: Datatypes },
-  item: UploadJobFileSpec,
-  { extension, metadata }: Pick<JobRunOutputResult, 'extension' | 'metadata'>,
-  head: LeadingFileBytes | undefined,
-  end: TextEnding,
-): Promise<string[]> {
-  const { file } = item.output;
-  const notes: string[] = [];
-  if ((/(?:^|\.)bam$/.test(extension) || (await isBgzf(file))) && !(await hasBgzfEndMarker(file))) {
-    notes.push(
-      'The file may be truncated: it lacks the end-of-file marker of BAM and other BGZF files. Compare its size with the original.',
-    );
-  }
-  const form = head && detectTextEncoding(head.bytes);
-  if (!head || !form || !isTextType(deps, stripCompressionSuffix(extension))) return notes;
-  const problems = [
-    ...(form.encoding === 'utf-8' ? [] : [`is in ${encodingName(form.encoding)}`]),
-    ...(form.encoding === 'utf-8' && form.markBytes > 0 ? ['begins with a byte-order mark'] : []),
-    ...(end.hasReturns ? ['has Windows line endings (CRLF)'] : []),
-  ];
-  if (problems.length > 0) {
-    notes.push(
-      `The text in this file ${problems.join(' and ')}, which many tools cannot read. Compressed files are not converted; decompress the file and upload it again.`,
-    );
-  }
-  const isSeen = metadata.data_lines !== undefined;
-  notes.push(...textNotes(deps, item, { head, extension, truncation: isSeen ? end.truncation : undefined }));
-  return notes;
-}
-
-/** Returns an encoding's display name, such as `UTF-16` for `utf-16le`. */
-function encodingName(encoding: DetectedTextEncoding['encoding']): string {
-  return encoding.slice(0, 'utf-16'.length).toUpperCase();
-}
-
-function encodingNotes(
-  { encoding }: DetectedTextEncoding,
-  isChanged: boolean,
-  scan: { notUtf8InLine?: number },
-): string[] {
-  if (encoding !== 'utf-8') {
-    const name = encodingName(encoding);
-    return isChanged
-      ? [`The text was converted from ${name} to UTF-8.`]
-      : [
-          `The text is in ${name}, which most tools cannot read. To convert it, upload it again with "Use POSIX standard" (to_posix_lines) enabled.`,
-        ];
-  }
-  if (scan.notUtf8InLine === undefined) return [];
-  return [
-    `The text is not valid UTF-8 (see line ${scan.notUtf8InLine}); it probably uses an older Windows encoding, which was not converted. If characters look wrong, save it as UTF-8 and upload it again.`,
-  ];
-}
-
-async function lastByte(file: string): Promise<number | undefined> {
-  return (await endBytes(file, 1)).at(-1);
-}
-
-async function endBytes(file: string, bytesMax: number): Promise<Buffer> {
-  const handle = await open(file, 'r');
-  try {
-    const { size } = await handle.stat();
-    const bytes = Buffer.alloc(Math.min(bytesMax, size));
-    await handle.read(bytes, 0, bytes.length, size - bytes.length);
-    return bytes;
-  } finally {
-    await handle.close();
-  }
 }
 
 /** Creates a hard link, or a copy on file systems without hard links. */

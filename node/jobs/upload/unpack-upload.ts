@@ -2,8 +2,7 @@
  * Handles compressed uploads: decompresses them if tools need the content, leaves them compressed if tools read that
  * format, and rejects files that contradict their declared datatype. Messages are specific to the kind of file.
  */
-import { rm } from 'node:fs/promises';
-import { Transform } from 'node:stream';
+import { rm, stat } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import { decompressFile, type StreamCompression } from '../../formats/archives/decompress.js';
 import { readFirstZipFile, summarizeZip } from '../../formats/archives/zip.js';
@@ -12,6 +11,7 @@ import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { stripCompressionSuffix } from '../../formats/datatypes/inspect.js';
 import { detectCompression, readLeadingFileBytes } from '../../formats/datatypes/prefix.js';
 import { isKeptCompressed } from '../../formats/datatypes/sniffing/sniff-sample.js';
+import { assertEndMarker } from '../../formats/datatypes/truncation.js';
 import type { DiskSpaceCheckOptions } from '../disk-space.js';
 import { isAutoDetectExtension } from '../outputs/collect.js';
 import type { UploadJobFileSpec } from '../run-spec.js';
@@ -35,6 +35,9 @@ export interface UploadSizeOptions extends DiskSpaceCheckOptions {
 /** Maximum number of nested compression layers to remove. Genuine uploads have no more. */
 const LAYERS_MAX = 3;
 const HEAD_BYTES = 512;
+/** Decompression bomb limit: a file that stays compressed is read up to this size plus `READ_RATIO` times its own size. */
+const READ_BYTES = 1024 ** 3;
+const READ_RATIO = 50;
 
 /** Signatures of the archive formats that users must extract themselves. */
 const ARCHIVES: readonly [name: string, offset: number, mark: string][] = [
@@ -70,6 +73,7 @@ export async function unpackUpload(
   const notes: string[] = [];
   let { source: file, scan } = item;
   for (let layer = 0; layer < LAYERS_MAX; layer++) {
+    await assertEndMarker(file);
     const head = (await readLeadingFileBytes(file, HEAD_BYTES)).bytes;
     const packing = detectCompression(head);
     const content = isZip(head)
@@ -88,6 +92,10 @@ export async function unpackUpload(
     file = target;
   }
   return { file, packing: undefined, scan, notes };
+}
+
+export async function getDecompressionLimit(file: string): Promise<number> {
+  return READ_BYTES + READ_RATIO * (await stat(file)).size;
 }
 
 /** Removes the temporary files that `unpackUpload` created. */
@@ -176,13 +184,16 @@ async function write(
   options: UploadSizeOptions,
 ): Promise<ContentScan | undefined> {
   const { bytesMax, signal } = options;
-  let bytes = 0;
-  const limiter = new Transform({
-    transform(chunk: Buffer, _encoding, done) {
-      bytes += chunk.length;
-      if (bytes > bytesMax) done(new Error(`The decompressed file exceeds the size limit of ${bytesMax} bytes.`));
-      else done(null, chunk);
-    },
+  return pipeline(limitDecompressedSize(content, bytesMax), (limited) => writeAndScan(limited, target, options), {
+    signal,
   });
-  return pipeline(content, limiter, (bounded) => writeAndScan(bounded, target, options), { signal });
+}
+
+export async function* limitDecompressedSize(content: AsyncIterable<Buffer>, bytesMax: number): AsyncGenerator<Buffer> {
+  let bytes = 0;
+  for await (const chunk of content) {
+    bytes += chunk.length;
+    if (bytes > bytesMax) throw new Error(`The decompressed file exceeds the size limit of ${bytesMax} bytes.`);
+    yield chunk;
+  }
 }

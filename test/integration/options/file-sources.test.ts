@@ -1,11 +1,14 @@
 /** Tests file_sources_conf.yml and the folder of each user at a real node whose options change. */
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
+import { compressBgzfBlock } from '../../../node/formats/datatypes/bgzf-reader.js';
 import type { NodeOptions } from '../../../node/options.js';
 import { sendControlCommand } from '../../../protocol/runtime/control.js';
 import { createFakeWebClient } from '../../fixtures/node/web/client-folder.js';
+import { PROCESS_HANG_MS } from '../../support/deadlines.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../../support/processes.js';
 import {
   eventually,
@@ -33,7 +36,7 @@ const fetchInto = (user: User, element: object, destination: object = { type: 'h
     targets: [{ destination, elements: [{ ext: 'txt', ...element }] }],
   });
 
-function write(path: string, text: string): string {
+function write(path: string, text: string | Buffer): string {
   mkdirSync(dirname(at(path)), { recursive: true });
   writeFileSync(at(path), text);
   return at(path);
@@ -139,6 +142,28 @@ it('links a file of a shared folder', async () => {
   const { id } = (await ada.visitor.contents(ada.history)).at(-1) ?? {};
   await post(ada, '/api/tools', { history_id: ada.history, tool_id: 'cat1', inputs: { input1: { src: 'hda', id } } });
   expect(await readNewest(ada)).toBe('run\n');
+});
+
+it.each([
+  ['bam', compressBgzfBlock(Buffer.from('BAM\u0001\0\0\0\0\0\0\0\0')), 'BAM file is truncated'],
+  ['fastqsanger.gz', gzipSync('@r\nACGT\n+\nIIII\n'.repeat(999)).subarray(0, -9), 'gzip file is incomplete'],
+])('neither copies, links nor later fetches a truncated %s file', async (ext, bytes, cause) => {
+  write(`runs/cut.${ext}`, bytes);
+  for (const how of [{}, { link_data_only: true }, { deferred: true }]) {
+    const fetched = await fetchInto(ada, { src: 'url', url: `gxfiles://runs/cut.${ext}`, ext, ...how });
+    const getOutput = (response: typeof fetched) => response.json<{ outputs: [{ id: string }] }>().outputs[0].id;
+    const inputs = { input1: { src: 'hda', id: getOutput(fetched) } };
+    const request = {
+      history_id: ada.history,
+      tool_id: 'secure_hash_message_digest',
+      inputs: { ...inputs, algorithms: ['md5'] },
+    };
+    const reader = 'deferred' in how ? await post(ada, '/api/tools', request) : fetched;
+    expect(await ada.visitor.waitForDataset(getOutput(reader), PROCESS_HANG_MS)).toMatchObject({
+      state: 'error',
+      misc_info: expect.stringContaining(cause),
+    });
+  }
 });
 
 it("fetches an archive's deferred file for a user, but not for a visitor", async () => {

@@ -214,6 +214,7 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
       'node/jobs/interactive/connector.ts',
       'node/jobs/handler/handler-pool.ts',
       'node/jobs/runners/local.ts',
+      'node/jobs/upload/compressed-text.ts',
       'node/data/file-sources/rclone/rclone-process.ts',
       'node/toolbox/shed/mercurial.ts',
       'node/toolbox/requirements/conda-runner.ts',

@@ -347,7 +347,6 @@ describe('a real-world upload', () => {
 
   it.each<[what: string, type: string, content: string | Buffer, said: string]>([
     ['reads truncated before compression', 'auto', gzipSync(READS.repeat(9).slice(0, -7)), 'last read is incomplete'],
-    ['reads with Windows line ends', 'auto', gzipSync(READS.replaceAll('\n', '\r\n')), 'Windows line endings'],
     ['a table as compressed reads', 'fastqsanger.gz', gzipSync(TABLE), 'This is not a FASTQ file'],
     ['a table as reads', 'fastqsanger', TABLE, 'This is not a FASTQ file: its first line ("gene\tscore")'],
     ['an error as reads', 'fastqsanger', '{"error": "not found"}', 'This is not a FASTQ file'],
@@ -363,15 +362,6 @@ describe('a real-world upload', () => {
     const { result } = await processWithRealTypes(content, { extension });
     expect(result).toMatchObject({ state: 'ok', info: expect.stringContaining(message) });
     if (message !== 'last read is incomplete') expect(result.info).not.toContain('incomplete');
-  });
-
-  it('in BAM without the end-of-file marker gets a truncation warning', async () => {
-    const end = '1f8b08040000000000ff0600424302001b0003000000000000000000';
-    const bam = gzipSync(Buffer.from('BAM\u0001\0\0\0\0\0\0\0\0', 'latin1'));
-    const whole = await processWithRealTypes(Buffer.concat([bam, Buffer.from(end, 'hex')]), { extension: 'bam' });
-    expect(whole.result).toMatchObject({ state: 'ok', info: '' });
-    const cut = await processWithRealTypes(bam, { extension: 'bam' });
-    expect(cut.result).toMatchObject({ state: 'ok', info: expect.stringContaining('may be truncated') });
   });
 
   it('that is compressed and complete gets no warning', async () => {
