@@ -5,8 +5,8 @@
 import { summarize, writeBigFile } from './bigwig.js';
 import { type BigWigItem, BigWigLevel, type BigWigSettings, BigWigStatistics } from './bigwig-levels.js';
 import { encodeUintsLE, type GenomicRegion } from './bigwig-trees.js';
-import { isDataLine } from './intervals.js';
-import { eachLine, LineReader, type LineWriter, quoteExcerptForMessage } from './lines.js';
+import { createLineError, eachInterval } from './interval-lines.js';
+import { eachLine, LineReader, type LineWriter } from './lines.js';
 
 const MAGIC = 0x8789f2eb;
 const SCORE_MAX = 1000;
@@ -45,18 +45,16 @@ const parseUnsigned = (cell = '') => (/^\d+$/.test(cell) ? Number(cell) : Number
 /** Copies the intervals of a BED file, and rejects any that bigBed cannot hold. */
 export function checkBigBedLines(input: string, out: LineWriter, lengths: ReadonlyMap<string, number>): string {
   let width: number | undefined;
-  eachLine(input, (line, number) => {
-    if (!isDataLine(line)) return;
-    const fail = (reason: string) => new Error(`Line ${number}, ${quoteExcerptForMessage(line)}: ${reason}`);
-    const cells = line.split('\t');
+  eachInterval(input, (line) => {
+    const fail = (reason: string) => createLineError(line, reason);
+    const { cells, start, end } = line;
     const length = lengths.get(cells[0] ?? '');
-    const end = parseUnsigned(cells[2]);
     width ??= cells.length;
-    if (!(parseUnsigned(cells[1]) <= end) || line.includes('\0')) throw fail('This is not an interval. Remove it.');
+    if (start < 0 || line.text.includes('\0')) throw fail('This is not an interval. Remove it.');
     if (cells.length !== width) throw fail(`All lines need the same number of columns, and the first has ${width}.`);
     if (length === undefined) throw fail('The genome build has no such chromosome. Check the build of the dataset.');
     if (end > length) throw fail(`The chromosome ends at ${length}. Check the build of the dataset.`);
-    out.write(line);
+    out.write(cells.join('\t'));
   });
   return '';
 }

@@ -6,7 +6,9 @@ export const GFF_ATTRIBUTES_COLUMN = 9;
 /** Reads `name=value`, `name "value"` and `name value`. A repeated name has its last value. */
 export function parseGffAttributes(text: string): Map<string, string> {
   const attributes = new Map<string, string>();
-  for (const part of text.split(';')) {
+  // A spreadsheet quotes the whole cell, and doubles the quotes inside it.
+  const unquoted = /^".*"$/.test(text) ? text.slice(1, -1).replaceAll('""', '"') : text;
+  for (const part of unquoted.split(';')) {
     const pair = stripCell(part);
     const nameEnd = pair.search(/[ =]/);
     if (nameEnd > 0) attributes.set(pair.slice(0, nameEnd), stripQuotes(pair.slice(nameEnd + 1)));

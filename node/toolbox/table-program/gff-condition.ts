@@ -2,9 +2,9 @@
 import { PythonError } from '../cheetah/errors.js';
 import { testRow, unescapeCondition } from './filter.js';
 import { GFF_ATTRIBUTES_COLUMN, parseGffAttributes } from './gff-attributes.js';
+import { eachFeature } from './interval-lines.js';
 import {
   describeKeptLines,
-  eachLine,
   encodeTextAsByteString,
   getTabularCell,
   isBlankOrComment,
@@ -34,14 +34,10 @@ export function filterByAttributes(input: string, out: LineWriter, parameters: {
   const types = detectAttributeTypes(input, keys);
   const invalid = new TableToolFailedLineCounter();
   const mismatches = new TypeMismatches(condition);
-  let total = 0;
   let kept = 0;
 
-  const lines = eachLine(input, (line, number) => {
-    if (isBlankOrComment(line)) return;
-    total += 1;
-    const attributes = readAttributes(line);
-    if (attributes === undefined) return invalid.add(number, line, 'it has fewer than 9 columns');
+  const total = eachFeature(input, ({ text: line, cells, number }) => {
+    const attributes = parseGffAttributes(cells[GFF_ATTRIBUTES_COLUMN - 1] ?? '');
     // An attribute that only other lines have is None. One that no line has is probably misspelt, and stays undefined.
     const row = keys.map((key, at) => attributes.get(key) ?? (types[at] === undefined ? undefined : null));
     const result = testRow(condition, row, types, mismatches);
@@ -51,14 +47,11 @@ export function filterByAttributes(input: string, out: LineWriter, parameters: {
     kept += 1;
   });
   const unknown = names.filter((_, at) => types[at] === undefined);
-  const notes = mismatches.notes();
-  if (unknown.length > 0 && invalid.count > 0) {
-    const problem = `No line has the attribute ${unknown.join(' or ')}. Check the spelling, and put text in quotes.`;
-    if (invalid.count === total) throw new Error(problem);
-    notes.unshift(problem);
-  }
-  const skipped = lines > total ? `\nSkipped ${lines - total} comment or blank line(s).` : '';
-  return prependNotes(notes, `${describeKeptLines(kept, total)}${invalid.report()}${skipped}`);
+  if (unknown.length > 0 && invalid.count > 0)
+    throw new Error(`No line has the attribute ${unknown.join(' or ')}. Check the spelling, and put text in quotes.`);
+  if (total > 0 && invalid.count === total)
+    throw new Error(`The condition could not be computed on any line. Correct it.${invalid.report()}`);
+  return prependNotes(mismatches.notes(), `${describeKeptLines(kept, total)}${invalid.report()}`);
 }
 
 function readAttributes(line: string): Map<string, string> | undefined {

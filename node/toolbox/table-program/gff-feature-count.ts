@@ -1,30 +1,25 @@
 /**
- * Filter GFF data by feature count (`gff_filter_by_feature_count`): keeps the groups of neighbouring lines, such as
- * transcripts, that have a certain number of lines of one feature type.
+ * Filter GFF data by feature count (`gff_filter_by_feature_count`): keeps the groups of lines, such as transcripts, that
+ * have a certain number of lines of one feature type. The file is read twice, so its order does not matter.
  */
 import { unescapeCondition } from './filter.js';
 import { GFF_ATTRIBUTES_COLUMN, parseGffAttributes } from './gff-attributes.js';
-import {
-  encodeTextAsByteString,
-  isBlankOrComment,
-  LineReader,
-  type LineWriter,
-  prependNotes,
-  stripCell,
-  TableToolFailedLineCounter,
-} from './lines.js';
-import { parseFloatCell, parseIntegerCell } from './numbers.js';
+import { detach, eachFeature } from './interval-lines.js';
+import { describeKeptLines, encodeTextAsByteString, type LineWriter } from './lines.js';
+import { parseFloatCell } from './numbers.js';
 
-interface FeatureLine {
-  text: string;
-  chrom: string;
-  type: string;
-  id: string | undefined;
-  parent: string | undefined;
-  transcript: string | undefined;
-  /** The ninth column in the first version of GFF, which has no attributes. */
-  group: string | undefined;
+/** A transcript of GTF, a feature of GFF3 that has an `ID` or no parent, or a run of older GFF with one ninth column. */
+interface Group {
+  /** How many of its own lines or direct children have the counted type. */
+  count: number;
+  parents: Group[];
+  /** Whether the count of a descendant decides on it, as that of a transcript does on its gene. */
+  isAboveCounted?: boolean;
+  hasKeptDescendant?: boolean;
 }
+
+/** The line's own group, if it has one, and the groups of its parents. */
+type LineVisitor = (line: { text: string; type: string }, own: Group | undefined, parents: Group[]) => void;
 
 const COMPARISONS: Record<string, (count: number, limit: number) => boolean> = {
   '<': (count, limit) => count < limit,
@@ -42,26 +37,40 @@ export function filterByFeatureCount(
 ): string {
   const isWanted = parseCountCondition(unescapeCondition(parameters.cond));
   const countedType = encodeTextAsByteString(parameters.feature_name);
-  const invalid = new TableToolFailedLineCounter();
-  const countedTranscripts = new Set<string>();
-  let total = 0;
-  let kept = 0;
-  let separated = 0;
-  for (const group of readGroups(input, invalid)) {
-    const count = group.filter(({ type }) => type === countedType).length;
-    const [{ type, parent, transcript }] = group;
-    if (count > 0 && (transcript ? countedTranscripts.has(transcript) : parent && type === countedType)) separated += 1;
-    // The id is copied, because a slice would keep its whole chunk of the file in memory.
-    if (count > 0 && transcript) countedTranscripts.add(Buffer.from(transcript, 'latin1').toString('latin1'));
-    total += 1;
-    if (!isWanted(count)) continue;
-    for (const { text } of group) out.write(text);
-    kept += 1;
+  const groups = new Map<string, Group>();
+  eachGroupedLine(input, groups, ({ type }, own, parents) => {
+    if (own?.parents.length === 0) own.parents = parents;
+    if (type === countedType) for (const group of own && parents.length === 0 ? [own] : parents) group.count += 1;
+  });
+  for (const group of groups.values()) {
+    if (group.count === 0) continue;
+    for (const ancestor of listAncestors(group.parents)) {
+      ancestor.isAboveCounted = true;
+      ancestor.hasKeptDescendant ||= isWanted(group.count);
+    }
   }
-  if (total === 0 && invalid.count > 0) throw new Error(`No line is a complete GFF feature.${invalid.report()}`);
-  const note = `${separated} group(s) of ${parameters.feature_name} lines were counted apart from their transcript or parent. The tool's help says which lines form a group.`;
-  const report = `Kept ${kept} of ${total} ${total === 1 ? 'group' : 'groups'} of lines.${invalid.report()}`;
-  return prependNotes(separated > 0 ? [note] : [], report);
+  let kept = 0;
+  const total = eachGroupedLine(input, groups, ({ text }, own, parents) => {
+    if (!isKept(own, parents, isWanted)) return;
+    out.write(text);
+    kept += 1;
+  });
+  return describeKeptLines(kept, total);
+}
+
+/** A line follows the counted groups that it belongs to, or else those below it. With neither, its count is 0. */
+function isKept(own: Group | undefined, parents: Group[], isWanted: (count: number) => boolean): boolean {
+  if (own?.hasKeptDescendant) return true;
+  if (own?.count) return isWanted(own.count);
+  const counted = [...listAncestors(parents)].filter(({ count }) => count > 0);
+  if (counted.length > 0) return counted.some(({ count }) => isWanted(count));
+  return !own?.isAboveCounted && isWanted(0);
+}
+
+function listAncestors(parents: readonly Group[]): Set<Group> {
+  const ancestors = new Set(parents);
+  for (const group of ancestors) for (const parent of group.parents) ancestors.add(parent);
+  return ancestors;
 }
 
 function parseCountCondition(condition: string): (count: number) => boolean {
@@ -71,51 +80,23 @@ function parseCountCondition(condition: string): (count: number) => boolean {
   throw new Error(`The condition must be one of ${Object.keys(COMPARISONS).join(' ')} and a number, such as >=2.`);
 }
 
-function* readGroups(input: string, invalid: TableToolFailedLineCounter): Generator<[FeatureLine, ...FeatureLine[]]> {
-  const reader = new LineReader(input);
-  let group: [FeatureLine, ...FeatureLine[]] | undefined;
-  for (let line = reader.read(); line !== undefined && line.trimEnd() !== '##FASTA'; line = reader.read()) {
-    if (isBlankOrComment(line) || line.startsWith('track ')) continue;
-    const feature = parseFeatureLine(line);
-    if (typeof feature === 'string') invalid.add(reader.number, line, feature);
-    else if (group && belongsTo(feature, group[0])) group.push(feature);
-    else {
-      if (group) yield group;
-      group = [feature];
-    }
-  }
-  if (group) yield group;
-}
-
-/** Returns the feature, or the reason why the line is invalid. */
-function parseFeatureLine(line: string): FeatureLine | string {
-  const cells = line.split('\t');
-  const [name = '', source, type = '', from = '', to = '', , strand = ''] = cells;
-  const column = cells[GFF_ATTRIBUTES_COLUMN - 1];
-  if (column === undefined) return 'it has fewer than 9 columns';
-  const [start, end] = [parseIntegerCell(from), parseIntegerCell(to)];
-  if (start === undefined || end === undefined || start > end) return 'its start and end are no interval';
-  if (!/^[-+.]$/.test(strand)) return 'its strand is not +, - or a dot';
-  const chrom = stripCell(name);
-  const attributes = parseGffAttributes(column);
-  return {
-    text: [chrom, source, type, start, end, ...cells.slice(5)].join('\t'),
-    chrom,
-    type,
-    id: attributes.get('ID'),
-    parent: attributes.get('Parent'),
-    transcript: attributes.get('transcript_id'),
-    group: /[="]/.test(column) ? attributes.get('group') : column,
-  };
-}
-
-function belongsTo(line: FeatureLine, first: FeatureLine): boolean {
-  const isSame = (one: string | undefined, other: string | undefined) => Boolean(one) && one === other;
-  return (
-    line.chrom === first.chrom &&
-    (isSame(line.transcript, first.transcript) ||
-      isSame(line.parent, first.id) ||
-      isSame(line.id, first.id) ||
-      isSame(line.group, first.group))
-  );
+function eachGroupedLine(input: string, groups: Map<string, Group>, visit: LineVisitor): number {
+  let run = { label: '', firstLine: 0 };
+  return eachFeature(input, ({ text, cells, number }) => {
+    const [chrom, , type = ''] = cells;
+    const getGroup = (name: string) => {
+      const key = `${chrom}\t${name}`;
+      if (!groups.has(key)) groups.set(detach(key), { count: 0, parents: [] });
+      return groups.get(key) as Group;
+    };
+    const column = cells[GFF_ATTRIBUTES_COLUMN - 1] ?? '';
+    const attributes = parseGffAttributes(column);
+    // The first version of GFF has a group's name in place of attributes.
+    const label = (/[="]/.test(column) ? attributes.get('group') : column) ?? '';
+    if (label === '' || label !== run.label) run = { label, firstLine: number };
+    const parents = attributes.get('Parent')?.split(',') ?? [];
+    const id = attributes.get('ID');
+    const name = parents.length > 0 ? id : id || attributes.get('transcript_id') || `\t${run.firstLine}`;
+    visit({ text, type }, name ? getGroup(name) : undefined, parents.map(getGroup));
+  });
 }

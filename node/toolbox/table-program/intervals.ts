@@ -1,26 +1,31 @@
-/** Converts between the text formats of genomic intervals: interval, BED and GFF. */
+/** Converts intervals to BED, and BED to GFF. */
 import { detectIntervalColumns } from '../../formats/datatypes/interval-columns.js';
-import { eachLine, isBlankOrComment, type LineWriter, readLineChunks, TableToolFailedLineCounter } from './lines.js';
+import { eachInterval, type IntervalLine, type PositionColumns, parseBlocks } from './interval-lines.js';
+import { type LineWriter, readLineChunks } from './lines.js';
 import { parseFloatCell, parseIntegerCell } from './numbers.js';
 
-type Row = (string | number)[];
+/** The strand and name columns are 0 if the dataset has none assigned. */
+type IntervalColumns = PositionColumns & { strand: number; name: number };
+
+const BED6_COLUMNS = 6;
+const BED12_COLUMNS = 12;
+const WIDTHS: Record<string, number> = { bed6: BED6_COLUMNS, bed12: BED12_COLUMNS };
+/** Ensembl's BioMart writes the strand as 1 or -1. */
+const ENSEMBL_STRAND = /^(-?)1$/;
 
 const isInteger = (cell: string) => parseIntegerCell(cell) !== undefined;
 const isIntegerList = (cell: string) => cell === ',' || cell.replace(/,$/, '').split(',').every(isInteger);
-export const isDataLine = (line: string) => !isBlankOrComment(line) && !/^(?:track|browser) /.test(line);
-const isAnything = () => true;
-/** Parses a coordinate. Returns NaN if the cell is missing or not an integer. */
-export const parsePosition = (cell = '') => Number(parseIntegerCell(cell));
-const strandOf = (cell: string | undefined) => (cell === '-' ? '-' : '+');
+const isFilled = (cell: string) => cell !== '';
+const isStrand = (cell = '') => /^[-+.]$/.test(cell);
 
 /** The checks of a strict BED file, one for each of its twelve columns. */
 const STRICT_COLUMNS: readonly ((cell: string) => boolean)[] = [
-  isAnything,
-  isAnything,
-  isAnything,
-  isAnything,
+  isFilled,
+  isFilled,
+  isFilled,
+  isFilled,
   (score) => parseFloatCell(score) !== undefined,
-  (strand) => strand === '+' || strand === '-',
+  isStrand,
   isInteger,
   isInteger,
   (colour) => colour === '0' || (colour.split(',').length === 3 && colour.split(',').every(isInteger)),
@@ -29,163 +34,97 @@ const STRICT_COLUMNS: readonly ((cell: string) => boolean)[] = [
   isIntegerList,
 ];
 
-/** Converts and writes each data line, and returns the report. `convert` returns undefined for an invalid line. */
-function convertLines(
-  input: string,
-  out: LineWriter,
-  convert: (cells: string[], lineNumber: number, converted: number) => Row[] | undefined,
-): string {
-  const invalid = new TableToolFailedLineCounter();
-  let converted = 0;
-  eachLine(input, (line, number) => {
-    if (!isDataLine(line)) return;
-    const rows = convert(line.split('\t'), number, converted);
-    if (rows === undefined) invalid.add(number, line, 'it is not an interval');
-    else converted += 1;
-    for (const row of rows ?? []) out.write(row.join('\t'));
-  });
-  if (converted === 0 && invalid.count > 0) {
-    throw new Error(`No line is a complete interval. Check the datatype and its column settings.${invalid.report()}`);
-  }
-  return `${converted} ${converted === 1 ? 'line' : 'lines'} converted.${invalid.report()}`;
+export function describeConvertedLines(count: number): string {
+  return `${count} ${count === 1 ? 'line' : 'lines'} converted.`;
 }
 
 /**
- * Converts intervals to BED. `columns` holds the 1-based chromosome, start, end, strand and name columns; 0 or NaN if
- * unset.
+ * Converts intervals to `bed`, which keeps every column, or to `bedstrict`, `bed6` or `bed12`. `assigned` holds the
+ * 1-based chromosome, start, end, strand and name columns; 0 or NaN if unset.
  */
-export function intervalToBed(input: string, out: LineWriter, from: string, to: string, columns: number[]): string {
+export function intervalToBed(input: string, out: LineWriter, from: string, to: string, assigned: number[]): string {
+  const columns = resolveColumns(input, from, assigned);
+  const eachRow = (visit: (row: string[], index: number) => void) => {
+    let index = 0;
+    return eachInterval(input, ({ cells }) => visit(toBedOrder(cells, columns, from, index), index++), columns);
+  };
+  if (to === 'bed') return describeConvertedLines(eachRow((row) => out.write(row.join('\t'))));
+  let standardWidth = 0;
+  let hasOtherData = false;
+  eachRow((row) => {
+    standardWidth = Math.max(standardWidth, Math.min(row.length, BED12_COLUMNS));
+    hasOtherData ||= !hasStandardTail(row);
+  });
+  if (hasOtherData) standardWidth = BED6_COLUMNS;
+  const width = WIDTHS[to] ?? standardWidth;
+  return describeConvertedLines(
+    eachRow((row, index) => out.write(toStrictRow(row.slice(0, standardWidth), width, index))),
+  );
+}
+
+function resolveColumns(input: string, from: string, assigned: number[]): IntervalColumns {
   // Release 0.2.0 stored interval datasets without column metadata, so detect the columns from the content.
   const detected =
-    from === 'interval' && !columns[0] ? detectIntervalColumns(readLineChunks(input).next().value ?? '') : {};
-  const usual = [
-    detected.chromCol ?? 1,
-    detected.startCol ?? 2,
-    detected.endCol ?? 3,
-    detected.strandCol,
-    detected.nameCol,
-  ];
-  const [chrom = 0, start = 0, end = 0, strand = 0, name = 0] = usual.map(
-    (column, at) => columns[at] || Number(column ?? 0),
-  );
-  const width = { bed6: 6, bed12: 12 }[to];
+    from === 'interval' && !assigned[0] ? detectIntervalColumns(readLineChunks(input).next().value ?? '') : {};
+  return {
+    chrom: assigned[0] || Number(detected.chromCol ?? 1),
+    start: assigned[1] || Number(detected.startCol ?? 2),
+    end: assigned[2] || Number(detected.endCol ?? 3),
+    strand: assigned[3] || Number(detected.strandCol ?? 0),
+    name: assigned[4] || Number(detected.nameCol ?? 0),
+  };
+}
+
+/** Leaves a row that is in BED's order as it is. Any other gets BED's six columns, followed by its remaining ones. */
+function toBedOrder(cells: string[], columns: IntervalColumns, from: string, index: number): string[] {
+  const { chrom, start, end, strand, name } = columns;
   const hasBedOrder = chrom === 1 && start === 2 && end === 3 && [0, 6].includes(strand) && [0, 4].includes(name);
-  if (to !== 'bed' && /^bed(?:strict|6|12)?$/.test(from) && hasBedOrder && isStrictBed(input)) {
-    return convertLines(input, out, (cells, lineNumber) => [resized(cells, width, lineNumber - 1)]);
-  }
-  return convertLines(input, out, (cells, _, index) => {
-    const sequence = cells[chrom - 1]?.replace(/^ +| +$/g, '');
-    const [first, last] = [parsePosition(cells[start - 1]), parsePosition(cells[end - 1])];
-    if (sequence === undefined || !(first <= last)) return undefined;
-    const row = [sequence, first, last, cells[name - 1] ?? `region_${index}`, 0, strandOf(cells[strand - 1])];
-    return [resized(row, width, index)];
-  });
+  // Galaxy gives an interval of three columns a name, a score and a strand, and workflows count on them.
+  if (hasBedOrder && (cells.length > 3 || from.startsWith('bed'))) return cells;
+  const position = [chrom, start, end].map((column) => cells[column - 1] as string);
+  const orientation = (cells[strand - 1] ?? '+').replace(ENSEMBL_STRAND, (_, minus) => minus || '+');
+  const others = cells.filter((_, at) => ![chrom, start, end, strand, name].includes(at + 1));
+  return [...position, cells[name - 1] ?? `region_${index}`, '0', isStrand(orientation) ? orientation : '.', ...others];
 }
 
-function isStrictBed(input: string): boolean {
-  let isStrict = true;
-  eachLine(input, (line) => {
-    if (!isStrict || !isDataLine(line)) return;
-    const cells = line.split('\t');
-    isStrict = cells.length >= 3 && cells.every((cell, at) => STRICT_COLUMNS[at]?.(cell));
-  });
-  return isStrict;
+/** Whether the columns after the strand are BED's own, and not other data such as a peak's signal and p-value. */
+function hasStandardTail(row: readonly string[]): boolean {
+  const areValidFrom = (first: number) =>
+    row.slice(first, BED12_COLUMNS).every((cell, at) => STRICT_COLUMNS[first + at]?.(cell));
+  return areValidFrom(BED6_COLUMNS) || (row.length >= BED12_COLUMNS && areValidFrom(9));
 }
 
-function resized(row: Row, width: number | undefined, index: number): Row {
-  const [chrom = '', start = 0, end = 0] = row;
-  const defaults = [chrom, start, end, `region_${index}`, 0, '+', start, end, 0, 0, ',', ','];
-  return defaults.slice(0, width ?? row.length).map((value, at) => row[at] ?? value);
+function toStrictRow(row: readonly string[], width: number, index: number): string {
+  const [chrom, start, end] = row;
+  const defaults = [chrom, start, end, `region_${index}`, 0, row.length > 5 ? '.' : '+', start, end, 0, 0, ',', ','];
+  const isValid = (at: number) => at < row.length && STRICT_COLUMNS[at]?.(row[at] as string);
+  return defaults
+    .slice(0, width)
+    .map((value, at) => (isValid(at) ? row[at] : value))
+    .join('\t');
 }
 
 export function bedToGff(input: string, out: LineWriter, hasHeader: boolean): string {
   // The output of Galaxy's implicit converter has these three lines, and workflows count on them when they remove it.
   if (hasHeader) out.write('##gff-version 2\n##bed_to_gff_converter.py\n');
-  const incomplete = new TableToolFailedLineCounter();
-  const report = convertLines(input, out, (cells, lineNumber) => {
-    const [chrom = '', , , name, score = 0, strand = '+'] = cells;
-    const [start, end] = [parsePosition(cells[1]), parsePosition(cells[2])];
-    if (Number.isNaN(start + end)) return undefined;
-    const feature = (type: string, from: number, to: number, group: string): Row => {
-      return [chrom, 'bed2gff', type, from + 1, to, score, strand, '.', `${group};`];
-    };
-    if (cells.length !== 12) return [feature(name ?? `feature${lineNumber}`, start, end, name ?? `group${lineNumber}`)];
-    const exons = blocksOf(cells).map(([from, to]) => feature('exon', start + from, start + to, `exon ${name}`));
-    if (exons.length !== parsePosition(cells[9])) incomplete.add(lineNumber, cells.join('\t'), 'a block is unreadable');
-    return [feature('mRNA', start, end, `mRNA ${name}`), ...exons];
-  });
-  // As in Galaxy, bed2gff1 reports skipped comment lines and the implicit converter does not. Both report omitted exons.
-  return report + (hasHeader ? '' : describeOtherLines(input)) + incomplete.report('Omitted exons of');
+  return describeConvertedLines(eachInterval(input, (line) => writeFeatures(line, out)));
 }
 
-function describeOtherLines(input: string): string {
-  let others = 0;
-  eachLine(input, (line) => {
-    if (!isDataLine(line)) others += 1;
-  });
-  return others > 0 ? `\nSkipped ${others} comment, track or blank line(s).` : '';
-}
-
-/** The blocks of a BED12 line, relative to its start, up to the first one that cannot be read. */
-function blocksOf(cells: string[]): [from: number, to: number][] {
-  const [sizes = [], offsets = []] = cells.slice(10).map((list) => list.split(','));
-  const blocks: [number, number][] = [];
-  while (blocks.length < parsePosition(cells[9])) {
-    const from = parsePosition(offsets[blocks.length]);
-    const to = from + parsePosition(sizes[blocks.length]);
-    if (Number.isNaN(to)) break;
-    blocks.push([from, to]);
-  }
-  return blocks;
-}
-
-interface Feature {
-  chrom: string;
-  name: string;
-  strand: string;
-  blocks: [start: number, end: number][];
-}
-
-/** Converts GFF to BED. Adjacent lines with the same `transcript_id` become the blocks of one BED line. */
-export function gffToBed(input: string, out: LineWriter): string {
-  let transcript: Feature | undefined;
-  // Buffer features without a transcript id, because the current transcript may continue after them.
-  const waiting: Row[] = [];
-  const close = () => [...(transcript ? [bedRow(transcript)] : []), ...waiting.splice(0)];
-  const report = convertLines(input, out, (cells) => {
-    const [chrom = '', , type = '', start, end, , strand, , attributes] = cells;
-    const block: [number, number] = [parsePosition(start) - 1, parsePosition(end)];
-    if (attributes === undefined || block.some(Number.isNaN)) return undefined;
-    const id = transcriptId(attributes);
-    if (transcript?.name === id && transcript.chrom === chrom) {
-      transcript.blocks.push(block);
-      return [];
-    }
-    const feature = { chrom, name: id || type.replaceAll(' ', '_'), strand: strandOf(strand), blocks: [block] };
-    if (id === '') {
-      waiting.push(bedRow(feature));
-      return transcript ? [] : close();
-    }
-    const previous = close();
-    transcript = feature;
-    return previous;
-  });
-  for (const row of close()) out.write(row.join('\t'));
-  return report;
-}
-
-/** Extracts `transcript_id` from GFF3 (`name=value`) or GTF (`name "value"`) attributes. */
-function transcriptId(attributes: string): string {
-  const pairs = attributes.split(';').map((pair) => pair.split(pair.includes('=') ? '=' : '"'));
-  const found = pairs.findLast(([name, value]) => value !== undefined && name?.trim() === 'transcript_id');
-  return found?.[1]?.replace(/^[ "]+|[ "]+$/g, '') ?? '';
-}
-
-function bedRow({ chrom, name, strand, blocks }: Feature): Row {
-  const [start, end] = blocks.reduce((a, b) => [Math.min(a[0], b[0]), Math.max(a[1], b[1])]);
-  const row = [chrom, start, end, name, 0, strand];
-  if (blocks.length === 1) return row;
-  const sizes = blocks.map(([from, to]) => to - from);
-  const offsets = blocks.map(([from]) => from - start);
-  return [...row, start, end, 0, blocks.length, sizes.join(), offsets.join()];
+function writeFeatures(line: IntervalLine, out: LineWriter): void {
+  const { cells, start, end, number } = line;
+  const [chrom, , , name, score = '0', strand = '+'] = cells;
+  const blocks = parseBlocks(line);
+  const isScore = score === '.' || parseFloatCell(score) !== undefined;
+  const standardWidth = hasStandardTail(cells) ? BED12_COLUMNS : BED6_COLUMNS;
+  const isOtherData = (at: number) => at >= standardWidth || (at === 4 && !isScore) || (at === 5 && !isStrand(strand));
+  // Data for which GFF has no column, such as a peak's p-value, becomes attributes.
+  const others = cells
+    .map((cell, at) => (cell !== '' && isOtherData(at) ? ` column_${at + 1} "${cell}";` : ''))
+    .join('');
+  const values = `${isScore ? score : '.'}\t${isStrand(strand) ? strand : '.'}`;
+  const write = (type: string, from: number, to: number, attributes: string) =>
+    out.write([chrom, 'bed2gff', type, from + 1, to, values, '.', attributes].join('\t'));
+  if (blocks === undefined) write(name ?? `feature${number}`, start, end, `${name ?? `group${number}`};${others}`);
+  else write('mRNA', start, end, `mRNA ${name};${others}`);
+  for (const [from, to] of blocks ?? []) write('exon', from, to, `exon ${name};`);
 }

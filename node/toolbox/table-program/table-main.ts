@@ -67,7 +67,7 @@ async function run(command: string, input: string, out: LineWriter, args: string
     case 'gff-by-count':
       return (await import('./gff-feature-count.js')).filterByFeatureCount(input, out, parameters());
     case 'gff-to-bed':
-      return (await import('./intervals.js')).gffToBed(input, out);
+      return (await import('./gff-to-bed.js')).gffToBed(input, out);
     case 'group':
       return (await import('./group.js')).runTableGroupByTool(input, out, args);
     case 'interval-to-bed':
@@ -85,11 +85,9 @@ async function run(command: string, input: string, out: LineWriter, args: string
     case 'trim':
       return (await import('./characters.js')).runTrimTool(input, out, parameters());
     case 'wiggle':
-      return (await import('./wiggle.js')).wiggleToBedGraph(input, out, await lengths(), second === '-clip');
+      return (await import('./wiggle.js')).wiggleToBedGraph(input, out, await lengths(), second);
     case 'wiggle-to-interval':
       return (await import('./wiggle.js')).wiggleToIntervals(input, out);
-    case 'wiggle-to-interval-tool':
-      return (await import('./wiggle.js')).runWiggleToIntervalTool(input, out);
     default:
       throw new Error(`There is no command "${command}".`);
   }

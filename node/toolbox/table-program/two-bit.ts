@@ -25,8 +25,7 @@ interface Sequence {
 }
 
 export function fastaToTwoBit(input: string, out: LineWriter): string {
-  const all = measureSequences(input);
-  const sequences = all.filter(({ size }) => size > 0);
+  const sequences = measureSequences(input);
   const writeWords = (words: readonly number[]) => {
     const bytes = Buffer.alloc(4 * words.length);
     for (const [index, word] of words.entries()) bytes.writeUInt32LE(word, 4 * index);
@@ -45,9 +44,9 @@ export function fastaToTwoBit(input: string, out: LineWriter): string {
   let [written, total, byte] = [0, 0, 0];
   eachLine(input, (line) => {
     if (line.startsWith('>')) {
-      const { size, unknown, masked } = all[++position] as Sequence;
+      const { size, unknown, masked } = sequences[++position] as Sequence;
       [written, total] = [0, size];
-      if (size > 0) writeWords([size, ...describeRuns(unknown), ...describeRuns(masked), 0]);
+      writeWords([size, ...describeRuns(unknown), ...describeRuns(masked), 0]);
       return;
     }
     if (line.startsWith('#')) return;
@@ -63,8 +62,7 @@ export function fastaToTwoBit(input: string, out: LineWriter): string {
     }
     out.write(packed.toString('latin1', 0, length), '');
   });
-  const empty = all.length - sequences.length;
-  return empty === 0 ? '' : `Skipped ${empty} sequence(s) without bases.`;
+  return '';
 }
 
 function measureSequences(input: string): Sequence[] {

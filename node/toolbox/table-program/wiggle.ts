@@ -1,20 +1,21 @@
 /** Reads wiggle and bedGraph text, and checks it against the lengths of the chromosomes. */
 import { existsSync } from 'node:fs';
+import { parseSavedPosition } from '../../formats/datatypes/interval-cells.js';
 import { formatPythonFloat } from '../cheetah/decimal.js';
+import { createLineError } from './interval-lines.js';
 import {
   eachLine,
   isBlankOrComment,
-  type LineSource,
   type LineWriter,
   quoteExcerptForMessage,
-  readLineChunks,
   TableToolFailedLineCounter,
 } from './lines.js';
 import { parseFloatCell } from './numbers.js';
 
 /** BigWig stores positions in 32 bits. */
 const POSITION_MAX = 2 ** 32 - 1;
-const TABLE_BROWSER_NOTICE = /^Reached output limit/m;
+/** The notice at the end of a download that UCSC's Table Browser cut short, and the dashes above it. */
+const TABLE_BROWSER_NOTICE = /^(?:-{10,}$|Reached output limit)/;
 
 type Item = [chrom: string, start: number, end: number, value: string];
 /** What a value covers if its section has no span: the whole step for wigToBigWig, one base for Galaxy's intervals. */
@@ -56,14 +57,14 @@ export function checkChromosomes(input: string, lengths: ReadonlyMap<string, num
 }
 
 /**
- * Converts wiggle to bedGraph. With `clips`, items that extend past their chromosome are dropped, as by UCSC's
- * wigToBigWig.
+ * Converts wiggle to bedGraph. An item that extends past its chromosome fails, unless `overhang` is `-clip`, which drops
+ * it as UCSC's wigToBigWig does, or `-trim`, which keeps its bases on the chromosome.
  */
 export function wiggleToBedGraph(
   input: string,
   out: LineWriter,
   lengths: ReadonlyMap<string, number>,
-  clips: boolean,
+  overhang: string,
 ): string {
   const clipped = new TableToolFailedLineCounter();
   eachItem(input, 'step', ([chrom, start, end, value], line, number) => {
@@ -72,13 +73,18 @@ export function wiggleToBedGraph(
       throw new Error('The genome build has no such chromosome. Check the build of the dataset.');
     const parsed = parseValue(value);
     if (end <= length) out.write(`${chrom}\t${start}\t${end}\t${parsed}`);
-    else if (clips) clipped.add(number, line, `the chromosome ends at ${length}`);
-    else throw new Error(`The chromosome ends at ${length}. Check the build of the dataset, or turn clipping on.`);
+    else if (overhang === '-clip') clipped.add(number, line, `the chromosome ends at ${length}`);
+    else if (overhang === '-trim' && start < length) out.write(`${chrom}\t${start}\t${length}\t${parsed}`);
+    else {
+      throw new Error(
+        `The chromosome ends at ${length}. Check the build of the dataset, or run Wig/BedGraph-to-bigWig with clipping.`,
+      );
+    }
   });
   return clipped.report().trim();
 }
 
-export function wiggleToIntervals(input: LineSource, out: LineWriter): string {
+export function wiggleToIntervals(input: string, out: LineWriter): string {
   eachItem(input, 'base', ([chrom, start, end, value], line) => {
     const strand = line.match(/[^\t ]+/g)?.[5] ?? '+';
     out.write([chrom, start, end, strand, formatPythonFloat(parseValue(value))].join('\t'));
@@ -86,37 +92,21 @@ export function wiggleToIntervals(input: LineSource, out: LineWriter): string {
   return '';
 }
 
-/** Wiggle-to-Interval (`wiggle2simple1`), which also accepts a download that UCSC's Table Browser cut short. */
-export function runWiggleToIntervalTool(input: string, out: LineWriter): string {
-  let isTruncated = false;
-  function* readUntilNotice(): Generator<string, void> {
-    for (const chunk of readLineChunks(input)) {
-      const noticeStart = chunk.search(TABLE_BROWSER_NOTICE);
-      isTruncated = noticeStart >= 0;
-      // The line of dashes above the notice may end the previous chunk.
-      yield (isTruncated ? chunk.slice(0, noticeStart) : chunk).replace(/^-{10,}\r?$/gm, '');
-      if (isTruncated) return;
-    }
-  }
-  wiggleToIntervals(readUntilNotice(), out);
-  return isTruncated ? "The data is incomplete, because UCSC's Table Browser reached its output limit." : '';
-}
-
-function eachItem(
-  input: LineSource,
-  covers: DefaultSpan,
-  take: (item: Item, line: string, number: number) => void,
-): void {
+function eachItem(input: string, covers: DefaultSpan, take: (item: Item, line: string, number: number) => void): void {
   let section: Section | undefined;
   eachLine(input, (line, number) => {
     const words = line.match(/[^\t ]+/g) ?? [];
     const [first = ''] = words;
     if (isBlankOrComment(first) || first === 'track' || first === 'browser') return;
     try {
+      if (TABLE_BROWSER_NOTICE.test(line))
+        throw new Error(
+          "The data is incomplete, because UCSC's Table Browser reached its output limit. Download it again with a higher limit.",
+        );
       if (first === 'fixedStep' || first === 'variableStep') section = sectionOf(words, covers);
       else take(itemOf(words, section), line, number);
     } catch (cause) {
-      throw new Error(`Line ${number}, ${quoteExcerptForMessage(line)}: ${(cause as Error).message}`, { cause });
+      throw Object.assign(createLineError({ number, text: line }, (cause as Error).message), { cause });
     }
   });
 }
@@ -158,7 +148,7 @@ function itemOf(words: string[], section: Section | undefined): Item {
 }
 
 function whole(name: string, word: string | undefined, min: number): number {
-  const value = /^\d+$/.test(word ?? '') ? Number(word) : -1;
+  const value = parseSavedPosition(word);
   if (value >= min && value <= POSITION_MAX) return value;
   throw new Error(`The ${name} must be a whole number from ${min} to ${POSITION_MAX}.`);
 }

@@ -1,6 +1,6 @@
 /** Creates the datasets, collections and credentials that tool cases name with `@`. Each is created once. */
-import { existsSync } from 'node:fs';
-import { extname, join } from 'node:path';
+import { existsSync, readFileSync } from 'node:fs';
+import { basename, extname, resolve } from 'node:path';
 import { type GalaxyApiClient, GalaxyApiRequestError } from '../../../bin/node-commands/api-client.js';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import { PROCESS_HANG_MS } from '../deadlines.js';
@@ -75,14 +75,28 @@ export class ToolInputs {
 
   private async upload(name: string): Promise<InputReference> {
     const [file = '', datatype, build] = name.split(':');
-    const path = FOLDERS.map((folder) => join(packageRoot(), folder, file)).find((one) => existsSync(one));
+    const path = FOLDERS.map((folder) => resolve(packageRoot(), folder, file)).find((one) => existsSync(one));
     if (path === undefined) throw new Error(`There is no input "${file}" in ${FOLDERS.join(' or ')}.`);
-    const { id } = await this.client.uploadFile(this.history, path, file, { ext: datatype || extname(file).slice(1) });
+    const { id } = await (datatype === 'auto'
+      ? this.uploadWithDialogDefaults(path)
+      : this.client.uploadFile(this.history, path, basename(file), { ext: datatype || extname(file).slice(1) }));
     const { state, misc_info: info } = await this.client.waitForDataset(id, PROCESS_HANG_MS);
     if (state === 'error') throw new Error(`The upload of ${file} failed: ${info}`);
     const changes = { tags: ['group:input'], ...(build ? { genome_build: await this.createBuild(build) } : {}) };
     await this.send('PUT', `/api/histories/${this.history}/contents/${id}`, changes);
     return { src: 'hda', id };
+  }
+
+  private async uploadWithDialogDefaults(path: string): Promise<{ id: string }> {
+    const url = `base64://${readFileSync(path, 'base64')}`;
+    const elements = [
+      { src: 'url', url, name: basename(path), ext: 'auto', to_posix_lines: true, auto_decompress: true },
+    ];
+    const { outputs } = await this.send<{ outputs: [{ id: string }] }>('POST', '/api/tools/fetch', {
+      history_id: this.history,
+      targets: [{ destination: { type: 'hdas' }, elements }],
+    });
+    return outputs[0];
   }
 
   /** Defines a custom build with the one chromosome of `lambda.fa`. */

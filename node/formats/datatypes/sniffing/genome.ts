@@ -1,4 +1,5 @@
 /** Sniffers for genomic coordinate formats: BED, intervals, GFF, tracks and assemblies. */
+import { parseSavedPosition, splitIntervalLine } from '../interval-cells.js';
 import type { SniffedFileSample } from './sample.js';
 import {
   areStringListsEqual,
@@ -10,7 +11,7 @@ import {
   trimEnd,
 } from './values.js';
 
-const isBlank = (row: readonly string[]) => row.length === 1 && row[0] === '';
+const isBlank = (row: readonly string[]) => row.every((cell) => cell === '');
 
 export function isVcf(sample: SniffedFileSample): boolean {
   return sample.startsWith('##fileformat=VCF');
@@ -27,11 +28,27 @@ export function isBed(sample: SniffedFileSample): boolean {
   return areBedRows(sample.rows({ comment: '#' }));
 }
 
-/** Whether the file is BED with `track` or `browser` lines for a genome browser. */
-export function isBedWithTracks(sample: SniffedFileSample): boolean {
-  const rows = sample.rows({ comment: '#' });
-  const isTrack = ([first = '']: readonly string[]) => /^(?:track|browser)\b/.test(first);
-  return rows.some(isTrack) && areBedRows(rows.filter((row) => !isTrack(row)));
+/** Whether the file is BED apart from the way in which it was saved. */
+export function isUntidyBed(sample: SniffedFileSample): boolean {
+  return areBedRows(tidyRows(sample));
+}
+
+export function isUntidyInterval(sample: SniffedFileSample): boolean {
+  return areIntervalRows(tidyRows(sample));
+}
+
+/**
+ * Returns the rows without a genome browser's lines, blank rows, quotes and R's exponents, or no rows if the file has none
+ * of these.
+ */
+function tidyRows(sample: SniffedFileSample): string[][] {
+  const lines = sample.rows({ comment: '#' }).map((row) => row.join('\t'));
+  const records = lines.filter((line) => !/^(?:\s*$|(?:track|browser)\b)/.test(line));
+  if (!records.every((line) => line.includes('\t'))) return [];
+  const rows = records.map((line) =>
+    splitIntervalLine(line).map((cell) => (cell.includes('e+') ? String(parseSavedPosition(cell) || cell) : cell)),
+  );
+  return rows.length === lines.length && rows.every((row, at) => row.join('\t') === lines[at]) ? [] : rows;
 }
 
 function areBedRows(rows: readonly string[][]): boolean {
@@ -54,7 +71,10 @@ function listLength(list: string | undefined): number {
 }
 
 export function isInterval(sample: SniffedFileSample): boolean {
-  const rows = sample.rows({ comment: '#' });
+  return areIntervalRows(sample.rows({ comment: '#' }));
+}
+
+function areIntervalRows(rows: readonly string[][]): boolean {
   return rows.length > 0 && rows.every((row) => row.length >= 3 && isIntegerText(row[1]) && isIntegerText(row[2]));
 }
 

@@ -7,9 +7,10 @@ import { isSamHeader } from './alignments.js';
 import { isTar } from './archives.js';
 import { isHtmlPage } from './documents.js';
 import {
-  isBedWithTracks,
   isIntervalsWithTitleLine,
   isSpaceSeparatedIntervals,
+  isUntidyBed,
+  isUntidyInterval,
   isWiggleWithoutTrackLine,
 } from './genome.js';
 import { isSvg } from './markup.js';
@@ -84,10 +85,17 @@ export const SNIFF_OVERRIDES: readonly SniffOverride[] = [
     reason: 'A file is HTML even if its first tag has attributes.',
   },
   {
-    rule: ['bed', 'text', isBedWithTracks],
-    ahead: 'gtf',
-    galaxy: 'tabular',
-    reason: 'Track and browser lines are part of the BED format, and BED tools accept them.',
+    rule: ['bed', 'text', isUntidyBed],
+    ahead: 'customtrack',
+    galaxy: 'tabular, interval or customtrack',
+    reason:
+      'Track and browser lines are part of the BED format, and blank rows, quotes or 1e+05 do not change the data.',
+  },
+  {
+    rule: ['interval', 'text', isUntidyInterval],
+    ahead: 'customtrack',
+    galaxy: 'tabular, txt or customtrack',
+    reason: 'Peak files have track lines too, and are saved in the same ways as BED.',
   },
   {
     rule: ['csv', 'text', ({ text, truncated }) => isDelimitedTable(text, truncated)],

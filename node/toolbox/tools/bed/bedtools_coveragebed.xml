@@ -11,10 +11,9 @@
   </expand>
   <expand macro="bedtools_requirements"/>
   <command detect_errors="exit_code"><![CDATA[
-bedtools coverage -a '$inputA' -b
-#for $one in $inputB
-'$one'
-#end for
+#set $datasets = [$inputA] + [$one for $one in $inputB]
+@PROVIDE_INTERVALS@
+bedtools coverage -a $files[0] -b ${' '.join($files[1:])}
 $report $split $strand
 @FRACTIONS@
 $sorted $header > '$output'

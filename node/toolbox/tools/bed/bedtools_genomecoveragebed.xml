@@ -15,10 +15,12 @@
 #if str($input_type.input_type_select) == 'bed'
 #set $genome = $input_type.genome
 @GENOME@
+#set $datasets = [$input_type.input]
+@PROVIDE_INTERVALS@
 #if str($input_type.sort) == 'true'
-bedtools sort -i '$input_type.input' | bedtools genomecov -i stdin -g genome.txt
+bedtools sort -i $files[0] | bedtools genomecov -i stdin -g genome.txt
 #else
-bedtools genomecov -i '$input_type.input' -g genome.txt
+bedtools genomecov -i $files[0] -g genome.txt
 #end if
 #else
 bedtools genomecov -ibam '$input_type.input' $input_type.pc $input_type.du

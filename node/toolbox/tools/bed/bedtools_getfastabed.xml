@@ -12,7 +12,9 @@
   <expand macro="bedtools_requirements"/>
   <command detect_errors="exit_code"><![CDATA[
 @LINK_REFERENCE@
-bedtools getfasta -fi reference.fa -bed '$input' $name $tab $strand $split $full_header $rna > '$output'
+#set $datasets = [$input]
+@PROVIDE_INTERVALS@
+bedtools getfasta -fi reference.fa -bed $files[0] $name $tab $strand $split $full_header $rna > '$output'
   ]]></command>
   <inputs>
     <param name="input" argument="-bed" type="data" format="@INTERVALS@" label="BED/bedGraph/VCF/GFF file"/>

@@ -11,15 +11,14 @@
   </expand>
   <expand macro="bedtools_requirements"/>
   <command detect_errors="exit_code"><![CDATA[
-#set $files = $reduce_or_iterate.inputB
-bedtools intersect -a '$inputA'
 #if str($reduce_or_iterate.selector) == 'iterate'
--b '$reduce_or_iterate.inputB'
+#set $datasets = [$inputA, $reduce_or_iterate.inputB]
 #else
--b
-  #for $one in $reduce_or_iterate.inputB
-'$one'
-  #end for
+#set $datasets = [$inputA] + [$one for $one in $reduce_or_iterate.inputB]
+#end if
+@PROVIDE_INTERVALS@
+bedtools intersect -a $files[0] -b ${' '.join($files[1:])}
+#if str($reduce_or_iterate.selector) == 'reduce'
   #if str($reduce_or_iterate.names) == 'true'
 -names
     #for $one in $reduce_or_iterate.inputB
@@ -75,6 +74,7 @@ $report $split $sorted $bed $header > '$output'
   <outputs>
     <data name="output" format_source="inputA" metadata_source="inputA" label="${tool.name} on ${on_string}">
       <change_format>
+        <expand macro="plain_vcf" input="inputA"/>
         <when input="bed" value="-bed" format="bed"/>
       </change_format>
     </data>

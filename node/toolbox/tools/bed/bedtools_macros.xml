@@ -1,5 +1,26 @@
 <macros>
-  <token name="@INTERVALS@">bed,bedgraph,gff,vcf,vcf.gz,vcf_bgzip</token>
+  <token name="@INTERVALS@">bed,bedgraph,encodepeak,customtrack,gff,vcf,vcf.gz,vcf_bgzip</token>
+  <!-- Provides the datasets in $datasets as the files in $files. bedtools rejects the sequences at the end of GFF3. -->
+  <token name="@PROVIDE_INTERVALS@"><![CDATA[
+@BED_RECORDS@
+#set $files = []
+#for $number, $dataset in enumerate($datasets)
+  #set $file = 'input_%d' % ($number + 1)
+  #silent $files.append($file)
+  #if $dataset.is_of_type('interval', 'customtrack')
+bed_records '$dataset' $file -header &&
+  #elif $dataset.is_of_type('gff')
+LC_ALL=C awk '/^(\#\#FASTA|>)/ { exit } NF' '$dataset' > $file &&
+  #else
+ln -s '$dataset' $file &&
+  #end if
+#end for
+  ]]></token>
+  <!-- bedtools writes plain text, also for a compressed input. -->
+  <xml name="plain_vcf" tokens="input">
+    <when input_dataset="@INPUT@" attribute="ext" value="vcf.gz" format="vcf"/>
+    <when input_dataset="@INPUT@" attribute="ext" value="vcf_bgzip" format="vcf"/>
+  </xml>
   <xml name="strand" token_label="Strand">
     <param name="strand" type="select" label="@LABEL@">
       <option value="" selected="true">Overlaps on either strand count</option>
@@ -44,12 +65,9 @@ ${fractions.r} ${fractions.e}
   </xml>
   <token name="@GENOME@"><![CDATA[
 #if str($genome.genome_select) == 'fasta'
-  #if $genome.file.is_of_type('fasta.gz')
-gzip -dc '$genome.file'
-  #else
-cat '$genome.file'
-  #end if
-| awk '/^>/ { if (name != "") print name "\t" size; name = substr(\$1, 2); size = 0; next } { sub(/\r\$/, ""); size += length(\$0) } END { if (name != "") print name "\t" size }' > genome.txt &&
+#set $fasta = $genome.file
+@LINK_FASTA@
+awk '/^>/ { if (name != "") printf "%s\t%.0f\n", name, size; name = substr(\$1, 2); size = 0; next } { size += length(\$0) } END { if (name != "") printf "%s\t%.0f\n", name, size }' reference.fa > genome.txt &&
 #else
 ln -s '$genome.file' genome.txt &&
 #end if

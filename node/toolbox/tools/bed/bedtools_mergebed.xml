@@ -15,10 +15,12 @@
 #set $columns = [str($one.col) for $one in $c_and_o_argument_repeat]
 #set $delimiters = {'comma': ',', 'semicolon': ';', 'pipe': '|'}
 #set $verbs = [str($one.operation) for $one in $c_and_o_argument_repeat]
+#set $datasets = [$input]
+@PROVIDE_INTERVALS@
 #if str($sort) == 'true' and not $input.is_of_type('bam')
-bedtools sort -header -i '$input' | bedtools merge -i stdin
+bedtools sort -header -i $files[0] | bedtools merge -i stdin
 #else
-bedtools merge -i '$input'
+bedtools merge -i $files[0]
 #end if
 #if str($strand) in ('+', '-')
 -S '$strand'

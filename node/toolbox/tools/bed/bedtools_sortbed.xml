@@ -18,7 +18,9 @@
 #if str($order.option) == '-g'
 @ORDER_GENOME@
 #end if
-bedtools sort -i '$input'
+#set $datasets = [$input]
+@PROVIDE_INTERVALS@
+bedtools sort -i $files[0]
 #if str($order.option) == '-g'
 -g genome.txt
 #else
@@ -53,7 +55,11 @@ $header > '$output'
     <param argument="-header" type="boolean" truevalue="-header" falsevalue="" label="Write the header of the input first"/>
   </inputs>
   <outputs>
-    <data name="output" format_source="input" metadata_source="input" label="${tool.name} on ${on_string}"/>
+    <data name="output" format_source="input" metadata_source="input" label="${tool.name} on ${on_string}">
+      <change_format>
+        <expand macro="plain_vcf" input="input"/>
+      </change_format>
+    </data>
   </outputs>
   <tests>
     <test expect_num_outputs="1">

@@ -30,8 +30,9 @@ $__table_program__ bed-to-gff '$input' '$out_file1' no-header
   <help format="markdown"><![CDATA[
 **What it does**
 
-Writes each interval as a feature of GFF version 2, with its name as the feature's type and group. A line of exactly 12
-columns becomes an mRNA and its exons. Starts grow by one, because BED counts bases from 0 and GFF from 1.
+Writes each interval as a feature of GFF version 2, with its name as the feature's type and group. A line with the blocks
+of BED12 becomes an mRNA and its exons. Columns that are not BED's own, such as a peak's p-value, become attributes. Starts
+grow by one, because BED counts bases from 0 and GFF from 1.
   ]]></help>
   <expand macro="cite_bed"/>
 </tool>

@@ -28,7 +28,8 @@ $__table_program__ bed-to-gff '$input1' '$output1'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Writes each interval as a GFF feature. A line of twelve columns becomes an mRNA and its exons.
+Writes each interval as a GFF feature. A line of twelve columns becomes an mRNA and its exons. Columns that
+are not BED's own become attributes.
   ]]></help>
   <expand macro="cite_bed"/>
 </tool>

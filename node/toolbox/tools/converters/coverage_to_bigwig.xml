@@ -15,7 +15,12 @@
 #if $input.is_of_type('vcf')
 echo '\#\#fileformat=VCFv4.2' > features &&
 #end if
+#if $input.is_of_type('bed')
+@BED_RECORDS@
+bed_records '$input' records &&
+#else
 LC_ALL=C awk '/^\#\#FASTA/ { exit } NF && !/^(\#|(track|browser)[ \t])/' '$input' > records &&
+#end if
 $__table_program__ check-chromosomes records /dev/null '$chromInfo' &&
 LC_ALL=C sort -S 128M -T . -k1,1 records >> features &&
 bedtools genomecov -bg -i features -g '$chromInfo'

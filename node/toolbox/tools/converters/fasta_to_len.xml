@@ -2,16 +2,16 @@
   <description>with the length of each sequence</description>
   <macros>
     <import>../shared/citations.xml</import>
+    <import>../shared/converters.xml</import>
   </macros>
   <edam_operations>
     <edam_operation>operation_0335</edam_operation>
   </edam_operations>
   <command detect_errors="exit_code"><![CDATA[
-LC_ALL=C awk '
+LC_ALL=C awk '@FASTA_LINES@
 function finish() { if (inside) printf "%s\t%.0f\n", name, letters }
-{ sub(/^[ \t]+/, ""); sub(/[ \t\r]+\$/, "") }
-/^>/ { finish(); inside = 1; name = substr(\$1, 2); letters = 0; next }
-!/^\#/ { letters += length(\$0) }
+/^>/ { finish(); inside = 1; sub(/^>[ \t]*/, ""); name = \$1; letters = 0; next }
+{ gsub(/[ \t]/, ""); letters += length(\$0) }
 END { finish() }
 ' '$input' > '$output'
   ]]></command>

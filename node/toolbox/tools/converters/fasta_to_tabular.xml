@@ -2,13 +2,13 @@
   <description>one line for each sequence</description>
   <macros>
     <import>../shared/citations.xml</import>
+    <import>../shared/converters.xml</import>
   </macros>
   <edam_operations>
     <edam_operation>operation_0335</edam_operation>
   </edam_operations>
   <command detect_errors="exit_code"><![CDATA[
-LC_ALL=C awk '
-{ sub(/\r\$/, "") }
+LC_ALL=C awk '@FASTA_LINES@
 /^>/ {
   if (inside) printf "\n";
   inside = 1;
@@ -16,7 +16,7 @@ LC_ALL=C awk '
   printf "%s\t", substr(\$0, 2);
   next
 }
-inside { gsub(/[ \t]/, ""); printf "%s", \$0 }
+{ gsub(/[ \t]/, ""); printf "%s", \$0 }
 END { if (inside) printf "\n" }
 ' '$input' > '$output'
   ]]></command>

@@ -30,8 +30,8 @@ $__table_program__ gff-to-bed '$input' '$out_file1'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Writes GFF, GFF3 or GTF as BED. Neighbouring lines with the same `transcript_id` become the blocks of one line. Every other
-feature gets its own line, named after its type.
+Writes GFF, GFF3 or GTF as BED. The lines with the same `transcript_id` become one line, with the exons as its blocks and
+the CDS as its thick part. Every other feature gets its own line, named after its type. The score is 0.
   ]]></help>
   <expand macro="cite_bed"/>
 </tool>

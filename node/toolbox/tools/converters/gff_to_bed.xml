@@ -9,10 +9,13 @@
   <command detect_errors="exit_code"><![CDATA[
 LC_ALL=C awk '
 BEGIN { FS = OFS = "\t" }
-{ sub(/\r\$/, "") }
+{ sub(/^\357\273\277/, ""); sub(/\r\$/, "") }
 /^>/ || /^\#\#FASTA/ { exit }
-/^[ \t]*\$/ || /^\#/ || NF < 7 || \$4 !~ /^ *[-+]?[0-9]+ *\$/ { next }
-{ gsub(/ /, "_", \$3); print \$1, sprintf("%.0f", \$4 - 1), \$5, \$3, 0, (\$7 == "-" ? "-" : "+") }
+/^[ \t]*\$/ || /^(\#|(track|browser) )/ { next }
+NF < 7 || \$4 !~ /^ *[-+]?[0-9]+ *\$/ || \$5 !~ /^ *[-+]?[0-9]+ *\$/ {
+  print "Line " NR " is not a feature with whole numbers in columns 4 and 5. Correct or remove it." > "/dev/stderr"; exit 1
+}
+{ gsub(/ /, "_", \$3); print \$1, sprintf("%.0f", \$4 - 1), \$5, \$3, (\$6 == "." ? 0 : \$6), (\$7 ~ /^[-+]\$/ ? \$7 : ".") }
 ' '$input1' > '$output1'
   ]]></command>
   <inputs>
@@ -36,7 +39,7 @@ BEGIN { FS = OFS = "\t" }
   <help format="markdown"><![CDATA[
 **What it does**
 
-Writes each feature of a GFF, GFF3 or GTF file as a line of BED, named after its type.
+Writes each feature of a GFF, GFF3 or GTF file as a line of BED, with its type as the name, and its score and strand.
   ]]></help>
   <expand macro="cite_awk"/>
 </tool>

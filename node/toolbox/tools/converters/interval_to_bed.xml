@@ -30,8 +30,9 @@ $__table_program__ interval-to-bed '$input1' '$output1' '$input1.ext' bed @INTER
   <help format="markdown"><![CDATA[
 **What it does**
 
-Writes genomic intervals as BED: chromosome, start, end, name, score and strand, from the columns that the dataset's
-attributes name. Lines whose start or end is not a number, such as a header line, are omitted.
+Writes genomic intervals as BED, with all their columns. Lines that begin with the chromosome, start and end stay as they
+are. Others get BED's six columns from those that the dataset's attributes name, followed by the remaining ones. Comments
+and a row of titles are omitted, and any other line that is no interval fails the job.
   ]]></help>
   <expand macro="cite_bed"/>
 </tool>

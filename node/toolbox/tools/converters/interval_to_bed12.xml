@@ -28,8 +28,8 @@ $__table_program__ interval-to-bed '$input1' '$output1' '$input1.ext' bed12 @INT
   <help format="markdown"><![CDATA[
 **What it does**
 
-Writes genomic intervals as BED with twelve columns. A file that is valid BED throughout keeps its values. For any other
-file, only chromosome, start, end, name and strand are kept.
+Writes genomic intervals as BED with twelve columns. Values that follow BED's rules are kept. Missing
+and other ones get a default, such as a score of 0. A line that is no interval fails the job.
   ]]></help>
   <expand macro="cite_bed"/>
 </tool>

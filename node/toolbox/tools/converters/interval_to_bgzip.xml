@@ -30,7 +30,8 @@ $__table_program__ bgzip records '$output1'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Sorts the records by position and compresses them in blocks. Comments and track lines are omitted.
+Sorts the records by position and compresses them in blocks. Comments and track lines are omitted, except for the header
+of VCF.
   ]]></help>
   <expand macro="cite_awk"/>
 </tool>

@@ -10,7 +10,13 @@
   <command detect_errors="exit_code"><![CDATA[
 #set $formats = [$kind for $kind in ['sdf', 'smi', 'inchi', 'mol2', 'cml', 'mol'] if $input.is_of_type($kind)]
 #set $target = 'can' if str($__target_datatype__) == 'smi' else str($__target_datatype__)
+#set $records = {'sdf': '/^M  END/', 'mol': '/^M  END/', 'mol2': '/^@<TRIPOS>MOLECULE/', 'smi': 'NF && !/^#/', 'inchi': '/InChI=/', 'cml': '/<molecule[ >]/'}
 obabel -i$formats[0] '$input' -o$target -O converted -e &&
+## Open Babel skips the molecules that it cannot read or write, and still succeeds.
+given=\$(awk '${records[$formats[0]]} { count++ } END { print count + 0 }' '$input') &&
+written=\$(awk '${records[str($__target_datatype__)]} { count++ } END { print count + 0 }' converted) &&
+if [ \$written -lt \$given ]; then
+echo "Only \$written of \$given molecules could be converted. Correct or remove those that Open Babel names above." >&2; exit 1; fi &&
 if [ -s '$input' ] && [ ! -s converted ]; then echo 'The dataset has no valid molecule.' >&2; exit 1; fi &&
 mv converted '$output'
   ]]></command>

@@ -10,11 +10,16 @@
   </expand>
   <command detect_errors="exit_code"><![CDATA[
 printf '\#chr\tlength\t\#A\t\#C\t\#G\t\#T\t\#2\t\#3\t\#4\t\#CpG\t\#tv\t\#ts\t\#CpG-ts\n' > '$default' &&
+#if $in_bed
+@BED_RECORDS@
+bed_records '$in_bed' regions.bed &&
+#end if
+@PROVIDE_SEQUENCES@
 seqtk comp $u
 #if $in_bed
--r '$in_bed'
+-r regions.bed
 #end if
-'$in_file' >> '$default'
+$sequences >> '$default'
   ]]></command>
   <inputs>
     <param name="in_file" type="data" format="fasta,fasta.gz,fastq,fastq.gz" label="Input FASTA/Q file" help="Compressed or not."/>

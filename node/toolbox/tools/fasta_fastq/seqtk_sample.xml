@@ -10,11 +10,12 @@
   </expand>
   <command detect_errors="exit_code"><![CDATA[
 @PIPEFAIL@
+@PROVIDE_SEQUENCES@
 seqtk sample -s $s
 #if str($size.selector) == 'number'
-  $size.two_pass '$in_file' $size.number
+  $size.two_pass $sequences $size.number
 #else
-'$in_file' ${'%.9f' % float(str($size.fraction))}
+$sequences ${'%.9f' % float(str($size.fraction))}
 #end if
 @GZIP_LIKE_INPUT@
 > '$default'

@@ -11,6 +11,13 @@
   </expand>
   <command detect_errors="exit_code"><![CDATA[
 @PIPEFAIL@
+#if $subset.M and $subset.M.is_of_type('interval')
+@BED_RECORDS@
+bed_records '${subset.M}' regions &&
+#elif $subset.M
+ln -s '${subset.M}' regions &&
+#end if
+@PROVIDE_SEQUENCES@
 seqtk seq -q $quality.q -X $quality.X
 #if str($quality.n) != ''
 -n '${quality.n}'
@@ -24,9 +31,9 @@ seqtk seq -q $quality.q -X $quality.X
 -f $subset.sample.f -s $subset.sample.s
 #end if
 #if $subset.M
--M '${subset.M}' $subset.c
+-M regions $subset.c
 #end if
--L $subset.L $subset.N $subset.which $r $C $U $S '$in_file'
+-L $subset.L $subset.N $subset.which $r $C $U $S $sequences
 #if str($conversion) == ''
 @GZIP_LIKE_INPUT@
 #end if

@@ -10,9 +10,14 @@
   </expand>
   <command detect_errors="exit_code"><![CDATA[
 @PIPEFAIL@
-seqtk subseq $t -l $l '$in_file'
 #if str($source.type) == 'bed'
-'$source.in_bed'
+@BED_RECORDS@
+bed_records '$source.in_bed' regions.bed &&
+#end if
+@PROVIDE_SEQUENCES@
+seqtk subseq $t -l $l $sequences
+#if str($source.type) == 'bed'
+regions.bed
 #elif str($source.type) == 'name'
 '$source.name_list'
 #else

@@ -42,11 +42,10 @@ $__table_program__ gene-parts '$input1' '$out_file1' $region
 Splits each gene into its parts, and writes a line for each part with the gene's name and strand.
 
 The dataset needs all 12 columns of BED: columns 7 and 8 give the coding region, and columns 11 and 12 the sizes and
-starts of the exons. Other lines are omitted, and the tool counts them.
+starts of the exons. Any other line fails the job.
 
 - A gene without a coding region is divided into its two UTRs at the position in column 7.
-- **Codons** are the triplets within one exon, counted along the chromosome from the position in column 7. After an intron
-  whose length is no multiple of three, they are not in the reading frame, and the dataset's Info says so.
+- **Codons** follow the reading frame from the start of the coding region. One that an intron divides is omitted.
 
 **Example**
 

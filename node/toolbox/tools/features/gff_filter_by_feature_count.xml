@@ -50,14 +50,11 @@ Keeps the groups of lines, such as transcripts, that have a certain number of on
 condition `>1`, for example, it keeps the spliced transcripts. The comparisons are `<`, `<=`, `==`, `!=`, `>=` and `>`.
 Comments are omitted.
 
-A group consists of a line and those directly after it that have
+A group consists of
 
-- in GTF, the same `transcript_id`;
-- in GFF3, the first line's `ID` as their `Parent` or `ID`;
-- in older GFF, the same ninth column.
-
-The dataset must therefore be ordered by transcript, not by position. A group in GFF3 has only two levels: to count the
-exons of each mRNA, first remove the genes with **Extract features**.
+- in GTF, the lines with the same `transcript_id`;
+- in GFF3, a feature and those that name it as their `Parent`. A gene is kept if one of its transcripts is;
+- in older GFF, neighbouring lines with the same ninth column.
   ]]></help>
   <expand macro="cite_galaxy"/>
 </tool>

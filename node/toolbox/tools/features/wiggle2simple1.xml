@@ -7,7 +7,7 @@
     <edam_operation>operation_3434</edam_operation>
   </edam_operations>
   <command detect_errors="exit_code"><![CDATA[
-$__table_program__ wiggle-to-interval-tool '$input' '$out_file1'
+$__table_program__ wiggle-to-interval '$input' '$out_file1'
   ]]></command>
   <inputs>
     <param name="input" type="data" format="wig" label="Convert"/>

@@ -1,6 +1,7 @@
 <tool id="bwa_index" name="Build a BWA index" version="0.7.17" profile="24.2">
   <description>of a reference genome, once for many mappings</description>
   <macros>
+    <import>../shared/reference.xml</import>
     <import>bwa_macros.xml</import>
   </macros>
   <edam_topics>
@@ -17,19 +18,14 @@
   </requirements>
   <version_command>bwa 2&gt;&amp;1 | sed -n 's/^Version: *//p'</version_command>
   <command detect_errors="exit_code"><![CDATA[
-mkdir index &&
-#if $reference.is_of_type('fasta.gz')
-gzip -dc '$reference' > index/reference.fa &&
-#else
-cp -- '$reference' index/reference.fa &&
-chmod u+w index/reference.fa &&
-#end if
+#set $fasta = $reference
+@LINK_FASTA@
 bwa index
 #if str($index_a) != 'auto'
 -a $index_a
 #end if
-index/reference.fa &&
-tar -cf '$index' --owner=0 --group=0 --numeric-owner --sort=name --mtime=@0 -C index reference.fa.amb reference.fa.ann reference.fa.bwt reference.fa.pac reference.fa.sa
+reference.fa &&
+tar -cf '$index' --owner=0 --group=0 --numeric-owner --sort=name --mtime=@0 reference.fa.amb reference.fa.ann reference.fa.bwt reference.fa.pac reference.fa.sa
   ]]></command>
   <inputs>
     <param name="reference" type="data" format="fasta,fasta.gz" label="Reference genome" help="Sequences in FASTA format."/>

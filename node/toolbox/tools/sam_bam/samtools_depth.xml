@@ -21,9 +21,13 @@ ln -s '$one' $file &&
 samtools index -@ \$addthreads $file &&
   #end if
 #end for
+#if str($cond_region.select_region) == 'tab'
+@BED_RECORDS@
+bed_records '$cond_region.input_interval' regions.bed &&
+#end if
 samtools depth -@ \$addthreads $all
 #if str($cond_region.select_region) == 'tab'
--b '$cond_region.input_interval'
+-b regions.bed
 #elif $indexed
 -r '$cond_region.region'
 #end if

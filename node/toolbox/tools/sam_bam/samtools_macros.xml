@@ -70,13 +70,4 @@ ln -s '$alignments' alignments.cram && samtools index -@ \$addthreads alignments
 @INDEX_BAM@
 #end if
   ]]></token>
-
-  <!-- $fasta → reference.fa. -->
-  <token name="@LINK_FASTA@"><![CDATA[
-#if $fasta.is_of_type('fasta.gz')
-gzip -dc '$fasta' > reference.fa &&
-#else
-ln -s '$fasta' reference.fa &&
-#end if
-  ]]></token>
 </macros>

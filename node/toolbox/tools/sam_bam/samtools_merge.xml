@@ -21,7 +21,8 @@ samtools index -@ \$addthreads $file &&
   #end if
 #end for
 #if $bed_file
-ln -s '$bed_file' regions.bed &&
+@BED_RECORDS@
+bed_records '$bed_file' regions.bed &&
 #end if
 #if $headerbam
 ln -s '$headerbam' header_source && samtools view -H header_source > header.sam &&

@@ -18,7 +18,9 @@
 @LINK_FASTA@
 #end if
 #if $targets
-awk 'BEGIN { FS = OFS = "\t" } /^(\#|track|browser)/ || NF < 3 { next } { print \$1, \$2 + 1, \$3 }' '$targets' > targets.tabular &&
+@BED_RECORDS@
+bed_records '$targets' targets.bed &&
+awk -F '\t' '{ printf "%s\t%.0f\t%s\n", \$1, \$2 + 1, \$3 }' targets.bed > targets.tabular &&
 #end if
 samtools stats -@ \$addthreads
 #if $reference

@@ -26,7 +26,8 @@
 @LINK_FASTA@
 #end if
 #if str($f.regions.selector) == 'bed'
-ln -s '${f.regions.bedfile}' regions.bed &&
+@BED_RECORDS@
+bed_records '${f.regions.bedfile}' regions.bed &&
 #end if
 #if $f.names
 ln -s '${f.names}' names.txt &&

@@ -18,6 +18,33 @@
   <!-- Enables pipefail if the shell supports it. -->
   <token name="@PIPEFAIL@"><![CDATA[if (set -o pipefail) 2>/dev/null; then set -o pipefail; fi &&]]></token>
 
+  <!-- Defines `bed_records BED COPY [-header]`, which copies the intervals in the one form that all programs read, and
+       fails on a line that is no interval. Programs skip such lines silently, or reject track lines and blank rows.
+       table-program/interval-lines.ts has the same rules. -->
+  <token name="@BED_RECORDS@"><![CDATA[
+bed_records() { LC_ALL=C awk -v header="\$3" '
+function fail(problem) { print "Line " NR ", \"" substr(line, 1, 200) "\": " problem > "/dev/stderr"; exit 1 }
+function is_position(cell) { return cell ~ /^ *[-+]?[0-9]+(\.[0-9]+)?(e\+[0-9]+)? *\$/ && cell + 0 == int(cell) }
+BEGIN { FS = OFS = "\t" }
+rows && /^[^\t\#" ]+\t[0-9]+\t[0-9]+(\t[^"]*[^" \t\r])?\$/ && \$2 + 0 <= \$3 + 0 { print; next }
+{ sub(/^\357\273\277/, ""); sub(/[ \t\r]+\$/, ""); line = \$0 }
+NF == 0 { next }
+/^\#/ || /^(track|browser)( |\$|\t[^0-9])/ { if (header && !rows) print; next }
+NF == 1 { sub(/^ +/, ""); gsub(/ +/, "\t") }
+{
+  for (at = 1; at <= NF; at++) if (\$at ~ /^".*"\$/ && (line ~ /^"/ || \$at ~ /,/)) {
+    \$at = substr(\$at, 2, length(\$at) - 2); gsub(/""/, "\"", \$at)
+  }
+}
+!rows++ && \$2 ~ /^[A-Za-z]/ && \$3 ~ /^[A-Za-z]/ && \$2 != "NA" { if (header) print "\#" \$0; next }
+\$1 == "" || !is_position(\$2) || !is_position(\$3) {
+  fail("An interval needs a chromosome in column 1, and whole numbers in columns 2 and 3. Correct or remove the line.")
+}
+\$2 + 0 > \$3 + 0 { fail("The start is after the end. Correct or remove the line.") }
+{ gsub(/^ +| +\$/, "", \$1); \$2 = sprintf("%.0f", \$2); \$3 = sprintf("%.0f", \$3); print }
+' "\$1" > "\$2"; } &&
+  ]]></token>
+
   <!-- Characters allowed in reference, region and sample names. All are safe within single quotes. -->
   <xml name="region_sanitizer">
     <sanitizer invalid_char="">
@@ -250,6 +277,17 @@ samtools index -@ \$addthreads alignments.bam &&
     </requirements>
     <version_command>seqtk 2&gt;&amp;1 | sed -n 's/^Version: *//p'</version_command>
   </xml>
+  <!-- Sets $sequences to the file that seqtk reads for $in_file. -->
+  <token name="@PROVIDE_SEQUENCES@"><![CDATA[
+#if $in_file.is_of_type('fasta', 'fasta.gz')
+#set $fasta = $in_file
+#set $sequences = 'reference.fa'
+@LINK_FASTA@
+#else
+#set $sequences = 'reads'
+ln -s '$in_file' reads &&
+#end if
+  ]]></token>
   <!-- Compresses seqtk's output if its input is compressed. -->
   <token name="@GZIP_LIKE_INPUT@"><![CDATA[
 #if $in_file.is_of_type('fastq.gz', 'fastqsanger.gz', 'fasta.gz')

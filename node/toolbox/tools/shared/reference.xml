@@ -24,15 +24,27 @@
     </conditional>
   </xml>
 
+  <!-- Provides $fasta as reference.fa. Programs count blanks among the bases as bases, and miss a title after a
+       byte-order mark, so a file with either is copied without them. -->
+  <token name="@LINK_FASTA@"><![CDATA[
+#if $fasta.is_of_type('fasta.gz')
+gzip -dcf '$fasta' > reference.fa &&
+#else
+ln -s '$fasta' reference.fa &&
+#end if
+if [ "\$(head -c 1 reference.fa)" != '>' ] || [ -n "\$(LC_ALL=C grep '[[:space:]]' reference.fa | grep -v '^>' | head -n 1)" ]; then
+LC_ALL=C awk '{ sub(/^\357\273\277/, ""); sub(/^[ \t]+/, ""); sub(/\r\$/, "") } !/^>/ { gsub(/[ \t]/, "") } NF' reference.fa > tidy.fa &&
+mv tidy.fa reference.fa; fi &&
+  ]]></token>
+
   <!-- Provides reference.fa in the working folder. The data table's "path" must be a FASTA file. -->
   <token name="@LINK_REFERENCE@"><![CDATA[
 #if str($reference_source.reference_source_selector) == 'cached'
 ln -s '${reference_source.ref_file.fields.path}' reference.fa &&
 if [ -s '${reference_source.ref_file.fields.path}.fai' ]; then ln -s '${reference_source.ref_file.fields.path}.fai' reference.fa.fai; fi &&
-#elif $reference_source.ref_file.is_of_type('fasta.gz')
-gzip -dc '$reference_source.ref_file' > reference.fa &&
 #else
-ln -s '$reference_source.ref_file' reference.fa &&
+#set $fasta = $reference_source.ref_file
+@LINK_FASTA@
 #end if
   ]]></token>
 </macros>

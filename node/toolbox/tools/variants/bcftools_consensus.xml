@@ -20,7 +20,8 @@ bcftools view --no-version -O z -o calls.vcf.gz '$input_file' && bcftools index 
   #set $calls = 'calls.vcf.gz'
 #end if
 #if $mask
-ln -s '$mask' mask.bed &&
+@BED_RECORDS@
+bed_records '$mask' mask.bed &&
 #end if
 bcftools consensus --fasta-ref reference.fa
 #if str($alleles.selector) == 'iupac'

@@ -56,7 +56,8 @@ ln -s '$input_file' $calls &&
   </xml>
   <token name="@LINK_TARGETS@"><![CDATA[
 #if str($targets.selector) == 'bed'
-ln -s '$targets.file' targets.bed &&
+@BED_RECORDS@
+bed_records '$targets.file' targets.bed &&
 #end if
   ]]></token>
   <token name="@LINK_SAMPLES@"><![CDATA[
@@ -116,11 +117,8 @@ ln -s '$samples_file' samples.txt &&
   </xml>
   <token name="@LINK_OPTIONAL_REFERENCE@"><![CDATA[
 #if $reference
-  #if $reference.is_of_type('fasta.gz')
-gzip -dc '$reference' > reference.fa &&
-  #else
-ln -s '$reference' reference.fa &&
-  #end if
+#set $fasta = $reference
+@LINK_FASTA@
 #end if
   ]]></token>
   <xml name="types">

@@ -4,6 +4,7 @@ import type { Toolbox } from '../../../../node/toolbox/tool.js';
 import type { JsonObject } from '../../../../protocol/account/entry.js';
 import { fakeDatasetId } from '../../../fixtures/node/toolbox/fake-context.js';
 import { createTestToolbox, runTool } from '../../../fixtures/node/toolbox/run-tool.js';
+import { itWithPrograms } from '../../../support/programs.js';
 
 let toolbox: Toolbox;
 beforeAll(async () => {
@@ -39,44 +40,108 @@ describe('Gene BED To Exon/Intron/Codon BED', () => {
     ['utr5', [...plus('100|110'), ...minus('364|400')]],
     ['utr3', [...plus('177|200'), ...minus('300|326')]],
     ['intron', [...plus('117|141', '143|170'), ...minus('330|360')]],
-    ['codon', [...plus('110|113', '113|116', '170|173', '173|176'), ...minus('326|329')]],
+    ['codon', [...plus('110|113', '113|116', '170|173', '173|176'), ...minus('361|364')]],
   ])('extracts the region %s on both strands', async (region, lines) => {
     expect(await run('gene2exon1', { region }, 'bed', genes)).toMatchObject({ exitCode: 0, output: table(...lines) });
   });
 
-  it('says when triplets are out of frame', async () => {
-    const report = async (offsets: string) =>
-      (await run('gene2exon1', { region: 'codon' }, 'bed', table(`c|0|30|g|0|+|0|30|0|2|6,6|${offsets}`))).stdout;
-    expect(await report('0,10')).toContain('In 1 gene(s), some triplets are not in the reading frame');
-    expect(await report('0,9')).not.toContain('reading frame');
+  it.each([
+    ['+', ['0|3', '12|15', '15|18']],
+    ['-', ['1|4', '10|13', '13|16', '16|19']],
+  ])('keeps the reading frame across an intron on the strand %s', async (strand, codons) => {
+    const { output } = await run(
+      'gene2exon1',
+      { region: 'codon' },
+      'bed',
+      table(`c|0|19|g|0|${strand}|0|19|0|2|4,9|0,10`),
+    );
+    expect(output).toBe(table(...codons.map((codon) => `c|${codon}|g|0|${strand}`)));
   });
 
-  it('says why six columns give an empty result', async () => {
-    const { stdout, output } = await run('gene2exon1', {}, 'bed', table('#comment', 'c|1|9|g|0|+'));
-    expect(output).toBe('');
-    expect(stdout).toMatch(/needs BED with 12 columns.*Skipped 1 invalid line\(s\) starting at line #2/s);
+  it('fails on a line of six columns', async () => {
+    expect(await run('gene2exon1', {}, 'bed', table('#comment', 'c|1|9|g|0|+'))).toMatchObject({
+      exitCode: 1,
+      stderr: expect.stringMatching(/^Line 2, .* needs the 12 columns of BED/),
+    });
   });
 });
 
 describe('converters in the tool panel', () => {
-  it('BED-to-GFF writes no header, and reports the lines and exons that it omits', async () => {
-    const bed = table('# genes', 'c|0|9', 'c|x|9', 'c|10|40|g|5|-|10|40|0|2|4|0,20');
-    const { output, stdout } = await run('bed2gff1', {}, 'bed', bed);
-    expect(output).toBe(
+  it('BED-to-GFF writes no header, and keeps the columns that GFF lacks as attributes', async () => {
+    const bed = table('# genes', 'c|0|9', 'c|10|40|g|5|-|10|40|0|2|4,20|0,10', 'c|5|9|p|7|.|1.5|-1');
+    expect((await run('bed2gff1', {}, 'bed', bed)).output).toBe(
       table(
         'c|bed2gff|feature2|1|9|0|+|.|group2;',
         'c|bed2gff|mRNA|11|40|5|-|.|mRNA g;',
         'c|bed2gff|exon|11|14|5|-|.|exon g;',
+        'c|bed2gff|exon|21|40|5|-|.|exon g;',
+        'c|bed2gff|p|6|9|7|.|.|p; column_7 "1.5"; column_8 "-1";',
       ),
     );
-    expect(stdout).toMatch(/1 invalid line\(s\) starting at line #3.*Skipped 1 comment.*Omitted exons of 1 .*line #4/s);
   });
 
-  it("Wiggle-to-Interval converts a download up to the Table Browser's limit, and says so", async () => {
+  it("GFF-to-BED makes ascending blocks of a transcript's exons, wherever its lines are", async () => {
+    const line = (type: string, span: string, id = 't') => `c|s|${type}|${span}|.|-|.|transcript_id "${id}";`;
+    const gtf = table(
+      ...[line('transcript', '11|60'), line('exon', '41|60'), line('CDS', '41|50'), line('exon', '1|5', 'u')],
+      ...[line('exon', '11|20'), line('CDS', '15|20'), 'c|s|gap|7|9|.|.|.|ID=a'],
+    );
+    expect((await run('gff2bed1', {}, 'gtf', gtf)).output).toBe(
+      table('c|10|60|t|0|-|14|50|0|2|10,20|0,30', 'c|0|5|u|0|-', 'c|6|9|gap|0|.'),
+    );
+  });
+
+  it("Wiggle-to-Interval fails on a download that reached the Table Browser's limit", async () => {
     const wiggle = table('variableStep chrom=c span=2', '5|1', '-'.repeat(17), 'Reached output limit of 1', 'Advice');
     expect(await run('wiggle2simple1', {}, 'wig', wiggle)).toMatchObject({
-      output: table('c|4|6|+|1.0'),
-      stdout: expect.stringContaining('The data is incomplete'),
+      exitCode: 1,
+      stderr: expect.stringContaining('The data is incomplete'),
+    });
+  });
+});
+
+describe('implicit converters', () => {
+  const PEAK = 'c|10|20|p|2500|.|5.1|10.2|8.1|5';
+  const GAPPED = 'c|10|40|g|.|.|10|40|.|2|4,20|0,10|5.1|10.2|8.1';
+
+  it.each([
+    ['interval_to_bed', 'encodepeak', [PEAK], [PEAK]],
+    ['interval_to_bed', 'interval', ['chr|from|to|gene', '"c"|1e+05|100001.0|"g"'], ['c|100000|100001|g']],
+    ['interval_to_bed', 'interval', ['#name|chrom|strand|start|end|p', 'g|c|-1|1|9|0.5'], ['c|1|9|g|0|-|0.5']],
+    ['interval_to_bed6', 'interval', [PEAK, GAPPED], ['c|10|20|p|2500|.', 'c|10|40|g|0|.']],
+    ['interval_to_bedstrict', 'interval', [PEAK], ['c|10|20|p|2500|.']],
+    ['interval_to_bed12', 'interval', [PEAK], ['c|10|20|p|2500|.|10|20|0|0|,|,']],
+    ['interval_to_bed12', 'interval', [GAPPED], ['c|10|40|g|0|.|10|40|0|2|4,20|0,10']],
+    ['gff_to_bed', 'gff3', ['c|s|peak|1|9|7.5|.|.|ID=a', '##FASTA', '>c'], ['c|0|9|peak|7.5|.']],
+    ['bed_to_fli', 'bed', ['c|1|2|g', 'c|3|4|g'], ['10       ', 'g|g|c:1-2', 'g|g|c:3-4']],
+  ])('%s keeps what the result can hold of %s (example %#)', async (name, extension, lines, expected) => {
+    expect((await run(`CONVERTER_${name}_0`, {}, extension, table(...lines))).output).toBe(table(...expected));
+  });
+
+  it.each([
+    ['CONVERTER_interval_to_bed_0', 'interval', ['c|1|9|a', 'c|NA|NA|b']],
+    ['CONVERTER_interval_to_bed6_0', 'interval', ['c|1|9|a', 'c|9|1|b']],
+    ['CONVERTER_interval_to_bgzip_0', 'bed', ['c|1|9|a', 'c|1.23E+08|1.24E+08|b']],
+    ['CONVERTER_bed_to_gff_0', 'bed', ['c|1|9', 'c|10|40|g|5|-|10|40|0|2|4|0,20']],
+    ['CONVERTER_gff_to_bed_0', 'gff', ['c|s|a|1|9|.|+|.|a', 'c|s|a|x|9|.|+|.|a']],
+    ['gff2bed1', 'gff', ['c|s|a|1|9|.|+|.|a', 'c|s|a|1']],
+    ['CONVERTER_fasta_to_tabular', 'fasta', ['', 'ACGT', '>a', 'AC']],
+    ['CONVERTER_fasta_to_len', 'fasta', ['', 'ACGT', '>a', 'AC']],
+  ])('%s fails on a line that it cannot convert', async (tool, extension, lines) => {
+    const result = await run(tool, {}, extension, table(...lines));
+    expect(result).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(/line 2\b/i) });
+  });
+
+  it('read the first sequence of FASTA that was stored with a byte-order mark and CRLF', async () => {
+    const fasta = '\ufeff>a\r\nAC\r\n>b\r\nGTT';
+    expect((await run('CONVERTER_fasta_to_tabular', {}, 'fasta', fasta)).output).toBe(table('a|AC', 'b|GTT'));
+    expect((await run('CONVERTER_fasta_to_len', {}, 'fasta', fasta)).output).toBe(table('a|2', 'b|3'));
+  });
+
+  itWithPrograms('obabel')('fail instead of skipping a molecule', async () => {
+    expect(await run('CONVERTER_molecules', {}, 'smi', 'CCO\nC1C[Zz]\nCO\n')).toMatchObject({
+      exitCode: 1,
+      stderr: expect.stringContaining('of 3 molecules'),
     });
   });
 });
@@ -94,12 +159,13 @@ const gtfLines = (...indexes: number[]) => indexes.map((index) => GTF[index] as 
 describe('Extract features', () => {
   it('keeps comments and the selected values, whatever their characters', async () => {
     const kept = ['##gff-version 3', feature("5' UTR, é", 'ID=a'), feature('exon', 'ID=b')];
-    const text = table(...kept, '', feature('é', 'ID=c'), 'short');
+    const text = table(...kept, '', feature('é', 'ID=c'), '##FASTA', '>c', 'ACGT');
     const inputs = { column_choice: { col: '2', feature: ["5' UTR, é", 'exon'] } };
     expect(await run('Extract_features1', inputs, 'gff3', text)).toMatchObject({
       output: table(...kept),
-      stdout: expect.stringMatching(/Kept 2 of 4 lines.*Skipped 1 invalid/s),
+      stdout: expect.stringContaining('Kept 2 of 3 lines'),
     });
+    expect(await run('Extract_features1', inputs, 'gff3', table(...kept, 'short'))).toMatchObject({ exitCode: 1 });
   });
 });
 
@@ -152,25 +218,26 @@ describe('Filter GFF data by feature count', () => {
     ['>= 2', [0, 1, 2]],
     ['__lt__2', [3, 4]],
   ])('keeps the transcripts with %s exons', async (cond, kept) => {
-    expect(await filter(cond, GTF)).toMatchObject({
-      output: table(...gtfLines(...kept)),
-      stdout: expect.stringMatching(/^Kept \d of 3 groups/),
-    });
+    expect((await filter(cond, GTF)).output).toBe(table(...gtfLines(...kept)));
   });
 
   it('groups GFF3 by parent up to its sequences, and older GFF by its ninth column', async () => {
     const spliced = [feature('mRNA', 'ID=m'), feature('exon', 'Parent=m'), feature('exon', 'ID=e;Parent=m')];
     const gff3 = await filter('==2', [...spliced, feature('mRNA', 'ID=n'), '##FASTA', '>c', 'ACGT']);
-    expect(gff3).toMatchObject({ output: table(...spliced), stdout: 'Kept 1 of 2 groups of lines.\n' });
+    expect(gff3).toMatchObject({ output: table(...spliced), stdout: 'Kept 3 of 4 lines.\n' });
     const pair = [feature('exon', 'a'), feature('exon', 'a')];
     expect((await filter('==2', [...pair, feature('exon', 'b')])).output).toBe(table(...pair));
   });
 
-  it.each([
-    ['interleaved transcripts', gtfLines(0, 3, 1)],
-    ['three levels', [feature('gene', 'ID=g'), feature('mRNA', 'ID=m;Parent=g'), feature('exon', 'Parent=m')]],
-  ])('says that exons were counted apart in %s', async (_, lines) => {
-    expect((await filter('>1', lines)).stdout).toContain('1 group(s) of exon lines were counted apart');
+  it('counts the exons of transcripts whose lines are interleaved', async () => {
+    expect((await filter('>1', gtfLines(0, 3, 1))).output).toBe(table(...gtfLines(0, 1)));
+  });
+
+  it('counts the exons of each mRNA, and keeps the gene of one that is kept', async () => {
+    const exons = [feature('exon', 'ID=e;Parent=m,n'), feature('exon', 'Parent=m')];
+    const spliced = [feature('gene', 'ID=g'), feature('mRNA', 'ID=m;Parent=g'), ...exons];
+    const others = [feature('mRNA', 'ID=n;Parent=g'), feature('gene', 'ID=h')];
+    expect((await filter('>1', [...spliced, ...others])).output).toBe(table(...spliced));
   });
 
   it('fails on anything but a comparison with a number', async () => {
@@ -187,8 +254,8 @@ describe('Filter GTF data by attribute values_list', () => {
     expect((await filter('transcript_id', 't2\n\n')).output).toBe(table(...gtfLines(3)));
   });
 
-  it('says that no line has the attribute, and fails on a short line', async () => {
-    expect((await filter('p_id', 'g1\n')).stdout).toContain('No line has the attribute p_id');
+  it('fails if no line has the attribute, and on a short line', async () => {
+    expect((await filter('p_id', 'g1\n')).stderr).toContain('No line has the attribute p_id');
     expect(await filter('gene_id', 'g1\n', ['c|s'])).toMatchObject({ exitCode: 1 });
   });
 });

@@ -250,7 +250,7 @@ describe('parameter names and values from 0.2.0', () => {
 });
 
 it.each([
-  ['bed', 'interval', 'chr1|0|9|n|5|-;', 'chr1|0|9|region_0|0|-;'],
+  ['bed', 'interval', 'chr1|0|9|n|5|-;', 'chr1|0|9|n|5|-;'],
   ['bed6', 'bed', 'track name=a;chr1|0|9|n|5|-;', 'chr1|0|9|n|5|-;'],
 ])('converts to %s from %s without column settings', async (to, extension, table, expected) => {
   const result = await runTool(toolbox, `CONVERTER_interval_to_${to}_0`, { input1: hda(1) }, [

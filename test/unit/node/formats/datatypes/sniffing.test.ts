@@ -25,6 +25,9 @@ test.each([
   ['csv', 'gene,score\n  \nMYC,1.5\nTP53,2\n'],
   ['tabular', 'gene\tscore\n   \nMYC\t1.5\nTP53\t2\n'],
   ['bed', 'chr1\t1\t2\n  \nchr1\t5\t9\n'],
+  ['bed', 'track name=a color=0,0,255 visibility=2\nchr1\t1\t2\n'],
+  ['bed', 'chr1\t1e+05\t100001\n\t\t\n'],
+  ['interval', 'track type=narrowPeak\nchr1\t1\t9\tp\t2500\t.\t5.1\t9.2\t8.1\t5\n\n'],
   ['fasta', '>empty\n>one\nACGT\n'],
   ['fastqsanger', `@hifi\nACGT\n+\n~~~~\n`],
 ])('%s', (extension, text) => {
