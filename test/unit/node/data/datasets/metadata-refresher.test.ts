@@ -228,6 +228,6 @@ it.each<[what: string, peek: string, stored: JsonObject, detected: JsonObject, r
   ],
 ])('repairs a table with %s', (_what, peek, metadata, detected, repaired) => {
   expect(hasOutdatedMetadata('tsv', { peek, metadata })).toBe(true);
-  expect(hasOutdatedMetadata('tsv', { peek, metadata: detected })).toBe(false);
+  expect(hasOutdatedMetadata('tsv', { peek, metadata: { ...detected, dialect: [] } })).toBe(false);
   expect(repairMetadata('tsv', { peek, metadata }, detected)).toMatchObject(repaired);
 });
