@@ -25,8 +25,8 @@ import { applyToolFailureRules, OUT_OF_MEMORY_MESSAGE } from '../outputs/failure
 import { describeHiddenModule, describeHiddenPath } from '../outputs/hidden-path.js';
 import type { JobOutputFileIndexer } from '../outputs/index-files.js';
 import { checkLinkedInputsUnchanged } from '../outputs/linked-inputs.js';
-import { describeProgramFault, NOT_STARTED_EXIT_CODES, readProgramFault } from '../outputs/program-fault.js';
 import { readToolProvidedMetadata, type ToolProvidedMetadata } from '../outputs/provided-metadata.js';
+import { describeProgramFault, NOT_STARTED_EXIT_CODES, readProgramFault } from '../run-folder/program-fault.js';
 import {
   appendJobRunStateLine,
   getJobRunMarkerFileTime,

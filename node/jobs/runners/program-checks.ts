@@ -7,7 +7,7 @@
  */
 import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
 import type { RenderedJobCommand } from '../../toolbox/tool.js';
-import { CRASH_EXIT_CODES, NOT_STARTED_EXIT_CODES } from '../outputs/program-fault.js';
+import { CRASH_EXIT_CODES, NOT_STARTED_EXIT_CODES } from '../run-folder/program-fault.js';
 import {
   type AndOrList,
   type CommandList,
@@ -22,6 +22,8 @@ import {
  * `&&` is asked: `a && b || true` excuses b, but not a.
  */
 type Probing = 'none' | 'last' | 'all';
+
+type Edit = [at: number, text: string, replacedChars?: number];
 
 /** `time` is not among them, because it passes on a program's status. */
 const BUILTINS = new Set(
@@ -76,11 +78,12 @@ export function canHideProgramFault({
 function addChecksToScript(script: string, faultFile: string): string {
   const list = parseShellScript(script);
   const checked = list ? new CheckPlanner(script, list).plan() : [];
-  const insertions = checked.flatMap(([command, isProbe]): [at: number, text: string][] => {
+  const insertions = checked.flatMap(([command, isProbe]): Edit[] => {
     // `||` would turn off `set -e` for all the code that `eval` runs.
     const separator = command.words[0] === 'eval' ? ';' : ' ||';
     return [
       [command.start, '{ '],
+      ...(isProbe ? [] : checkInlineScript(script, command, faultFile)),
       [command.end, `${separator} galaxy_check ${isProbe ? 'probe' : 'call'} ${listCheckArguments(command)}; }`],
     ];
   });
@@ -88,8 +91,23 @@ function addChecksToScript(script: string, faultFile: string): string {
   const firstCommandAt = /^(?:[ \t]*(?:#.*)?\n)*/.exec(script)?.[0].length ?? 0;
   insertions.unshift([firstCommandAt, buildCheckFunction(script, faultFile)]);
   insertions.sort(([a], [b]) => a - b);
-  const pieces = insertions.map(([at, text], index) => script.slice(insertions[index - 1]?.[0] ?? 0, at) + text);
-  return pieces.join('') + script.slice(insertions.at(-1)?.[0]);
+  let copiedTo = 0;
+  const pieces = insertions.map(([at, text, replacedChars = 0]) => {
+    const before = script.slice(copiedTo, at);
+    copiedTo = at + replacedChars;
+    return before + text;
+  });
+  return pieces.join('') + script.slice(copiedTo);
+}
+
+/** Adds checks to the literal text of `sh -c '…'`. */
+function checkInlineScript(script: string, { words, start }: SimpleCommand, faultFile: string): Edit[] {
+  const [shell = '', flags = '', text = ''] = words;
+  if (!/^(?:\S*\/)?(?:ba)?sh -[eux]*c '[^']*'$/.test(`${shell} ${flags} ${text}`)) return [];
+  const head = `${shell} ${flags} `;
+  const at = start + head.length;
+  const isPlain = script.startsWith(head + text, start);
+  return isPlain ? [[at, quoteForShell(addChecksToScript(text.slice(1, -1), faultFile)), text.length]] : [];
 }
 
 /** The function takes the kind of call, the program, and an interpreter's script. It fits into the script's first line. */

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { readProgramFault } from '../../../../node/jobs/outputs/program-fault.js';
+import { readProgramFault } from '../../../../node/jobs/run-folder/program-fault.js';
 import { getJobRunFolderPaths } from '../../../../node/jobs/run-spec.js';
 import { addProgramChecks } from '../../../../node/jobs/runners/program-checks.js';
 import { PROCESS_HANG_MS } from '../../../support/deadlines.js';
@@ -53,6 +53,7 @@ describe.each(['/bin/sh', 'bash'])('in %s', (shell) => {
     ['A=1 command tidy; :', MISSING],
     ['p=tidy; "$p" a; :', MISSING],
     ['eval tidy; :', MISSING],
+    [`sh -c 'tidy "$0" | sort; echo "$0"' a`, MISSING],
     ['tidy & wait', MISSING],
     ['for a in 1; do case $a in 1) tidy ;; esac; done; :', MISSING],
     ['f() { tidy; }; f || :; f; :', MISSING],

@@ -3,8 +3,8 @@ import { open } from 'node:fs/promises';
 import { constants } from 'node:os';
 import { basename } from 'node:path';
 import { withoutControlCharacters } from '../../../protocol/runtime/text/text.js';
-import { resolveFileInsideJobFolder } from '../run-folder/work-files.js';
 import { getJobRunFolderPaths } from '../run-spec.js';
+import { resolveFileInsideJobFolder } from './work-files.js';
 
 /** SIGPIPE is how a pipeline ends early. The others end no program, so their codes are a program's own. */
 const HARMLESS_SIGNAL = /^SIG(?:PIPE|CHLD|CONT|STOP|TSTP|TTIN|TTOU|URG|WINCH)$/;
