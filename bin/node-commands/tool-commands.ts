@@ -11,6 +11,7 @@ import { collectRepeatedFlag, parsePositiveIntegerFlag } from '../cli/arguments.
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { runCommandAndExit, runInterruptible } from '../cli/run.js';
 import { addShedCommands, installFromShed, isToolShedReference, type ToolInstallFlags } from './shed-commands.js';
+import { addToolAcceptCommand } from './tool-accept.js';
 import { installFromFolder } from './tool-folder-install.js';
 import { INSTALL_CONDA_FLAG } from './tool-prerequisites.js';
 import { addToolProgramsCommand } from './tool-programs.js';
@@ -102,6 +103,7 @@ Example:
     );
 
   addToolProgramsCommand(tool, optionsOf, (id) => toolCommandErrors('no-tool', { id }));
+  addToolAcceptCommand(tool, optionsOf, (id) => toolCommandErrors('no-tool', { id }));
   addShedCommands(tool, optionsOf);
 
   tool
@@ -135,7 +137,7 @@ Example:
       runInterruptible(async (signal) => {
         assertPathsExist(paths);
         const { runToolTests } = await import('./tool-test.js');
-        const { results, exitCode, seconds } = await runToolTests(
+        const { results, differences, exitCode, seconds } = await runToolTests(
           paths.map((path) => resolve(path)),
           {
             set: flags.set ?? [],
@@ -148,7 +150,10 @@ Example:
           signal,
         );
         const { testResultsToJson, formatTestTotals } = await import('../../node/commands/tool-test/result.js');
-        if (flags.json) process.stdout.write(`${JSON.stringify(testResultsToJson(results))}\n`);
+        if (flags.json)
+          process.stdout.write(
+            `${JSON.stringify({ ...testResultsToJson(results), ...(differences.length > 0 && { differences }) })}\n`,
+          );
         else process.stdout.write(`${formatTestTotals(results, seconds)}\n`);
         return exitCode;
       }, flags),

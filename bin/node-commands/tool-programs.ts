@@ -61,7 +61,7 @@ export function addToolProgramsCommand(
 }
 
 /** An id without a version names the newest version too, because that may be waiting for its programs. */
-function findVersions(toolbox: Toolbox, id: string, missingToolError: (id: string) => Error): Tool[] {
+export function findVersions(toolbox: Toolbox, id: string, missingToolError: (id: string) => Error): Tool[] {
   const usual = toolbox.tool(id);
   if (usual === undefined) throw missingToolError(id);
   if (usual.repository === undefined || usual.id === id) return [usual];

@@ -8,9 +8,11 @@ import { join, resolve } from 'node:path';
 import { formatTestResult, getToolTestExitCode, type ToolTestResult } from '../../node/commands/tool-test/result.js';
 import { ToolTestRunner, type ToolTestSelection } from '../../node/commands/tool-test/runner.js';
 import { installTestDataTables } from '../../node/commands/tool-test/test-tables.js';
-import { createNode, type GalaxyNode } from '../../node/node.js';
+import { createNode, type GalaxyNode, systemRuntime } from '../../node/node.js';
 import type { NodeOptions } from '../../node/options.js';
 import { asLoadedTool } from '../../node/toolbox/loaded.js';
+import type { AcceptedProgram } from '../../node/toolbox/requirements/accepted-programs.js';
+import { describeUnpinnedPrograms } from '../../node/toolbox/requirements/pinned-versions.js';
 import { TOOL_PATHS_IN_DATA_FOLDER } from '../../node/toolbox/tool-folders.js';
 import { isOutsideFolder } from '../../node/toolbox/wrapper/sources.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
@@ -29,6 +31,8 @@ export interface ToolTestCommandOptions {
 
 export interface ToolTestSummary {
   results: ToolTestResult[];
+  /** The programs with which tools were tested in place of the pinned ones. */
+  differences: AcceptedProgram[];
   exitCode: 0 | 1 | 2;
   seconds: number;
 }
@@ -47,7 +51,8 @@ export async function runToolTests(
     await initFolder('node', folder, { name: NODE_CONFIG_SPEC.configName, text: '' }, new Date());
     installTestDataTables(paths, join(folder, TOOL_PATHS_IN_DATA_FOLDER.tables));
     signal.throwIfAborted();
-    return await whileRunning(await createNode(options, DataFolder.open(folder, 'node')), (node) => {
+    const runtime = { ...systemRuntime(options), acceptsAnyVersion: true };
+    return await whileRunning(await createNode(options, DataFolder.open(folder, 'node'), runtime), (node) => {
       signal.throwIfAborted();
       return testOn(node, folder, paths, request, signal);
     });
@@ -112,6 +117,11 @@ async function testOn(
       tool.action === 'internal' ? ': this tool is built into the node, so its wrapper cannot define tests' : '';
     request.print(`[no tests] ${tool.id} (${tool.file})${why}`);
   }
+  const differences = candidates.flatMap(({ tool, tests }) => {
+    const programs = tests.length > 0 && !toolbox.lacks?.(tool) ? (toolbox.unpinned?.(tool) ?? []) : [];
+    if (programs.length > 0) request.print(`[other version] ${tool.id} takes ${describeUnpinnedPrograms(programs)}`);
+    return programs.map((program) => ({ tool: tool.id, ...program }));
+  });
   const runner = new ToolTestRunner(parts, {
     account,
     history: history.id,
@@ -122,7 +132,12 @@ async function testOn(
   });
   await runner.run(candidates, (result) => report(result, `[${++done}/${total}]`));
   results.sort((a, b) => (a.file === b.file ? a.number - b.number : a.file < b.file ? -1 : 1));
-  return { results, exitCode: getToolTestExitCode(results), seconds: (clock.monotonic() - startedAt) / 1000 };
+  return {
+    results,
+    differences,
+    exitCode: getToolTestExitCode(results),
+    seconds: (clock.monotonic() - startedAt) / 1000,
+  };
 }
 
 function optionsFor(folder: string, paths: readonly string[], request: ToolTestCommandOptions): NodeOptions {

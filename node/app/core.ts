@@ -98,6 +98,8 @@ export interface NodeSystemInterfaces {
   openBlobs?: typeof openBlobStore;
   /** Whether to load the bundled tools. If false, the node has only installed tools and those in `tools.folders`. */
   bundledTools?: boolean;
+  /** Whether tools may use any version of a program. For a temporary node whose caller has decided on that. */
+  acceptsAnyVersion?: boolean;
   /** Completes the commands in a text, so that they work on this machine as printed. */
   formatCommands?: (text: string) => string;
   /** Replaces the global `fetch` in the check of the network's address. */
@@ -127,6 +129,7 @@ const DEFAULT_RUNTIME = {
   stores: levelStoreFactory,
   openBlobs: openBlobStore,
   bundledTools: true,
+  acceptsAnyVersion: false,
   visualizations: true,
   followsUsage: false,
   keepsReserve: false,

@@ -20,12 +20,16 @@ import type { NodeCore } from './core.js';
 
 export type ToolServices = Awaited<ReturnType<typeof createToolServices>>;
 
-export async function createToolServices(core: NodeCore) {
+export async function createToolServices(core: NodeCore, { isVolunteer = false } = {}) {
   const { options, live, lifecycle, folder, key, store, ids, log, accounts } = core;
   const { clock, logger } = core.runtime;
   const datatypes = createDatatypes();
   const machine = { path: getJobSearchPath(), environment: process.env, dataFolder: folder.path };
-  const { programs, stock } = createRequirementResolver({ clock, log: logger }, options, machine);
+  const { programs, stock } = createRequirementResolver({ clock, log: logger }, options, {
+    ...machine,
+    acceptsAnyVersion: core.runtime.acceptsAnyVersion,
+    mayAskVersions: !isVolunteer,
+  });
   lifecycle.add('images and environments', stock);
   const toolbox = await createToolbox(
     {

@@ -33,7 +33,7 @@ export async function createVolunteerServices(
     'bundles for volunteers',
     new VolunteerSupplier(
       { local: tools.localTools, programs: tools.programs, store, clock, log: logger },
-      { dataFolder: folder.path, path: tools.path, channels: options['tools.condaChannels'] },
+      { dataFolder: folder.path, channels: options['tools.condaChannels'] },
     ),
   );
   const host = new VolunteerHost({

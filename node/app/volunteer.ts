@@ -129,7 +129,7 @@ async function assemble(
     { listen: [], announce: [], gossip: false, dht: false },
   );
   const link = lifecycle.add('sponsor', new SponsorLink({ host, blobs, clock, log }, enrolment));
-  const tools = await createToolServices(core);
+  const tools = await createToolServices(core, { isVolunteer: true });
   const { heldBundles: held, localTools: local, programs, refreshPrograms, path } = tools;
   const supplier: VolunteerSupply = lifecycle.add(
     'supplies',

@@ -137,6 +137,11 @@ export const toolErrors = defineErrors('toolbox', {
     say: 'The tool {tool} cannot run on this node: {missing} is not installed.',
     mend: 'Ask the administrator to install the software, or to set tools.environment or tools.container (docs/tools/dependencies.md).',
   },
+  'program-version': {
+    kind: 'bad-request',
+    say: 'The tool {tool} cannot run on this node: {reason}.',
+    mend: 'Another version of a program can give another result (docs/tools/dependencies.md).',
+  },
   interactive: {
     kind: 'bad-request',
     say: 'The tool {tool} cannot run on this node: {reason}.',

@@ -173,7 +173,7 @@ const tryStat = (path: string) => ifReadable(() => statSync(path));
 const getFileStamp = (stats: Stats | undefined) => `${stats?.ino} ${stats?.size} ${stats?.ctimeMs}`;
 
 /** Returns undefined if `read` fails with a file system error. A job that needs the file reports the error itself. */
-function ifReadable<T>(read: () => T): T | undefined {
+export function ifReadable<T>(read: () => T): T | undefined {
   try {
     return read();
   } catch (error) {

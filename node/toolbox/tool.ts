@@ -13,6 +13,7 @@ import type { ParameterDefinition } from './parameters/definition-types.js';
 import type { ToolLoadProblem } from './problem.js';
 import type { CredentialService } from './requirements/credentials.js';
 import type { ChosenContainerImage } from './requirements/image-choice.js';
+import type { UnpinnedProgram } from './requirements/pinned-versions.js';
 import type { DataManagerConfig } from './wrapper/data-manager-conf.js';
 import type { ToolTest } from './wrapper/test-case.js';
 import type { ToolboxSection } from './wrapper/tool-folder.js';
@@ -456,6 +457,8 @@ export interface Toolbox {
   lacks?(tool: Tool): string | undefined;
   /** Returns how each package that the tool requires is resolved. */
   packages?(tool: Tool): readonly ResolvedToolRequirement[];
+  /** Lists the programs that the tool gets in place of those that it pins. */
+  unpinned?(tool: Tool): UnpinnedProgram[];
   /** Returns the BioContainers image that provides the tool's packages on this node. */
   packageImage?(tool: Tool): ChosenContainerImage | undefined;
   /**
@@ -571,6 +574,8 @@ export interface ResolvedToolRequirement {
   prefix?: string;
   /** Whether the conda environment was created for exactly the version that the wrapper requires. */
   exact?: boolean;
+  /** The version on PATH, or in a conda environment that is not named after one, if it is known. */
+  found?: string;
   /** Whether the conda environment is in an installation of `tools.condaReadOnly`. */
   isReadOnly?: boolean;
   /** The package's programs that were found on PATH or, for an unresolved package, searched for. */

@@ -40,6 +40,7 @@ import { createToolRequestInterpreterBudget } from './parameters/scope.js';
 import { type ToolLoadProblem, toToolLoadProblem } from './problem.js';
 import { runValidationHooks } from './rendering/code-hooks.js';
 import { renderJobCommand } from './rendering/command.js';
+import { listUnpinnedPrograms } from './requirements/pinned-versions.js';
 import { chooseDefaultVersion } from './requirements/readiness.js';
 import { addMissingSoftwareNotice } from './requirements/requirement-notice.js';
 import type { ToolDependencyResolver } from './requirements/requirements.js';
@@ -83,7 +84,8 @@ export interface ToolboxDeps {
   datatypes: Pick<Datatypes, 'accepts' | 'get'> & { site?: SiteDatatypes };
   log: Logger;
   /** Resolves tool requirements, so that missing ones can be shown with each tool. */
-  programs?: Pick<ToolDependencyResolver, 'lacks' | 'resolve'> & Partial<Pick<ToolDependencyResolver, 'packageImage'>>;
+  programs?: Pick<ToolDependencyResolver, 'lacks' | 'resolve'> &
+    Partial<Pick<ToolDependencyResolver, 'packageImage' | 'learnVersions'>>;
   /** Evaluates the expressions of user-defined tools. Defaults to a worker thread that starts on demand. */
   isolate?: JavaScriptIsolate;
   /** Called before a reload to rescan environments, so that a newly installed tool finds its programs immediately. */
@@ -172,6 +174,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     const next = await loadCatalogue(folders, [...repositories, ...(options.repositories ?? [])], layout, loadDeps);
     next.problems.push(...unread.slice(0, PROBLEMS_MAX));
     for (const tool of [...next.versions.values()].flat()) known.set(tool, tool);
+    await deps.programs?.learnVersions?.([...next.versions.values()].flat());
     installed = next;
     catalogue = mergeAddedTools(installed, added);
     for (const problem of next.problems) log.warn({ ...problem }, 'failed to load a tool');
@@ -210,6 +213,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     sections: () => catalogue.sections,
     lacks: (tool) => deps.programs?.lacks(tool),
     packages: (tool) => deps.programs?.resolve(tool).packages ?? [],
+    unpinned: (tool) => (deps.programs ? listUnpinnedPrograms(tool, deps.programs.resolve(tool)) : []),
     packageImage: (tool) => deps.programs?.packageImage?.(tool),
     tool(id, version) {
       const one = added.get(id);

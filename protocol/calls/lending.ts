@@ -44,6 +44,12 @@ const collectionFields = logEntrySchemas['collection.created'].pick({
 /** A datatype extension. Restricted to safe characters, because templates insert it into commands unescaped. */
 const extension = z.string().regex(/^[\w.+-]{0,255}$/);
 
+/** The versions with which the home node runs a tool in place of the pinned ones. The lender must use the same. */
+const otherVersions = z
+  .array(z.object({ name: z.string().max(255), found: z.string().max(255) }))
+  .max(100)
+  .optional();
+
 /** The only account data that a lender receives. Inputs include their current content; outputs have none. */
 export const lentJobAccountDataSchema = z.object({
   job: logEntrySchemas['job.submitted'].omit({ copiedFrom: true, standIn: true, useCached: true }),
@@ -68,6 +74,7 @@ export const lentJobAccountDataSchema = z.object({
     .max(DATA_ITEMS_PER_LENT_JOB_MAX),
   /** The sites' own datatypes that the job may use. */
   datatypes: z.array(siteDatatypeSchema).max(SITE_DATATYPES_MAX).optional(),
+  otherVersions,
 });
 export type LentJobAccountData = z.output<typeof lentJobAccountDataSchema>;
 
@@ -111,6 +118,7 @@ export const slotRequestSchema = z.object({
   toolVersion: z.string().max(255),
   toolDigest,
   toolCode: toolCodeDigestSchema.optional(),
+  otherVersions,
   references: requiredDataTableRowsSchema.optional(),
   resources: jobResourcesSchema.optional(),
   mayUseVolunteers,
@@ -130,6 +138,8 @@ const slotResponse = z.union([
     hasResources: z.boolean().optional(),
     /** Confirms that the lender reads the `datatypes` of a job that `needsDatatypes`. */
     readsDatatypes: z.boolean().optional(),
+    /** Confirms that the lender runs only pinned programs or `otherVersions`, and detects those that fail. */
+    checksPrograms: z.boolean().optional(),
     /** The expected wait in the queue of the lender's cluster. Absent if the job would start at once. */
     waitMs: z.number().nonnegative().optional(),
   }),

@@ -113,12 +113,13 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')("tools' programs",
     publish('mapper', '2.0');
     const failed = await command('tool', 'update');
     expect(failed).toMatchObject({ code: 1, stdout: expect.stringContaining('Version 1.0 stays the default') });
-    expect(failed.stdout).toContain('takes mapper 2.0 from PATH');
-    expect((await command('doctor')).stdout).toMatch(/^warning +program versions .*unchecked.*mapper/m);
+    expect(failed.stdout).toContain('mapper 0.1 instead of 2.0');
+    expect((await command('doctor')).stdout).toMatch(/^warning +program versions .*mapper 0\.1 instead of 2\.0/m);
+    expect(await command('tool', 'accept', '--all')).toMatchObject({ code: 0 });
     expect((await run('mapper')).text).toBe('mapper 1.0');
     const named = await run(`${shed.host}/repos/lab/mapper/mapper/2.0`);
     expect(named.text).toBe('mapper 0.1');
-    expect(named.job.unchecked_programs).toContain('mapper 2.0 from PATH');
+    expect(named.job.unchecked_programs).toContain('mapper 0.1 instead of 2.0');
 
     addProgram('mapper', '2.0');
     expect(await command('tool', 'update')).toMatchObject({ code: 0 });

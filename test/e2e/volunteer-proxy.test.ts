@@ -106,6 +106,8 @@ it.skipIf(skipReason !== undefined || (!isComplete && process.env.CI !== 'true')
     ];
     const more = options.flatMap((option) => ['--set', option]);
     const node = await startStandaloneTestNode({ folder: at('node'), listen: getLoopbackAddress(1, 167), more });
+    const local = ['--set', `tools.folders=["${at('tools')}"]`, '--set', `tools.condaChannels=["${at('channel')}"]`];
+    await runProgramToExit('galaxy-node', ['tool', 'programs', 'length', '--data', at('node'), ...local]);
     await addDataTableRow(at('node/tool-data'), 'all_fasta', { value: 'lambda', path: at('lambda.fa') });
     const [pem, { hostname, port }] = [readFileSync(authority), new URL(node.url)];
     const front = createTlsServer({ key: pem, cert: pem }, forwardTo({ host: hostname, port: Number(port) }));

@@ -85,7 +85,8 @@ export async function runDataManager(run: ManagerRun, context: ManagerRunContext
     await initFolder('node', folder, { name: NODE_CONFIG_SPEC.configName, text: '' }, new Date());
     const work = createWorkTables(tables, names, key, join(folder, TOOL_PATHS_IN_DATA_FOLDER.tables));
     const options = { ...(await getWorkNodeOptions(site, tool, genomeFolder)), dataFolder: folder };
-    const runtime = { ...systemRuntime(options), bundledTools: false, followsUsage: false };
+    // The real node's rule for versions has been applied to the data manager already.
+    const runtime = { ...systemRuntime(options), bundledTools: false, followsUsage: false, acceptsAnyVersion: true };
     await whileRunning(await createNode(options, DataFolder.open(folder, 'node'), runtime, NO_SERVERS), ({ parts }) =>
       runWithTimeout(systemClock, WAIT_MAX_MS, signal, (limit) => runJob(parts, run, limit)),
     );

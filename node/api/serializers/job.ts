@@ -17,7 +17,7 @@ import { RUN_AFRESH_ADVICE } from '../../data/provenance/reused-result.js';
 import type { JobQueueEstimate } from '../../jobs/job.js';
 import { describeVolunteerCheck, type JobPlaceDescription } from '../../jobs/rules/job-place.js';
 import { parseReuseReason } from '../../jobs/rules/reuse-reasons.js';
-import { describeUncheckedPrograms, selectUncheckedPrograms } from '../../toolbox/requirements/readiness.js';
+import { describeUnpinnedPrograms, IMAGE_PROGRAMS } from '../../toolbox/requirements/pinned-versions.js';
 import type { Tool, Toolbox, ToolParameter } from '../../toolbox/tool.js';
 import { GALAXY_VERSION } from '../../version.js';
 import { formatGalaxyTime } from './time.js';
@@ -111,9 +111,9 @@ export function serializeFullJob(facts: JobWithAccountAndLiveState): FullJobResp
     tool_stderr: outcome?.stderr ?? '',
     job_stdout: '',
     job_stderr: outcome?.message ?? waiting ?? '',
-    dependencies: (outcome?.programs ?? []).map(({ name, version, by, source, exact }) => ({
+    dependencies: (outcome?.programs ?? []).map(({ name, version, found, by, source, exact }) => ({
       name,
-      version: version ?? null,
+      version: found ?? version ?? null,
       dependency_type: by,
       environment_path: source ?? null,
       exact,
@@ -155,9 +155,12 @@ export function addPlaceToJobMessages(
 
 /** Returns a sentence if a job ran with programs whose versions may differ from those that its wrapper names. */
 export function describeJobPrograms(toolbox: Pick<Toolbox, 'tool'>, record: JobRecord): string | undefined {
-  const unchecked = selectUncheckedPrograms(record.outcome?.programs ?? []);
-  if (unchecked.length === 0 || findToolForJob(toolbox, record)?.bundled) return undefined;
-  return `This job took ${describeUncheckedPrograms(unchecked)}.`;
+  const unpinned = (record.outcome?.programs ?? []).filter(
+    ({ name, version, by, exact }) =>
+      (by === 'path' || by === 'conda') && !exact && (version !== undefined || name.startsWith(IMAGE_PROGRAMS)),
+  );
+  if (unpinned.length === 0 || findToolForJob(toolbox, record)?.bundled) return undefined;
+  return `This job took ${describeUnpinnedPrograms(unpinned)}.`;
 }
 
 /** Returns the non-Galaxy field `reused_from` for a job that took a published result, or `not_reused` if it found none. */

@@ -5,8 +5,8 @@ import { formatBytes, pluralise } from '../../../protocol/runtime/text/amounts.j
 import { findCondaProgram } from '../../toolbox/requirements/conda-create.js';
 import { isWritableFolder } from '../../toolbox/requirements/conda-runner.js';
 import { getJobSearchPath } from '../../toolbox/requirements/job-path.js';
+import { isProgram } from '../../toolbox/requirements/path-lookup.js';
 import { condaFolder } from '../../toolbox/requirements/programs.js';
-import { isProgram } from '../../toolbox/requirements/requirements.js';
 import type { NodeOptionsAndDataFolder } from './shed-offline.js';
 
 export interface InstallationNeeds {

@@ -1,6 +1,7 @@
 /** Builds and formats the output of `galaxy-node tool list`, grouped by section. */
 import { asLoadedTool } from '../../toolbox/loaded.js';
 import type { ToolLoadProblem } from '../../toolbox/problem.js';
+import { describeUnacceptedPrograms, type UnpinnedProgram } from '../../toolbox/requirements/pinned-versions.js';
 import type { ToolDependencyResolution } from '../../toolbox/requirements/requirements.js';
 import { listMissingRequirements } from './tool-show.js';
 import type { ReadOnlyCliToolbox } from './toolbox-offline.js';
@@ -16,6 +17,8 @@ export interface ToolListRow {
   file: string;
   /** Names of the tool's requirements that this node cannot provide. */
   missing: string[];
+  /** The programs among `missing` that the node has in another or an unknown version. */
+  unaccepted?: UnpinnedProgram[];
   /** Sources of the tool's programs other than PATH, such as `apptainer`, `conda` or `tools.environment`. */
   programsFrom?: string[];
 }
@@ -43,14 +46,16 @@ export function listTools({ toolbox, resolver, origin }: ReadOnlyCliToolbox): To
   return { tools, problems: toolbox.problems() };
 }
 
-function programsOf(resolution: ToolDependencyResolution): Pick<ToolListRow, 'missing' | 'programsFrom'> {
-  const { container, packages } = resolution;
+function programsOf(
+  resolution: ToolDependencyResolution,
+): Pick<ToolListRow, 'missing' | 'programsFrom' | 'unaccepted'> {
+  const { container, packages, unaccepted } = resolution;
   const programsFrom = [
     ...(container === undefined ? [] : [container.engine]),
     ...(packages.some(({ by }) => by === 'conda') ? ['conda'] : []),
     ...(packages.some(({ by }) => by === 'environment') ? ['tools.environment'] : []),
   ];
-  return { missing: listMissingRequirements(resolution), programsFrom };
+  return { missing: listMissingRequirements(resolution), programsFrom, ...(unaccepted && { unaccepted }) };
 }
 
 export function formatToolList({ tools, problems }: ToolListCommandResult): string[] {
@@ -71,6 +76,10 @@ export function formatToolList({ tools, problems }: ToolListCommandResult): stri
       `  ${tool.id.padEnd(width)}  ${tool.version.padEnd(10)}  ${title}${marks.length > 0 ? ` [${marks.join('; ')}]` : ''}`,
     );
   }
+  const blocked = tools.flatMap(({ id, unaccepted }) =>
+    unaccepted ? `  ${id}: ${describeUnacceptedPrograms({ id }, unaccepted)}` : [],
+  );
+  if (blocked.length > 0) lines.push('', 'Not at the pinned version:', ...new Set(blocked));
   if (problems.length > 0) {
     lines.push('', 'Not loaded:');
     for (const { file, line, message } of problems) {

@@ -5,15 +5,15 @@ import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import type { CondaEnvironmentResult } from '../../toolbox/requirements/conda-create.js';
 import { getJobSearchPath } from '../../toolbox/requirements/job-path.js';
+import { describeUnpinnedPrograms, listUnpinnedPrograms } from '../../toolbox/requirements/pinned-versions.js';
 import { createProgramInstaller } from '../../toolbox/requirements/program-installer.js';
-import { describeUncheckedPrograms, listUncheckedPrograms } from '../../toolbox/requirements/readiness.js';
 import { getVersionlessToolId } from '../../toolbox/shed-tools.js';
 import type { Tool } from '../../toolbox/tool.js';
 import type { NodeOptionsAndDataFolder } from './shed-offline.js';
 import { openToolbox, type ReadOnlyCliToolbox } from './toolbox-offline.js';
 
 export interface ToolReadinessReport {
-  /** The tools that run, but with programs whose version is not checked. */
+  /** The tools that run, but with accepted programs in place of the pinned ones. */
   unchecked: { tool: string; programs: string }[];
   /** The newest versions that are not the default yet, with the version that is. */
   heldBack: { tool: string; default: string }[];
@@ -38,8 +38,8 @@ export function buildReadinessReport(
   );
   return {
     unchecked: tools.flatMap((tool) => {
-      const programs = resolver.lacks(tool) ? [] : listUncheckedPrograms(tool, resolver.resolve(tool));
-      return programs.length === 0 ? [] : { tool: tool.id, programs: describeUncheckedPrograms(programs) };
+      const programs = resolver.lacks(tool) ? [] : listUnpinnedPrograms(tool, resolver.resolve(tool));
+      return programs.length === 0 ? [] : { tool: tool.id, programs: describeUnpinnedPrograms(programs) };
     }),
     heldBack: tools.flatMap((tool) => {
       const lineage = getVersionlessToolId(tool);

@@ -1,7 +1,9 @@
 /** Builds and formats the output of `galaxy-node tool show`: a tool's parameters, outputs and packages. */
+
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { asLoadedTool, type LoadedToolParameter } from '../../toolbox/loaded.js';
 import type { ContainerImageSource } from '../../toolbox/requirements/image-choice.js';
+import { describeUnacceptedPrograms } from '../../toolbox/requirements/pinned-versions.js';
 import type { ToolDependencyResolution } from '../../toolbox/requirements/requirements.js';
 import type { ResolvedToolRequirement } from '../../toolbox/tool.js';
 import type { ReadOnlyCliToolbox } from './toolbox-offline.js';
@@ -47,7 +49,7 @@ export function buildToolShowReport(
   if (found === undefined) return undefined;
   const tool = asLoadedTool(found);
   const resolution = resolver.resolve(tool);
-  const { packages, container, imageFrom, reasons = [] } = resolution;
+  const { packages, container, imageFrom, reasons = [], unaccepted } = resolution;
   return {
     id: tool.id,
     version: tool.version,
@@ -67,15 +69,18 @@ export function buildToolShowReport(
     container: container === undefined ? null : `${container.engine}: ${container.image}`,
     ...(imageFrom === undefined ? {} : { imageFrom }),
     missing: listMissingRequirements(resolution),
-    reasons,
+    reasons: unaccepted ? [...reasons, `It cannot run: ${describeUnacceptedPrograms(tool, unaccepted)}.`] : reasons,
     tests: tool.tests.length,
     notes: tool.notes,
   };
 }
 
 /** Returns the names of the missing packages, container engine or image that prevent a tool from running. */
-export function listMissingRequirements({ missing, missingEngine, missingImage }: ToolDependencyResolution): string[] {
-  return [...missing.map(({ name }) => name), missingEngine, missingImage].filter((name) => name !== undefined);
+export function listMissingRequirements(resolution: ToolDependencyResolution): string[] {
+  const { missing, unaccepted = [], missingEngine, missingImage } = resolution;
+  return [...[...missing, ...unaccepted].map(({ name }) => name), missingEngine, missingImage].filter(
+    (name) => name !== undefined,
+  );
 }
 
 const IMAGE_SOURCES: Record<ContainerImageSource, string> = {
@@ -126,16 +131,17 @@ export function formatToolShowReport(tool: ToolShowReport): string[] {
   return lines;
 }
 
-function sourceOf({ by, programs, prefix, exact }: ResolvedToolRequirement): string {
+function sourceOf({ by, programs, prefix, exact, found }: ResolvedToolRequirement): string {
+  const version = found === undefined ? '' : ` (version ${found})`;
   switch (by) {
     case 'path':
-      return programs.length === 0 ? 'no program to check' : `on PATH: ${programs.join(', ')}`;
+      return programs.length === 0 ? 'no program to check' : `on PATH: ${programs.join(', ')}${version}`;
     case 'environment':
       return 'provided by tools.environment';
     case 'container':
       return 'in the container';
     case 'conda':
-      return `in the conda environment ${prefix}${exact ? '' : ', which may have another version'}`;
+      return `in the conda environment ${prefix}${version || (exact ? '' : ', which may have another version')}`;
     case 'nothing':
       return `NOT INSTALLED: ${programs.join(', ')} is not on PATH`;
   }

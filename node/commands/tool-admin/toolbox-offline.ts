@@ -111,6 +111,7 @@ export async function installLocalWrappers(
     const adopted = options['tools.dataTables'];
     tables = defineDataTablesFromSampleConfigs(sampleTables, toolData, basename(folder), adopted);
     const { programs } = await resolverOf(options, log, dirname(toolData));
+    await programs.learnVersions(copied);
     lacking = findUnmetRequirements(copied, { programs, tables: createDataTables({ folder: toolData, adopted }) });
   }
   return {

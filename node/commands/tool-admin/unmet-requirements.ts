@@ -16,11 +16,11 @@ export interface UnmetToolRequirement {
 
 export function findUnmetRequirements(
   tools: readonly Tool[],
-  { programs, tables }: { programs: Pick<ToolDependencyResolver, 'lacks'>; tables: DataTables },
+  { programs, tables }: { programs: Pick<ToolDependencyResolver, 'lacks' | 'resolve'>; tables: DataTables },
 ): UnmetToolRequirement[] {
   const found = new Map<string, UnmetToolRequirement>();
   const note = (kind: UnmetToolRequirement['kind'], what: string, hint: string, tool: string) => {
-    const held = found.get(what) ?? { kind, tools: [], message: `${what}. ${hint}` };
+    const held = found.get(what) ?? { kind, tools: [], message: `${what}. ${hint}`.trim() };
     if (!held.tools.includes(tool)) held.tools.push(tool);
     found.set(what, held);
   };
@@ -29,7 +29,9 @@ export function findUnmetRequirements(
     if (lacks !== undefined) {
       const hint =
         '`galaxy-node tool programs` gets it from conda. Alternatively, put it on PATH, or set tools.environment or tools.container (docs/tools/dependencies.md).';
-      note('programs', lacks, hint, tool.id);
+      const { missing, unaccepted } = programs.resolve(tool);
+      // The text about another version has its own remedies.
+      note('programs', lacks, unaccepted && missing.length === 0 ? '' : hint, tool.id);
     }
     for (const name of listTablesOfParameters(asLoadedTool(tool).inputs)) {
       const table = tables.table(name);

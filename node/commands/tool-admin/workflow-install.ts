@@ -8,6 +8,7 @@ import type { LoadedToolParameter } from '../../toolbox/loaded.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { createParameterFinder } from '../../toolbox/parameters/finder.js';
 import { followToolStatePath } from '../../toolbox/parameters/scope.js';
+import { listUnpinnedPrograms } from '../../toolbox/requirements/pinned-versions.js';
 import type { ToolShedInstaller, ToolShedInstallRequest } from '../../toolbox/shed/installer.js';
 import {
   changesetRevisionSchema,
@@ -122,7 +123,7 @@ export async function findMissingWorkflowDependencies(
   const { toolbox, resolver } = await openToolbox(place.options, place.folder, silentLogger);
   const tables = createDataTables(getDataTableLocations(place));
   const [steps, tools] = [flattenWorkflowSteps(definition), getInstalledWorkflowTools(definition, toolbox)];
-  const packages = tools.flatMap((tool) => (tool.bundled ? [] : resolver.resolve(tool).packages));
+  const unpinned = tools.flatMap((tool) => listUnpinnedPrograms(tool, resolver.resolve(tool)));
   const data = steps.flatMap((step) => missingData(step, toolbox, tables));
   return {
     missingTools: [...new Set(steps.flatMap((step) => getStepToolIdIfNotInstalled(step, toolbox) ?? []))],
@@ -130,9 +131,7 @@ export async function findMissingWorkflowDependencies(
       const reason = resolver.lacks(tool);
       return reason === undefined ? [] : [{ tool: tool.id, reason }];
     }),
-    fromPath: [
-      ...new Set(packages.flatMap(({ by, name, version }) => (by === 'path' && version ? `${name} ${version}` : []))),
-    ],
+    fromPath: [...new Set(unpinned.flatMap(({ name, version }) => (version ? `${name} ${version}` : [])))],
     missingData: [...new Map(data.map((one) => [`${one.table}\n${one.value}`, one])).values()],
   };
 }
@@ -215,7 +214,7 @@ export function formatWorkflowReadiness(readiness: MissingWorkflowDependencies, 
     : 'The workflow can run, but the exact program versions could not be installed. Its tools will use the versions on this machine.';
   return [
     ...(fromPath.length > 0
-      ? [`These required packages come from PATH, which may have other versions: ${fromPath.join(', ')}.`]
+      ? [`This machine has other or unknown versions of these required packages: ${fromPath.join(', ')}.`]
       : []),
     ...(problems.length > 0 ? problems : [summary]),
   ];

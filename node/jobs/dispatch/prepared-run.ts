@@ -88,6 +88,7 @@ export function isUnrunnableOnThisNodeError(error: unknown): boolean {
     isDomainError(error, 'data-manager/other-node') ||
     isDomainError(error, 'jobs/not-isolated') ||
     isDomainError(error, 'toolbox/programs') ||
+    isDomainError(error, 'toolbox/program-version') ||
     isDomainError(error, 'toolbox/interactive') ||
     isDomainError(error, 'toolbox/unconfined')
   );
@@ -352,7 +353,7 @@ export async function prepareJobRun(
     // Exclude the job from the job cache, which could not detect changes to an unrecorded data table row, or
     // to the service that the credentials give access to.
     digests: unforeseen || credentials ? undefined : digests,
-    programs: describeProgramsUsed(deps.programs, tool),
+    programs: describeProgramsUsed(deps.programs, tool, Boolean(run.batch || destination?.setUp || environment.PATH)),
   };
 }
 

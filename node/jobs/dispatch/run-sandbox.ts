@@ -6,7 +6,11 @@
 import { basename, dirname } from 'node:path';
 import type { JobOutcome } from '../../../protocol/account/entries.js';
 import { toolErrors } from '../../toolbox/errors.js';
-import { listUncheckedPrograms } from '../../toolbox/requirements/readiness.js';
+import {
+  getProvidedVersion,
+  isVersionAccepted,
+  listUnpinnedPrograms,
+} from '../../toolbox/requirements/pinned-versions.js';
 import { hasImageStore } from '../../toolbox/requirements/requirement-engine.js';
 import { ORIGINAL_NAMES_BY_PROGRAM } from '../../toolbox/requirements/requirement-programs.js';
 import { listCondaPrefixes, type ToolDependencyResolver } from '../../toolbox/requirements/requirements.js';
@@ -37,20 +41,39 @@ export interface JobConfinement {
 /** Maximum number of packages recorded in a job's outcome. Each takes up to about 150 bytes. */
 const RECORDED_MAX = 40;
 
-/** Describes where a job's programs come from, for its outcome. Includes no local paths. */
-export function describeProgramsUsed(programs: ToolProgramResolver | undefined, tool: Tool): JobOutcome['programs'] {
+/**
+ * Describes where a job's programs come from, for its outcome. Includes no local paths. With `hasOwnPath`, as on a
+ * cluster, the versions on this node's PATH do not show what the job gets.
+ */
+export function describeProgramsUsed(
+  programs: ToolProgramResolver | undefined,
+  tool: Tool,
+  hasOwnPath = false,
+): JobOutcome['programs'] {
   if (programs === undefined || !tool.requirements?.length) return undefined;
   const resolution = programs.refuse(tool);
   const { packages, container } = resolution;
   const image = container && (container.image.startsWith('/') ? basename(container.image) : container.image);
   if (packages.length === 0) {
     if (image) return [{ name: tool.name, by: 'container', source: image, exact: true }];
-    const [unchecked] = listUncheckedPrograms(tool, resolution);
+    const [unchecked] = listUnpinnedPrograms(tool, resolution);
     return unchecked && [{ name: unchecked.name, by: 'path', exact: false }];
   }
-  return packages.slice(0, RECORDED_MAX).map(({ name, version, by, prefix, exact = false }) => {
+  return packages.slice(0, RECORDED_MAX).map((one) => {
+    const { name, by, prefix } = one;
+    // A volunteer resolves its sponsor's versions in place of the wrapper's.
+    const { version } = tool.requirements.find((written) => written.name === name) ?? one;
+    const ran = by === 'path' && hasOwnPath ? undefined : getProvidedVersion(one);
+    const exact = ran && version ? isVersionAccepted(ran, version) : (one.exact ?? false);
     const source = image ?? (prefix && basename(prefix));
-    return { name, by, exact, ...(version && { version }), ...(source && { source }) };
+    return {
+      name,
+      by,
+      exact,
+      ...(version && { version }),
+      ...(ran && ran !== version && { found: ran }),
+      ...(source && { source }),
+    };
   });
 }
 
@@ -69,8 +92,14 @@ export function resolveRunEnvironment(
     if (confine !== undefined) throw toolErrors('unconfined', { tool: tool.id });
     return {};
   }
-  const { id, requirements = [], entryPoints } = tool;
-  const needs = { id, requirements, ...(entryPoints ? { entryPoints } : {}), ...(confine ? { confine } : {}) };
+  const { id, requirements = [], entryPoints, bundled } = tool;
+  const needs = {
+    id,
+    requirements,
+    ...(bundled && { bundled }),
+    ...(entryPoints ? { entryPoints } : {}),
+    ...(confine ? { confine } : {}),
+  };
   const { place, container, setUp, packages } = programs.refuse(needs);
   const renamed = packages
     .flatMap((one) => (one.by === 'path' ? one.programs : []))

@@ -49,6 +49,7 @@ import { createLentJobAccountView, listLentJobInputFiles } from '../rules/loan.j
 import type { JobRunSpec } from '../run-spec.js';
 import { getRequiredConversions, isDeferredDatasetDownload } from '../submit/conversions.js';
 import { createToolParameterDataLookup, type ToolParameterDataLookupDeps } from '../submit/tool-context.js';
+import { describeOtherVersions } from './same-programs.js';
 
 export interface JobOffloadCheckDeps {
   toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions' | 'siteDatatypes'> &
@@ -249,8 +250,10 @@ function packRecords(
 ): { records: LentJobAccountData } | { why: string } {
   const why = checkInputs(deps, view, job);
   if (why !== undefined) return { why };
+  const versions = describeOtherVersions(deps.programs, deps.toolbox.tool(job.tool, job.toolVersion));
+  if ('why' in versions) return versions;
   // Parsing strips all fields that the lender must not see.
-  const records = lentJobAccountDataSchema.safeParse(recordsOf(deps, view, job)).data;
+  const records = lentJobAccountDataSchema.safeParse({ ...recordsOf(deps, view, job), ...versions }).data;
   if (records === undefined || getJsonByteLength(records) > LENT_JOB_ACCOUNT_DATA_BYTES_MAX) return { why: TOO_MANY };
   if (listLentJobInputFiles(records).length > DATA_ITEMS_PER_LENT_JOB_MAX) return { why: TOO_MANY };
   const datatypes = listJobDatatypes(deps, records);
@@ -286,7 +289,7 @@ function checkInputs(deps: JobOffloadCheckDeps, view: AccountView, job: JobRecor
   return getRequiredConversions(deps, view, job).some(isDeferredDatasetDownload) ? 'an input is deferred' : undefined;
 }
 
-function recordsOf(deps: JobOffloadCheckDeps, view: AccountView, job: JobRecord): unknown {
+function recordsOf(deps: JobOffloadCheckDeps, view: AccountView, job: JobRecord): object {
   const inputs = listJobInputDatasets(view, job).flatMap(({ dataset }) => dataset ?? []);
   // Include the intermediate dataset of a two-step conversion, because the second step is identified by it.
   const converted = getRequiredConversions(deps, view, job).flatMap((one) =>

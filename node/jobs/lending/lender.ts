@@ -20,6 +20,7 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { clipText } from '../../data/datasets/outcome-size.js';
+import { listUnpinnedPrograms } from '../../toolbox/requirements/pinned-versions.js';
 import { hasToolDigest } from '../../toolbox/tool-digest.js';
 import type { JobDestination } from '../destination.js';
 import { checkInputReadiness } from '../dispatch/readiness.js';
@@ -41,6 +42,7 @@ import {
   LENDER_TOOL_MISMATCH_MESSAGE,
 } from './lendable.js';
 import type { ToolAndReferenceNeeds } from './refusals.js';
+import { checkSameVersions } from './same-programs.js';
 
 export interface JobSlotLenderDeps {
   side: JobPoolSide;
@@ -116,6 +118,7 @@ export class JobSlotLender implements LifecycleService {
       ...room,
       lackingBytes: this.missingBytes(query.files),
       toolDigest: getLocalToolDigest(this.deps.side, query),
+      checksPrograms: true,
     };
   }
 
@@ -148,9 +151,10 @@ export class JobSlotLender implements LifecycleService {
     };
     const note: JobQueueRecord = { account, job, order: queue.nextOrder(), epoch, forgiven: 1, loan };
     const incoming = createTrackedJob(note, { attempt, crashes: 0 });
+    const { otherVersions } = records;
     const uncertain = isUnchecked ? checkLentCommandReproducible(side, records.job) : undefined;
     const refusal =
-      this.checkJobKind(peer, { tool, toolVersion, toolDigest, toolCode, references, files }) ??
+      this.checkJobKind(peer, { tool, toolVersion, toolDigest, toolCode, otherVersions, references, files }) ??
       (uncertain === undefined ? undefined : refuse('tool', uncertain)) ??
       this.checkJob(incoming, loan);
     if (refusal !== undefined) return refusal;
@@ -272,7 +276,9 @@ export class JobSlotLender implements LifecycleService {
     if (own === undefined || !tool || !hasToolDigest(tool, toolDigest ?? own))
       return refuse('tool', LENDER_TOOL_MISMATCH_MESSAGE);
     try {
-      if (tool !== undefined) side.programs?.refuse(tool);
+      const resolution = side.programs?.refuse(tool);
+      const difference = checkSameVersions(resolution ? listUnpinnedPrograms(tool, resolution) : [], query);
+      if (difference !== undefined) return refuse('tool', difference);
     } catch (error) {
       return refuse('tool', describeError(error));
     }

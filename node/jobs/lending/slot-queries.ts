@@ -12,6 +12,7 @@ import type { JobPoolSide } from './job-side.js';
 import { getLocalToolDigest, LENDER_TOOL_MISMATCH_MESSAGE } from './lendable.js';
 import type { JobSlotLenderClient, OffloadedJobDispatcher } from './lent-jobs.js';
 import type { JobLendingRejectionCache } from './refusals.js';
+import { describeOtherVersions } from './same-programs.js';
 
 export interface LenderSlotQueriesDeps {
   /** Returns why placement rules forbid running the account's jobs on the peer, if they do. */
@@ -41,7 +42,10 @@ export class LenderSlotQueries {
     resources: JobResources | undefined,
   ): JobSlotAvailabilityRequest {
     const { tool, toolVersion, toolCode, references } = job;
+    const { programs, toolbox } = this.deps.side;
+    const versions = describeOtherVersions(programs, toolbox.tool(tool, toolVersion));
     return {
+      ...('why' in versions ? {} : versions),
       tool,
       toolVersion,
       toolDigest: getLocalToolDigest(this.deps.side, job),
@@ -98,6 +102,9 @@ export class LenderSlotQueries {
     ) {
       response = { refusal: { of: 'tool', reason: LENDER_TOOL_MISMATCH_MESSAGE } };
     }
+    // An equal digest implies an equal release. Without one, a lender of 0.6.0 would run any version.
+    if (!('refusal' in response) && query.toolDigest === undefined && !response.checksPrograms)
+      response = { refusal: { of: 'tool', reason: 'its release does not check the versions of programs' } };
     if (!('refusal' in response)) {
       this.deps.refusals.forget(peer);
       return {

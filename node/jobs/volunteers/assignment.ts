@@ -94,11 +94,12 @@ export async function buildVolunteerOffer(
   const { refusal, workDigest } = await matchVolunteerProgram(side, report, { account, records });
   if (refusal !== undefined) return { refusal };
   const { tool, toolVersion, toolCode, references } = records.job;
+  const { otherVersions } = records;
   const installed = side.toolbox.tool(tool, toolVersion);
   const toolDigest = getLocalToolDigest(side, records.job) && installed && computeVolunteerToolDigest(installed);
   const inputs = { files: listLentJobInputFiles(records), inputBlobs, inputsDigest };
   return {
-    kind: { tool, toolVersion, toolDigest, toolCode, references, resources },
+    kind: { tool, toolVersion, toolDigest, toolCode, references, resources, ...(otherVersions && { otherVersions }) },
     assignment: { account, records, toolDigest, workDigest, resources, announcedMemoryMb },
     run: {
       peer,

@@ -44,8 +44,6 @@ export interface VolunteerSupplierDeps {
 
 export interface VolunteerSupplierOptions {
   dataFolder: string;
-  /** The PATH of this node's jobs. */
-  path: string;
   channels: readonly string[];
 }
 
@@ -139,7 +137,7 @@ export class VolunteerSupplier implements LifecycleService {
     return {
       // A private channel is left out whole, because its address without the credentials would fail every installation.
       channels: this.options.channels.filter((channel) => publicCondaChannelSchema.safeParse(channel).success),
-      ...(await describeProgramSources(this.deps.programs.resolve(tool), this.options.path)),
+      ...describeProgramSources(this.deps.programs.resolve(tool)),
     };
   }
 

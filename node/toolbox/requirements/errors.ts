@@ -18,6 +18,11 @@ export const programErrors = defineErrors('programs', {
     say: '{path} could not be loaded, and its tools may need these environments; nothing was removed.',
     mend: 'Mount, repair or remove it first; take an empty folder out of tools.folders. `galaxy-node tool list` shows other causes.',
   },
+  'accepted-unreadable': {
+    kind: 'conflict',
+    say: 'The accepted programs in {path} could not be read: {reason}.',
+    mend: 'Repair the file, or remove it and accept the programs again.',
+  },
   'jobs-unknown': {
     kind: 'conflict',
     say: 'The stopped node has unfinished jobs, which may need these environments.',

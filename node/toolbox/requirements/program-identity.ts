@@ -1,6 +1,6 @@
 /**
  * Identifies the programs with which a job runs, so that two nodes can tell whether theirs are the same. The versions
- * that a wrapper asks for prove nothing, because a program on PATH is used whatever its version.
+ * that a wrapper asks for prove nothing, because a program on PATH may be used in another version.
  */
 import { hash } from 'node:crypto';
 import { existsSync, type Stats, statSync } from 'node:fs';
@@ -117,8 +117,8 @@ async function identifyEnvironment(records: string): Promise<string | undefined>
 async function identifyFile(file: string, packageName: string): Promise<string | undefined> {
   const real = await realpath(file);
   const version =
-    (await findCondaVersion(dirname(dirname(real)), { name: packageName, version: undefined })) ??
-    (await findDebianVersion(DPKG_FOLDER, [packageName.toLowerCase(), basename(real), 'coreutils'], real));
+    findCondaVersion(dirname(dirname(real)), { name: packageName, version: undefined }) ??
+    findDebianVersion(DPKG_FOLDER, [packageName.toLowerCase(), basename(real), 'coreutils'], real);
   if (version !== undefined) return `${basename(real)} ${version}`;
   if (dirname(real) !== '/usr/bin' || (tryStat(real)?.size ?? 0) > SYSTEM_PROGRAM_BYTES_MAX) return undefined;
   const bytes = await readFile(real);

@@ -4,8 +4,10 @@
  */
 import { resolve } from 'node:path';
 import { TOOL_PATHS_IN_DATA_FOLDER } from '../tool-folders.js';
+import { AcceptedProgramFile } from './accepted-programs.js';
+import { ProgramVersionCache } from './program-versions.js';
 import { filterContainerEngineEnv } from './requirement-engine.js';
-import { type ToolContainerConfig, ToolDependencyResolver } from './requirements.js';
+import { type ProgramVersionPolicy, type ToolContainerConfig, ToolDependencyResolver } from './requirements.js';
 import { ImageAndCondaEnvInventory, type ImageAndCondaEnvInventoryDeps } from './software-inventory.js';
 
 export interface ToolDependencyOptions {
@@ -15,6 +17,16 @@ export interface ToolDependencyOptions {
   'tools.condaReadOnly'?: readonly string[];
   'tools.dataManagerFolder'?: string | null;
   'interactive.enabled'?: boolean;
+}
+
+export interface ProgramMachine {
+  path: string;
+  dataFolder?: string | undefined;
+  environment: Readonly<Record<string, string | undefined>>;
+  /** Whether every unpinned program counts as accepted. */
+  acceptsAnyVersion?: boolean;
+  /** False if the wrappers are not trusted with starting a program outside a sandbox. */
+  mayAskVersions?: boolean;
 }
 
 export function condaFolder(options: Pick<ToolDependencyOptions, 'tools.conda'>, dataFolder: string): string {
@@ -28,11 +40,7 @@ export function condaFolder(options: Pick<ToolDependencyOptions, 'tools.conda'>,
 export function createRequirementResolver(
   deps: ImageAndCondaEnvInventoryDeps,
   options: ToolDependencyOptions,
-  {
-    path,
-    environment,
-    dataFolder,
-  }: { path: string; dataFolder?: string | undefined; environment: Readonly<Record<string, string | undefined>> },
+  { path, environment, dataFolder, acceptsAnyVersion = false, mayAskVersions = true }: ProgramMachine,
 ): { programs: ToolDependencyResolver; stock: ImageAndCondaEnvInventory } {
   const settings = {
     path,
@@ -49,5 +57,11 @@ export function createRequirementResolver(
     engineEnvironment: filterContainerEngineEnv(environment),
   };
   const stock = new ImageAndCondaEnvInventory(deps, settings);
-  return { programs: new ToolDependencyResolver({ clock: deps.clock, stock }, settings), stock };
+  const accepted = dataFolder === undefined ? undefined : new AcceptedProgramFile(dataFolder);
+  const versions: ProgramVersionPolicy = {
+    cache: new ProgramVersionCache({ path }),
+    mayAsk: mayAskVersions,
+    isAccepted: (tool, program) => acceptsAnyVersion || accepted?.has(tool, program) === true,
+  };
+  return { programs: new ToolDependencyResolver({ clock: deps.clock, stock, versions }, settings), stock };
 }

@@ -7,13 +7,12 @@
  * - For R, Perl and Python libraries, conda comes first, because PATH only reveals the interpreter.
  * - If an image folder is configured, a local image takes precedence over PATH.
  * - An untrusted tool (`confine`) only runs in a container or the sandbox, and never causes an image pull.
- * - Programs on PATH are not executed, so their versions are not checked.
+ * - A program of another version than the pinned one counts as absent, unless the administrator has accepted it.
  * - Environments are only created at the administrator's request (program-installer.ts).
  */
-import { accessSync, constants, existsSync, statSync } from 'node:fs';
-import { delimiter, join } from 'node:path';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { toolErrors } from '../errors.js';
 import type { ResolvedToolRequirement, Tool } from '../tool.js';
 import { stripToolIdVersion } from '../tool-address.js';
@@ -38,6 +37,9 @@ import {
 } from './image-choice.js';
 import { BIOCONTAINERS_PREFIX, type RequiredToolPackage } from './image-names.js';
 import { checkInteractivePrerequisites, NSENTER_PROGRAM } from './interactive-needs.js';
+import { PathLookup } from './path-lookup.js';
+import { describeUnacceptedPrograms, listUnpinnedPrograms, type UnpinnedProgram } from './pinned-versions.js';
+import type { ProgramVersionCache } from './program-versions.js';
 import type { ContainerEngine } from './requirement-engine.js';
 import {
   ASSUMED_NATIVE_LIBRARY_PACKAGES,
@@ -107,6 +109,8 @@ export interface ToolDependencyResolution {
   missingEngine: ContainerEngine | undefined;
   /** The image of a wrapper without packages, if it is not available locally and may not be pulled. */
   missingImage?: string;
+  /** The unpinned programs that the tool would get. It cannot run with them. */
+  unaccepted?: UnpinnedProgram[];
   /** How the container's image was found. */
   imageFrom?: ContainerImageSource;
   /** Messages that explain where a missing requirement was searched for. */
@@ -120,16 +124,16 @@ export interface ResolvedContainer extends Omit<ToolContainerConfig, 'images' | 
   engineEnvironment: Readonly<Record<string, string>>;
 }
 
-export type ToolWithRequirements = Pick<Tool, 'id' | 'requirements' | 'confine' | 'entryPoints'>;
+export type ToolWithRequirements = Pick<Tool, 'id' | 'requirements' | 'confine' | 'entryPoints' | 'bundled'>;
 
-/** Minimum interval between checks for changes to the PATH folders. */
-const PATH_CHECK_MS = 5000;
-/**
- * Lifetime of cached PATH lookups. Covers changes that leave folder timestamps intact, such as `chmod` or symlink
- * targets.
- */
-const PATH_CACHE_TTL_MS = 3 * 60_000;
-const PATH_CACHE_ENTRIES_MAX = 5000;
+/** How a resolver learns the versions of programs, and which other versions than the pinned ones it may use. */
+export interface ProgramVersionPolicy {
+  cache: Pick<ProgramVersionCache, 'findInEnvironment' | 'findOfProgram' | 'hurry' | 'settle'>;
+  /** Whether a program may be started outside a sandbox to ask for its version. */
+  mayAsk: boolean;
+  isAccepted(tool: string, program: UnpinnedProgram): boolean;
+}
+
 export const SANDBOX_PROGRAM = 'bwrap';
 
 const EMPTY_INVENTORY: InstalledImagesAndCondaEnvs = {
@@ -140,28 +144,21 @@ const EMPTY_INVENTORY: InstalledImagesAndCondaEnvs = {
 };
 
 export class ToolDependencyResolver {
-  /** Caches whether each program is on PATH. Cleared when a PATH folder changes. */
-  private readonly found = new LruCache<string, boolean>(PATH_CACHE_ENTRIES_MAX);
   /** The requirements to use in place of those that a wrapper names, by `getRequirementsKey`. */
   private readonly substitutes = new Map<string, ToolWithRequirements['requirements']>();
-  private readonly folders: readonly string[];
+  private readonly path: PathLookup;
   private readonly inventory: InstalledImagesAndCondaEnvs;
-  private checkedAt = Number.NEGATIVE_INFINITY;
-  private clearedAt = Number.NEGATIVE_INFINITY;
-  /** The modification times and inodes of the PATH folders at the last check. */
-  private stamp: string | undefined;
-  /**
-   * Whether the last check found a change. If so, the cache is cleared once more, to catch changes with the same
-   * timestamp.
-   */
-  private changedRecently = true;
 
   constructor(
-    private readonly deps: { clock: Pick<Clock, 'monotonic'>; stock?: InstalledImagesAndCondaEnvs },
+    private readonly deps: {
+      clock: Pick<Clock, 'monotonic'>;
+      stock?: InstalledImagesAndCondaEnvs;
+      versions: ProgramVersionPolicy;
+    },
     private readonly options: ToolDependencyResolverOptions,
   ) {
     this.inventory = deps.stock ?? EMPTY_INVENTORY;
-    this.folders = options.path.split(delimiter).filter((folder) => folder !== '');
+    this.path = new PathLookup(deps, options);
   }
 
   /** The PATH of jobs. */
@@ -176,8 +173,59 @@ export class ToolDependencyResolver {
 
   resolve(written: ToolWithRequirements): ToolDependencyResolution {
     const tool = this.withSubstitute(written);
+    const needed = this.listNeeded(tool);
+    const first = this.chooseSources(tool, needed);
+    const unaccepted = this.listUnaccepted(tool, first);
+    if (unaccepted.length === 0) return first;
+    const isRejected = (one: ResolvedToolRequirement) => unaccepted.some(({ name }) => name === one.name);
+    const other = this.chooseSources(
+      tool,
+      needed.map((one) => (isRejected(one) ? { ...one, by: 'nothing' } : one)),
+    );
+    const isUsable = describeMissing(other) === '' && this.listUnaccepted(tool, other).length === 0;
+    return isUsable ? other : { ...first, unaccepted };
+  }
+
+  /** Lists the unpinned programs that the tool would get if all were accepted. */
+  listAcceptable(tool: ToolWithRequirements): UnpinnedProgram[] {
+    return listUnpinnedPrograms(tool, this.chooseSources(tool, this.listNeeded(tool)));
+  }
+
+  /** Finds out the versions of the tools' programs. Until then, those without a package's record count as unknown. */
+  async learnVersions(tools: readonly ToolWithRequirements[]): Promise<void> {
+    this.path.expire();
+    for (const tool of tools) if (!tool.bundled) this.resolve(tool);
+    // A program is often installed just after its tool.
+    this.path.expire();
+    await this.deps.versions.cache.settle();
+  }
+
+  private listUnaccepted(tool: ToolWithRequirements, resolution: ToolDependencyResolution): UnpinnedProgram[] {
+    return listUnpinnedPrograms(tool, resolution).filter((one) => !this.deps.versions.isAccepted(tool.id, one));
+  }
+
+  private chooseSources(tool: ToolWithRequirements, needed: ResolvedToolRequirement[]): ToolDependencyResolution {
+    const resolution = this.chooseUnversioned(tool, needed);
+    const packages = resolution.packages.map((one) => {
+      const found = this.findVersion(tool, one);
+      return found === undefined ? one : { ...one, found };
+    });
+    return { ...resolution, packages };
+  }
+
+  private findVersion({ bundled, confine }: ToolWithRequirements, one: ResolvedToolRequirement): string | undefined {
+    const { cache, mayAsk } = this.deps.versions;
+    const isPinned = one.version !== undefined;
+    if (one.prefix !== undefined) return one.exact && isPinned ? undefined : cache.findInEnvironment(one.prefix, one);
+    const [program] = one.programs;
+    if (one.by !== 'path' || program === undefined) return undefined;
+    // An interpreter would give its own version, and an untrusted tool must not choose what the node runs.
+    const isWanted = isPinned && !bundled && confine === undefined && !isLanguageLibrary(one);
+    return cache.findOfProgram(this.path.locate(program), one, { mayAsk: mayAsk && isWanted });
+  }
+
+  private chooseUnversioned(tool: ToolWithRequirements, packages: ResolvedToolRequirement[]): ToolDependencyResolution {
     const { environment, container } = this.options;
-    const packages = this.listNeeded(tool);
     const lacking = packages.filter(({ by }) => by === 'nothing');
     const named = { packages, setUp: '', container: undefined, missing: [], missingEngine: undefined };
     const hasLibrary = packages.some(isLanguageLibrary);
@@ -233,9 +281,10 @@ export class ToolDependencyResolver {
   /** Whether the tool would run in the image of its packages, if this machine had it, and has no environment instead. */
   wouldUseImage(tool: ToolWithRequirements): boolean {
     const { container, environment } = this.options;
-    const { packages } = this.resolve(tool);
+    const { packages, unaccepted } = this.resolve(tool);
     if (container === null || environment !== null || !this.has(container.engine)) return false;
     if (getRequiredPackages(tool).length === 0 || packages.some(({ exact }) => exact)) return false;
+    if (unaccepted !== undefined) return true;
     return container.folder !== undefined || this.listNeeded(tool).some(({ by }) => by === 'nothing');
   }
 
@@ -244,18 +293,28 @@ export class ToolDependencyResolver {
     const resolution = this.resolve(tool);
     const words = describeMissing(resolution);
     if (words !== '') return `${words} is not installed`;
+    if (resolution.unaccepted) return describeUnacceptedPrograms(tool, resolution.unaccepted);
     if (resolution.place === 'nowhere') return `${SANDBOX_PROGRAM} (needed for the sandbox) is not installed`;
     return this.notInteractive(tool, resolution);
   }
 
   /**
    * Resolves a tool's requirements, and throws if the tool cannot run.
-   * @throws `toolbox/programs`, `toolbox/unconfined`, `toolbox/interactive`
+   * @throws `toolbox/programs`, `toolbox/program-version`, `toolbox/unconfined`, `toolbox/interactive`
    */
   refuse(tool: ToolWithRequirements): ToolDependencyResolution {
-    const resolution = this.resolve(tool);
+    let resolution = this.resolve(tool);
+    if (resolution.unaccepted) {
+      for (const one of resolution.packages)
+        if (one.by === 'path' && one.programs[0])
+          this.deps.versions.cache.hurry(this.path.locate(one.programs[0]), one);
+      resolution = this.resolve(tool);
+    }
     const missing = describeMissing(resolution);
     if (missing !== '') throw toolErrors('programs', { tool: tool.id, missing });
+    const { unaccepted } = resolution;
+    if (unaccepted)
+      throw toolErrors('program-version', { tool: tool.id, reason: describeUnacceptedPrograms(tool, unaccepted) });
     if (resolution.place === 'nowhere') throw toolErrors('unconfined', { tool: tool.id });
     const reason = this.notInteractive(tool, resolution);
     if (reason !== undefined) throw toolErrors('interactive', { tool: tool.id, reason });
@@ -265,8 +324,14 @@ export class ToolDependencyResolver {
   private withSubstitute(tool: ToolWithRequirements): ToolWithRequirements {
     const requirements = this.substitutes.size > 0 ? this.substitutes.get(getRequirementsKey(tool)) : undefined;
     if (requirements === undefined) return tool;
-    const { id, confine, entryPoints } = tool;
-    return { id, requirements, ...(confine && { confine }), ...(entryPoints && { entryPoints }) };
+    const { id, confine, entryPoints, bundled } = tool;
+    return {
+      id,
+      requirements,
+      ...(bundled && { bundled }),
+      ...(confine && { confine }),
+      ...(entryPoints && { entryPoints }),
+    };
   }
 
   private notInteractive(tool: ToolWithRequirements, { container }: ToolDependencyResolution): string | undefined {
@@ -315,22 +380,7 @@ export class ToolDependencyResolver {
   }
 
   private has(program: string): boolean {
-    this.expireCache();
-    return this.found.getOrMake(program, () => this.folders.some((folder) => isProgram(join(folder, program))));
-  }
-
-  private expireCache(): void {
-    const now = this.deps.clock.monotonic();
-    if (now - this.checkedAt <= PATH_CHECK_MS) return;
-    this.checkedAt = now;
-    const stamp = this.folders.map(stampOf).join(delimiter);
-    const hasChanged = stamp !== this.stamp;
-    if (hasChanged || this.changedRecently || now - this.clearedAt > PATH_CACHE_TTL_MS) {
-      this.found.clear();
-      this.clearedAt = now;
-    }
-    this.stamp = stamp;
-    this.changedRecently = hasChanged;
+    return this.path.locate(program) !== '';
   }
 
   /**
@@ -485,22 +535,4 @@ function describeMissing({ missing, missingEngine, missingImage }: ToolDependenc
 function describePackage({ name, version, programs }: ResolvedToolRequirement): string {
   const what = version === undefined ? name : `${name} ${version}`;
   return programs.length === 1 && programs[0] === name ? what : `${what} (${programs.join(', ')})`;
-}
-
-function stampOf(folder: string): string {
-  try {
-    const { mtimeMs, ino } = statSync(folder);
-    return `${mtimeMs} ${ino}`;
-  } catch {
-    return '';
-  }
-}
-
-export function isProgram(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK);
-    return statSync(path).isFile();
-  } catch {
-    return false;
-  }
 }

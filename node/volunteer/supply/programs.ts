@@ -5,6 +5,8 @@
  * 2. the sponsor's versions, and then those that the wrapper names, each from PATH if it has them or else from conda;
  * 3. the wrapper's image;
  * 4. PATH, unless it is known to differ from the sponsor.
+ *
+ * Unless the tool is bundled, a job is then accepted only if the versions are the sponsor's (lending/same-programs.ts).
  */
 import { basename } from 'node:path';
 import type { SponsorPrograms } from '../../../protocol/calls/volunteer-supply.js';
@@ -13,11 +15,8 @@ import { getErrorMessage } from '../../../protocol/runtime/errors.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { digestOfJson } from '../../toolbox/data-tables/line-files.js';
 import type { RequiredToolPackage } from '../../toolbox/requirements/image-names.js';
-import {
-  findPackageOnPath,
-  isVersionAccepted,
-  type PackageOnPath,
-} from '../../toolbox/requirements/installed-versions.js';
+import { findPackageOnPath, type PackageOnPath } from '../../toolbox/requirements/installed-versions.js';
+import { isVersionAccepted } from '../../toolbox/requirements/pinned-versions.js';
 import {
   getCondaPackageExecutables,
   getImageForEngine,
@@ -83,7 +82,7 @@ export class ProgramSupply {
   async install(tool: ToolWithRequirements, sponsor: SponsorPrograms, signal: AbortSignal): Promise<void> {
     const { programs, clock } = this.deps;
     const key = getRequirementsKey(tool);
-    const onPath = await Promise.all(getRequiredPackages(tool).map((one) => findPackageOnPath(one, this.options.path)));
+    const onPath = getRequiredPackages(tool).map((one) => findPackageOnPath(one, this.options.path));
     const basis = digestOfJson([sponsor.packages, sponsor.container, onPath]);
     const known = this.choices.get(key);
     const usable = known?.basis === basis && this.stateOf(tool) !== 'missing' ? known : undefined;
@@ -141,8 +140,10 @@ export class ProgramSupply {
         const wanted = versions[index];
         if (!isPresent || wanted === undefined) return isPresent;
         if (own !== undefined) return isVersionAccepted(own, wanted);
-        // An unknown version is as good as the one on the sponsor's PATH, but no match for one that it has pinned.
-        return !used[index]?.isPinned || getCondaPackageExecutables(named[index]?.name ?? '').length === 0;
+        // For a bundled tool, an unknown version is as good as the one on the sponsor's PATH.
+        return (
+          (tool.bundled && !used[index]?.isPinned) || getCondaPackageExecutables(named[index]?.name ?? '').length === 0
+        );
       });
     const fromImage = (image: string | undefined) =>
       pullImage && image !== undefined

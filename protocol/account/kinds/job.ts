@@ -101,6 +101,8 @@ export const packagesUsedByJobSchema = z
     z.object({
       name: z.string(),
       version: z.string().optional(),
+      /** The version that ran, if it is known and `version` does not name it. Absent up to 0.6.0. */
+      found: z.string().optional(),
       by: z.string(),
       source: z.string().optional(),
       exact: z.boolean(),

@@ -57,6 +57,7 @@ export const NODE_E2E_FILES = [
   'missing-tools',
   'own-sources',
   'phage',
+  'pinned-programs',
   'post-link',
   'privacy-twins',
   'process',

@@ -220,6 +220,7 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
       'node/toolbox/requirements/conda-runner.ts',
       'node/commands/tool-test/sam.ts',
       'node/toolbox/requirements/engine-images.ts',
+      'node/toolbox/requirements/program-versions.ts',
       'node/remote/assets/npm-pack.ts',
       'protocol/ops/usage/engine.ts',
       'protocol/ops/backup/age.ts',

@@ -23,6 +23,7 @@ import {
   nextId,
   removeJobFixtures,
 } from '../../../fixtures/node/jobs/job-manager-fixture.js';
+import { createVersionPolicy } from '../../../support/program-versions.js';
 import { createHandlerPool } from './real-handlers.js';
 
 const READS = '@r\nACGT\n+\nIIII\n';
@@ -259,7 +260,10 @@ describe('a dataset in a format that the tool does not accept', () => {
 
   it("causes the run to be rejected if the converter's program is missing, naming the program", async () => {
     const options = { path: '/nowhere', environment: null, container: null };
-    fixture.deps.programs = new ToolDependencyResolver({ clock: systemClock }, options);
+    fixture.deps.programs = new ToolDependencyResolver(
+      { versions: createVersionPolicy(), clock: systemClock },
+      options,
+    );
     await fixture.close();
     await pool.stop();
     await startNode();

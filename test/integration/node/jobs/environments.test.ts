@@ -1,6 +1,7 @@
 /**
  * Runs real wrappers in each kind of environment: the administrator's set-up script, the sandbox, conda and containers.
  */
+
 import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
@@ -26,6 +27,7 @@ import {
   removeJobFixtures,
 } from '../../../fixtures/node/jobs/job-manager-fixture.js';
 import { openPodman, TEST_CONTAINER_IMAGE, type TestPodman, unpackImage } from '../../../support/podman.js';
+import { createVersionPolicy } from '../../../support/program-versions.js';
 import { itWithPrograms } from '../../../support/programs.js';
 import { createHandlerPool } from './real-handlers.js';
 
@@ -70,7 +72,10 @@ async function open(wrapper: Wrapper, options: Partial<ToolDependencyResolverOpt
   const settings = { path: process.env.PATH ?? '', environment: null, container: null, ...options };
   const stock = new ImageAndCondaEnvInventory({ clock: systemClock, log: silentLogger }, settings);
   await stock.look();
-  const programs = new ToolDependencyResolver({ clock: { monotonic: () => now }, stock }, settings);
+  const programs = new ToolDependencyResolver(
+    { versions: createVersionPolicy({ acceptsAll: true }), clock: { monotonic: () => now }, stock },
+    settings,
+  );
   const toolbox = await createToolbox(
     { datatypes: createDatatypes(), log: silentLogger, programs },
     { folders: [folder], bundled: false },

@@ -70,7 +70,12 @@ async function startMachine(name: string, folders: string[] = [], container: Too
   const path = `${at(`${name}-system/bin`)}:${SYSTEM_PATH}`;
   const [toolsFolder, tablesPlace] = [join(dataFolder, 'tools'), { folder: join(dataFolder, 'tool-data') }];
   const given = { 'tools.environment': null, 'tools.container': container };
-  const { programs, stock } = createRequirementResolver({ clock, log }, given, { path, dataFolder, environment: {} });
+  const { programs, stock } = createRequirementResolver({ clock, log }, given, {
+    path,
+    dataFolder,
+    environment: {},
+    acceptsAnyVersion: name === 'sponsor',
+  });
   await stock.look();
   const toolbox = await createToolbox({ datatypes, log }, { folders, installed: toolsFolder, bundled: false });
   const tables = createDataTables(tablesPlace);
@@ -452,10 +457,10 @@ describe('programs', () => {
     mkdirSync(at('own'));
     symlinkSync(at('usr/bin/bedtools'), at('own/bedtools'));
     const find = () => findPackageOnPath({ name: 'bedtools', version: undefined }, at('own'), at('dpkg'));
-    expect(await find()).toEqual({ isPresent: true, version: '2.30.0' });
+    expect(find()).toEqual({ isPresent: true, version: '2.30.0' });
     rmSync(at('own/bedtools'));
     write('own/bedtools', '');
-    expect(await find()).toEqual({ isPresent: true, version: undefined });
+    expect(find()).toEqual({ isPresent: true, version: undefined });
   });
 });
 

@@ -1,4 +1,5 @@
 /** Tests how the API reports tools whose required programs are not installed, and the related admin endpoints. */
+
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,6 +7,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { ContainerImageTagIndex } from '../../../../node/toolbox/requirements/image-names.js';
 import { ToolDependencyResolver } from '../../../../node/toolbox/requirements/requirements.js';
 import { closeTestApis } from '../../../fixtures/node/api/data-api.js';
+import { createVersionPolicy } from '../../../support/program-versions.js';
 import { openToolApi } from './tool-api.js';
 
 let folder: string;
@@ -38,7 +40,7 @@ it('a tool with a missing program is listed separately with the reason, opens it
     '- {id: a, name: A, tools: [it, runs]}\n- {id: test, name: Test, tools: [trial], hidden: true}\n',
   );
   const programs = new ToolDependencyResolver(
-    { clock: { monotonic: () => 0 } },
+    { versions: createVersionPolicy({ acceptsAll: true }), clock: { monotonic: () => 0 } },
     { path: folder, environment: null, container: null },
   );
   const api = await openToolApi(join(folder, 'tools'), {}, programs);
@@ -88,7 +90,7 @@ it('a tool with a missing program is listed separately with the reason, opens it
 
 it('an administrator sees which programs tools require, and which are missing', async () => {
   const programs = new ToolDependencyResolver(
-    { clock: { monotonic: () => 0 } },
+    { versions: createVersionPolicy({ acceptsAll: true }), clock: { monotonic: () => 0 } },
     { path: folder, environment: null, container: null },
   );
   writeFileSync(join(folder, 'here'), '', { mode: 0o755 });
@@ -170,7 +172,11 @@ it('an administrator sees the cached image that matches a tool’s packages', as
   const inFolder = new ContainerImageTagIndex();
   inFolder.add('absent:2--0');
   const programs = new ToolDependencyResolver(
-    { clock: { monotonic: () => 0 }, stock: { inFolder, inEngine: undefined, environments: undefined, problems: [] } },
+    {
+      versions: createVersionPolicy({ acceptsAll: true }),
+      clock: { monotonic: () => 0 },
+      stock: { inFolder, inEngine: undefined, environments: undefined, problems: [] },
+    },
     {
       path: folder,
       environment: null,

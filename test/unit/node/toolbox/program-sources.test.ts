@@ -1,4 +1,5 @@
 /** Tests BioContainers images and conda environments: naming, selection for a tool, and caching of their listings. */
+
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -22,6 +23,7 @@ import { ImageAndCondaEnvInventory } from '../../../../node/toolbox/requirements
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../../support/manual-clock.js';
+import { createVersionPolicy } from '../../../support/program-versions.js';
 
 let bin: string;
 
@@ -70,7 +72,7 @@ function resolver(
     problems: [],
   };
   return new ToolDependencyResolver(
-    { clock: { monotonic: () => 0 }, stock },
+    { versions: createVersionPolicy({ acceptsAll: true }), clock: { monotonic: () => 0 }, stock },
     { path: bin, environment: null, container: null, ...options },
   );
 }
@@ -229,7 +231,10 @@ describe('a folder of images', () => {
     };
     const options = { path: bin, environment: null, container: APPTAINER };
     const stock = new ImageAndCondaEnvInventory({ clock, log: silentLogger, disk }, options);
-    const one = new ToolDependencyResolver({ clock, stock }, options);
+    const one = new ToolDependencyResolver(
+      { versions: createVersionPolicy({ acceptsAll: true }), clock, stock },
+      options,
+    );
     return { clock, seen, stock, has: (spec: string) => one.lacks(needs(spec)) === undefined };
   }
 

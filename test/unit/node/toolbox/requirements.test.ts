@@ -10,6 +10,7 @@ import {
   ToolDependencyResolver,
   type ToolDependencyResolverOptions,
 } from '../../../../node/toolbox/requirements/requirements.js';
+import { createVersionPolicy } from '../../../support/program-versions.js';
 
 let bin: string;
 let now: number;
@@ -30,7 +31,7 @@ function install(...names: string[]): void {
 
 function resolver(options: Partial<ToolDependencyResolverOptions> = {}): ToolDependencyResolver {
   return new ToolDependencyResolver(
-    { clock: { monotonic: () => now } },
+    { versions: createVersionPolicy({ acceptsAll: true }), clock: { monotonic: () => now } },
     { path: bin, environment: null, container: null, ...options },
   );
 }

@@ -147,6 +147,14 @@ describe('a job that would wait for a slot', () => {
     expect(pair.offers).toEqual([]);
   });
 
+  it('is rejected if its home has accepted a version that the lender would not use', async () => {
+    const { lender } = await LendingNodePair.create();
+    const request = { tool: 'sh', toolVersion: '1', files: [], otherVersions: [{ name: 'aligner', found: '1.0' }] };
+    expect(lender.slot('node-a', request)).toMatchObject({
+      refusal: { reason: expect.stringContaining('aligner 1.0') },
+    });
+  });
+
   it('is rejected if the tool digest differs', async () => {
     const { lender } = await LendingNodePair.create();
     const request = { tool: 'sh', toolVersion: '1', files: [] };

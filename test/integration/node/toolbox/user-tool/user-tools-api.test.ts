@@ -1,4 +1,5 @@
 /** Tests user-defined tools through the API, as Galaxy's client and scripts call it. */
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -11,6 +12,7 @@ import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js'
 import { closeTestApis, openTestApi } from '../../../../fixtures/node/api/data-api.js';
 import { temporaryFolder } from '../../../../fixtures/node/toolbox/run-tool.js';
 import { createInThreadIsolate } from '../../../../fixtures/node/toolbox/user-tool/in-thread-isolate.js';
+import { createVersionPolicy } from '../../../../support/program-versions.js';
 
 const opened: { remove(): Promise<void> }[] = [];
 afterEach(async () => {
@@ -124,7 +126,10 @@ describe('a user-defined tool', () => {
     if (!job) throw new Error('there is no job');
     expect(job.tool).toBe(uuid);
     const prepared = (path: string) => {
-      const resolver = new ToolDependencyResolver({ clock: systemClock }, { path, environment: null, container: null });
+      const resolver = new ToolDependencyResolver(
+        { versions: createVersionPolicy(), clock: systemClock },
+        { path, environment: null, container: null },
+      );
       const tables = { table: () => undefined };
       const limits = { walltimeMs: null, logBytesMax: 1, killGraceMs: 1, fetchBytesMax: 1 };
       const folder = '/data/jobs/1';

@@ -1,4 +1,5 @@
 /** Tests how an interactive tool's wrapper is parsed and turned into a run spec. */
+
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { adaptSpecForInteractiveTool } from '../../../../../node/jobs/interactive/interactive-run.js';
@@ -8,6 +9,7 @@ import { checkInteractivePrerequisites } from '../../../../../node/toolbox/requi
 import { ToolDependencyResolver } from '../../../../../node/toolbox/requirements/requirements.js';
 import { packageRoot } from '../../../../../protocol/runtime/package.js';
 import { loadTestWrappers, temporaryFolder } from '../../../../fixtures/node/toolbox/run-tool.js';
+import { createVersionPolicy } from '../../../../support/program-versions.js';
 import { buildInteractiveRunSpec, INTERACTIVE_JOB_ID, TEST_ENTRY_POINT } from './spec.js';
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
@@ -83,7 +85,7 @@ describe('the prerequisites of an interactive tool', () => {
     const tool = { id: 't', requirements: [], entryPoints: [TEST_ENTRY_POINT] };
     const resolver = (more: object) =>
       new ToolDependencyResolver(
-        { clock: { monotonic: () => 0 } },
+        { versions: createVersionPolicy(), clock: { monotonic: () => 0 } },
         { path: '', environment: null, container: null, ...more },
       );
     expect(() => resolver({}).refuse(tool)).toThrow('are disabled');
