@@ -1,6 +1,6 @@
 /**
  * Checks the tag filters of a bulk operation. The filter `tag=group` also matches `group:x`, but a caller may
- * mean only the tag `group`, and a purge cannot be undone (decision 097).
+ * mean only the tag `group`, and a purge cannot be undone.
  */
 import type { HistoryItemRef } from '../../data/datasets/bulk.js';
 import type { HistoryContentsQuery } from '../../data/datasets/contents.js';

@@ -6,8 +6,8 @@ export interface LegacyToolParameterNames {
   /** Other tool versions that resolve to the current wrapper. */
   versions?: readonly string[];
   /**
-   * A newer version whose results differ. Only a request for it, or for the newest version, gets it, so that existing
-   * scripts and workflows keep their results (decision 097).
+   * A newer version with other conventions. Only a request for it, or for the newest version, gets it, so that existing
+   * scripts and workflows keep their results.
    */
   optInVersion?: string;
   /** Former path of a parameter (not of a group) → current path. */

@@ -2,7 +2,16 @@
  * Trim (`trimmer`) and Convert delimiters (`Convert characters1`), which work on Unicode characters rather than bytes.
  */
 import { indexByCodePoint } from '../cheetah/text.js';
-import { eachLine, type LineWriter, PYTHON_WHITESPACE, stripWhitespace, transformByteString } from './lines.js';
+import {
+  decodeByteString,
+  eachLine,
+  encodeTextAsByteString,
+  type LineWriter,
+  PYTHON_WHITESPACE,
+  readLineChunks,
+  stripWhitespace,
+  transformByteString,
+} from './lines.js';
 
 interface TrimParameters {
   col: number;
@@ -54,8 +63,27 @@ export function convertDelimiters(
   out: LineWriter,
   parameters: { convert_from: keyof typeof DELIMITERS; strip: boolean; condense: boolean },
 ): string {
-  const delimiter = new RegExp(DELIMITERS[parameters.convert_from] + (parameters.condense ? '+' : ''), 'g');
-  const convert = (text: string) => (parameters.strip ? stripWhitespace(text) : text).replace(delimiter, '\t');
+  const mark = DELIMITERS[parameters.convert_from];
+  const delimiter = new RegExp(mark + (parameters.condense ? '+' : ''), 'g');
+  // In CSV, a comma or semicolon within a quoted field is no delimiter.
+  const isCsv = mark === ',' || mark === ';';
+  const quotedOrDelimiter = new RegExp(`(?<=^|${mark})("(?:[^"]|"")*")(?=$|${mark})|${delimiter.source}`, 'g');
+  const convert = (line: string) => {
+    const text = parameters.strip ? stripWhitespace(line) : line;
+    if (!isCsv || !text.includes('"')) return text.replace(delimiter, '\t');
+    return text.replace(quotedOrDelimiter, (_, quoted) => quoted ?? '\t');
+  };
   eachLine(input, (line) => out.write(transformByteString(line, convert)));
+  return '';
+}
+
+/** Copies a file with its Latin-1 lines in UTF-8, for programs to which other bytes are no characters. */
+export function writeAsUtf8(input: string, out: LineWriter): string {
+  for (const chunk of readLineChunks(input)) {
+    out.write(
+      chunk.replace(/[^\n]+/g, (line) => encodeTextAsByteString(decodeByteString(line))),
+      '',
+    );
+  }
   return '';
 }

@@ -4,16 +4,18 @@ import { PythonError, typeError } from '../cheetah/errors.js';
 import { defineBuiltin } from '../cheetah/functions.js';
 import { str } from '../cheetah/text.js';
 import { PyFloat, type PyValue, toJsNumber } from '../cheetah/values.js';
+import { describeTableColumn, type ExpressionColumn } from './cell-readers.js';
 import {
   decodeByteString,
   eachLine,
-  encodeTextAsByteString,
+  encodeTextLike,
   isBlankOrComment,
   type LineWriter,
   quoteExcerptForMessage,
   TableToolFailedLineCounter,
 } from './lines.js';
-import { parseTabularCell, TabularRowExpression } from './row-expression.js';
+import type { RowExpressionColumnReference } from './row-compiler.js';
+import { TabularRowExpression } from './row-expression.js';
 
 interface Operation {
   cond: string;
@@ -35,7 +37,12 @@ interface Step extends Operation {
   expression: TabularRowExpression;
   /** The number of columns that a line has before this expression is applied. */
   width: number;
+  /** The references to the results of earlier expressions, each with the index of its step. */
+  computedUses: [RowExpressionColumnReference, number][];
 }
+
+/** Where a column comes from: a column of the input, from 1, or the step with this index. */
+type ColumnSource = { column: number } | { step: number };
 
 const FORMAT_POSITIONAL = defineBuiltin('format_float_positional', 'x', ([given = null]) => {
   const number = toJsNumber(given);
@@ -43,31 +50,38 @@ const FORMAT_POSITIONAL = defineBuiltin('format_float_positional', 'x', ([given 
   return positional(Number(number));
 });
 
+/** `types` may be shorter than the table, whose metadata gives it `columns` columns, or 0 if it is unknown. */
 export function runComputeColumnsTool(
   input: string,
   out: LineWriter,
   parameters: ComputeParameters,
-  declaredTypes: readonly string[],
+  types: readonly string[],
+  columns: number,
 ): string {
   const { ops, error_handling: handling, avoid_scientific_notation: isPositional } = parameters;
   const { action, default_value: replacement } = handling.non_computable;
-  const types = declaredTypes.map((type) => (handling.auto_col_types ? type : 'str'));
-  const steps = stepsOf(ops.expressions, types.length);
+  const headerLines = ops.header_lines_select === 'yes' ? 1 : 0;
+  const describe = (column: number) => ({
+    ...describeTableColumn(input, column, types[column - 1], headerLines),
+    isSplit: true,
+  });
+  let steps: Step[] | undefined;
+  const results: PyValue[] = [];
   const invalid = new TableToolFailedLineCounter();
   let computed = 0;
 
-  const computeLine = (line: string, number: number) => {
+  const computeLine = (line: string, number: number, steps: readonly Step[]) => {
     const cells = line.split('\t');
-    const values = cells.length === types.length ? typedCells(cells, types, number) : cells.map(decodeByteString);
-    for (const step of steps) {
-      let value = evaluate(step, values);
+    for (let index = 0; index < steps.length; index++) {
+      const step = steps[index] as Step;
+      let value = evaluate(step, cells, results);
       if (value instanceof PythonError) {
         if (
           action === '--fail-on-non-computable' ||
           (value.type === 'NameError' && handling.fail_on_non_existent_columns)
         ) {
           throw new Error(
-            `Could not compute "${step.cond}" on line #${number}, ${quoteExcerptForMessage(line)}: ${value.reason}. Correct the expression, or change the settings under "Error handling".`,
+            `Could not compute "${step.cond}" on line #${number}, ${quoteExcerptForMessage(line)}: ${value.reason}. ${number === 1 ? 'If this line is a header, say so in the form. Otherwise, correct' : 'Correct'} the expression, or change the settings under "Error handling".`,
           );
         }
         invalid.add(number, line, value.reason);
@@ -75,32 +89,49 @@ export function runComputeColumnsTool(
         if (action === '--keep-non-computable') return out.write(line);
         value = replacement ?? '';
       }
-      place(step, values, value);
-      place(step, cells, encodeTextAsByteString(cellText(value, isPositional)));
+      results[index] = value;
+      place(step, cells, encodeTextLike(line, cellText(value, isPositional)));
     }
     out.write(cells.join('\t'));
     computed += 1;
   };
   const total = eachLine(input, (line, number) => {
-    if (types.length === 0)
-      throw new Error('The dataset has no column types. Edit its attributes and choose Auto-detect.');
-    if (number === 1 && ops.header_lines_select === 'yes') out.write(header(line, steps));
-    else if (!isBlankOrComment(line)) computeLine(line, number);
+    const isHeader = number <= headerLines;
+    if (!isHeader && isBlankOrComment(line)) return;
+    const getWidth = () => columns || line.split('\t').length;
+    steps ??= planSteps(ops.expressions, getWidth(), handling.auto_col_types ? describe : undefined);
+    if (isHeader) out.write(header(line, steps));
+    else computeLine(line, number, steps);
   });
   const verb = action === '--skip-non-computable' ? 'Skipped' : 'Kept';
   return `Computed new values for ${computed} of ${total} ${total === 1 ? 'line' : 'lines'}.${invalid.report(verb)}`;
 }
 
-function stepsOf(operations: readonly Operation[], columns: number): Step[] {
-  let nextWidth = columns;
-  return operations.map((operation) => {
+/** Without `describe`, every column of the input is text. */
+function planSteps(
+  operations: readonly Operation[],
+  columns: number,
+  describe: ((column: number) => ExpressionColumn) | undefined,
+): Step[] {
+  const sources = Array.from({ length: columns }, (_, index): ColumnSource => ({ column: index + 1 }));
+  return operations.map((operation, step) => {
     const { mode, pos } = operation.add_column;
-    const width = nextWidth;
-    if (mode !== 'R') nextWidth += 1;
-    else if (columns > 0 && Number(pos) > width)
+    const width = sources.length;
+    if (mode === 'R' && Number(pos) > width)
       throw new Error(`Cannot replace column ${pos} of a table with ${width} columns.`);
     const expression = new TabularRowExpression(operation.cond, [['format_float_positional', FORMAT_POSITIONAL]]);
-    return { ...operation, width, expression };
+    if (describe) {
+      expression.setColumns((column) => {
+        const source = sources[column - 1];
+        return source && 'column' in source ? describe(source.column) : { type: undefined, holdsText: () => false };
+      });
+    } else for (const use of expression.uses) use.read = decodeByteString;
+    const computedUses = expression.uses.flatMap((use): Step['computedUses'] => {
+      const source = sources[use.column - 1];
+      return source && 'step' in source ? [[use, source.step]] : [];
+    });
+    place(operation, sources, { step });
+    return { ...operation, width, expression, computedUses };
   });
 }
 
@@ -109,25 +140,19 @@ function header(line: string, steps: readonly Step[]): string {
   for (const step of steps) {
     const name = step.new_column_name?.trimEnd();
     if (!name) throw new Error(`The table has a header, so the column for "${step.cond}" needs a name.`);
-    place(step, names, encodeTextAsByteString(name));
+    place(step, names, encodeTextLike(line, name));
   }
   return names.join('\t');
 }
 
-function typedCells(cells: readonly string[], types: readonly string[], number: number): PyValue[] {
-  return cells.map((cell, index) => {
-    if (types[index] === 'list') return cell.split(',').map((item) => decodeByteString(item).replace(/^ +| +$/g, ''));
-    const value = parseTabularCell(cell, types[index]);
-    if (value !== undefined) return value;
-    throw new Error(
-      `Failed to convert ${quoteExcerptForMessage(cell)} in line #${number}, column ${index + 1}, to a number. Declare the header line, or turn off "Autodetect column types" and use int() or float() in the expression.`,
-    );
-  });
-}
-
-function evaluate({ expression, width }: Step, values: readonly PyValue[]): PyValue | PythonError {
-  if (values.length !== width) return typeError(`the line has ${values.length} columns instead of ${width}`);
-  for (const use of expression.uses) use.value = values[use.column - 1];
+function evaluate(
+  { expression, width, computedUses }: Step,
+  cells: readonly string[],
+  results: readonly PyValue[],
+): PyValue | PythonError {
+  if (cells.length !== width) return typeError(`the line has ${cells.length} columns instead of ${width}`);
+  expression.readRow(cells);
+  for (const [use, step] of computedUses) use.value = results[step];
   return expression.evaluate();
 }
 

@@ -1,6 +1,8 @@
 /** Filter GFF data by attribute (`gff_filter_by_attribute`): keeps the lines whose attributes meet a condition. */
 import { PythonError } from '../cheetah/errors.js';
-import { testRow, unescapeCondition } from './filter.js';
+import { isTruthy } from '../cheetah/values.js';
+import { isMostlyText } from './cells.js';
+import { unescapeCondition } from './filter.js';
 import { GFF_ATTRIBUTES_COLUMN, parseGffAttributes } from './gff-attributes.js';
 import { eachFeature } from './interval-lines.js';
 import {
@@ -10,12 +12,10 @@ import {
   isBlankOrComment,
   LineReader,
   type LineWriter,
-  prependNotes,
   TableToolFailedLineCounter,
 } from './lines.js';
 import { parseFloatCell } from './numbers.js';
 import { TabularRowExpression } from './row-expression.js';
-import { TypeMismatches } from './type-mismatches.js';
 
 /** The attributes that GFF3 defines. They are always text, and a condition may name them even if no line has them. */
 const STANDARD_ATTRIBUTES = new Set(
@@ -32,17 +32,20 @@ export function filterByAttributes(input: string, out: LineWriter, parameters: {
   );
   const keys = names.map(encodeTextAsByteString);
   const types = detectAttributeTypes(input, keys);
+  condition.setColumns((column) => ({
+    type: types[column - 1],
+    holdsText: () => types[column - 1] === 'str' && isMostlyText(readSample(input, keys[column - 1] as string)),
+  }));
   const invalid = new TableToolFailedLineCounter();
-  const mismatches = new TypeMismatches(condition);
   let kept = 0;
 
   const total = eachFeature(input, ({ text: line, cells, number }) => {
     const attributes = parseGffAttributes(cells[GFF_ATTRIBUTES_COLUMN - 1] ?? '');
     // An attribute that only other lines have is None. One that no line has is probably misspelt, and stays undefined.
     const row = keys.map((key, at) => attributes.get(key) ?? (types[at] === undefined ? undefined : null));
-    const result = testRow(condition, row, types, mismatches);
+    const result = condition.evaluateLine(row);
     if (result instanceof PythonError) return invalid.add(number, line, result.reason);
-    if (!result) return;
+    if (!isTruthy(result)) return;
     out.write(line);
     kept += 1;
   });
@@ -51,12 +54,17 @@ export function filterByAttributes(input: string, out: LineWriter, parameters: {
     throw new Error(`No line has the attribute ${unknown.join(' or ')}. Check the spelling, and put text in quotes.`);
   if (total > 0 && invalid.count === total)
     throw new Error(`The condition could not be computed on any line. Correct it.${invalid.report()}`);
-  return prependNotes(mismatches.notes(), `${describeKeptLines(kept, total)}${invalid.report()}`);
+  return `${describeKeptLines(kept, total)}${invalid.report()}`;
 }
 
 function readAttributes(line: string): Map<string, string> | undefined {
   const cell = isBlankOrComment(line) ? undefined : getTabularCell(line, GFF_ATTRIBUTES_COLUMN);
   return cell === undefined ? undefined : parseGffAttributes(cell);
+}
+
+function* readSample(input: string, name: string): Generator<string | undefined> {
+  const reader = new LineReader(input);
+  for (let line = reader.read(); line !== undefined; line = reader.read()) yield readAttributes(line)?.get(name);
 }
 
 /**

@@ -1,6 +1,7 @@
 /** Group (`Grouping1`): sorts a table, and aggregates one group at a time. */
 
 import { randomInt } from 'node:crypto';
+import { describeCommaNumber, isCommaNumber, isTitle } from './cells.js';
 import { GroupNumbers } from './group-numbers.js';
 import { GroupTextCounts, GroupTexts } from './group-texts.js';
 import { LineSorter } from './line-sorter.js';
@@ -37,7 +38,7 @@ interface Operation {
 }
 
 interface Aggregate {
-  add(cell: string): void;
+  add(cell: string, line: string): void;
   /** Emits the result, or each of its comma-separated parts, and starts the next group. */
   finish(emit: (part: string) => void): void;
 }
@@ -61,10 +62,19 @@ const PRECISE_CALCULATIONS: typeof CALCULATIONS = {
 const ORDER_INDEPENDENT = new Set(['length', 'unique', 'cat_uniq', 'random', 'min', 'max', 'median']);
 /** The memory of all operations, as a share of the sorter's. It is small because garbage multiplies it. */
 const OPERATIONS_MEMORY_SHARE = 1 / 6;
-const MISSING_VALUE = /^\W*(?:n\W?[ad]|none|null|missing|unknown|fail(?:ed)?|error)?\W*$/i;
 const DIGITS_NOTE = 'Results were rounded to six digits. Version 2.2.0 of this tool keeps all digits.';
 const DEVIATION_NOTE = 'The standard deviation divides by n. Version 2.2.0 can also divide by n-1.';
 const HALVES_NOTE = 'Halves were rounded to the even number.';
+
+/** A fault of one line. The line's number is lost in sorting, so it is looked up afterwards. */
+class LineFault extends Error {
+  constructor(
+    readonly line: string,
+    message: string,
+  ) {
+    super(message);
+  }
+}
 
 /** `args`: the key column, 1 to ignore case, the codes of ignored first characters, then the operations. */
 export function runTableGroupByTool(
@@ -73,13 +83,24 @@ export function runTableGroupByTool(
   args: readonly string[],
   workspace = new TableWorkspace(),
 ): string {
+  try {
+    return groupLines(input, out, args, workspace);
+  } catch (error) {
+    if (!(error instanceof LineFault)) throw error;
+    const reader = new LineReader(input);
+    for (let line = reader.read(); line !== undefined && line !== error.line;) line = reader.read();
+    throw new Error(`Line ${reader.number}: ${error.message}`, { cause: error });
+  }
+}
+
+function groupLines(input: string, out: LineWriter, args: readonly string[], workspace: TableWorkspace): string {
   const [keyColumn, ignoreCase, ignoredCodes = '', ...specifications] = args;
   const groupColumn = Number(keyColumn);
   if (!Number.isInteger(groupColumn) || groupColumn < 1) {
     throw new Error(`Cannot group by column "${keyColumn}". Columns are numbered from 1.`);
   }
   const ignored = new Set(ignoredCodes.split(',').map(Number));
-  const isIgnored = (line: string) => line === '' || ignored.has(line.charCodeAt(0));
+  const isIgnored = (line: string) => isBlank(line) || ignored.has(line.charCodeAt(0));
   const keyOf = (line: string) => {
     const key = requiredCell(line, groupColumn);
     return ignoreCase === '1' ? transformByteString(key, (text) => text.toLowerCase()) : key;
@@ -125,7 +146,7 @@ export function runTableGroupByTool(
       finish();
       current = key;
     }
-    for (const { column, aggregate } of aggregates) aggregate.add(requiredCell(line, column));
+    for (const { column, aggregate } of aggregates) aggregate.add(requiredCell(line, column), line);
   });
   if (header && current === undefined) throw header.error;
   finish();
@@ -164,28 +185,27 @@ function headerOf(path: string, operations: readonly Operation[], isIgnored: (li
   if (line === undefined || strict[0] === undefined) return undefined;
   const cells = strict.map(({ column }) => requiredCell(line, column));
   if (!cells.every(isTitle)) return undefined;
-  return { line, number: reader.number, error: notNumeric(cells[0] ?? '', strict[0].column) };
+  return { line, number: reader.number, error: notNumeric(line, cells[0] ?? '', strict[0].column) };
 }
 
-/**
- * Whether a cell is a column title. One that starts like a number, such as `1,5E-03` or `<5 ng`, is malformed data
- * instead.
- */
-function isTitle(cell: string): boolean {
-  return parseFloatCell(cell) === undefined && !MISSING_VALUE.test(cell) && /^\D*?[a-z]/i.test(cell);
+/** Whether a line is empty, or is one of the rows of empty cells that spreadsheets leave. */
+function isBlank(line: string): boolean {
+  return line === '' || (line[0] === '\t' && /^\t+$/.test(line));
 }
 
 function requiredCell(line: string, column: number): string {
   const cell = getTabularCell(line, column);
   if (cell !== undefined) return cell;
-  throw new Error(
-    `The line ${quoteExcerptForMessage(line)} has no column ${column}. Remove it, or ignore it by its first character.`,
+  throw new LineFault(
+    line,
+    `${quoteExcerptForMessage(line)} has no column ${column}. Remove the line, or ignore it by its first character.`,
   );
 }
 
 /** Creates the error for a non-numeric cell. Galaxy's test of this tool checks the wording, including its typo. */
-function notNumeric(cell: string, column: number): Error {
-  return new Error(
+function notNumeric(line: string, cell: string, column: number): Error {
+  return new LineFault(
+    line,
     `Cannot calculate: non float value '${quoteExcerptForMessage(cell).slice(1, -1)}' found in colum ${column}. Remove the line, or set "Replace non numeric data".`,
   );
 }
@@ -244,9 +264,11 @@ function calculating(
     return text;
   };
   return {
-    add(cell) {
-      const value = parseFloatCell(cell) ?? parseFloatCell(stripCell(cell)) ?? fallback;
-      if (value === undefined) throw notNumeric(cell, column);
+    add(cell, line) {
+      let value = parseFloatCell(cell) ?? parseFloatCell(stripCell(cell));
+      if (value === undefined && isCommaNumber(cell)) throw new LineFault(line, describeCommaNumber(cell, column));
+      value ??= fallback;
+      if (value === undefined) throw notNumeric(line, cell, column);
       values.add(value);
     },
     finish(emit) {

@@ -1,4 +1,4 @@
-/** An external merge sort with the order of `LC_ALL=C sort`: sorted blocks go to a file as runs, and are then merged. */
+/** An external merge sort in the order of sort-keys.ts: sorted blocks go to a file as runs, and are then merged. */
 import { closeSync, openSync, readSync, rmSync, writeFileSync } from 'node:fs';
 import { compareRecords, SORT_RECORD_HEADER_BYTES, SortBlock, SortBuffer, type SortOrder } from './sort-block.js';
 import type { TableWorkspace } from './workspace.js';

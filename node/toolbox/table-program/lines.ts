@@ -10,9 +10,8 @@ const CHUNK_BYTES = 64 * 1024;
 const PENDING_WRITES_MAX = 32;
 const EXCERPT_CHARS = 200;
 const NON_ASCII = /[\u0080-\uffff]/;
-/** Python's white space, as a character class. */
-export const PYTHON_WHITESPACE =
-  '[\\t-\\r\\x1c-\\x20\\x85\\xa0\\u1680\\u2000-\\u200a\\u2028\\u2029\\u202f\\u205f\\u3000]';
+/** Python's white space as a character class, except 0x85, which is an ellipsis in text from Windows. */
+export const PYTHON_WHITESPACE = '[\\t-\\r\\x1c-\\x20\\xa0\\u1680\\u2000-\\u200a\\u2028\\u2029\\u202f\\u205f\\u3000]';
 const IS_SPACE = new RegExp(PYTHON_WHITESPACE);
 
 /** Yields pieces of a file that end with a line feed, except perhaps the last. */
@@ -64,6 +63,11 @@ export class LineReader {
     this.position += 1;
     this.number += 1;
     return line;
+  }
+
+  /** Closes a file that was not read to its end. */
+  close(): void {
+    this.chunks.return();
   }
 }
 
@@ -136,6 +140,13 @@ export function encodeTextAsByteString(text: string): string {
   return NON_ASCII.test(text) ? Buffer.from(text).toString('latin1') : text;
 }
 
+/** Encodes text for a line, in Latin-1 if the line is, so that a file does not get two encodings. */
+export function encodeTextLike(line: string, text: string): string {
+  if (!NON_ASCII.test(text)) return text;
+  const isLatin1 = !isUtf8(Buffer.from(line, 'latin1')) && !/[\u0100-\uffff]/.test(text);
+  return isLatin1 ? text : encodeTextAsByteString(text);
+}
+
 /** Applies a text transformation to a byte string, preserving its encoding. */
 export function transformByteString(bytes: string, change: (text: string) => string): string {
   const text = decodeByteString(bytes);
@@ -179,7 +190,8 @@ export function describeKeptLines(kept: number, total: number): string {
 /** Counts the lines on which an expression failed, so that the job's report can name them. */
 export class TableToolFailedLineCounter {
   count = 0;
-  private first = '';
+  /** The first line, with its number and the reason. */
+  first = '';
 
   add(number: number, line: string, reason: string): void {
     if (this.count === 0) this.first = `line #${number}: ${quoteExcerptForMessage(line)} (${reason})`;

@@ -2,7 +2,7 @@
  * Sorts as many lines as fit into a flat buffer. Each line is stored as a record: its size and the size of its keys
  * (4 bytes each), the encoded keys, and the line with its line feed.
  */
-import { SORT_KEY_OVERHEAD_BYTES, type SortKey, writeSortKey } from './sort-keys.js';
+import { SORT_KEY_OVERHEAD_BYTES, type SortKey, writeAbsentSortKey, writeSortKey } from './sort-keys.js';
 
 export interface SortOrder {
   keys: readonly SortKey[];
@@ -121,8 +121,9 @@ export class SortBlock {
     let at = record + SORT_RECORD_HEADER_BYTES;
     for (const key of keys) {
       let cell = start;
-      for (let tabs = key.column - 1; tabs > 0 && cell < end;) if (bytes[cell++] === 9) tabs -= 1;
-      at = writeSortKey(key, bytes, cell, buffer.bytes, at);
+      let tabs = key.column - 1;
+      while (tabs > 0 && cell < end) if (bytes[cell++] === 9) tabs -= 1;
+      at = tabs > 0 ? writeAbsentSortKey(key, buffer.bytes, at) : writeSortKey(key, bytes, cell, buffer.bytes, at);
     }
     buffer.append(at, source, start, end + 1 - start);
     this.size = at + end + 1 - start;

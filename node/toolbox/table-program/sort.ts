@@ -4,7 +4,7 @@ import { type LineWriter, readLineChunks } from './lines.js';
 import type { SortKey } from './sort-keys.js';
 import { TableWorkspace } from './workspace.js';
 
-/** `args`: the number of header lines, then the keys as `sort -k` takes them, such as `2,2nr`. */
+/** `args`: the number of header lines, then the keys as `sort -k` takes them, such as `2,2nr` or `3,3g`. */
 export function runSortTool(
   input: string,
   out: LineWriter,
@@ -19,12 +19,13 @@ export function runSortTool(
 }
 
 function parseKey(text: string): SortKey {
-  const [, column, numeric, reversed] = /^0*([1-9]\d*),\d+(n?)(r?)$/.exec(text) ?? [];
+  const [, column, numeric, reversed] = /^0*([1-9]\d*),\d+([ng]?)(r?)$/.exec(text) ?? [];
   if (column === undefined)
     throw new Error(`Cannot sort on column "${text.split(',')[0]}". Columns are numbered from 1.`);
   // Galaxy passes -f, which `sort` applies only to keys that have no flag of their own.
   const textType = reversed ? 'text' : 'caseless';
-  return { column: Number(column), type: numeric ? 'number' : textType, isDescending: Boolean(reversed) };
+  const type = numeric === 'n' ? 'number' : numeric === 'g' ? 'general' : textType;
+  return { column: Number(column), type, isDescending: Boolean(reversed) };
 }
 
 /** Yields the lines to sort, and writes the header lines and comments to `top`. */

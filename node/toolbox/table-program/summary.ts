@@ -70,11 +70,11 @@ export function runSummaryStatisticsTool(
   const invalid = new TableToolFailedLineCounter();
   eachLine(input, (line, number) => {
     if (isBlankOrComment(line)) return;
-    const result = expression.evaluateLine(line, []);
-    if (result instanceof PythonError) return invalid.add(number, line, result.reason);
-    const value = Number(toJsNumber(result));
-    if (Number.isNaN(value)) invalid.add(number, line, 'the result is not a number');
-    else list.add(value);
+    const result = expression.evaluateLine(line);
+    const value = result instanceof PythonError ? Number.NaN : Number(toJsNumber(result));
+    if (!Number.isNaN(value)) return list.add(value);
+    expression.rejectCommaNumbers(line, number);
+    invalid.add(number, line, result instanceof PythonError ? result.reason : 'the result is not a number');
   });
   const values = list.take().sort();
   const count = values.length;

@@ -47,7 +47,13 @@ async function run(command: string, input: string, out: LineWriter, args: string
     case 'clean-table':
       return (await import('./clean-table.js')).writeCleanTable(input, out, first === 'csv');
     case 'compute':
-      return (await import('./compute.js')).runComputeColumnsTool(input, out, parameters(), columnTypes());
+      return (await import('./compute.js')).runComputeColumnsTool(
+        input,
+        out,
+        parameters(),
+        columnTypes(),
+        Number(rest[0]),
+      );
     case 'convert':
       return (await import('./characters.js')).convertDelimiters(input, out, parameters());
     case 'digests':
@@ -84,6 +90,8 @@ async function run(command: string, input: string, out: LineWriter, args: string
       return (await import('./summary.js')).runSummaryStatisticsTool(input, out, parameters(), second === 'full');
     case 'trim':
       return (await import('./characters.js')).runTrimTool(input, out, parameters());
+    case 'utf8':
+      return (await import('./characters.js')).writeAsUtf8(input, out);
     case 'wiggle':
       return (await import('./wiggle.js')).wiggleToBedGraph(input, out, await lengths(), second);
     case 'wiggle-to-interval':

@@ -114,6 +114,16 @@ const SAFE_DEFAULTS = [
 ];
 
 const CORRECTIONS = [
+  {
+    toolCase: /^(addValue|cat1) .*@endings\.tabular/,
+    changes: [/\.outputs\[\]\.bytes was .*/],
+    note: 'A CR does not end up within a line, and two lines do not become one.',
+  },
+  {
+    toolCase: /^Filter1 \| input=@dots\.tabular/,
+    changes: ['.outputs[].bytes was "" and is "a\\t9\\n"'],
+    note: 'A "." in a column does not hide its numbers.',
+  },
   { request: /^GET \/admin\/users_list/, changes: [/\.rows\[\]\.last_login was null .*/], note: 'Sign-ins are shown.' },
   {
     request: /^GET \/api\/licenses/,

@@ -10,11 +10,13 @@
     <include path="compare.awk"/>
   </required_files>
   <command detect_errors="exit_code"><![CDATA[
-LC_ALL=C sort -S 200M -t "\$(printf '\t')" -k '$field1,$field1' -o first.tabular '$input1' &&
-LC_ALL=C sort -S 200M -t "\$(printf '\t')" -k '$field2,$field2' -u -o second.tabular '$input2' &&
+sh '$__tool_directory__/../shared/without-cr.sh' '$input1' input1.txt &&
+sh '$__tool_directory__/../shared/without-cr.sh' '$input2' input2.txt &&
+LC_ALL=C sort -S 200M -t "\$(printf '\t')" -k '$field1,$field1' -o first.tabular input1.txt &&
+LC_ALL=C sort -S 200M -t "\$(printf '\t')" -k '$field2,$field2' -u -o second.tabular input2.txt &&
 LC_ALL=C awk -v field1='$field1' -v field2='$field2' -v mode='$mode' -v first=first.tabular -v second=second.tabular
   -f '$__tool_directory__/compare.awk' first.tabular > '$out_file1' &&
-if [ \$(head -n 2 '$out_file1' | wc -l) -eq 2 ] && ! LC_ALL=C sort -C -t "\$(printf '\t')" -k '$field1,$field1' '$input1' ; then
+if [ \$(head -n 2 '$out_file1' | wc -l) -eq 2 ] && ! LC_ALL=C sort -C -t "\$(printf '\t')" -k '$field1,$field1' input1.txt ; then
   echo "The rows, including any header, are sorted by column $field1 instead of keeping their order." ;
 fi
   ]]></command>

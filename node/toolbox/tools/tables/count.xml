@@ -2,29 +2,24 @@
   <description>occurrences of each record</description>
   <macros>
     <import>../shared/citations.xml</import>
+    <import>../shared/text.xml</import>
   </macros>
   <edam_operations>
     <edam_operation>operation_3438</edam_operation>
   </edam_operations>
+  <required_files>
+    <include path="count.awk"/>
+  </required_files>
   <command detect_errors="exit_code"><![CDATA[
 #set $delimiters = {'T': '\t', 'Sp': ' ', 'Dt': '.', 'C': ',', 'D': '-', 'U': '_', 'P': '|'}
 #set $orders = {'value': '-k 2', 'largest': '-k 1,1nr -k 2r', 'smallest': '-k 1,1n -k 2'}
-cut -d '${delimiters[str($delim)]}' -f '$column' -- '$input' > values.txt &&
-LC_ALL=C awk '
-  / / { sub(/ *\t/, "\t"); sub(/ +\$/, "") }
-  { count[\$0]++ }
-  END { for (value in count) print count[value] "\t" value }
-' values.txt > counts.tabular &&
+#set $delimiter_code = str($delim)
+@AWK_WITH_FIELDS@ -v columns='$column' -v joint='${delimiters[$delimiter_code]}' -f '$__tool_directory__/count.awk' lines.txt > counts.tabular &&
 LC_ALL=C sort -S 200M -t "\$(printf '\t')" ${orders[str($sorting)]} counts.tabular > '$out_file1' &&
 others=\$(LC_ALL=C grep -a -c -E '^(\#|[[:space:]]*\$)' -- '$input' || true) &&
 if [ "\$others" -gt 0 ] ; then
   echo "The counts include \$others comment or blank line(s). To omit them, remove them with Select first." ;
 fi
-#if str($delim) == 'Sp'
-&& if LC_ALL=C grep -a -q -e '  ' -e "\$(printf '\t')" -- '$input' ; then
-  echo "Columns were split at each single space, and not at tabs. To split at any white space, use Convert delimiters to TAB first." ;
-fi
-#end if
   ]]></command>
   <inputs>
     <param name="input" type="data" format="tabular" label="from dataset"/>
@@ -74,7 +69,8 @@ fi
 **What it does**
 
 Counts how often each value of a column occurs, or each combination of values of several columns. Every line of the
-output is a count, a tab and the values. Every line counts, including headers and blank lines.
+output is a count, a tab and the values. Every line counts, including headers and blank lines. A line that lacks
+the column has an empty value.
   ]]></help>
   <expand macro="cite_awk"/>
 </tool>

@@ -96,10 +96,10 @@ Keeps the lines of a table for which a condition is true.
   functions: `abs all any bin bool ceil chr divmod exp float floor format hex int len list log log2 log10 map max min
   oct ord pow range reversed round set sorted sqrt str sum type`.
 
-A column has the type that the dataset's attributes show, so `==` needs quotes for a text column and none for a numeric
-one. A single cell such as `.` makes a column text; write `float(c2)==9` to compare its numbers. Lines on which the
-condition cannot be computed are omitted, and the tool counts them. Blank lines and lines that begin with `#` are omitted
-too, except for header lines.
+A column is read as numbers where it is compared with a number, and as text where it is compared with quoted text, so
+`c2=='NA' or c2<0.05` works. Lines on which the condition cannot be tested, such as those with `NA` for a number, are
+omitted and counted. The job fails if that is true of every line, or if a number has a decimal comma. Blank lines and
+lines that begin with `#` are omitted too, except for header lines.
 
 **Examples**
 

@@ -2,6 +2,7 @@
   <description>lines that match an expression</description>
   <macros>
     <import>../shared/citations.xml</import>
+    <import>../shared/text.xml</import>
     <!-- $gnu_pattern: the pattern with GNU's anchors and {,n} translated to Perl's. Brackets are left as they are. -->
     <token name="@GNU_PATTERN@"><![CDATA[#import re
 #set $anchors = {'<': r'\b(?=\w)', '>': r'\b(?<=\w)', '`': '^', "'": r'\z'}
@@ -18,14 +19,28 @@
   </edam_operations>
   <command detect_errors="exit_code"><![CDATA[
 @GNU_PATTERN@
-{
-#if $keep_header
-  head -n 1 -- '$input' && tail -n +2 -- '$input' |
-#else
-  < '$input'
+#set $source = $input
+@SET_TEXT@ &&
+## The CR of a Windows line ending would keep the anchor for a line's end from matching, unless the pattern expects it.
+#if chr(92) + 'r' not in str($pattern)
+  sh '$__tool_directory__/../shared/without-cr.sh' "\$text" lines.txt && text=lines.txt &&
 #end if
 ## Exit code 1 only means that no line was selected.
-LC_ALL=C.UTF-8 grep -a -P $invert -f '$pattern_file' || [ \$? -eq 1 ] ; } > '$out_file1'
+select_lines() { LC_ALL=C.UTF-8 grep -a -P $invert "\$@" -f '$pattern_file' || [ \$? -eq 1 ] ; } &&
+if [ "\$text" -ef '$input' ] ; then
+  #if $keep_header
+    head -n 1 -- '$input' && tail -n +2 -- '$input' | select_lines ;
+  #else
+    select_lines < '$input' ;
+  #end if
+else
+  ## The copy is searched, and the original lines are written.
+  select_lines -n < "\$text" > numbered.txt &&
+  LC_ALL=C awk -v header=${1 if $keep_header else 0} '
+    { while (wanted < NR && (getline line < "numbered.txt") > 0) wanted = substr(line, 1, index(line, ":") - 1) + 0 }
+    NR <= header || NR == wanted
+  ' '$input' ;
+fi > '$out_file1'
 #if $gnu_pattern != str($pattern)
 ## Count the lines that only the other reading matches. An error in that reading must not affect the job.
 && missed=\$(tail -n +${2 if $keep_header else 1} -- '$input' | LC_ALL=C.UTF-8 grep -a -P -f '$gnu_file' 2>/dev/null |

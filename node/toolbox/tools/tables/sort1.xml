@@ -19,43 +19,10 @@
 #set $flags = {'num': 'n', 'gennum': 'g', 'alpha': '', 'DESC': 'r', 'ASC': ''}
 #set $columns = [($column, $style, $order)] + [($one.other_column, $one.other_style, $one.other_order) for $one in $column_set]
 #set $keys = ['%s,%s%s%s' % ($one[0], $one[0], $flags[str($one[1])], $flags[str($one[2])]) for $one in $columns]
-#set $is_general = 'gennum' in [str($one[1]) for $one in $columns]
-## A general numeric sort compares C's long doubles, which JavaScript lacks. A small table is sorted before Node.js warms up.
-if [ $is_general = True ] || [ \$(wc -c < '$input') -lt 16000000 ] ; then
-  : > '$out_file1' &&
-  ## Plain sh does not report failures within a pipeline, so the marker file "complete" records success.
-  {
-    LC_ALL=C awk -v header='$header_lines' 'NR <= header || /^\#/ { print >> top; next } \$0 != ""' top='$out_file1' '$input' &&
-    : > complete ;
-  } |
-  LC_ALL=C sort -S 128M -t "\$(printf '\t')" -f
-  #for $key in $keys
-    -k '$key'
-  #end for
-  >> '$out_file1' && [ -e complete ] ;
-else
-  $__table_program__ sort '$input' '$out_file1' '$header_lines'
-  #for $key in $keys
-    '$key'
-  #end for
-; fi &&
-## Explain the order if a plain, stable sort gives another.
-#set $key_options = ' '.join(["-k '%s'" % $key for $key in $keys])
-#set $first_line = int($header_lines) + 1
-if ! {
-  if [ \$(wc -c < '$input') -lt 1000000 ] ; then
-    [ "\$(cksum < '$out_file1')" = "\$({
-      LC_ALL=C awk -v header='$header_lines' 'NR > header { exit } { print }' '$input' ;
-      tail -n +$first_line -- '$input' | LC_ALL=C sort -s -t "\$(printf '\t')" $key_options ;
-    } | cksum)" ] ;
-  else
-    ## A second sort would double the time. The orders are the same if no line was omitted and the keys strictly increase.
-    tail -n +$first_line -- '$out_file1' 2>/dev/null | LC_ALL=C sort -C -u -t "\$(printf '\t')" $key_options &&
-    [ \$(LC_ALL=C grep -ac '' '$out_file1') -ge \$(LC_ALL=C grep -ac '' '$input') ] ;
-  fi ;
-} ; then
-  echo "Ties are sorted by the whole line, and ascending text ignores case. Comment lines come first, and blank lines are omitted." ;
-fi
+$__table_program__ sort '$input' '$out_file1' '$header_lines'
+#for $key in $keys
+  '$key'
+#end for
   ]]></command>
   <inputs>
     <param name="input" type="data" format="tabular" label="Sort Dataset"/>
@@ -143,9 +110,10 @@ fi
 Sorts the lines of a tab-separated dataset by one column or more. Ties are sorted by the whole line. Lines that begin
 with # go to the top, and blank lines are omitted.
 
-- *Numerical sort* compares whole and decimal numbers
-- *General numeric sort* reads scientific notation too (1e-5)
+- *Numerical sort* compares numbers, also in scientific notation (1e-5). Missing values, such as NA or an empty cell,
+  come last in both orders. Other text counts as 0
+- *General numeric sort* treats every cell without a number as smaller than all numbers
 - *Alphabetical sort* compares character by character, and ignores case in ascending order
   ]]></help>
-  <expand macro="cite_coreutils"/>
+  <expand macro="cite_galaxy"/>
 </tool>

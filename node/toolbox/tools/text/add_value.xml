@@ -13,6 +13,7 @@ awk -v value='$exp' -v iterate='$iterate' '
     head = substr(digits, 1, length(digits) - 1); last = substr(digits, length(digits));
     return last == "9" ? successor(head) "0" : head (last + 1);
   }
+  { sub(/\r\$/, "") }
   iterate == "no" { print \$0 "\t" value; next }
   value ~ /^[0-9]+\$/ { print \$0 "\t" value; value = successor(value); next }
   { print \$0 "\t" value "-" (NR - 1) }

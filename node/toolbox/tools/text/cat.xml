@@ -10,9 +10,9 @@
     <include path="concatenate.sh"/>
   </required_files>
   <command><![CDATA[
-sh '$__tool_directory__/concatenate.sh' '$input1'
-#for $query in $queries
-  '${query.input2}'
+sh '$__tool_directory__/concatenate.sh'
+#for $one in [$input1] + [$query.input2 for $query in $queries]
+  ${str('text' if $one.is_of_type('txt') or $one.ext.endswith(('.gz', '.bz2')) else 'binary')} '$one'
 #end for
 > '$out_file1'
   ]]></command>
@@ -76,8 +76,9 @@ sh '$__tool_directory__/concatenate.sh' '$input1'
   <help><![CDATA[
 **What it does**
 
-Concatenates datasets in the order given, without separators. Formats are not checked, so use datasets of the same
-format. If their compression differs, the output uses that of the first dataset.
+Concatenates datasets in the order given, and ends a text's last line before the next dataset begins. Formats are not
+checked, so use datasets of the same format. If their compression differs, the output uses that of the first
+dataset.
   ]]></help>
   <expand macro="cite_coreutils"/>
 </tool>

@@ -2,6 +2,7 @@
   <description>of selected columns</description>
   <macros>
     <import>../shared/citations.xml</import>
+    <import>../shared/text.xml</import>
   </macros>
   <edam_operations>
     <edam_operation>operation_3695</edam_operation>
@@ -10,8 +11,8 @@
     <include path="columns.awk"/>
   </required_files>
   <command detect_errors="exit_code"><![CDATA[
-#set $separators = {'TAB': '\\t', 'SPACE': '[ \\t\\r\\f\\v]+', 'DOT': '[.]', 'COMMA': ',', 'DASH': '-', 'UNDERSCORE': '_', 'PIPE': '[|]'}
-LC_ALL=C awk -v columns='$cols' -v separator='${separators[str($delimiter)]}' -v casing='$casing' -f '$__tool_directory__/columns.awk' '$input' > '$out_file1'
+#set $delimiter_code = {'TAB': 'T', 'SPACE': 'Sp', 'DOT': 'Dt', 'COMMA': 'C', 'DASH': 'D', 'UNDERSCORE': 'U', 'PIPE': 'P'}[str($delimiter)]
+@AWK_WITH_FIELDS@ -v columns='$cols' -v casing='$casing' -f '$__tool_directory__/columns.awk' lines.txt > '$out_file1'
   ]]></command>
   <inputs>
     <param name="input" type="data" format="txt" label="From"/>

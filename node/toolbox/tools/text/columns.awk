@@ -1,30 +1,31 @@
-# Implements Cut and, with casing=up or casing=lo, Change Case. "columns" is a list such as c1,c3-c5.
-# As in Galaxy, empty cells at the end of a line count as missing, and column 0 is the last one.
+# Implements Cut and, with casing=up or casing=lo, Change Case, after fields.awk. "columns" is a list such as c1,c3-c5.
+# As in Galaxy, Cut counts empty cells at the end of a line as missing, and column 0 is the last one.
 BEGIN {
-  FS = separator
   gsub(/[ \t]/, "", columns)
   parts = split(tolower(columns), part, ",")
   for (i = 1; i <= parts; i++) {
-    if (part[i] !~ /^c[0-9]+(-c[0-9]+)?$/) {
-      if (part[i] != "") print "Ignored \"" part[i] "\", which names no column." > "/dev/stderr"
+    if (part[i] == "") continue
+    numbers = part[i]
+    gsub(/c/, "", numbers)
+    last = split(numbers, ends, "-")
+    if (part[i] !~ /^c[0-9]+(-c[0-9]+)?$/ || ends[last] + 0 < ends[1] + 0) {
+      if (unknown == "") unknown = part[i]
       continue
     }
-    gsub(/c/, "", part[i])
-    last = split(part[i], ends, "-")
     if (ends[last] - ends[1] + count > 5000000) fail("Too many columns are named.")
     for (column = ends[1] + 0; column <= ends[last] + 0; column++) {
       wanted[++count] = column
       is_wanted[column] = 1
       if (column > highest) highest = column
+      if (count == 1 || column < needed) needed = column
     }
   }
   if (count == 0) fail("No columns were specified: write them as c1,c3 or c2-c4.")
+  if (unknown != "") fail("\"" unknown "\" names no column: write columns as c1,c3 or c2-c4.")
+  # A column that no line has is a way to add dots. If no line is split at all, the delimiter is wrong.
+  if (!casing && highest > 1 && needed < 2) needed = 2
   is_plain_cut = !casing && !(0 in is_wanted)
   first = wanted[1]
-}
-function fail(message) {
-  print message > "/dev/stderr"
-  exit 1
 }
 # Most lines have all the columns, and need no check of each cell.
 is_plain_cut && NF >= highest && $highest != "" && !/^#/ {
@@ -34,8 +35,9 @@ is_plain_cut && NF >= highest && $highest != "" && !/^#/ {
   next
 }
 {
+  count_short_line()
   width = NF
-  while (width > 0 && $width == "") width--
+  while (width > 0 && $width == "" && (!casing || separator_name == "white space")) width--
   line = ""
 }
 casing {

@@ -32,7 +32,7 @@
     <edam_operation>operation_3438</edam_operation>
   </edam_operations>
   <command detect_errors="exit_code"><![CDATA[
-$__table_program__ compute '$input' '$out_file1' '$parameters' '$column_types'
+$__table_program__ compute '$input' '$out_file1' '$parameters' '$column_types' '${input.metadata.columns or 0}'
   ]]></command>
   <configfiles>
     <inputs name="parameters"/>
@@ -97,7 +97,8 @@ $__table_program__ compute '$input' '$out_file1' '$parameters' '$column_types'
 Computes a Python expression for every row, and appends the result, inserts it, or replaces a column with it. Each
 expression works on the result of the previous one. Blank lines and lines that begin with `#` are omitted.
 
-- Columns are **c1**, **c2** and so on. They have the types that the dataset's attributes show.
+- Columns are **c1**, **c2** and so on. A column of numbers is read as numbers even if some cells are `NA` or `.`;
+  an expression that needs such a cell as a number cannot be computed for that row.
 - An expression may use `+ - * / // % **`, comparisons, the methods of text and lists, and these functions:
   `abs all any bin bool ceil chr divmod exp float floor format hex int len list log log2 log10 map max min oct ord pow range
   reversed round set sorted sqrt str sum type` and `format_float_positional`.

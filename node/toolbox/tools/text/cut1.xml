@@ -2,6 +2,7 @@
   <description>columns from a table</description>
   <macros>
     <import>../shared/citations.xml</import>
+    <import>../shared/text.xml</import>
     <!-- The result is still an interval file if its chromosome, start and end are among the columns named one by one. -->
     <token name="@COLUMNS@"><![CDATA[#import re
 #set $named = [$part for $part in str($columnList).lower().replace(' ', '').split(',') if re.match(r'c\d+(-c\d+)?\Z', $part)]
@@ -28,8 +29,8 @@
     <include path="columns.awk"/>
   </required_files>
   <command detect_errors="exit_code"><![CDATA[
-#set $separators = {'T': '\\t', 'Sp': '[ \\t\\r\\f\\v]+', 'Dt': '[.]', 'C': ',', 'D': '-', 'U': '_', 'P': '[|]'}
-LC_ALL=C awk -v columns='$columnList' -v separator='${separators[str($delimiter)]}' -f '$__tool_directory__/columns.awk' '$input' > '$out_file1'
+#set $delimiter_code = str($delimiter)
+@AWK_WITH_FIELDS@ -v columns='$columnList' -f '$__tool_directory__/columns.awk' lines.txt > '$out_file1'
   ]]></command>
   <inputs>
     <param name="columnList" type="text" value="c1,c2" label="Cut columns"/>
@@ -134,6 +135,8 @@ Writes the chosen columns, in the order given, separated by tabs. Lines that beg
 
 - Columns are named **c1**, **c2** and so on, ranges **c2-c5**
 - A column that a line does not have becomes a dot, and so does an empty cell at the end of a line
+- The job fails if no line has any of the columns, or the delimiter
+- With the delimiter *Comma*, a field in double quotes may contain commas, and loses its quotes
   ]]></help>
   <expand macro="cite_awk"/>
 </tool>

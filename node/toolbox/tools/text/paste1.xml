@@ -3,9 +3,11 @@
   <macros>
     <import>../shared/citations.xml</import>
   </macros>
-  <command><![CDATA[
+  <command detect_errors="exit_code"><![CDATA[
 #set $delimiters = {'T': '\\t', 'Dt': '.', 'C': ',', 'D': '-', 'U': '_', 'P': '|', 'Sp': ' '}
-paste -d '${delimiters[str($delimiter)]}' -- '$input1' '$input2' > '$out_file1'
+sh '$__tool_directory__/../shared/without-cr.sh' '$input1' first.txt &&
+sh '$__tool_directory__/../shared/without-cr.sh' '$input2' second.txt &&
+paste -d '${delimiters[str($delimiter)]}' first.txt second.txt > '$out_file1'
   ]]></command>
   <inputs>
     <param name="input1" type="data" format="txt" label="Paste"/>
@@ -71,7 +73,7 @@ paste -d '${delimiters[str($delimiter)]}' -- '$input1' '$input2' > '$out_file1'
   <help><![CDATA[
 **What it does**
 
-Joins two datasets side by side, line by line.
+Joins two datasets side by side, line by line. The shorter dataset is continued with empty lines, not with empty columns.
   ]]></help>
   <expand macro="cite_coreutils"/>
 </tool>

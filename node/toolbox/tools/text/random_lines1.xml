@@ -6,8 +6,7 @@
   <command detect_errors="exit_code"><![CDATA[
 $__table_program__ random '$input' '$out_file1' '$num_lines'
 #if $seed_source.seed_source_selector == "set_seed"
-  '${seed_source.seed}' &&
-  echo "A seed selects the same lines as in Galaxy, but other lines than on a node of version 0.2.0 or older."
+  '${seed_source.seed}'
 #else
   "\$(od -An -N16 -tx4 /dev/urandom)"
 #end if

@@ -9,11 +9,7 @@
   <command><![CDATA[
 ## A workflow step can supply an invalid number. The job then fails, and can be rerun with another value.
 if [ '$lineNum' -lt 1 ]; then echo 'Select at least 1 line, not $lineNum.' >&2; exit 1; fi;
-#if $header
-{ head -n 1 -- '$input' && tail -n +2 -- '$input' | head -n '$lineNum' ; }
-#else
-head -n '$lineNum' -- '$input'
-#end if
+head -n ${int(str($lineNum)) + (1 if $header else 0)} -- '$input'
 > '$out_file1'
   ]]></command>
   <inputs>

@@ -11,7 +11,8 @@
   </requirements>
   <version_command>datamash --version | head -n 1</version_command>
   <command detect_errors="exit_code"><![CDATA[
-LC_ALL=C datamash $strict transpose < '$in_file' > '$out_file'
+sh '$__tool_directory__/../shared/without-cr.sh' '$in_file' table.txt &&
+LC_ALL=C datamash $strict transpose < table.txt > '$out_file'
   ]]></command>
   <inputs>
     <param name="in_file" type="data" format="tabular" label="Input tabular dataset"/>

@@ -2,8 +2,9 @@
   <description>of a dataset</description>
   <macros>
     <import>../shared/citations.xml</import>
+    <import>../shared/text.xml</import>
   </macros>
-  <command><![CDATA[
+  <command detect_errors="exit_code"><![CDATA[
 #set $flags = {'lines': '-l', 'words': '-w', 'characters': '-m'}
 #set $chosen = []
 #for $name in ['lines', 'words', 'characters']
@@ -11,15 +12,28 @@
     #silent $chosen.append($name)
   #end if
 #end for
+#set $source = $input1
+#if $chosen == ['lines']
+  text='$source' &&
+#else
+  @SET_TEXT@ &&
+#end if
+LC_ALL=C.UTF-8 wc
+#for $name in $chosen
+  ${flags[$name]}
+#end for
+< "\$text" > counts.txt &&
+## wc counts line feeds, and so misses a last line without one.
+#if 'lines' in $chosen
+  unended=\$(tail -c 1 -- "\$text" | tr -d '\n' | wc -c) &&
+#else
+  unended=0 &&
+#end if
 {
 #if $include_header
 printf '\#%s\n' '${"\t".join($chosen)}' ;
 #end if
-LC_ALL=C.UTF-8 wc
-#for $name in $chosen
-${flags[$name]}
-#end for
-< '$input1' | awk -v OFS='\t' '{ \$1 = \$1; print }' ; } > '$out_file1'
+awk -v OFS='\t' -v unended="\$unended" '{ \$1 = sprintf("%.0f", \$1 + unended); print }' counts.txt ; } > '$out_file1'
   ]]></command>
   <inputs>
     <param name="input1" type="data" format="txt" label="Text file"/>

@@ -1,4 +1,4 @@
-/** What a real node does where a request has two readings that give different results (decision 097). */
+/** What a real node does where a request has two readings that give different results. */
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { SimulatedUser } from '../../../../bin/demo/simulated-user.js';
@@ -77,14 +77,11 @@ afterAll(async () => {
   scratch.remove();
 });
 
-it.each([
-  ['Grep1', { pattern: '\\<cat\\>' }, /^2 line.*Write \\b/],
-  ['Filter1', { cond: 'c2==9' }, /^c2 was compared as text.*float\(c2\)/],
-])("%s explains an empty result in the dataset's Info", async (tool, inputs, note) => {
-  expect(await run(tool, { input: table, ...inputs })).toEqual({
+it("Select explains an empty result in the dataset's Info", async () => {
+  expect(await run('Grep1', { input: table, pattern: '\\<cat\\>' })).toEqual({
     state: 'ok',
     text: '',
-    info: expect.stringMatching(note),
+    info: expect.stringMatching(/^2 line.*Write \\b/),
   });
 });
 

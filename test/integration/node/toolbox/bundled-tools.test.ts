@@ -122,7 +122,7 @@ describe('bundled tools', () => {
       ['1 2 3\n', '4\n'],
       '1 2 3\n4\n1 2 3\n',
     ],
-    ['cat', { input1: hda(1), queries: [{ input2: hda(2) }] }, ['a', 'b'], 'ab'],
+    ['cat', { input1: hda(1), queries: [{ input2: hda(2) }] }, ['a', 'b'], 'a\nb'],
     ['cat_data_and_sleep', { input1: hda(1), 'queries_0|input2': hda(2), sleep_time: '0' }, ['a\n', 'b\n'], 'a\nb\n'],
     ['cat_list', { input1: { values: [hda(2), hda(1)] } }, ['a\n', 'b\n'], 'b\na\n'],
     ['Show beginning1', { input: hda(1), lineNum: '2' }, ['h\n1\n2\n3'], 'h\n1\n'],

@@ -193,11 +193,8 @@ describe('Filter GFF data by attribute', () => {
     expect((await filter('rank==7', [...Array(300).fill(GTF[0]), late])).output).toBe(table(late));
   });
 
-  it('says when the type of an attribute decided the result', async () => {
-    expect(await filter("level=='2'")).toMatchObject({
-      output: '',
-      stdout: expect.stringContaining('level was read as numbers but compared with text'),
-    });
+  it('reads an attribute as text where it is compared with quoted text', async () => {
+    expect(await filter("level=='2'")).toMatchObject({ output: expect.stringMatching(/^[^\n]*level 2;\n$/) });
   });
 
   it.each([

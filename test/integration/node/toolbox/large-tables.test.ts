@@ -49,7 +49,7 @@ function run(blockBytesMax: number, tool: (out: LineWriter, workspace: TableWork
   return readFileSync(join(scratch.path, 'out'), 'latin1').split('\n').slice(0, -1);
 }
 
-it.each(['1,1', '2,2r', '1,1n', '2,2nr', '3,3 1,1nr 2,2r', '9,9'])('sorts by %s like coreutils', (text) => {
+it.each(['1,1', '2,2r', '3,3 1,1r 2,2r', '9,9'])('sorts by %s like coreutils', (text) => {
   const cell = () => times(random.between(0, 4), () => random.pick(CELL_PARTS)).join('');
   const input = store('in', [
     ...times(4000, () => times(random.between(1, 3), cell)),
@@ -64,6 +64,32 @@ it.each(['1,1', '2,2r', '1,1n', '2,2nr', '3,3 1,1nr 2,2r', '9,9'])('sorts by %s 
     const sorted = run(bytes, (out, workspace) => runSortTool(input, out, ['0', ...keys], workspace));
     expect(sorted).toEqual(expected.split('\n').filter(Boolean));
   }
+});
+
+it.each([
+  ['1,1n', '1,1g', []],
+  ['2,2nr 1,1n', '2,2gr 1,1g', []],
+  ['1,1g', '1,1g', ['', 'NA', '.', '0x1F', '-0xa', '1e3x', 'info']],
+  ['2,2gr 3,3g 1,1g', '2,2gr 3,3g 1,1g', ['', 'NA', '-', '7e']],
+])('sorts numbers by %s like coreutils by %s', (ours, theirs, others) => {
+  const digits = (max: number) => times(random.between(1, max), () => random.pick([...'00019'])).join('');
+  const cell = () => {
+    if (random.next() < 0.1) return random.pick(['inf', '-Inf', '+Infinity', '0', '-0.0', ...others]);
+    const size = random.pick([digits(6), `${digits(3)}.`, `.${digits(5)}`, `${digits(4)}.${digits(4)}`]);
+    const exponent = random.pick(['', '', `e${digits(1)}`, `E-${digits(3)}`, `e+${random.between(55, 70)}`]);
+    return random.pick(['', '', '-', '+', ' ']) + size + exponent;
+  };
+  const input = store(
+    'in',
+    times(4000, () => [cell(), cell()]),
+  );
+  const flags = ['-t', '\t', ...theirs.split(' ').flatMap((key) => ['-k', key])];
+  const expected = execFileSync('sort', [...flags, input], {
+    env: { ...process.env, LC_ALL: 'C' },
+    encoding: 'latin1',
+  });
+  const sorted = run(5000, (out, workspace) => runSortTool(input, out, ['0', ...ours.split(' ')], workspace));
+  expect(sorted).toEqual(expected.split('\n').filter(Boolean));
 });
 
 it.each(BLOCK_BYTES)('lists and counts the texts of groups with blocks of %i bytes', (bytes) => {
@@ -163,19 +189,29 @@ it.each([500, ...BLOCK_BYTES])(
   },
 );
 
-it.each(['not c1>5', 'c1>5 or c2>0', 'c2>0 or abs(c1)>5', '1/float(c1)', '[int(c1[i]) for i in [c2]]'])(
-  'evaluates %s for a line regardless of the errors of earlier lines',
-  (source) => {
-    const lines = times(50, () => `${random.pick(['NA', '', '1x', '0', '9'])}\t${random.pick(['0', '1', '.'])}`);
-    const evaluate = (expression: TabularRowExpression, line: string) => expression.evaluateLine(line, ['str', 'int']);
-    const shared = new TabularRowExpression(source);
-    for (const line of lines) expect(evaluate(shared, line)).toEqual(evaluate(new TabularRowExpression(source), line));
-  },
-);
+function compile(source: string, types: string[]): TabularRowExpression {
+  const expression = new TabularRowExpression(source);
+  expression.setColumns((column) => ({ type: types[column - 1], holdsText: () => false }));
+  return expression;
+}
+
+it.each([
+  'not c1>5',
+  'c1>5 or c2>0',
+  'c2>0 or int(c1)>5 or c2<1',
+  'c2>0 or abs(c1)>5',
+  '1/float(c1)',
+  '[int(c1[i]) for i in [c2]]',
+])('evaluates %s for a line regardless of the errors of earlier lines', (source) => {
+  const lines = times(50, () => `${random.pick(['NA', '', '1x', '0', '9'])}\t${random.pick(['0', '1', '.'])}`);
+  const shared = compile(source, ['str', 'int']);
+  for (const line of lines)
+    expect(shared.evaluateLine(line)).toEqual(compile(source, ['str', 'int']).evaluateLine(line));
+});
 
 it.each(['str', 'float'])('creates one error for all equal missing values in a column of type %s', (type) => {
-  const expression = new TabularRowExpression('c1>=0 and c2>5');
-  expect(new Set(times(10, (index) => expression.evaluateLine(`${index}\tNA`, ['int', type]))).size).toBe(1);
+  const expression = compile('c1>=0 and c2>5', ['int', type]);
+  expect(new Set(times(10, (index) => expression.evaluateLine(`${index}\tNA`))).size).toBe(1);
 });
 
 it('reads and prints short numbers exactly as the general algorithms do', () => {

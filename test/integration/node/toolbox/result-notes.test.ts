@@ -1,6 +1,6 @@
 /**
- * Where 0.2.0 and 0.3.0 give different results, a tool keeps the bytes of 0.3.0 and explains them in the dataset's Info
- * (decision 097). Results with all digits are those of Python's `statistics` module.
+ * Where one of Galaxy's conventions may surprise, a tool explains it in the dataset's Info. Results with all digits are
+ * those of Python's `statistics` module.
  */
 import { beforeAll, describe, expect, it } from 'vitest';
 import { getLegacyToolVersions } from '../../../../node/toolbox/parameters/former.js';
@@ -21,7 +21,7 @@ const DATASET = { src: 'hda', id: fakeDatasetId(1) };
 /** Runs a tool on a table of two text columns and a numeric one. Returns the output, and as much text as Info shows. */
 async function run(tool: string, inputs: JsonObject, table: string, version?: string) {
   const metadata = { columns: 3, column_types: ['str', 'str', 'int'] };
-  const datasets = { input: DATASET, input1: DATASET, input2: DATASET, tabular: DATASET };
+  const datasets = { input: DATASET, input1: DATASET, input2: DATASET };
   const data = [{ text: bytes(table), extension: 'tabular', metadata }];
   const result = await runTool(toolbox, tool, { ...datasets, ...inputs }, data, version);
   expect(result).toMatchObject({ exitCode: 0, stderr: '' });
@@ -36,10 +36,8 @@ async function check(...[tool, inputs, table, output, info]: Case) {
 
 const grouped = (optype: string, more = {}) => ({ operations: [{ optype, opcol: 3, ...more }] });
 const WORDS = 'a cat;cats;dog;';
-const CELLS = 'a|9|9;b|.|1;c|10|10;';
 const LARGE = 'a|x|1234567;a|x|1234570;';
 const TITLES = '#sum|mean|stdev|0%|25%|50%|75%|100%';
-const AS_TEXT = /^c2 was compared as text.* 1 line.*write float\(c2\)\.\nKept/;
 const ONE_MISSED = /^1 line.*\\<.*Write \\b .* repetition\./;
 
 describe('the Info of a result', () => {
@@ -49,15 +47,6 @@ describe('the Info of a result', () => {
     ['Grep1', { pattern: 'cat\\>', invert: '-v' }, WORDS, WORDS, ONE_MISSED],
     ['Grep1', { pattern: '\\<cat', keep_header: true }, WORDS, 'a cat;', ONE_MISSED],
     ['Grep1', { pattern: "\\`dog\\'" }, WORDS, '', ONE_MISSED],
-    ['Filter1', { cond: 'c2==9' }, CELLS, '', AS_TEXT],
-    ['Filter1', { cond: 'c2!=9' }, CELLS, CELLS, AS_TEXT],
-    ['Filter1', { cond: "c2 in (8, 9) or c1=='b'" }, CELLS, 'b|.|1;', AS_TEXT],
-    ['Filter1', { cond: "c2 in (9, '.')" }, CELLS, 'b|.|1;', /^c2 was compared as text.* 1 line.*Quote the numbers/],
-    ['Filter1', { cond: 'c2*2==18' }, CELLS, '', AS_TEXT],
-    ['Filter1', { cond: 'c2==c3' }, 'a|9|9;', '', AS_TEXT],
-    ['Filter1', { cond: 'c1>c2' }, '10|9;.|.;', '', /^c1, c2 were compared as text.*float\(c1\), float\(c2\)/],
-    ['Filter1', { cond: "c3=='9'" }, CELLS, '', /^c3 was read as numbers.* 1 line.*without quotes/],
-    ['Filter1', { cond: 'c2==9 and c3>0' }, `a|9|1;b|1|${'x'.repeat(300)};`, '', AS_TEXT],
     ['Grouping1', grouped('mean'), LARGE, 'a|1.23457e+06;', /^Results were rounded.*2\.2\.0/],
     ['Grouping1', grouped('std'), LARGE, 'a|1.5;', /^The standard deviation divides by n\..*2\.2\.0.*\nGrouped/],
     ['Grouping1', grouped('mean', { opround: 'yes' }), LARGE, 'a|1234568;', /^Halves/],
@@ -69,12 +58,7 @@ describe('the Info of a result', () => {
       /six digits.*1\.2\.0/,
     ],
     ['Count1', { column: '1' }, '#c;a;;', '1|;1|#c;1|a;', /include 2 comment or blank/],
-    ['Count1', { column: '1', delim: 'Sp' }, 'a|b;', '1|a|b;', /each single space/],
-    ['sort1', { column: 3 }, 'b|x|1;a|x|1;', 'a|x|1;b|x|1;', /^Ties/],
-    ['sort1', { style: 'alpha', order: 'ASC' }, 'B;a;', 'a;B;', /ignores case/],
     ['comp1', {}, 'b;a;', 'a;b;', /sorted by column 1/],
-    ['tabular_to_csv', {}, 'a|b|;c|d|e;', 'a,b\r;c,d,e\r;', /empty last cells.* 1 line/],
-    ['random_lines1', { seed_source: { seed_source_selector: 'set_seed', seed: '1' } }, 'a;', 'a;', /0\.2\.0/],
   ])('explains %s %j', check);
 
   it.each<Case>([
@@ -84,33 +68,11 @@ describe('the Info of a result', () => {
     ['Grep1', { pattern: '^[^\\<]*$' }, '<a;b;', 'b;', /^$/],
     ['Grep1', { pattern: '\\\\<cat' }, WORDS, '', /^$/],
     ['Grep1', { pattern: '\\<+(?<=\\<)cat' }, '<cat;', '<cat;', /^$/],
-    ['Filter1', { cond: 'float(c2)==9' }, CELLS, 'a|9|9;', /^Kept/],
-    ['Filter1', { cond: "c2 in (8, '9')" }, CELLS, 'a|9|9;', /^Kept/],
-    ['Filter1', { cond: "c3 in (9, 'X')" }, CELLS, 'a|9|9;', /^Kept/],
-    ['Filter1', { cond: 'c2==11' }, CELLS, '', /^Kept/],
-    ['Filter1', { cond: "c2=='9' or c3==10" }, CELLS, 'a|9|9;c|10|10;', /^Kept/],
-    ['Filter1', { cond: "c1+c2=='12'" }, '1|2;', '1|2;', /^Kept/],
-    ['Filter1', { cond: 'c1==c2' }, 'nan|nan;7|7;a|b;', 'nan|nan;7|7;', /^Kept/],
-    ['Filter1', { cond: 'c2==9 and sum(range(10**12))' }, CELLS, '', /^Kept/],
     ['Grouping1', grouped('mean'), 'a|x|1;a|x|2;', 'a|1.5;', /^Grouped/],
     ['Summary_Statistics1', { cond: 'c1' }, '1;2;3;', `${TITLES};6|2|1|1|1.5|2|2.5|3;`, /^Summary/],
     ['Count1', { column: '1', delim: 'Sp' }, 'a b;a c;', '2|a;', /^$/],
-    ['sort1', { column: 3, header_lines: 1 }, 'h;a|x|1;b|x|1;c|x|2', 'h;c|x|2;a|x|1;b|x|1;', /^$/],
     ['comp1', {}, 'a;b;', 'a;b;', /^$/],
-    ['tabular_to_csv', {}, 'a||b\r;', 'a,,b\r;', /^$/],
   ])('has no note for %s %j', check);
-
-  it.each([
-    ['distinct keys', '', /^$/],
-    ['a tie', 'z|x|7;', /^Ties/],
-    ['a blank line', ';', /blank lines are omitted/],
-  ])('of a large Sort with %s is found without a second sort', async (_, extra, note) => {
-    const rows = Array.from({ length: 1100 }, (_, index) => `a|${'x'.repeat(1000)}|${index};`);
-    // The missing last line break makes the output as long as an input with one blank line.
-    const table = `h;${extra}${rows.join('')}`.slice(0, -1);
-    const { info } = await run('sort1', { column: 3, header_lines: 1 }, table);
-    expect(info).toMatch(note);
-  });
 
   it('explains a pattern that lists many words', () =>
     check('Grep1', { pattern: `${'\\<gene\\>|'.repeat(1000)}\\<cat\\>` }, WORDS, '', ONE_MISSED));
