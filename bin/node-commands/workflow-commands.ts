@@ -73,7 +73,7 @@ Example:
         async (signal) => {
           const { folder } = optionsOf(flags);
           const definition = await read(file, signal);
-          const { planWorkflowInputs } = await import('./workflow/inputs.js');
+          const { listPlannedPairs, planWorkflowInputs } = await import('./workflow/inputs.js');
           const inputs = planWorkflowInputs(definition, flags.input, localInputFileSystem, flags.datatype, flags.dbkey);
           const print = (line: string) => printNotice(sanitiseForDisplay(line));
           const { missing, changes } = await queryToolAvailability(folder, definition);
@@ -87,6 +87,9 @@ Example:
           const { problems, corrections } = await queryWorkflowProblems(folder, definition, flags, inputs);
           if (problems.length > 0) throw workflowCommandErrors('cannot-run', { reason: problems.join('; ') });
           for (const line of corrections) printNotice(sanitiseListForDisplay(line));
+          const pairs = listPlannedPairs(inputs);
+          for (const { name, forward, reverse } of pairs)
+            print(`Pair ${name}: ${forward} (forward), ${reverse} (reverse)`);
           const { runWorkflow } = await import('./workflow/run.js');
           const { output, user, history, allowToolStateCorrections: isCorrected } = flags;
           const reporter = {
@@ -99,7 +102,7 @@ Example:
             reporter,
             signal,
           );
-          printResult(flags, run, () => runText(run));
+          printResult(flags, { ...run, pairs }, () => runText(run));
           return run.ok ? 0 : 1;
         },
         {

@@ -10,6 +10,7 @@ import { getInputConstraints } from '../../../node/workflows/invocations/input-r
 import { validateWorkflowInputValue } from '../../../node/workflows/invocations/input-value.js';
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { workflowCommandErrors } from './errors.js';
+import { type MateFiles, pairMateFiles, removeExtensions } from './mates.js';
 
 export interface WorkflowInputFileSystem {
   kindOf(path: string): 'file' | 'folder' | undefined;
@@ -40,6 +41,8 @@ export type PlannedWorkflowInput =
       type: string;
       elements: PlannedWorkflowInputElement[];
     } & UploadAttributes);
+
+export type PlannedWorkflowInputPair = { input: string } & MateFiles;
 
 interface Input {
   index: number;
@@ -155,12 +158,14 @@ function planInput({ index, step, name }: Input, texts: string[], disk: Workflow
     return { step: index, kind: 'file', path: paths[0] as string };
   }
   const type = chooseInputCollectionType(step);
-  return { step: index, kind: 'collection', name, type, elements: elementsOf(type, paths, invalid) };
+  const isListed = texts.every((path) => disk.kindOf(path) === 'file');
+  return { step: index, kind: 'collection', name, type, elements: elementsOf(type, paths, isListed, invalid) };
 }
 
 function elementsOf(
   type: string,
   paths: readonly string[],
+  isListed: boolean,
   invalid: (reason: string) => Error,
 ): PlannedWorkflowInputElement[] {
   if (type === 'list') {
@@ -175,20 +180,27 @@ function elementsOf(
   }
   if (type === 'paired') {
     if (paths.length !== 2) throw invalid('expects a pair of files: forward, then reverse');
-    return pair(paths[0] as string, paths[1] as string);
+    if (isListed) return pair(paths[0] as string, paths[1] as string);
   }
-  if (paths.length % 2 !== 0) throw invalid(`expects pairs of files, but was given an odd number (${paths.length})`);
-  const pairs = Array.from({ length: paths.length / 2 }, (_, at): PlannedWorkflowInputElement => {
-    const [forward, reverse] = [paths[2 * at] as string, paths[2 * at + 1] as string];
-    const name = pairName(stem(basename(forward)), stem(basename(reverse)));
-    if (name === undefined) {
-      throw invalid(
-        `expects alternating forward and reverse files, but the names ${forward} and ${reverse} do not form a pair`,
-      );
-    }
-    return { name, of: pair(forward, reverse) };
+  const mates = pairMateFiles(paths, isListed);
+  if ('wrong' in mates) throw invalid(mates.wrong);
+  if (type === 'paired') return mates.flatMap(({ forward, reverse }) => pair(forward, reverse));
+  return unique(
+    mates.map(({ name, forward, reverse }) => ({ name, of: pair(forward, reverse) })),
+    invalid,
+  );
+}
+
+/** Lists the pairs of files in the planned inputs, so that the user can check them. */
+export function listPlannedPairs(inputs: readonly PlannedWorkflowInput[]): PlannedWorkflowInputPair[] {
+  return inputs.flatMap((input) => {
+    if (input.kind !== 'collection' || input.type === 'list') return [];
+    const pairs = input.type === 'paired' ? [{ name: input.name, of: input.elements }] : input.elements;
+    return pairs.map(({ name, of }) => {
+      const [forward, reverse] = (of as PlannedWorkflowInputElement[]).map((mate) => mate.of as string);
+      return { input: input.name, name, forward: forward as string, reverse: reverse as string };
+    });
   });
-  return unique(pairs, invalid);
 }
 
 function pair(forward: string, reverse: string): PlannedWorkflowInputElement[] {
@@ -198,25 +210,10 @@ function pair(forward: string, reverse: string): PlannedWorkflowInputElement[] {
   ];
 }
 
-/**
- * Returns the sample name of a forward/reverse pair (`sample` for `sample_R1` and `sample_R2`), or undefined if the
- * names are not a pair.
- */
-function pairName(forward: string, reverse: string): string | undefined {
-  const at = forward.split('').findIndex((one, index) => one !== reverse[index]);
-  const isPair = at > 0 && forward.slice(at + 1) === reverse.slice(at + 1);
-  if (!isPair || !/^(12|fr)$/i.test(`${forward[at]}${reverse[at]}`)) return undefined;
-  return forward.slice(0, at).replace(/(?:[._-](?:read|r)?)?$/i, '') || undefined;
-}
-
 /** Derives element names by removing file extensions, unless that would create duplicates. */
 function elementNames(files: readonly string[]): string[] {
-  const short = files.map(stem);
+  const short = files.map(removeExtensions);
   return new Set(short).size === short.length ? short : [...files];
-}
-
-function stem(file: string): string {
-  return file.replace(/(?<=.)\.(?:gz|bz2|xz|zip)$/i, '').replace(/(?<=.)\.[A-Za-z]\w{0,15}$/, '');
 }
 
 function unique(

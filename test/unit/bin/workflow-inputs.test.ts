@@ -1,5 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { planWorkflowInputs, type WorkflowInputFileSystem } from '../../../bin/node-commands/workflow/inputs.js';
+import {
+  listPlannedPairs,
+  planWorkflowInputs,
+  type WorkflowInputFileSystem,
+} from '../../../bin/node-commands/workflow/inputs.js';
 import {
   formatWorkflowCheck,
   listWorkflowToolVersions,
@@ -90,10 +94,11 @@ describe('inputs of a workflow on the command line', () => {
       { name: 'reverse', of: 'x/s_R2.fastq.gz' },
     ];
     expect(plan('pairs=x')[1]).toMatchObject({ type: 'list:paired', elements: [{ name: 's', of: pair }] });
-    expect(() => plan('pairs=z')).toThrow('the names z/a_1.fq and z/b_1.fq do not form a pair');
-    expect(() => plan('pairs=r.fq')).toThrow(
-      'The input "pairs" expects pairs of files, but was given an odd number (1).',
-    );
+    expect(() => plan('pairs=z')).toThrow('the names of its files, such as z/a_1.fq, do not form any');
+    expect(() => plan('pairs=r.fq')).toThrow('r.fq has no single mate');
+    expect(listPlannedPairs(plan('pairs=x', 'samples=y'))).toEqual([
+      { input: 'pairs', name: 's', forward: 'x/s_R1.fastq.gz', reverse: 'x/s_R2.fastq.gz' },
+    ]);
   });
 
   it.each([
