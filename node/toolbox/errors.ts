@@ -11,6 +11,11 @@ export const toolErrors = defineErrors('toolbox', {
     say: 'The template at {file}, line {line}, cannot be rendered: {reason}.',
     mend: 'Check the tool parameters. If they are correct, the administrator needs to fix the wrapper and reload the tools.',
   },
+  'unsafe-text': {
+    kind: 'bad-request',
+    say: 'The tool would copy special characters from {parameters} into {place}, where they could run as code.',
+    mend: 'Remove characters such as quotes, $, &, ;, <, > and line breaks from the value, and run the tool again.',
+  },
   'no-index': {
     kind: 'bad-request',
     say: 'The tool needs an index of dataset {hid}, and none could be built.',

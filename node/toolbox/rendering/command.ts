@@ -40,50 +40,48 @@ export interface JobCommandPaths {
   now?: number;
 }
 
-const ESCAPED_TEXT_NOTICE = `echo 'Special characters in a text parameter were replaced, because they could run as code.'\n`;
 const CONFIG_FOLDER = '.configs';
 
-/** @throws `toolbox/template`, also if text that a template read from a file could run as code */
+/** @throws `toolbox/template`, also if text from a file could run as code; `toolbox/unsafe-text` if a parameter's could */
 export function renderJobCommand(
   tool: LoadedTool,
   job: ExpandedJobParameters,
   deps: ToolOutputPlanDeps,
   files: JobCommandPaths,
 ): RenderedJobCommand {
-  const renderChecked = (keepsRawText: boolean, notice = ''): RenderedJobCommand => {
+  const renderChecked = (rawParameters: Set<string> | undefined) => {
     const tracer = new FileTextTracer();
-    const { rendered, texts } = renderTemplates(tool, job, deps, files, { tracer, keepsRawText, notice });
-    if (!tracer.hasRead && !tracer.hasRawText) return rendered;
+    const { rendered, texts } = renderTemplates(tool, job, deps, files, { tracer, rawParameters });
+    if (!tracer.hasRead && !tracer.hasRawText) return { rendered, tracer };
     let marked: RenderedTexts | undefined;
     try {
-      marked = renderTemplates(tool, job, deps, files, {
-        tracer: new FileTextTracer(true),
-        keepsRawText,
-        notice,
-      }).texts;
+      marked = renderTemplates(tool, job, deps, files, { tracer: new FileTextTracer(true), rawParameters }).texts;
     } catch (error) {
       if (!isDomainError(error)) throw error;
     }
-    const place = findUnsafeFileText(texts, marked, tracer);
-    if (place === undefined) return rendered;
-    // Galaxy never sanitises `.value`. A node does so only if the text could otherwise run as code.
-    if (tracer.hasRawText) return renderChecked(false, ESCAPED_TEXT_NOTICE);
-    const reason = `it would copy special characters, such as quotes, semicolons or line breaks, from an input file into ${place}, where they could run as code. Remove them from the file`;
-    throw toolErrors('template', {
-      file: tool.command?.spot.file ?? tool.file,
-      line: tool.command?.spot.line ?? 0,
-      reason,
-    });
+    return { rendered, tracer, place: findUnsafeFileText(texts, marked, tracer) };
   };
-  return renderChecked(!tool.bundled);
+  const rawParameters = new Set<string>();
+  const { rendered, tracer, place } = renderChecked(tool.bundled ? undefined : rawParameters);
+  if (place === undefined) return rendered;
+  // If the job has text of both kinds, a rendering with sanitised parameters shows which is at fault.
+  if (tracer.hasRawText && !(tracer.hasRead && renderChecked(undefined).place))
+    throw toolErrors('unsafe-text', { parameters: [...rawParameters].join(' or '), place });
+  const reason = `it would copy special characters, such as quotes, semicolons or line breaks, from an input file into ${place}, where they could run as code. Remove them from the file`;
+  throw toolErrors('template', {
+    file: tool.command?.spot.file ?? tool.file,
+    line: tool.command?.spot.line ?? 0,
+    reason,
+  });
 }
 
+/** `rawParameters` collects the labels of the parameters whose text was not sanitised. Without it, all text is. */
 function renderTemplates(
   tool: LoadedTool,
   job: ExpandedJobParameters,
   deps: ToolOutputPlanDeps,
   files: JobCommandPaths,
-  { tracer, keepsRawText, notice }: { tracer: FileTextTracer; keepsRawText: boolean; notice: string },
+  { tracer, rawParameters }: { tracer: FileTextTracer; rawParameters: Set<string> | undefined },
 ): { rendered: RenderedJobCommand; texts: RenderedTexts } {
   const { command } = tool;
   if (!command) throw toolErrors('foreign', { tool: tool.id });
@@ -101,7 +99,12 @@ function renderTemplates(
     ...paths,
     origin: createDatasetOriginLookup(deps.context),
     edamFormat: deps.edamFormat,
-    traceRawText: keepsRawText ? (text) => tracer.readRawText(text) : undefined,
+    traceRawText:
+      rawParameters &&
+      ((text, { label, name }) => {
+        rawParameters.add(`“${label || name}”`);
+        return tracer.readRawText(text);
+      }),
   });
   names.set('__app__', createGalaxyAppStub(deps.context));
   names.set('__get_data_table_entry__', createTableEntryLookup(deps.context));
@@ -157,7 +160,7 @@ function renderTemplates(
   const outputFolders = plan.outputs.map(({ name }) => dirname(files.outputPath(name)));
   const copying = /\bcp\s/.test(full) ? writableCopies([files.workFolder, ...outputFolders]) : '';
   const rendered: RenderedJobCommand = {
-    script: `${WRAPPER_SCRIPT_HEADER}${notice}${folders}${copying}${command.strict ? 'set -e\n' : ''}${full}\n`,
+    script: `${WRAPPER_SCRIPT_HEADER}${folders}${copying}${command.strict ? 'set -e\n' : ''}${full}\n`,
     commandLine: full,
     configFiles: [...Array.from(scratch.files, ([path, text]) => ({ path, text })), ...managerFiles],
     environment,

@@ -29,7 +29,7 @@ import {
   TemplateDatasetList,
   TemplateInputCollection,
 } from './collection-value.js';
-import { TemplateParameterValue } from './parameter-text.js';
+import { type RawTextTracer, TemplateParameterValue } from './parameter-text.js';
 import { GALAXY_URL_FOR_TEMPLATES } from './server-values.js';
 import {
   type DatatypeMatcher,
@@ -48,8 +48,8 @@ export interface ToolTemplateVariableOptions extends TemplateDatasetDetailLookup
    */
   purpose: 'command' | 'label' | 'filter';
   inputPath(dataset: string): string;
-  /** Lets `.value` of a text skip the sanitiser. The caller must check where the text ends up. */
-  traceRawText?: ((text: string) => string) | undefined;
+  /** Lets `.value` skip the sanitiser. The caller must check where the text ends up. */
+  traceRawText?: RawTextTracer | undefined;
 }
 
 export interface ToolTemplateVariableDeps {

@@ -30,7 +30,6 @@ import {
 } from '../parameters/dynamic-options.js';
 import { flattenOptionTree } from '../parameters/parameter-value.js';
 import { decodeFloatFromJson } from '../parameters/python-number.js';
-import type { ToolParameterSanitizer } from '../parameters/sanitizer.js';
 import type { DrillDownOptionNode } from '../tool.js';
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
 import { jsonToPyValue } from './template-values.js';
@@ -45,6 +44,9 @@ export function formatColorParameter({ attributes, sanitize }: LoadedToolParamet
   return `(${[0, 2, 4].map((at) => Number.parseInt(stored.slice(-6).slice(at, at + 2), 16)).join(', ')})`;
 }
 
+/** Records that a template got a parameter's text without its sanitiser, and returns the text to use. */
+export type RawTextTracer = (text: string, parameter: LoadedToolParameter) => string;
+
 export class TemplateParameterValue extends TemplateHostObject {
   readonly typeName: string;
   private readonly stored: JsonValue;
@@ -52,8 +54,7 @@ export class TemplateParameterValue extends TemplateHostObject {
     private readonly parameter: LoadedToolParameter,
     stored: JsonValue,
     private readonly source: DynamicOptionsContext,
-    /** If given, `.value` of a text is not sanitised, but passed through this function. */
-    private readonly traceRawText?: (text: string) => string,
+    private readonly traceRawText?: RawTextTracer,
   ) {
     super();
     this.stored = stored === null && parameter.optionalInferred && !parameter.emptyIsNone ? '' : stored;
@@ -89,11 +90,17 @@ export class TemplateParameterValue extends TemplateHostObject {
     return this.values().map((value) => this.parameter.sanitize(value));
   }
 
-  /** Returns one selected value: unchanged if it is a static option of the wrapper, otherwise sanitised. */
+  /** Returns one selected value: unchanged if it is a static option of the wrapper, which needs no check. */
   private one(value: string): string {
     const { parameter } = this;
     const isOwn = parameter.dynamic === undefined && parameter.options?.some((option) => option.value === value);
-    return parameter.type === 'select' && isOwn ? value : parameter.sanitize(value);
+    return parameter.type === 'select' && isOwn ? value : this.raw(value);
+  }
+
+  /** Returns text that Galaxy does not sanitise. It is sanitised only if no tracer follows it. */
+  private raw(text: string): string {
+    const sanitized = this.parameter.sanitize(text);
+    return sanitized === text ? text : (this.traceRawText?.(text, this.parameter) ?? sanitized);
   }
 
   private values(): string[] {
@@ -171,9 +178,7 @@ export class TemplateParameterValue extends TemplateHostObject {
         if (Array.isArray(stored)) return this.values().map((value) => this.one(value));
         if (typeof stored === 'string' && parameter.type !== 'float') {
           if (parameter.type === 'color') return formatColorParameter(parameter, stored);
-          const sanitized = parameter.sanitize(stored);
-          const isRaw = sanitized !== stored && TEXT_TYPES.has(parameter.type);
-          return (isRaw ? this.traceRawText?.(stored) : undefined) ?? sanitized;
+          return this.one(stored);
         }
         return parameter.type === 'float' && stored !== null
           ? new PyFloat(decodeFloatFromJson(stored))
@@ -198,17 +203,14 @@ export class TemplateParameterValue extends TemplateHostObject {
     }
   }
 
-  /**
-   * Returns a string method that runs on the raw input, as in Galaxy (so that it can split at newlines), and sanitises
-   * its result.
-   */
+  /** Returns a string method that runs on the raw input, as in Galaxy, so that it can split at newlines. */
   private method(name: string, stored: string): PyValue | undefined {
     const { sanitize } = this.parameter;
     if (!PYTHON_STRING_METHODS.has(name) || sanitize(stored) === stored) return undefined;
     return new PyCallable(name, (args, meter) => {
       const method = getBoundMethod(stored, name, meter);
       if (!method) throw attributeError(`'str' object has no attribute '${name}'`);
-      return sanitizeResult(method.call(args, meter), sanitize);
+      return mapResultTexts(method.call(args, meter), (text) => this.raw(text));
     });
   }
 
@@ -241,11 +243,11 @@ export class TemplateParameterValue extends TemplateHostObject {
   }
 }
 
-/** Sanitises the result of a string method: a string, or a list or tuple of strings. */
-function sanitizeResult(value: PyValue, sanitize: ToolParameterSanitizer): PyValue {
-  if (typeof value === 'string') return sanitize(value);
-  if (Array.isArray(value)) return value.map((one) => sanitizeResult(one, sanitize));
-  return value instanceof PyTuple ? new PyTuple(value.items.map((one) => sanitizeResult(one, sanitize))) : value;
+/** Changes the result of a string method: a string, or a list or tuple of strings. */
+function mapResultTexts(value: PyValue, change: (text: string) => string): PyValue {
+  if (typeof value === 'string') return change(value);
+  if (Array.isArray(value)) return value.map((one) => mapResultTexts(one, change));
+  return value instanceof PyTuple ? new PyTuple(value.items.map((one) => mapResultTexts(one, change))) : value;
 }
 
 /** Returns the leaf values below a drill_down option, or its own value if it is a leaf. */

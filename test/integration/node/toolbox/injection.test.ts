@@ -13,6 +13,7 @@ import { getJobRunFolderPaths } from '../../../../node/jobs/run-spec.js';
 import type { DatasetDiscoveryRule } from '../../../../node/toolbox/tool.js';
 import { parseXml } from '../../../../node/toolbox/wrapper/wrapper-xml.js';
 import type { JsonObject } from '../../../../protocol/account/entry.js';
+import { isDomainError } from '../../../../protocol/runtime/errors.js';
 import {
   createFixtureContext,
   getLoadProblems,
@@ -75,6 +76,27 @@ async function echoQuoted(inputs: string, values: string[], given: Record<string
   return single;
 }
 
+/** Runs a command. Returns undefined if the job is rejected because a parameter's raw text could run as code. */
+async function runUnlessUnsafe(...args: Parameters<typeof runWrapper>) {
+  try {
+    return await runWrapper(...args);
+  } catch (error) {
+    if (isDomainError(error, 'toolbox/unsafe-text')) return undefined;
+    throw error;
+  }
+}
+
+/** Asserts that an expression which Galaxy does not sanitise is either rejected, or printed unchanged in both quotes. */
+async function expectRawOrRejected(inputs: string, value: string, given: JsonObject, fixture?: ToolFixture) {
+  for (const word of [`'${value}'`, `"${value}"`]) {
+    const result = await runUnlessUnsafe({ inputs, command: `printf '%s\\n' ${word} > '$out'` }, given, fixture);
+    if (result === undefined) continue;
+    expect({ left: result.left, exitCode: result.exitCode }).toEqual({ left: [], exitCode: 0 });
+    // The lines of a command are joined, so a line break arrives as a space.
+    expect(result.outputs.out?.replace(/\s/g, '')).toBe(String(given.v).replace(/\s/g, ''));
+  }
+}
+
 it('the canary detects an injection when a wrapper disables the sanitizer', async () => {
   const inputs = '<param name="v" type="text"><sanitizer sanitize="false"/></param>';
   const result = await runWrapper({ inputs, command: "echo '$v' > '$out'" }, { v: "'; touch canary; '" });
@@ -90,39 +112,36 @@ describe('user-supplied text', () => {
 
   it.each(HOSTILE)('%j stays one argument after template methods and functions', async (text) => {
     const what = [
-      "${$v.replace('zz', 'z')}",
-      '${$v.strip()}',
-      "${','.join($v.split())}",
       "${'%s' % $v}",
       "${'{}'.format($v)}",
       '${str($v)[0:]}',
       "${'' + $v}",
       '${list([$v])[0]}',
       "${str($v).replace('X', '')}",
-      "${$v.partition('q')[0]}${$v.partition('q')[2]}",
     ];
-    await echoQuoted('<param name="v" type="text"/>', what, { v: text });
+    const inputs = '<param name="v" type="text"/>';
+    await echoQuoted(inputs, what, { v: text });
+    for (const value of [
+      "${$v.replace('zz', 'z')}",
+      '${$v.strip()}',
+      "${' '.join($v.split())}",
+      "${$v.partition('q')[0]}${$v.partition('q')[2]}",
+    ])
+      await expectRawOrRejected(inputs, value, { v: text });
   });
 
   it.each(HOSTILE)('%j as `.value` runs no command, whatever quotes it has', async (text) => {
     const inputs = '<param name="v" type="text"/>';
-    for (const word of ["'$v.value'", '"$v.value"']) {
-      const { left, exitCode, outputs } = await runWrapper(
-        { inputs, command: `printf '%s\\n' ${word} > '$out'` },
-        { v: text },
-      );
-      expect({ left, exitCode }).toEqual({ left: [], exitCode: 0 });
-      const printed = outputs.out?.slice(0, -1);
-      // The lines of a command are joined, so a line break arrives as a space.
-      if (printed?.replace(/\s/g, '') !== text.replace(/\s/g, '')) expect(printed).toMatch(HARMLESS);
-    }
+    await expectRawOrRejected(inputs, '$v.value', { v: text });
     for (const command of [
       'echo $v.value',
       "sh -c 'echo $v.value'",
       "echo 'echo $v.value' | bash",
       'eval "echo $v.value"',
     ])
-      expect((await runWrapper({ inputs, command: `set -f; ${command} > '$out'` }, { v: text })).left).toEqual([]);
+      expect(
+        (await runUnlessUnsafe({ inputs, command: `set -f; ${command} > '$out'` }, { v: text }))?.left ?? [],
+      ).toEqual([]);
   });
 
   it.each(HOSTILE)('%j unquoted may split into arguments, but runs no command', async (text) => {
@@ -271,12 +290,8 @@ describe('text that comes from data', () => {
     if (text.startsWith('#')) return;
     const inputs = `${DATA}<param name="v" type="select"><options from_dataset="in"><column name="value" index="0"/><column name="name" index="1"/></options></param>`;
     const fixture: ToolFixture = { data: [''], context: { lines: () => [`${text}\t${text}`] } };
-    await echoQuoted(
-      inputs,
-      ['$v', '$v.value', '$v.value_label', '$v.fields.name'],
-      { in: hdaRef(1), v: text },
-      fixture,
-    );
+    await echoQuoted(inputs, ['$v', '$v.value_label', '$v.fields.name'], { in: hdaRef(1), v: text }, fixture);
+    await expectRawOrRejected(inputs, '$v.value', { in: hdaRef(1), v: text }, fixture);
   });
 
   it.each(HOSTILE)('an output label built from %j', async (name) => {

@@ -11,9 +11,10 @@ beforeAll(async () => {
   folder = await temporaryFolder();
   toolbox = await loadTestWrappers(folder.path, {
     't.xml': `<tool id="t" name="T" version="1">
-      <command detect_errors="exit_code"><![CDATA[printf '%s|' '$text' "$text" '$open' '$letters' '\${str($input.name)}' '\${text.value}' > '$out']]></command>
+      <command detect_errors="exit_code"><![CDATA[printf '%s|' '$text' "$text" '$open' '$letters' '\${str($input.name)}' '\${raw.value}' > '$out']]></command>
       <inputs>
         <param name="text" type="text" value=""/>
+        <param name="raw" type="text" value=""/>
         <param name="open" type="text" value="">
           <sanitizer><valid initial="string.printable"><remove value="'"/></valid><mapping initial="none"><add source="'" target="_Q_"/></mapping></sanitizer>
         </param>
@@ -29,24 +30,27 @@ beforeAll(async () => {
 afterAll(() => folder.remove());
 
 describe('a text parameter', () => {
-  // A third entry is the `.value` where that stays unsanitised, as in Galaxy. The command's lines are joined.
-  it.each<[given: string, seen: string, raw?: string]>([
+  // A third entry is the `.value`, which is not sanitised, or null if that is rejected. The command's lines are joined.
+  it.each<[given: string, seen: string, raw?: string | null]>([
     ['plain text 1-2=3_4.(5)/6+7*8^9,:?!', 'plain text 1-2=3_4.(5)/6+7*8^9,:?!'],
-    [`'; touch owned; '`, '__sq__X touch ownedX __sq__'],
-    ['"$(touch owned)"', '__dq__X(touch owned)__dq__'],
-    ['`touch owned`', 'Xtouch ownedX'],
+    [`'; touch owned; '`, '__sq__X touch ownedX __sq__', null],
+    ['"$(touch owned)"', '__dq__X(touch owned)__dq__', null],
+    ['`touch owned`', 'Xtouch ownedX', null],
     ['a\nb\rc\td', 'a__cn__b__cr__c__tc__d', 'a b c\td'],
-    ['${HOME} $HOME', 'X__oc__HOME__cc__ XHOME'],
+    ['${HOME} $HOME', 'X__oc__HOME__cc__ XHOME', null],
     ['<a> [b] {c} @d #e', '__lt__a__gt__ __ob__b__cb__ __oc__c__cc__ __at__d __pd__e', '<a> [b] {c} @d #e'],
     ['a\\', 'aX', 'a\\'],
     ['a|b&c~d%e', 'aXbXcXdXe', 'a|b&c~d%e'],
     ['é😀', 'XX', 'é😀'],
     ['--option', '--option'],
   ])('%j reaches the command as %j', async (given, seen, raw = seen) => {
-    const result = await runTool(toolbox, 't', { text: given, input: { src: 'hda', id: fakeDatasetId(1) } }, ['']);
+    const run = (inputs: object) =>
+      runTool(toolbox, 't', { ...inputs, input: { src: 'hda', id: fakeDatasetId(1) } }, ['']);
+    if (raw === null) await expect(run({ raw: given })).rejects.toThrow('could run as code');
+    const result = await run({ text: given, raw: raw === null ? '' : given });
     expect(result.stderr).toBe('');
     expect(result.outputs.out?.split('|').slice(0, 2)).toEqual([seen, seen]);
-    expect(result.outputs.out?.split('|').slice(5, -1).join('|')).toBe(raw);
+    expect(result.outputs.out?.split('|').slice(5, -1).join('|')).toBe(raw ?? '');
   });
 
   it('uses its custom sanitizer', async () => {
