@@ -33,6 +33,16 @@ export function findValuesWithoutToolParameter(values: JsonObject, finder: Param
   });
 }
 
+/** Returns the paths of the values that a step leaves to be set at run time. */
+export function findRuntimeValuePaths(values: JsonObject, prefix = ''): string[] {
+  return Object.entries(values).flatMap(([name, value]) => {
+    const [path, group] = [prefix + name, decodeJsonParameterGroup(value)];
+    if (isObject(group)) return group.__class__ === 'RuntimeValue' ? [path] : findRuntimeValuePaths(group, `${path}|`);
+    if (!Array.isArray(group)) return [];
+    return group.flatMap((one, index) => (isObject(one) ? findRuntimeValuePaths(one, `${path}_${index}|`) : []));
+  });
+}
+
 /** True for a connection that feeds the step's condition or only orders the steps. */
 export function isConditionOrOrderingInput({ when }: Pick<WorkflowStep, 'when'>, path: string): boolean {
   if (path === ORDER_ONLY_CONNECTION || path === 'when' || containsWholeWord(when, path)) return true;

@@ -6,9 +6,9 @@ import { addLargeMetadata } from '../dataset-attributes.js';
 import type { LoadedToolParameter } from '../loaded.js';
 import type { DrillDownOptionNode, ToolInputDataset, ToolSelectOption } from '../tool.js';
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
+import { countColumns, hasOnlyEmptyData, listCommonColumns, resolveColumnSources } from './column-choices.js';
 import { type DynamicOptionsContext, getSelectChoices } from './dynamic-options.js';
-import { listGroupTagOptions, listSelectableColumns } from './parameter-value.js';
-import { resolveParameterDatasets } from './scope.js';
+import { listGroupTagOptions } from './parameter-value.js';
 
 /** Maximum number of datasets or collections that the form offers for one parameter. */
 export const FORM_DATASET_CHOICES_MAX = 500;
@@ -86,22 +86,26 @@ export function buildColumnSelectModel(
 ): JsonObject {
   const { attributes } = parameter;
   const reference = attributes.data_ref ?? '';
-  const datasets = resolveParameterDatasets(source.scope.find(reference), source.context);
+  const datasets = resolveColumnSources(parameter, source);
   const isTrue = (name: string) => parseXmlBoolean(attributes[name], false);
   const numerical = isTrue('numerical');
-  const [first, ...others] = datasets.map((dataset) => listSelectableColumns(dataset, numerical));
-  const numbers = (first ?? []).filter((number) => others.every((list) => list.includes(number)));
-  const names = isTrue('use_header_names') && datasets[0] ? columnNames(datasets[0], source) : [];
+  const numbers = limitChoices(listCommonColumns(datasets, numerical), OPTIONS_MAX, source);
+  const table = datasets.find((dataset) => countColumns(dataset) > 0);
+  const names = isTrue('use_header_names') && table ? columnNames(table, source) : [];
+  const isUnknown = datasets.length > 0 && table === undefined && !hasOnlyEmptyData(datasets);
   const options = numbers.map((number): JsonValue => {
     const name = names[number - 1];
     return [name ? `c${number}: ${name}` : `Column: ${number}`, String(number), false];
   });
-  const chosen = value ?? (parameter.optional || numbers[0] === undefined ? null : String(numbers[0]));
+  const chosen =
+    value ?? (parameter.optional || parameter.multiple || numbers[0] === undefined ? null : String(numbers[0]));
   return {
     ...buildSelectBaseModel(parameter),
     data_ref: reference,
     numerical,
     options,
+    // The client then shows a text field. In a select without options, the user could neither see nor choose the column.
+    ...(isUnknown && { is_workflow: true }),
     value: parameter.multiple && typeof chosen === 'string' ? [chosen] : chosen,
   };
 }

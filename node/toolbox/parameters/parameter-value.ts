@@ -2,10 +2,10 @@
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { withoutControlCharacters } from '../../../protocol/runtime/text/text.js';
-import { addLargeMetadata } from '../dataset-attributes.js';
 import type { LoadedToolParameter } from '../loaded.js';
-import type { DrillDownOptionNode, ToolInputDataset, ToolSelectOption } from '../tool.js';
+import type { DrillDownOptionNode, ToolSelectOption } from '../tool.js';
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
+import { findDefaultColumn, hasOnlyEmptyData, resolveColumnSources } from './column-choices.js';
 import { isObject, tryParseToolParameterJson } from './data-reference.js';
 import { type DynamicOptionsContext, explainMissingChoices, getSelectChoices } from './dynamic-options.js';
 import { encodeFloatForJson, parsePythonFloat } from './python-number.js';
@@ -16,8 +16,6 @@ export type ParameterCheckResult = { value: JsonValue } | { wrong: string };
 const TEXT_CHARS_MAX = 32_768;
 const CHOICES_SHOWN_MAX = 10;
 const CHOICES_MAX = 20_000;
-/** Maximum number of columns offered for a column parameter. */
-const COLUMNS_MAX = 500;
 /** Galaxy accepts any text as a column of empty data. Only a word is safe, because wrappers do not quote columns. */
 const COLUMN_WORD = /^[a-z]\w{0,99}$/i;
 const TRUE = new Set(['true', 'yes', 'on', '1']);
@@ -47,7 +45,7 @@ export function getToolParameterDefault(
       if (parameter.value !== undefined)
         return parameter.multiple ? String(parameter.value).split(',') : String(parameter.value);
       if (parameter.optional) return null;
-      const first = firstColumn(parameter, source);
+      const first = findDefaultColumn(parameter, source);
       if (first === undefined) return undefined;
       return parameter.multiple ? [first] : first;
     }
@@ -64,27 +62,6 @@ export function getToolParameterDefault(
   }
 }
 
-/** Returns the default column as Galaxy does: the first selectable column of the `data_ref` dataset. */
-function firstColumn(
-  { attributes }: LoadedToolParameter,
-  { scope, context }: DynamicOptionsContext,
-): string | undefined {
-  const [dataset] = resolveParameterDatasets(scope.find(attributes.data_ref ?? ''), context);
-  const isNumerical = parseXmlBoolean(attributes.numerical, false);
-  // Without the columns' types, a guess could run the tool on another column than Galaxy would.
-  if (isNumerical && dataset?.readLargeMetadata && dataset.readLargeMetadata() === undefined) return undefined;
-  return String((dataset ? listSelectableColumns(dataset, isNumerical)[0] : undefined) ?? 1);
-}
-
-export function listSelectableColumns({ content, readLargeMetadata }: ToolInputDataset, numerical: boolean): number[] {
-  const { columns, column_types: given } = addLargeMetadata(content?.metadata, numerical ? readLargeMetadata?.() : {});
-  const count = typeof columns === 'number' ? columns : 0;
-  const types = Array.isArray(given) ? given : [];
-  return Array.from({ length: Math.min(count, COLUMNS_MAX) }, (_, index) => index + 1).filter(
-    (number) => !numerical || types.length === 0 || types[number - 1] === 'int' || types[number - 1] === 'float',
-  );
-}
-
 function noChoice({ optional }: LoadedToolParameter): JsonValue | undefined {
   return optional ? null : undefined;
 }
@@ -93,26 +70,6 @@ function defaultChoice(parameter: LoadedToolParameter, options: readonly ToolSel
   const selected = options.filter((option) => option.selected).map(({ value }) => value);
   if (parameter.multiple) return selected.length > 0 ? selected : parameter.optional ? null : [];
   return selected[0] ?? (parameter.optional ? null : options[0]?.value);
-}
-
-/**
- * Returns the default that earlier releases gave a select or boolean: its last selected option, or else its `value=`,
- * which Galaxy ignores. It is used only where a request would otherwise be rejected.
- */
-export function getFormerDefault({
-  type,
-  attributes,
-  options = [],
-  multiple,
-}: LoadedToolParameter): JsonValue | undefined {
-  if (type === 'boolean')
-    return attributes.checked === undefined && attributes.value ? parseXmlBoolean(attributes.value, false) : undefined;
-  if (type !== 'select') return undefined;
-  const selected = options.filter((option) => option.selected);
-  if (selected.length > 0) return multiple || selected.length === 1 ? undefined : selected.at(-1)?.value;
-  const named = multiple ? attributes.value?.split(',') : [attributes.value];
-  const values = options.flatMap(({ value }) => (named?.includes(value) ? value : []));
-  return multiple && values.length > 0 ? values : values[0];
 }
 
 /** Flattens a drill_down option tree, with parents before their children. */
@@ -139,16 +96,6 @@ export function checkParameterValue(
   source: DynamicOptionsContext = EMPTY_DYNAMIC_OPTIONS_CONTEXT,
 ): ParameterCheckResult {
   const given = raw === undefined ? getToolParameterDefault(parameter, source) : raw;
-  const result = checkGivenValue(parameter, given, source);
-  const former = raw === undefined && 'wrong' in result ? getFormerDefault(parameter) : undefined;
-  return former === undefined ? result : checkGivenValue(parameter, former, source);
-}
-
-function checkGivenValue(
-  parameter: LoadedToolParameter,
-  given: JsonValue | undefined,
-  source: DynamicOptionsContext,
-): ParameterCheckResult {
   if (given === undefined) return { wrong: missingValue(parameter, source) };
   const typed = checkType(parameter, given, source);
   if ('wrong' in typed) return typed;
@@ -354,18 +301,6 @@ function chooseSome(): ParameterCheckResult {
   return { wrong: 'Choose at least one of the options.' };
 }
 
-/** Whether every `data_ref` dataset has finished and is empty, so that the choice of column cannot affect a result. */
-function hasOnlyEmptyData({ attributes }: LoadedToolParameter, { scope, context }: DynamicOptionsContext): boolean {
-  const datasets = resolveParameterDatasets(scope.find(attributes.data_ref ?? ''), context);
-  return (
-    datasets.length > 0 &&
-    datasets.every(
-      ({ content }) =>
-        content?.size === 0 && !content.deferred && (content.state === 'ok' || content.state === 'empty'),
-    )
-  );
-}
-
 function checkColumn(
   parameter: LoadedToolParameter,
   given: JsonValue,
@@ -379,7 +314,7 @@ function checkColumn(
   if (values.length === 0) return parameter.optional ? { value: null } : { wrong: 'Choose a column.' };
   if (values.length > 1 && !parameter.multiple) return { wrong: 'Select exactly one column.' };
   const columns: string[] = [];
-  const acceptsWords = hasOnlyEmptyData(parameter, source);
+  const acceptsWords = hasOnlyEmptyData(resolveColumnSources(parameter, source));
   for (const value of values) {
     // The form shows a column as `c1: name`, and workflows may store that label.
     const number = /^c?(\d+)(?::.*)?$/i.exec(String(value).trim())?.[1];

@@ -178,8 +178,12 @@ function parseConditional(
 function parseParam(child: XmlElement, options: ToolParameterXmlParseOptions): LoadedToolParameter {
   const type = typeOf(child);
   const multiple = parseXmlBoolean(child.attributes.multiple, false);
-  // As in Galaxy, multi-selects are optional by default.
-  const several = multiple && ['select', 'data_column', 'genomebuild'].includes(type);
+  // As in Galaxy, multi-selects are optional by default, but columns only if the wrapper accepts a default.
+  const several =
+    multiple &&
+    (type === 'data_column'
+      ? parseXmlBoolean(child.attributes.accept_default, false)
+      : ['select', 'genomebuild'].includes(type));
   const optionsElement = childElement(child, 'options');
   const parsed = [...childElements(child, 'validator'), ...childElements(optionsElement, 'validator')].map((one) =>
     parseValidator(one, options.check ?? true, type === 'float'),

@@ -15,6 +15,7 @@ import type {
   ToolRequestExpansionOptions,
 } from '../tool.js';
 import { getAcceptedCollectionTypes } from './collection-type.js';
+import { countColumns } from './column-choices.js';
 import {
   type DataInputReference,
   isObject,
@@ -30,7 +31,7 @@ import {
   getBatchInputDimension,
   JOBS_PER_EXPANSION,
 } from './map-over.js';
-import { checkParameterValue, getFormerDefault, quoteValueForMessage } from './parameter-value.js';
+import { checkParameterValue, quoteValueForMessage } from './parameter-value.js';
 import {
   createToolRequestInterpreterBudget,
   resolveCollectionReference,
@@ -298,28 +299,6 @@ class Resolver {
   private conditional(parameter: LoadedToolParameter, given: SubmittedToolParameterValues, path: string): JsonObject {
     const { test } = parameter;
     if (!test) return {};
-    const former = getSubmittedValue(given, test.name) === undefined ? getFormerDefault(test) : undefined;
-    const isRejected = (selection: SubmittedToolParameterValues) => {
-      const trial = new Resolver(
-        this.request,
-        (at, one, raw) => getBatchInputDimension(at, one, raw, this.context)?.values[0] ?? raw,
-        this.scope.copy(),
-      );
-      trial.activeCase(parameter, test, selection, path);
-      this.values += trial.values;
-      return Object.keys(trial.errors).length > 0;
-    };
-    const formerly = { ...given, nested: { ...given.nested, [test.name]: former ?? null } };
-    const needsFormer = former !== undefined && isRejected(given) && !isRejected(formerly);
-    return this.activeCase(parameter, test, needsFormer ? formerly : given, path);
-  }
-
-  private activeCase(
-    parameter: LoadedToolParameter,
-    test: LoadedToolParameter,
-    given: SubmittedToolParameterValues,
-    path: string,
-  ): JsonObject {
     const state: JsonObject = {};
     this.one(test, given, `${path}|`, state);
     // A selector is never optional in Galaxy.
@@ -448,8 +427,8 @@ class Resolver {
   private checkColumns(parameter: LoadedToolParameter, value: JsonValue, path: string): void {
     const reference = parameter.attributes.data_ref ?? '';
     for (const dataset of resolveParameterDatasets(this.scope.find(reference), this.context)) {
-      const columns = dataset.content?.metadata.columns;
-      if (typeof columns !== 'number' || columns === 0) continue;
+      const columns = countColumns(dataset);
+      if (columns === 0) continue;
       const missing = (Array.isArray(value) ? value : [value]).find((column) => Number(column) > columns);
       if (missing === undefined) continue;
       this.errors[path] =

@@ -6,19 +6,22 @@
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput } from '../../../protocol/account/records.js';
 import type { LoadedToolParameter } from '../../toolbox/loaded.js';
-import { createParameterFinder } from '../../toolbox/parameters/finder.js';
+import { createParameterFinder, formatParameterName } from '../../toolbox/parameters/finder.js';
 import { createToolRequestInterpreterBudget } from '../../toolbox/parameters/scope.js';
 import { buildToolInstallHint } from '../../toolbox/shed/names.js';
 import type { Tool, Toolbox, ToolParameter, ToolParameterDataLookup } from '../../toolbox/tool.js';
 import { parseShedToolId } from '../../toolbox/tool-address.js';
+import { parseXmlBoolean } from '../../toolbox/wrapper/wrapper-xml.js';
 import { formatStepName, getSubworkflowInputs, isInputStepType } from '../check.js';
 import { flattenWorkflowSteps, type WorkflowDefinition, type WorkflowStep } from '../definition.js';
 import { migrateRequestedParams } from '../former-steps.js';
 import { getStepDefaults, isFileOrCollectionDefault } from '../step-defaults.js';
 import {
+  findRuntimeValuePaths,
   findUnmatchedConnections,
   findValuesWithoutToolParameter,
   isConditionOrOrderingInput,
+  isConnectedOrRuntimeValue,
   isEmptyValue,
   parseInputNameFromStepCondition,
 } from '../step-parameters.js';
@@ -48,6 +51,8 @@ interface Check {
   errorsOf(tool: Tool, state: JsonObject): Record<string, string>;
   /** Whether the user allowed defaults to replace stored values that the tool no longer accepts. */
   isCorrected: boolean;
+  /** Whether the request's values are known. A check of the workflow alone has none. */
+  hasRequest: boolean;
   /** Whether the workflow has a data manager step, which may add reference data that is missing now. */
   fillsTables: boolean;
   /** Collects the tools whose requested version should be installed to resolve a problem. */
@@ -72,6 +77,7 @@ export function* generateParameterValidation(
     toolOf: find,
     errorsOf: (tool, state) => toolbox.expand(tool, state, context, options).errors,
     isCorrected,
+    hasRequest: inputs !== undefined,
     fillsTables: flattenWorkflowSteps(definition).some((step) => find(step)?.dataManager),
     toInstall: new Set(),
   };
@@ -280,7 +286,14 @@ function valueProblems(level: Level, index: number, tool: Tool, check: Check): s
     const isTest = finder(group.slice(0, -1)).some(({ test }) => test && group + test.name === path);
     return isTest && values.length === 0 ? [group] : [];
   });
-  return Object.entries(check.errorsOf(tool, state)).flatMap(([path, reason]) => {
+  const unset = (check.hasRequest && isCertain ? findRuntimeValuePaths(step.state) : []).flatMap((path) => {
+    const [parameter] = finder(path);
+    const isGiven =
+      connected.has(path) || (Object.hasOwn(requested, path) && !isConnectedOrRuntimeValue(requested[path]));
+    if (parameter === undefined || isGiven || undecided.some((group) => path.startsWith(group))) return [];
+    return hasNoOwnDefault(parameter) ? [`needs a value at run time for ${formatParameterName(path, parameter)}`] : [];
+  });
+  const invalid = Object.entries(check.errorsOf(tool, state)).flatMap(([path, reason]) => {
     const [parameter] = finder(path);
     const isRequested = Object.hasOwn(requested, path);
     const isStored = !isRequested && (connected.get(path)?.every((value) => value === OMITTED_WORKFLOW_INPUT) ?? true);
@@ -299,6 +312,15 @@ function valueProblems(level: Level, index: number, tool: Tool, check: Check): s
       parameter.label && parameter.label !== parameter.name ? `"${parameter.label}" (${path})` : `"${path}"`;
     return [`has an invalid value for ${label}: ${reason}`];
   });
+  return [...unset, ...invalid];
+}
+
+/** Whether a required choice would fall on whichever genome, column or group comes first, since the wrapper names none. */
+function hasNoOwnDefault(parameter: ToolParameter): boolean {
+  const { type, optional, dynamic, options = [], value, attributes } = parameter as LoadedToolParameter;
+  if (optional) return false;
+  if (type === 'data_column') return value === undefined && !parseXmlBoolean(attributes.accept_default, false);
+  return type === 'group_tag' || (dynamic !== undefined && options.length === 0);
 }
 
 function dependsOnData(parameter: ToolParameter, { fillsTables }: Check): boolean {

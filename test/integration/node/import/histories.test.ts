@@ -6,7 +6,8 @@ import { findHistoriesWithoutOwner } from '../../../../node/import/records/histo
 import { GalaxyIdCipher } from '../../../../node/import/source/id-cipher.js';
 import { createToolParameterDataLookup } from '../../../../node/jobs/submit/tool-context.js';
 import { getEffectiveMetadata } from '../../../../node/toolbox/dataset-attributes.js';
-import { getToolParameterDefault, listSelectableColumns } from '../../../../node/toolbox/parameters/parameter-value.js';
+import { listSelectableColumns } from '../../../../node/toolbox/parameters/column-choices.js';
+import { getToolParameterDefault } from '../../../../node/toolbox/parameters/parameter-value.js';
 import type { ToolInputDataset } from '../../../../node/toolbox/tool.js';
 import { buildImportedAccountDraft, buildImportedServerDraft } from '../../../../protocol/account/kinds/imported.js';
 import { closeTestApis } from '../../../fixtures/node/api/data-api.js';

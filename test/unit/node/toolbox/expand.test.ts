@@ -56,7 +56,7 @@ beforeAll(async () => {
     'numbers.xml': `<tool id="numbers" name="N" version="1"><command>x</command>
       <inputs><param name="data" type="data" format="tabular"/>
       <param name="one" type="data_column" data_ref="data" numerical="true"/>
-      <param name="some" type="data_column" data_ref="data" numerical="true" multiple="true"/>
+      <param name="some" type="data_column" data_ref="data" numerical="true" multiple="true" optional="true"/>
       <param name="none" type="data_column" data_ref="data" optional="true"/></inputs></tool>`,
     'col.xml': `<tool id="col" name="C" version="1"><command>x</command>
       <inputs><param name="data" type="data" format="tabular"/><param name="column" type="data_column" data_ref="data"/>

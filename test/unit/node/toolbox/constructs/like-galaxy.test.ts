@@ -8,7 +8,6 @@ import {
   hdaRef,
   renderTestCommand,
   runForOutput,
-  runWrapper,
   type ToolFixture,
   withDataTables,
   withTool,
@@ -45,12 +44,12 @@ describe('defaults', () => {
     [param('data_column', 'force_select="false"'), 'None'],
   ])('of %s', async (inputs, expected) => expect(await render('$x', inputs)).toBe(expected));
 
-  it('of earlier releases apply where a request would otherwise be rejected', async () => {
-    expect(await render('$x', select('multiple="true" optional="false" value="b"', 'a', 'b'))).toBe('b');
+  it('do not change to make a request valid', async () => {
+    const several = select('multiple="true" optional="false" value="b"', 'a', 'b');
+    expect(await getRequestErrors({ command: 'x', inputs: several }, {})).toHaveProperty('x');
     const cases = '<when value="a"><param name="n" type="integer"/></when><when value="b"/>';
     const inputs = `<conditional name="c">${select('value="b"', 'a', 'b')}${cases}</conditional>`;
-    expect([await render('$c.x', inputs), await render('$c.x', inputs, { 'c|n': 1 })]).toEqual(['b', 'a']);
-    expect(await getRequestErrors({ command: 'x', inputs }, { 'c|x': 'a' })).toHaveProperty(['c|n']);
+    expect(await getRequestErrors({ command: 'x', inputs }, {})).toHaveProperty(['c|n']);
   });
 });
 
@@ -75,30 +74,39 @@ describe('a parameter in a template', () => {
   it.each([
     ["x --skip='$x.value'", '^[a|b]$|c$', "x --skip='^[a|b]$|c$'"],
     [`echo 'f(t='"'$x.value'"')' | x`, 'Bacteria;[Thermi];', `echo 'f(t='"'Bacteria;[Thermi];'"')' | x`],
-    // Unlike Galaxy, a node sanitises what would leave its quotes or be code.
-    ["x '$x.value'", "a';b", "x 'a__sq__Xb'"],
-    ['x $x.value', 'a;b', 'x aXb'],
-    ["awk '$x.value'", 'a;b', "awk 'aXb'"],
-    ["n=`grep -c '$x.value' in`", '`a`', "n=`grep -c 'XaX' in`"],
-    ["[[ '$x.value' -gt 0 ]]", 'a[$(b)]', "[[ 'a__ob__X(b)__cb__' -gt 0 ]]"],
-    [`python3 <<< 'print("$x.value")'`, '");a("', `python3 <<< 'print("__dq__)Xa(__dq__")'`],
-    [`echo 'x = "$x.value"' > s`, '";a;"', `echo 'x = "__dq__XaX__dq__"' > s`],
-    ["echo '/$x.value/' > p && awk -f p", 'a/;{b};/', "echo '/a/X__oc__b__cc__X//' > p && awk -f p"],
+    ["x '$x.strip()' '$x.split()[0]'", 'a>b ', "x 'a>b' 'a>b'"],
   ])('has its raw text in %s', async (command, x, expected) =>
     expect(await render(command, param('text'), { x })).toBe(expected),
   );
 
-  it.each([
-    ['{"a": "$x.value"}', 'b;c', '{"a": "b;c"}', false],
-    ['{"a": "$x.value"}', 'b", "c": "d', '{"a": "b__dq__, __dq__c__dq__: __dq__d"}', true],
-    ['a=$x.value', 'b\nc=d', 'a=b__cn__c=d', true],
-  ])('cannot add a setting to %s with %j, and the job says if it was changed', async (text, x, expected, isChanged) => {
-    const before = `<configfiles><configfile name="file">${text}</configfile></configfiles>`;
-    const { outputs, stdout } = await runWrapper(
-      { before, inputs: param('text'), command: "cp '$file' '$out'" },
-      { x },
+  it("has the raw value of a select's own option", async () => {
+    expect(await render('x $x.value', '<param name="x" type="select"><option value="&gt;">more</option></param>')).toBe(
+      'x >',
     );
-    expect([outputs.out, stdout.includes('were replaced')]).toEqual([expected, isChanged]);
+  });
+
+  it.each([
+    ["x '$x.value'", "a';b"],
+    ["x '$x.strip()'", "a';b"],
+    ['x $x.value', 'a;b'],
+    ["awk '$x.value'", 'a;b'],
+    ["n=`grep -c '$x.value' in`", '`a`'],
+    ["[[ '$x.value' -gt 0 ]]", 'a[$(b)]'],
+    [`python3 <<< 'print("$x.value")'`, '");a("'],
+    [`echo 'x = "$x.value"' > s`, '";a;"'],
+    ["echo '/$x.value/' > p && awk -f p", 'a/;{b};/'],
+  ])('is rejected, unlike in Galaxy, if it would leave its quotes or be code in %s', async (command, x) =>
+    expect(render(command, param('text', 'label="Title"'), { x })).rejects.toThrow('from “Title” into the command'),
+  );
+
+  it('cannot add a setting to a file', async () => {
+    const write = (text: string, x: string) => {
+      const before = `<configfiles><configfile name="settings">${text}</configfile></configfiles>`;
+      return runForOutput({ before, inputs: param('text'), command: "cp '$settings' '$out'" }, { x });
+    };
+    expect(await write('{"a": "$x.value"}', 'b;c')).toBe('{"a": "b;c"}');
+    await expect(write('{"a": "$x.value"}', 'b", "c": "d')).rejects.toThrow('into the file settings');
+    await expect(write('a=$x.value', 'b\nc=d')).rejects.toThrow('into the file settings');
   });
 
   it('is the empty option of a select in a JSON file', async () => {

@@ -40,6 +40,20 @@ it.each([
   );
 });
 
+it('does not choose a genome or column that the workflow leaves to run time', () => {
+  const open = { __class__: 'RuntimeValue' };
+  const step = buildToolStep(
+    'choose',
+    { table: [0, 'output'] },
+    { state: { genome: open, column: open, build: open } },
+  );
+  const definition = buildTestWorkflow(buildWorkflowStep('data_input'), step);
+  const check = (requested: JsonObject) => () =>
+    runAtOnce(generateParameterValidation(toolbox, view, context, definition, { 1: requested }, { inputs: {} }));
+  expect(check({})).toThrow(/at run time for genome; .* at run time for column/);
+  expect(check({ column: '2' })).not.toThrow(/for column|for build/);
+});
+
 it('accepts a valid value, and names a requested value that would have no effect', () => {
   const check = (requested: JsonObject) => () =>
     runAtOnce(generateParameterValidation(toolbox, view, context, one, { 1: requested }));
