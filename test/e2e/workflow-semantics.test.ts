@@ -199,6 +199,17 @@ describe('values', () => {
     expect(messages).toMatchObject([{ details: expect.stringContaining('cannot be matched element by element') }]);
   });
 
+  it('fails when the lists have the same identifiers in different orders, unless the step is skipped', async () => {
+    const inputs = { files: await list({ a: 'A', b: 'B' }), words: await values({ b: '1', a: '2' }) };
+    const step = say({ file: 'files', word: 'words' });
+    const inner = { run: workflow({ file: 'data', word: 'text' }, { last: say({ file: 'file' }) }), in: step.in };
+    for (const last of [step, inner]) {
+      const { messages } = await run(inputs, { last });
+      expect(messages).toMatchObject([{ details: expect.stringContaining('same identifiers in different orders') }]);
+    }
+    expect((await run(inputs, { last: { ...step, when: '$(false)' } })).messages).toEqual([]);
+  });
+
   it('connects an input to the selected case of a conditional, also when the case differs per element', async () => {
     const last = { tool_id: 'reference', state: { source: { kind: 'history' } }, in: { 'source|genome': 'genome' } };
     expect(await result({ genome: await file('ACGT') }, { last })).toBe('ACGT');

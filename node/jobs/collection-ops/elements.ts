@@ -8,7 +8,6 @@ import {
   getDatasetContent,
   type JobRecord,
 } from '../../../protocol/account/records.js';
-import { UNTRUSTED_INPUT_LIMITS, UntrustedInputLimitTracker } from '../../../protocol/runtime/input/limits.js';
 import type { SampleSheetCell } from '../../data/collections/sample-sheet-columns.js';
 import { COLLECTION_NESTING_MAX, listPositionedCollectionElements } from '../../data/collections/traversal.js';
 import { normalizeTag } from '../../data/datasets/tag-text.js';
@@ -117,14 +116,6 @@ export class CollectionOpInputs {
     return Array.isArray(value) ? value.length : 0;
   }
 
-  /** Returns the trimmed lines of an input dataset that is listed in the operation's `files`. */
-  lines(path: string): string[] {
-    const lines = this.bytesOf(this.needed(path)).split(/\r\n?|\n/, UNTRUSTED_INPUT_LIMITS.rules.max.lines + 1);
-    new UntrustedInputLimitTracker('rules', 'The file').check('lines', lines.length);
-    if (lines.at(-1) === '') lines.pop();
-    return lines.map((line) => line.trim());
-  }
-
   bytesOf(dataset: DatasetRecord): string {
     this.fetched(dataset);
     return this.texts.get(dataset.id) ?? '';
@@ -160,6 +151,15 @@ export function invalidCollectionOpError(reason: string) {
 /** Returns the datasets at all nesting levels, in order. */
 export function collectLeafDatasets(elements: readonly CollectionOpElement[]): DatasetRecord[] {
   return elements.flatMap((one) => ('dataset' in one ? [one.dataset] : collectLeafDatasets(one.elements)));
+}
+
+/** Creates a lookup by identifier that compares in Unicode NFC, because macOS stores accents in file names apart. */
+export function createElementLookup(
+  elements: readonly CollectionOpElement[],
+): (identifier: string) => CollectionOpElement | undefined {
+  const exact = new Map(elements.map((one) => [one.identifier, one]));
+  const composed = new Map(elements.map((one) => [one.identifier.normalize(), one]));
+  return (identifier) => exact.get(identifier) ?? composed.get(identifier.normalize());
 }
 
 /** @throws `operations/impossible` if an element identifier is empty, too long, or not unique in its list */

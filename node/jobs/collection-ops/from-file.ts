@@ -1,4 +1,5 @@
 /** Collection operations that filter, relabel or tag elements according to a text file. */
+import { quoteValueForMessage } from '../../toolbox/parameters/parameter-value.js';
 import {
   type CollectionOpElement,
   type CollectionOpInputs,
@@ -7,14 +8,16 @@ import {
   parseTagCells,
   renameElements,
 } from './elements.js';
+import { getCells, type NameFileRow, readNameList, readNameRows, toComparableName } from './name-file.js';
 
-const IDENTIFIER = /^[\p{L}\p{N}_\- .,]+$/u;
+const IDENTIFIER = /^[\p{L}\p{M}\p{N}_\- .,]+$/u;
 
+/** A file that names no element is accepted, because keeping nothing, or everything, can be right. */
 export function filterFromFile(inputs: CollectionOpInputs): CollectionOpResult {
-  const named = new Set(inputs.lines('how|filter_source'));
-  const keepsNamed = inputs.text('how', 'how_filter') !== 'remove_if_present';
   const elements = inputs.elements('input');
-  const keeps = ({ identifier }: CollectionOpElement) => named.has(identifier) === keepsNamed;
+  const named = new Set(readNameList(inputs, 'how|filter_source', elements));
+  const keepsNamed = inputs.text('how', 'how_filter') !== 'remove_if_present';
+  const keeps = ({ identifier }: CollectionOpElement) => named.has(toComparableName(identifier)) === keepsNamed;
   return {
     collections: {
       output_filtered: elements.filter(keeps),
@@ -26,15 +29,15 @@ export function filterFromFile(inputs: CollectionOpInputs): CollectionOpResult {
 export function relabelFromFile(inputs: CollectionOpInputs): CollectionOpResult {
   const how = inputs.text('how', 'how_select');
   const isStrict = inputs.value('how', 'strict') === true || inputs.text('how', 'strict') === 'true';
-  const elements = inputs.elements('input');
-  const lines = inputs.lines('how|labels');
-  if (isStrict && lines.length !== elements.length) {
+  const identifiers = inputs.elements('input').map(({ identifier }) => identifier);
+  const rows = readNameRows(inputs, 'how|labels');
+  if (isStrict && rows.length !== identifiers.length) {
     throw invalidCollectionOpError(
-      `the number of lines in the file (${lines.length}) differs from the number of elements (${elements.length})`,
+      `the number of lines in the file (${rows.length}) differs from the number of elements (${identifiers.length})`,
     );
   }
   const labels =
-    how === 'txt' ? labelsByPosition(lines, elements) : labelsByIdentifier(inputs, lines, elements, isStrict);
+    how === 'txt' ? labelsByPosition(rows, identifiers) : labelsByIdentifier(inputs, rows, identifiers, isStrict);
   for (const label of labels) {
     if (!IDENTIFIER.test(label))
       throw invalidCollectionOpError(
@@ -44,35 +47,43 @@ export function relabelFromFile(inputs: CollectionOpInputs): CollectionOpResult 
   return { collections: { output: renameElements(inputs, 'input', (_, index) => labels[index] ?? '') } };
 }
 
-function labelsByPosition(lines: readonly string[], elements: readonly CollectionOpElement[]): string[] {
-  if (lines.length < elements.length) {
+function labelsByPosition(rows: readonly NameFileRow[], identifiers: readonly string[]): string[] {
+  if (identifiers.length === 0) return [];
+  if (rows.length !== identifiers.length) {
+    const counts = `lines (${rows.length}) than the collection has elements (${identifiers.length})`;
     throw invalidCollectionOpError(
-      `the file has fewer lines (${lines.length}) than the collection has elements (${elements.length})`,
+      rows.length < identifiers.length
+        ? `the file has fewer ${counts}`
+        : `the file has more ${counts}. Remove a title line and the names of other samples, or use a table of old and new names`,
     );
   }
-  return lines.slice(0, elements.length);
+  return rows.map((row) => getCells(row).join('\t').trimStart());
 }
 
 function labelsByIdentifier(
   inputs: CollectionOpInputs,
-  lines: readonly string[],
-  elements: readonly CollectionOpElement[],
+  rows: readonly NameFileRow[],
+  identifiers: readonly string[],
   isStrict: boolean,
 ): string[] {
   const isExtended = inputs.text('how', 'how_select') === 'tabular_extended';
-  const column = (name: string, usual: number) => (isExtended ? Number(inputs.text('how', name)) || usual : usual) - 1;
+  const column = (name: string, usual: number) => (isExtended && Number(inputs.text('how', name))) || usual;
   const [from, to] = [column('from', 1), column('to', 2)];
+  const names = new Set(identifiers.map(toComparableName));
   const labels = new Map<string, string>();
-  for (const [index, line] of lines.entries()) {
-    const cells = line.split('\t');
-    const [old, label] = [cells[from], cells[to]];
-    if (old === undefined || label === undefined || (!isExtended && cells.length !== 2)) {
-      throw invalidCollectionOpError(`line ${index + 1} of the file has the wrong number of columns (${cells.length})`);
-    }
+  for (const row of rows) {
+    const { line, cells } = row;
+    if (isExtended ? cells.length < Math.max(from, to) : cells.length !== 2)
+      throw invalidCollectionOpError(`line ${line} of the file has the wrong number of columns (${cells.length})`);
+    const [old = '', label = ''] = getCells(row, [from, to]);
+    if (!names.has(old)) continue;
+    if ((labels.get(old) ?? label) !== label)
+      throw invalidCollectionOpError(`line ${line} of the file gives the element "${old}" a second new name`);
     labels.set(old, label);
   }
-  return elements.map(({ identifier }) => {
-    const label = labels.get(identifier) ?? (isStrict ? undefined : identifier);
+  if (labels.size === 0) rejectUnmatchedFile(rows, from, identifiers[0]);
+  return identifiers.map((identifier) => {
+    const label = labels.get(toComparableName(identifier)) ?? (isStrict ? undefined : identifier);
     if (label === undefined)
       throw invalidCollectionOpError(`the file has no new identifier for the element "${identifier}"`);
     return label.trim();
@@ -80,25 +91,45 @@ function labelsByIdentifier(
 }
 
 /**
- * Tags elements from a file. The first column is an element identifier (also within pairs), and the others are tags.
+ * Tags elements from a file. The first column is an identifier at any level, and the others are tags. Those of a pair
+ * or inner list go to all its datasets.
  */
 export function tagFromFile(inputs: CollectionOpInputs): CollectionOpResult {
   const how = inputs.text('how');
-  const tags = new Map(
-    inputs.lines('tags').map((line) => {
-      const [name = '', ...given] = line.split('\t');
-      return [name, given];
-    }),
-  );
-  const tagged = (one: CollectionOpElement): CollectionOpElement => {
-    if ('elements' in one) return { ...one, elements: one.elements.map(tagged) };
-    const [own, given] = [one.dataset.tags ?? [], parseTagCells(tags.get(one.identifier) ?? [])];
+  const elements = inputs.elements('input');
+  const rows = readNameRows(inputs, 'tags');
+  const rowsByName = Map.groupBy(rows, (row) => getCells(row, [1])[0]);
+  const tagsByName = new Map<string, string[]>();
+  const tagsOf = (name: string) => {
+    const named = rowsByName.get(name);
+    if (named && !tagsByName.has(name))
+      tagsByName.set(name, parseTagCells(named.flatMap((row) => getCells(row).slice(1))));
+    return tagsByName.get(name) ?? [];
+  };
+  const tagged = (one: CollectionOpElement, inherited: readonly string[]): CollectionOpElement => {
+    const given = parseTagCells([...inherited, ...tagsOf(toComparableName(one.identifier))]);
+    if ('elements' in one) return { ...one, elements: one.elements.map((inner) => tagged(inner, given)) };
     if (given.length === 0) return one;
     if (how === 'set') return { ...one, tags: given };
+    const own = one.dataset.tags ?? [];
     return {
       ...one,
-      tags: how === 'remove' ? own.filter((tag) => !given.includes(tag)) : parseTagCells([...own, ...given]),
+      tags:
+        how === 'remove' ? own.filter((tag) => !given.includes(tag.normalize())) : parseTagCells([...own, ...given]),
     };
   };
-  return { collections: { output: inputs.elements('input').map(tagged) } };
+  const output = elements.map((one) => tagged(one, []));
+  if (tagsByName.size === 0) rejectUnmatchedFile(rows, 1, elements[0]?.identifier);
+  return { collections: { output } };
+}
+
+/** Rejects a file that names no element, unless the collection has none. `example` is its first identifier. */
+function rejectUnmatchedFile(rows: readonly NameFileRow[], column: number, example: string | undefined): void {
+  if (example === undefined) return;
+  const last = rows.at(-1);
+  if (last === undefined) throw invalidCollectionOpError('the file is empty, so it matches no element');
+  const [found, wanted] = [last.cells[column - 1] ?? '', example].map(quoteValueForMessage);
+  throw invalidCollectionOpError(
+    `no line of the file matches an element: its column ${column} has names such as ${found}, but the collection has ${wanted}. Check the spelling and the order of the columns`,
+  );
 }

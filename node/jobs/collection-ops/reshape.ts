@@ -4,6 +4,7 @@ import {
   type CollectionOpElement,
   type CollectionOpInputs,
   type CollectionOpResult,
+  createElementLookup,
   invalidCollectionOpError,
   renameElements,
 } from './elements.js';
@@ -60,27 +61,28 @@ export function mergeCollections(inputs: CollectionOpInputs): CollectionOpResult
     type === types[0] || `${type}_or_unpaired` === types[0] || (type === 'paired' && types[0] === 'list');
   const other = types.find((type, index) => !fits(type) && lists[index]?.length);
   if (other !== undefined) throw invalidCollectionOpError(`a ${other} cannot be merged into a ${types[0]}`);
-  /** Identifier → the index of the first list that contains it, and the number of lists that do. */
+  /** Identifier in Unicode NFC → the index of the first list that contains it, and the number of lists that do. */
   const names = new Map<string, { first: number; count: number }>();
   for (const [index, list] of lists.entries()) {
     for (const { identifier } of list) {
-      const known = names.get(identifier);
+      const known = names.get(identifier.normalize());
       if (known && rule === 'fail')
         throw invalidCollectionOpError(`the identifier "${identifier}" occurs in more than one of the collections`);
-      names.set(identifier, known ? { ...known, count: known.count + 1 } : { first: index, count: 1 });
+      names.set(identifier.normalize(), known ? { ...known, count: known.count + 1 } : { first: index, count: 1 });
     }
   }
   const merged = new Map<string, CollectionOpElement>();
   for (const [index, path] of paths.entries()) {
     const suffixed = (identifier: string) => {
-      const { first, count } = names.get(identifier) ?? { first: index, count: 1 };
+      const { first, count } = names.get(identifier.normalize()) ?? { first: index, count: 1 };
       const hasSuffix =
         rule === 'suffix_every' ||
         (count > 1 && (rule === 'suffix_conflict' || (rule === 'suffix_conflict_rest' && first !== index)));
       return hasSuffix ? identifier + pattern.replaceAll('#', String(index + 1)) : identifier;
     };
     for (const element of renameElements(inputs, path, suffixed)) {
-      if (rule !== 'keep_first' || !merged.has(element.identifier)) merged.set(element.identifier, element);
+      const key = element.identifier.normalize();
+      if (rule !== 'keep_first' || !merged.has(key)) merged.set(key, element);
     }
   }
   return { collections: { output: [...merged.values()] } };
@@ -119,10 +121,8 @@ function selectElement(
   elements: readonly CollectionOpElement[],
 ): CollectionOpElement | undefined {
   switch (inputs.text('which', 'which_dataset')) {
-    case 'by_identifier': {
-      const wanted = inputs.text('which', 'identifier');
-      return elements.find(({ identifier }) => identifier === wanted);
-    }
+    case 'by_identifier':
+      return createElementLookup(elements)(inputs.text('which', 'identifier'));
     case 'by_index':
       return elements.at(Number(inputs.text('which', 'index')));
     default:

@@ -5,9 +5,11 @@ import {
   type CollectionOpInputs,
   type CollectionOpResult,
   collectLeafDatasets,
+  createElementLookup,
   invalidCollectionOpError,
   sortByKeyLikePython,
 } from './elements.js';
+import { readNameList, toComparableName } from './name-file.js';
 
 type DatasetPredicate = (dataset: DatasetRecord, inputs: CollectionOpInputs) => boolean;
 
@@ -71,9 +73,10 @@ export function filterNull(inputs: CollectionOpInputs): CollectionOpResult {
 export function sortCollection(inputs: CollectionOpInputs): CollectionOpResult {
   const elements = inputs.elements('input');
   const how = inputs.text('sort_type', 'sort_type');
-  if (how === 'file') return { collections: { output: inOrderOf(inputs.lines('sort_type|sort_file'), elements) } };
+  if (how === 'file')
+    return { collections: { output: inOrderOf(readNameList(inputs, 'sort_type|sort_file', elements), elements) } };
   const sorted = sortByKeyLikePython(elements, ({ identifier }) =>
-    how === 'numeric' ? numberIn(identifier) : identifier,
+    how === 'numeric' ? numberIn(identifier) : identifier.normalize(),
   );
   return { collections: { output: sorted } };
 }
@@ -90,7 +93,7 @@ function inOrderOf(names: readonly string[], elements: readonly CollectionOpElem
       `the number of lines in the file (${names.length}) differs from the number of elements (${elements.length})`,
     );
   }
-  const byName = new Map(elements.map((one) => [one.identifier, one]));
+  const byName = new Map(elements.map((one) => [toComparableName(one.identifier), one]));
   return names.map((name) => {
     const found = byName.get(name);
     if (found === undefined)
@@ -103,9 +106,9 @@ function inOrderOf(names: readonly string[], elements: readonly CollectionOpElem
 export function harmonizeCollections(inputs: CollectionOpInputs): CollectionOpResult {
   const first = inputs.elements('input1');
   const second = inputs.collection('input2') ? inputs.elements('input2') : first;
-  const others = new Map(second.map((one) => [one.identifier, one]));
-  const common = first.filter(({ identifier }) => others.has(identifier));
+  const findOther = createElementLookup(second);
+  const common = first.filter(({ identifier }) => findOther(identifier));
   return {
-    collections: { output1: common, output2: common.flatMap(({ identifier }) => others.get(identifier) ?? []) },
+    collections: { output1: common, output2: common.flatMap(({ identifier }) => findOther(identifier) ?? []) },
   };
 }

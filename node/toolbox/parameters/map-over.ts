@@ -21,6 +21,7 @@ import {
   parseDataReferences,
   serializeDataReference,
 } from './data-reference.js';
+import { findOrderMismatch, findTypeMismatch, type MatchedCollection } from './element-match.js';
 import { resolveCollectionReference } from './scope.js';
 
 /** As many as a collection can have elements. */
@@ -37,6 +38,8 @@ export interface BatchInputDimension {
   linked: boolean;
   /** The collection's id and structure, if the values are the elements of one collection. */
   shape?: { id: string } & CollectionElementsAtDepth['shape'];
+  /** That collection, for comparing it with those of the other linked inputs. */
+  source?: MatchedCollection;
 }
 
 export type BatchInputCombinations =
@@ -95,7 +98,7 @@ function mapOverCollection(
   if (levels === 0) return undefined;
   const { places, shape } = getElementsAtDepth(collection, levels);
   const values = places.map(({ element }) => partState(element, element.identifier));
-  return { path, values, linked: true, shape: { id: collection.id, ...shape } };
+  return { path, values, linked: true, shape: { id: collection.id, ...shape }, source: { collection, levels } };
 }
 
 /** Returns the number of outer collection levels to map over. `wanted` is the subcollection type for each job. */
@@ -189,6 +192,9 @@ export function combineBatchInputs(axes: readonly BatchInputDimension[]): BatchI
   );
   if (mismatch)
     return { path: mismatch.path, wrong: 'This collection has a different structure from the other input collection.' };
+  const sources = linked.flatMap(({ path, source }) => (source ? [{ path, ...source }] : []));
+  const misfit = findTypeMismatch(sources) ?? findOrderMismatch(sources);
+  if (misfit) return { path: misfit.input.path, wrong: misfit.message };
   if (free.reduce((product, axis) => product * axis.values.length, length) > JOBS_PER_TOOL_RUN_REQUEST_MAX) {
     const wrong = `One request may start at most ${JOBS_PER_TOOL_RUN_REQUEST_MAX} jobs (run.jobs). Split the inputs, and run the tool on each part.`;
     return { path: axes[0]?.path ?? '', wrong };

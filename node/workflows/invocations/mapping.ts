@@ -4,6 +4,7 @@
  */
 
 import type { InvocationInput } from '../../../protocol/account/records.js';
+import { type ElementMismatch, findOrderMismatch, findTypeMismatch } from '../../toolbox/parameters/element-match.js';
 import {
   type CollectionElementsAtDepth,
   getElementsAtDepth,
@@ -40,6 +41,11 @@ export interface StepCollectionMapping {
    * element.
    */
   runLevels: number;
+  /**
+   * Must be called once the step's condition is known for each slice. A step that is skipped throughout mixes no samples.
+   * @throws `invocations/cannot-run` if two collections have the same identifiers in different orders
+   */
+  assertSameOrder(skipped: readonly boolean[]): void;
 }
 
 /**
@@ -82,13 +88,15 @@ export function mapStepOverCollections(
   const ofRuns = runs && outer && axisOf(outer, runs.levels, runs.levels);
   const deepest = Math.max(...axes.map(({ levels }) => levels));
   const main = axes.find(({ levels }) => levels === deepest) ?? ofRuns;
-  if (main === undefined) return { slices: [{ inputs: connected, isSkipped: skipped }], runLevels: 0 };
+  if (main === undefined)
+    return { slices: [{ inputs: connected, isSkipped: skipped }], runLevels: 0, assertSameOrder() {} };
   if (main.places.length > JOBS_PER_TOOL_RUN_REQUEST_MAX) {
     const reason = `a step can start at most ${JOBS_PER_TOOL_RUN_REQUEST_MAX} jobs (run.jobs), but ${describeCollection(main)} would need more`;
     throw invocationErrors('cannot-run', { reason });
   }
   const runLevels = Math.max(main.runLevels, ...axes.map((axis) => axis.runLevels));
   const matched = axes.map((axis) => ({ ...axis, numbers: match(main, axis) }));
+  rejectMismatch(findTypeMismatch(axes));
   const runNumbers = ofRuns && runs?.skipped?.includes(true) && !skipped ? match(main, ofRuns) : [];
   const slices = main.places.map((_, number): StepInputsForCollectionElement => {
     const inputs: StepInputsForCollectionElement['inputs'] = new Map(
@@ -106,7 +114,15 @@ export function mapStepOverCollections(
     ...(axis.levels === main.levels ? { shape: axis.shape } : {}),
   }));
   const source = { collection: main.collection.id, levels: main.levels };
-  return { slices, mapOver: { ...main.shape, over }, source, runLevels };
+  const assertSameOrder = (all: readonly boolean[]) =>
+    rejectMismatch(all.includes(false) ? findOrderMismatch(axes) : undefined);
+  return { slices, mapOver: { ...main.shape, over }, source, runLevels, assertSameOrder };
+}
+
+function rejectMismatch(mismatch: ElementMismatch<Axis> | undefined): void {
+  if (mismatch === undefined) return;
+  const { message } = mismatch;
+  throw invocationErrors('cannot-run', { reason: message.charAt(0).toLowerCase() + message.slice(1, -1) });
 }
 
 function axisOf(collection: ToolInputCollection, levels: number, runLevels: number): Axis {

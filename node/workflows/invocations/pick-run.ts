@@ -53,17 +53,21 @@ export async function runPickStep(
   if (!PICK_MODES.has(getPickState(step).mode)) assertStepsSupported(definition);
   const inputs = withPickDefaults(invocation, index, connected);
   const allLevels = (_path: string, type: string) => type.split(':').length;
-  const { slices, mapOver, runLevels } = mapStepOverCollections(invocation, index, inputs, deps.context, allLevels);
+  const mapping = mapStepOverCollections(invocation, index, inputs, deps.context, allLevels);
+  const { slices, mapOver, runLevels } = mapping;
   if (mapOver) rejectListsDivergedAcrossHomes(invocation, index, inputs);
   const choices = [];
+  const skipped: boolean[] = [];
   for (const slice of slices) {
     let { isSkipped } = slice;
     if (!isSkipped && step.when !== undefined) {
       const given = await deps.values.forCondition(step.when, {}, slice.inputs, isPickInput);
       isSkipped = !(await evaluateStepCondition(deps.isolate, step.when, given, index));
     }
+    skipped.push(isSkipped);
     choices.push(isSkipped ? [] : pickInputs(invocation, index, slice.inputs));
   }
+  mapping.assertSameOrder(skipped);
   const base = deps.chooseBase([choices, mapOver?.identifiers, mapOver?.emptyLists]);
   if (choices.flat().some(({ kind }) => kind === 'value')) {
     const isUniform = choices.every(([one], at) => one?.kind === 'value' || slices[at]?.isSkipped);

@@ -103,7 +103,7 @@ export class WorkflowStepJobPlanner {
     const { context } = this.deps;
     const connected = await this.withValues(new Map([...this.requestedCollections(), ...all]));
     const finder = this.finder(connected);
-    const { slices, mapOver, runLevels } = mapStepOverCollections(
+    const { slices, mapOver, runLevels, assertSameOrder } = mapStepOverCollections(
       this.invocation,
       this.index,
       connected,
@@ -132,6 +132,7 @@ export class WorkflowStepJobPlanner {
       yieldedAt = bytes;
       await yieldToEventLoop();
     }
+    assertSameOrder(jobs.map(({ isSkipped }) => isSkipped));
     if (this.tool.action === 'export') {
       const checkTarget = await createTargetCheck(this.invocation, this.requested.d_uri);
       for (const { job, isSkipped } of jobs) if (!isSkipped) checkTarget(job.state.d_uri);

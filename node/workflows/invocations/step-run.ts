@@ -270,10 +270,11 @@ export class WorkflowStepRunner {
     const { context, values } = this.reader(invocation, signal);
     const inputAt = (path: string) => subworkflow?.steps[connections.find(({ input }) => input === path)?.inner ?? -1];
     const takesValue = this.takesValue(invocation, step);
-    const { slices, source, runLevels } = mapStepOverCollections(invocation, step, connected, context, (path, type) => {
+    const mapping = mapStepOverCollections(invocation, step, connected, context, (path, type) => {
       const input = inputAt(path);
       return input ? countExtraCollectionLevels(input, type) : type.split(':').length;
     });
+    const { slices, source, runLevels } = mapping;
     values.expect(slices);
     const skipped: boolean[] = [];
     for (const slice of slices) {
@@ -283,6 +284,7 @@ export class WorkflowStepRunner {
         skipped.push(!(await evaluateStepCondition(this.deps.isolate, when, given, step)));
       }
     }
+    mapping.assertSameOrder(skipped);
     const isSkipped = record.skipped || (skipped.length > 0 && !skipped.includes(false));
     const inputs: { [index: string]: JsonObject } = {};
     for (const { input, inner } of connections) {

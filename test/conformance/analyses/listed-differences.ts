@@ -68,11 +68,17 @@ export const LISTED_DIFFERENCES: Record<string, (difference: DifferenceInContext
     return inputs.some((input) => listLeaves(input).some(({ state }) => state !== 'ok'));
   },
 
-  'linked-types': ({ field, step, before, node }) => {
-    if (field !== 'rejection' || node !== undefined || getTool(step) !== 'couple') return false;
-    const inputs = listNamedItems(step).flatMap((name) => before.items[name] ?? []);
-    const types = new Set(inputs.map((one) => 'type' in one && one.type));
-    return types.size === 2 && new Set(inputs.map((one) => listLeaves(one).length)).size === 1;
+  'reordered-lists': ({ field, step, before, galaxy, node }) => {
+    if (field !== 'rejection' || galaxy !== undefined || !/in different orders/.test(String(node))) return false;
+    const [first = [], second = []] = listNamedItems(step).map((name) =>
+      listLeaves(before.items[name] as ItemView).map(({ at }) => at.join('/')),
+    );
+    return !isSameText(first, second) && isSameText(first.toSorted(), second.toSorted());
+  },
+
+  'tagged-pairs': (one) => {
+    const isOfPairs = listMadeLeaves(one).every(({ at }) => at.length > 1);
+    return getTool(one.step) === '__TAG_FROM_FILE__' && one.field === 'element tags' && isOfPairs && hasAllTags(one);
   },
 
   'rerun-identifier': ({ field, item, step, before, node }) => {

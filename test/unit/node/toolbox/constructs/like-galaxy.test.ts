@@ -74,7 +74,7 @@ describe('a parameter in a template', () => {
   it.each([
     ["x --skip='$x.value'", '^[a|b]$|c$', "x --skip='^[a|b]$|c$'"],
     [`echo 'f(t='"'$x.value'"')' | x`, 'Bacteria;[Thermi];', `echo 'f(t='"'Bacteria;[Thermi];'"')' | x`],
-    ["x '$x.strip()' '$x.split()[0]'", 'a>b ', "x 'a>b' 'a>b'"],
+    ["x '$x.strip()' '${x.split()[0]}'", 'a>b ', "x 'a>b' 'a>b'"],
   ])('has its raw text in %s', async (command, x, expected) =>
     expect(await render(command, param('text'), { x })).toBe(expected),
   );
