@@ -64,7 +64,8 @@ function checkSize(rows: Spreadsheet['rows']): void {
 
 async function workbook(bytes: Buffer): Promise<Spreadsheet> {
   try {
-    const rows = await readXlsx(bytes, { rowsMax: WORKBOOK_ROWS_MAX + 1, columnsMax: COLUMNS_MAX });
+    const rows = await readXlsx(bytes, { rowsMax: WORKBOOK_ROWS_MAX + 1, columnsMax: COLUMNS_MAX + 1 });
+    for (const row of rows) assertNotTooWide(row);
     return { contentType: XLSX_TYPE, rows };
   } catch (error) {
     if (isDomainError(error)) throw error;
@@ -76,6 +77,12 @@ async function workbook(bytes: Buffer): Promise<Spreadsheet> {
   }
 }
 
+/** A table that goes on at the limit would lose columns. A stray cell further out is no part of it. */
+function assertNotTooWide(row: readonly unknown[]): void {
+  if ((row[COLUMNS_MAX] ?? '') !== '')
+    throw spreadsheetWorkbookErrors('unreadable', { reason: `it has more than ${COLUMNS_MAX} columns` });
+}
+
 function delimited(bytes: Buffer): Spreadsheet {
   if (!isText(bytes))
     throw spreadsheetWorkbookErrors('unreadable', { reason: 'it is neither an .xlsx workbook nor text' });
@@ -83,6 +90,7 @@ function delimited(bytes: Buffer): Spreadsheet {
   const delimiter = delimiterOf(text);
   const rows: string[][] = [];
   for (const row of readCsvRows(text, { delimiter, quote: '"' })) {
+    assertNotTooWide(row);
     rows.push(row.slice(0, COLUMNS_MAX));
     if (rows.length > WORKBOOK_ROWS_MAX) break;
   }

@@ -42,7 +42,7 @@ export async function listRemoteFolder(
     // Some servers list a file as if it were a folder.
     if ((await remote.rejectLinks(location.path)).isMissing || (await remote.findFile(location.path)))
       throw missingPathError(location, 'folder');
-    return walkFolder(remote, location, recursive ? DEPTH_MAX : 1);
+    return walkFolder(remote, location, recursive);
   }).catch((error: unknown) => {
     throw error instanceof RcloneResponseTooLongError ? tooManyError(location) : error;
   });
@@ -55,7 +55,7 @@ export async function listRemoteFolder(
 }
 
 /** rclone's own recursion would collect a tree of any size before it responds, and log in eight times. */
-async function walkFolder(remote: RemoteEntries, location: RemoteLocation, depthMax: number): Promise<RemoteEntry[]> {
+async function walkFolder(remote: RemoteEntries, location: RemoteLocation, recursive: boolean): Promise<RemoteEntry[]> {
   const found: RemoteEntry[] = [];
   const waiting = [{ path: location.path, depth: 1 }];
   const visit = async ({ path, depth }: (typeof waiting)[number]) => {
@@ -64,7 +64,12 @@ async function walkFolder(remote: RemoteEntries, location: RemoteLocation, depth
     for (const entry of entries) {
       if (entry.path === path || hasParentSegment(entry.path)) continue;
       if (found.push(entry) > ENTRIES_MAX) throw tooManyError(location);
-      if (entry.isFolder && depth < depthMax) waiting.push({ path: entry.path, depth: depth + 1 });
+      if (!entry.isFolder || !recursive) continue;
+      if (depth >= DEPTH_MAX) {
+        const uri = formatFileSourceUri(location.source, location.path);
+        throw fileSourceErrors('unreadable', { uri, reason: `it has more than ${DEPTH_MAX} levels of folders` });
+      }
+      waiting.push({ path: entry.path, depth: depth + 1 });
     }
   };
   const width = hasLogins(location.source) ? 1 : LISTINGS_AT_ONCE;

@@ -59,3 +59,9 @@ it('distinguishes columns by their bracketed suffix, and mates by R1 and R2', as
     { url: 'https://a.org/1', url_1: 'https://a.org/2', 'weight (before)': 5, 'weight (after)': 9 },
   ]);
 });
+
+it('rejects a table of more than 256 columns, instead of reading a part', async () => {
+  const read = (columns: number) => parseBase64Spreadsheet(btoa(`${Array(columns).fill('a').join(',')}\n`));
+  expect((await read(256)).rows[0]).toHaveLength(256);
+  await expect(read(257)).rejects.toThrow('more than 256 columns');
+});
