@@ -243,7 +243,8 @@ describe('an isolated job', () => {
     expect(JSON.stringify(job)).not.toContain(SECRET);
     expect(readFileSync(at('data/marker'), 'utf8')).toBe(SECRET);
     const listed = await run(`ln -s ${at('disk')} found`);
-    expect(listed.stderr).toBe("found was skipped: it links to a location outside the job's folder.");
+    expect(listed.state).toBe('error');
+    expect(listed.stderr).toContain("The folder found links to a location outside the job's folder.");
   });
 
   test('with many inputs sees only those, is hidden from other jobs, and outlives the node', async () => {

@@ -1,9 +1,11 @@
 /**
  * Discovers datasets: files in the working folder that match the wrapper's `discover_datasets` rules. They are moved to
- * the run's output folder, where nothing can modify them, and inspected like declared outputs.
+ * the run's output folder, where nothing can modify them, and inspected like declared outputs. A result that
+ * cannot be collected throws, so that no later step takes the rest for the whole.
  */
-import { mkdir, rm } from 'node:fs/promises';
+import { mkdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { getErrnoCode } from '../../../protocol/blobs/disk.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import {
   InvalidPythonRegexError,
@@ -19,6 +21,7 @@ import {
   isSafeRelativePath,
   listJobFolderFiles,
   MovedJobOutputFileTracker,
+  replaceWithCopy,
   resolvesOutsideFolder,
 } from '../run-folder/work-files.js';
 import {
@@ -46,7 +49,7 @@ export interface DiscoveredOutputs {
   elements: Record<string, { identifiers: string[]; key: string }[]>;
   /** Outputs whose primary file was replaced by the first discovered file, with that file's details. */
   primaries: Map<string, Primary>;
-  /** Messages for the job's owner about files that were skipped. */
+  /** Messages for the job's owner about matches that are no results. */
   notes: string[];
   /** Files already moved out of the working folder, which `from_work_dir` outputs may also refer to. */
   taken: MovedJobOutputFileTracker;
@@ -163,17 +166,18 @@ class DatasetFinder {
       for (const match of await this.matches(rule, collection.name, '[0-9a-f]+')) {
         if (own.has(match.path)) continue;
         own.add(match.path);
-        const identifiers = identifiersOf(match).map((one) => one.slice(0, NAME_MAX));
+        const identifiers = identifiersOf(match);
         const shown = match.path;
+        if (identifiers.some((one) => one.length > NAME_MAX))
+          throw new Error(`An identifier of ${shown} is longer than the limit of ${NAME_MAX} characters.`);
         if (
           identifiers.length !== depth ||
           depth > DISCOVERED_COLLECTION_DEPTH_MAX ||
           identifiers.some((one) => one === '')
         ) {
-          this.note(
-            `${shown} was skipped: its identifiers do not fit ${collection.name}, which is a ${collection.collectionType}.`,
+          throw new Error(
+            `The identifiers of ${shown} do not fit ${collection.name}, which is a ${collection.collectionType}.`,
           );
-          continue;
         }
         const place = JSON.stringify(identifiers);
         if (seen.has(place)) {
@@ -199,10 +203,10 @@ class DatasetFinder {
     wanted: string,
     details: { name: string; extension: string; visible: boolean; genomeBuild: string | undefined },
   ): Promise<string | undefined> {
-    if (this.result.files.length >= DISCOVERED_DATASETS_MAX) {
-      this.note(`The tool produced more than ${DISCOVERED_DATASETS_MAX} datasets; the rest were skipped.`);
-      return undefined;
-    }
+    if (this.result.files.length >= DISCOVERED_DATASETS_MAX)
+      throw new Error(
+        `The tool produced more than the limit of ${DISCOVERED_DATASETS_MAX} datasets. Run it on parts of the input, or let it write fewer files.`,
+      );
     const file = this.nextFile();
     if (!(await this.take(match, file))) return undefined;
     const key = this.freeKey(wanted.slice(0, 2000));
@@ -242,15 +246,13 @@ class DatasetFinder {
 
   /** Moves the extra files that the tool declared for a dataset to the extra files folder of `file`. */
   private async extraFilesOf({ said }: Pick<Match, 'said'>, file: string): Promise<ExtraFiles> {
-    const directory = said?.extraFiles === undefined ? undefined : this.insideWorking(said.extraFiles);
-    if (directory === undefined) return [];
+    if (said?.extraFiles === undefined) return [];
+    const directory = this.insideWorking(said.extraFiles);
     const extra: ExtraFiles = [];
     const root = join(getJobRunFolderPaths(this.folder).working, directory);
     for (const path of await this.filesBelow(root, { recurse: true, shown: directory })) {
-      if (this.extraCount >= EXTRA_FILES_PER_JOB_MAX) {
-        this.note(`The tool produced more than ${EXTRA_FILES_PER_JOB_MAX} extra files; the rest were skipped.`);
-        break;
-      }
+      if (this.extraCount >= EXTRA_FILES_PER_JOB_MAX)
+        throw new Error(`The job produced more than the limit of ${EXTRA_FILES_PER_JOB_MAX} extra files.`);
       const target = join(extraFilesFolder(file), path);
       if (!(await this.take({ path: `${directory}/${path}`, groups: {} }, target))) continue;
       this.extraCount += 1;
@@ -273,27 +275,35 @@ class DatasetFinder {
     return key;
   }
 
-  private async take(match: Match, file: string): Promise<boolean> {
+  /** Moves a match to `file`. Returns false if the match is no result of the tool. */
+  private async take({ path }: Match, file: string): Promise<boolean> {
+    const { taken } = this.result;
+    const source = join(getJobRunFolderPaths(this.folder).working, path);
+    // Wrappers stage their inputs and reference data as links directly in the working folder.
+    const mayBeStaged = !path.includes('/');
+    const input = mayBeStaged ? undefined : await taken.findLinkedInput(source);
     try {
-      return await this.result.taken.take(match.path, file);
+      if (input !== undefined) await replaceWithCopy(this.folder, input, file, this.deps.inRoom);
+      if (input !== undefined || (await taken.take(path, file))) return true;
     } catch (error) {
-      if (isOutOfSpaceError(error)) throw error;
+      const isFile = (await stat(source).catch(() => undefined))?.isFile();
+      if (getErrnoCode(error) !== undefined || isOutOfSpaceError(error) || (isFile && !mayBeStaged)) throw error;
       this.note(describeJobOutputError(error));
       return false;
     }
+    throw new Error(`The tool lists ${path} as an output, but did not write it.`);
   }
 
   private async matches(rule: DatasetDiscoveryRule, output: string, datasetId: string): Promise<Match[]> {
     if (!isSafeRelativePath(rule.directory)) return [];
     if (rule.fromProvidedMetadata) {
       const files = (this.provided.get(output) ?? this.provided.get(PROVIDED_METADATA_ANY_OUTPUT_KEY))?.files ?? [];
-      return files.flatMap(({ filename, groups }) => {
-        const path = this.insideWorking(filename);
-        return path === undefined ? [] : [{ ...this.match(path, groups, output), groups }];
-      });
+      return files.map(({ filename, groups }) => ({
+        ...this.match(this.insideWorking(filename), groups, output),
+        groups,
+      }));
     }
     const pattern = this.patternOf(rule.pattern.replaceAll('DATASET_ID', datasetId));
-    if (pattern === undefined) return [];
     const root = join(getJobRunFolderPaths(this.folder).working, rule.directory);
     const found: Match[] = [];
     for (const relative of await this.listing(root, rule)) {
@@ -312,13 +322,14 @@ class DatasetFinder {
     return details === undefined ? { path, groups } : { path, groups: { ...groups, ...details.groups }, said: details };
   }
 
-  private patternOf(source: string): StepLimitedRegex | undefined {
+  private patternOf(source: string): StepLimitedRegex {
     try {
       return new StepLimitedRegex(source);
     } catch (error) {
       if (!(error instanceof InvalidPythonRegexError)) throw error;
-      this.note(`The pattern ${source} could not be used to discover datasets: ${error.message}.`);
-      return undefined;
+      throw new Error(`The pattern ${source} could not be used to discover datasets: ${error.message}.`, {
+        cause: error,
+      });
     }
   }
 
@@ -327,8 +338,7 @@ class DatasetFinder {
       return pattern.match(name, new PythonInterpreterStepBudget(NAME_STEPS_MAX, this.effort));
     } catch (error) {
       if (!(error instanceof RegexStepLimitError)) throw error;
-      this.note(`${path} was skipped: matching it against the pattern ${pattern.source} takes too long.`);
-      return undefined;
+      throw new Error(`Matching ${path} against the pattern ${pattern.source} takes too long.`, { cause: error });
     }
   }
 
@@ -343,22 +353,19 @@ class DatasetFinder {
   }
 
   private async filesBelow(root: string, options: { recurse: boolean; shown: string }): Promise<string[]> {
-    if (await resolvesOutsideFolder(this.folder, root)) {
-      this.note(`${options.shown} was skipped: it links to a location outside the job's folder.`);
-      return [];
-    }
+    if (await resolvesOutsideFolder(this.folder, root))
+      throw new Error(`The folder ${options.shown} links to a location outside the job's folder.`);
     const { paths, notes } = await listJobFolderFiles(root, options);
-    for (const sentence of notes) this.note(sentence);
+    if (notes.length > 0) throw new Error(notes.join(' '));
     return paths;
   }
 
-  /** Converts a relative or absolute file name to a path relative to the working folder. Undefined if it is outside. */
-  private insideWorking(filename: string): string | undefined {
+  /** Converts a relative or absolute file name to a path relative to the working folder. */
+  private insideWorking(filename: string): string {
     const working = `${getJobRunFolderPaths(this.folder).working}/`;
     const relative = filename.startsWith(working) ? filename.slice(working.length) : filename;
     if (isSafeRelativePath(relative)) return relative;
-    this.note(`${filename} was skipped: it is outside the working folder.`);
-    return undefined;
+    throw new Error(`The tool lists ${filename} as an output, but it is outside the working folder.`);
   }
 
   private note(sentence: string): void {

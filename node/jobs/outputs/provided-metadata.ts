@@ -1,6 +1,7 @@
 /**
  * Parses `galaxy.json`, in which a tool describes its outputs. Supports both formats: one object keyed by output name,
- * and one object per line. The tool is untrusted, so invalid parts are ignored.
+ * and one object per line. The tool is untrusted, so invalid parts are ignored. A description
+ * that exceeds a limit counts as unreadable, which fails the job.
  */
 
 import { lstat, readFile } from 'node:fs/promises';
@@ -48,8 +49,8 @@ export type ToolProvidedMetadata = ReadonlyMap<string, ToolProvidedOutputMetadat
 export const PROVIDED_METADATA_ANY_OUTPUT_KEY = '';
 
 const BYTES_MAX = 16 * 2 ** 20;
-const FILES_MAX = 20_000;
-const LINES_MAX = 5 * FILES_MAX;
+const METADATA_BYTES_MAX = 2 ** 20;
+const LINES_MAX = 100_000;
 const DEPTH_MAX = 4;
 const TEXT_MAX = 1024;
 
@@ -70,7 +71,11 @@ export async function readToolProvidedMetadata(
     const text = await readFile(real, 'utf8');
     const whole = parsed(text);
     if (isObject(whole) && whole.type === undefined) readObject(whole, provided);
-    else for (const line of text.split('\n', LINES_MAX)) readLine(parsed(line), provided, outputOf);
+    else {
+      const lines = text.trimEnd().split('\n', LINES_MAX + 1);
+      if (lines.length > LINES_MAX) throw new Error(`it exceeds ${LINES_MAX} lines`);
+      for (const line of lines) readLine(parsed(line), provided, outputOf);
+    }
   } catch (error) {
     onUnreadable(`The tool describes its outputs in ${file}, which cannot be read: ${describeError(error)}`);
   }
@@ -85,9 +90,9 @@ function readObject(whole: JsonObject, into: Map<string, ToolProvidedOutputMetad
     const datasets = Array.isArray(entry.datasets) ? entry.datasets : [];
     one.files =
       datasets.length > 0
-        ? datasets.slice(0, FILES_MAX).flatMap((each) => (isObject(each) ? fileOf(each, {}) : []))
+        ? datasets.flatMap((each) => (isObject(each) ? fileOf(each, {}) : []))
         : filesOf(elements, {}, 0);
-    const files = describedFiles(datasets.length > 0 ? datasets : leavesOf(elements, 0));
+    const files = describedFiles(datasets.length > 0 ? datasets : leavesOf(elements));
     if (files.size > 0) one.described = files;
     into.set(output, one);
   }
@@ -95,8 +100,8 @@ function readObject(whole: JsonObject, into: Map<string, ToolProvidedOutputMetad
 
 /** Flattens nested `elements` into files, using the name at each level as that level's identifier. */
 function filesOf(elements: readonly JsonValue[], outer: Record<string, string>, level: number): GalaxyJsonOutputFile[] {
-  if (level >= DEPTH_MAX) return [];
-  return elements.slice(0, FILES_MAX).flatMap((element) => {
+  if (level >= DEPTH_MAX) throw new Error(`its elements are nested more than ${DEPTH_MAX} levels deep`);
+  return elements.flatMap((element) => {
     if (!isObject(element)) return [];
     const name = textOf(element.name);
     const groups = { ...outer, ...(name === undefined ? {} : { [`identifier_${level}`]: name }) };
@@ -105,11 +110,8 @@ function filesOf(elements: readonly JsonValue[], outer: Record<string, string>, 
   });
 }
 
-function leavesOf(elements: readonly JsonValue[], level: number): JsonValue[] {
-  if (level >= DEPTH_MAX) return [];
-  return elements
-    .slice(0, FILES_MAX)
-    .flatMap((one) => (isObject(one) && Array.isArray(one.elements) ? leavesOf(one.elements, level + 1) : [one]));
+function leavesOf(elements: readonly JsonValue[]): JsonValue[] {
+  return elements.flatMap((one) => (isObject(one) && Array.isArray(one.elements) ? leavesOf(one.elements) : [one]));
 }
 
 function fileOf(element: JsonObject, outer: Record<string, string>): GalaxyJsonOutputFile[] {
@@ -125,7 +127,7 @@ function fileOf(element: JsonObject, outer: Record<string, string>): GalaxyJsonO
 
 function describedFiles(datasets: readonly JsonValue[]): Map<string, ToolProvidedFileMetadata> {
   const files = new Map<string, ToolProvidedFileMetadata>();
-  for (const entry of datasets.slice(0, FILES_MAX)) {
+  for (const entry of datasets) {
     if (!isObject(entry)) continue;
     const { info, metadata, createdFrom } = parseOutput(entry);
     const extraFiles = textOf(entry.extra_files);
@@ -150,24 +152,26 @@ function readLine(
     into.set(output, { ...parseOutput(entry), files: into.get(output)?.files ?? [] });
   } else if (entry.type === 'new_primary_dataset') {
     const one = into.get(output) ?? parseOutput({});
-    if (one.files.length < FILES_MAX) one.files.push(...fileOf(entry, {}));
+    one.files.push(...fileOf(entry, {}));
     into.set(output, one);
     // Also apply this `galaxy.json` line's metadata if any output's discovery pattern finds the file.
     const any = into.get(PROVIDED_METADATA_ANY_OUTPUT_KEY) ?? parseOutput({});
     any.described ??= new Map();
-    if (any.described.size < FILES_MAX)
-      for (const [name, file] of describedFiles([entry])) any.described.set(name, file);
+    for (const [name, file] of describedFiles([entry])) any.described.set(name, file);
     into.set(PROVIDED_METADATA_ANY_OUTPUT_KEY, any);
   }
 }
 
 function parseOutput(entry: JsonObject): ToolProvidedOutputMetadata {
+  const metadata = isObject(entry.metadata) ? entry.metadata : {};
+  if (Buffer.byteLength(JSON.stringify(metadata)) > METADATA_BYTES_MAX)
+    throw new Error(`the metadata of an output exceeds ${METADATA_BYTES_MAX} bytes`);
   return {
     name: textOf(entry.name),
     extension: textOf(entry.ext),
     genomeBuild: textOf(entry.dbkey),
     info: textOf(entry.info),
-    metadata: isObject(entry.metadata) && JSON.stringify(entry.metadata).length <= 4096 ? entry.metadata : {},
+    metadata,
     createdFrom: textOf(entry.created_from_basename),
     files: [],
   };

@@ -1,4 +1,4 @@
-import { linkSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { linkSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -7,6 +7,7 @@ import { discoverDatasets } from '../../../../node/jobs/outputs/discover.js';
 import type { ToolProvidedMetadata } from '../../../../node/jobs/outputs/provided-metadata.js';
 import { getJobRunFolderPaths } from '../../../../node/jobs/run-spec.js';
 import type { DatasetDiscoveryRule } from '../../../../node/toolbox/tool.js';
+import { HANG_MS } from '../../../support/deadlines.js';
 
 let folder: string;
 
@@ -121,16 +122,39 @@ describe('discovered datasets', () => {
 });
 
 describe('discovered collection elements', () => {
-  it('are skipped with a note if their depth does not match the collection type', async () => {
+  it('fail the job if their depth does not match the collection type', async () => {
     writeWorkingFiles('s1_forward', 's1_reverse', 's2');
-    const { elements, notes } = await discoverForCollections(
-      list('list:paired', rule('(?P<identifier_0>[^_]+)(?:_(?P<identifier_1>.+))?')),
+    await expect(
+      discoverForCollections(list('list:paired', rule('(?P<identifier_0>[^_]+)(?:_(?P<identifier_1>.+))?'))),
+    ).rejects.toThrow('The identifiers of s2 do not fit c, which is a list:paired.');
+  });
+
+  it(
+    'fail the job if there are more than 10,000, as in Galaxy',
+    async () => {
+      const working = join(folder, 'working');
+      for (let number = 0; number <= 10_000; number++) writeFileSync(join(working, String(number)), '');
+      await expect(discoverForCollections(list('list', rule('.*')))).rejects.toThrow('limit of 10000 datasets');
+    },
+    HANG_MS,
+  );
+
+  it.each([
+    ['an identifier is too long', `${'d'.repeat(200)}/${'f'.repeat(100)}`, 'limit of 255 characters'],
+    ['their folders are too deep to list', `${'d/'.repeat(40)}f`, 'more than 32 levels deep'],
+  ])('fail the job if %s', async (_, path, cause) => {
+    writeWorkingFiles('a', path);
+    const everywhere = rule('(?P<designation>.+)', { recurse: true, matchRelativePath: true });
+    await expect(discoverForCollections(list('list', everywhere))).rejects.toThrow(cause);
+  });
+
+  it('fail the job if one links to a file elsewhere, unless it is staged in the working folder itself', async () => {
+    writeWorkingFiles('a', 'results/a');
+    for (const path of ['link', 'results/link']) symlinkSync(import.meta.filename, join(folder, 'working', path));
+    expect((await discoverForCollections(list('list', rule('.*')))).elements.c).toHaveLength(1);
+    await expect(discoverForCollections(list('list', rule('.*', { directory: 'results' })))).rejects.toThrow(
+      "links to a location outside the job's folder",
     );
-    expect(elements.c?.map(({ identifiers }) => identifiers)).toEqual([
-      ['s1', 'forward'],
-      ['s1', 'reverse'],
-    ]);
-    expect(notes).toEqual(['s2 was skipped: its identifiers do not fit c, which is a list:paired.']);
   });
 
   it('use the first file when identifiers collide', async () => {
@@ -155,14 +179,11 @@ describe('discovered collection elements', () => {
     expect((await discoverForCollections(list('list', rule('.*', { directory: 'gone' })))).elements).toEqual({ c: [] });
   });
 
-  it('are skipped with a note if matching their names backtracks excessively', async () => {
-    const evil = `${'a'.repeat(60)}!`;
-    writeWorkingFiles(evil, 'bb');
-    const { files, notes } = await discoverForOutputs(output('out', '01', rule('(?P<name>(?:\\w+,?)+)$')));
-    expect(files.map(({ name }) => name)).toEqual(['bb']);
-    expect(notes).toEqual([
-      `${evil} was skipped: matching it against the pattern (?P<name>(?:\\w+,?)+)$ takes too long.`,
-    ]);
+  it('fail the job if matching their names backtracks excessively', async () => {
+    writeWorkingFiles(`${'a'.repeat(60)}!`, 'bb');
+    await expect(discoverForOutputs(output('out', '01', rule('(?P<name>(?:\\w+,?)+)$')))).rejects.toThrow(
+      'takes too long',
+    );
   });
 
   it('are matched from the start of the name, with Python regular expression syntax', async () => {

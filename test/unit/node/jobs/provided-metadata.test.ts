@@ -107,11 +107,22 @@ describe('tool-provided metadata', () => {
     expect(provided.get('out')?.name).toBeUndefined();
   });
 
-  it('truncates long strings and drops oversized metadata', async () => {
+  it('truncates long names, but not metadata', async () => {
     const metadata = { out: { name: 'n'.repeat(5000), metadata: { text: 'm'.repeat(5000) } } };
     const out = (await read(JSON.stringify(metadata))).get('out');
     expect(out?.name).toHaveLength(1024);
-    expect(out?.metadata).toEqual({});
+    expect(out?.metadata).toEqual(metadata.out.metadata);
+  });
+
+  it.each([
+    ['metadata of an output exceeds', JSON.stringify({ out: { metadata: { text: 'm'.repeat(2 ** 20) } } })],
+    ['more than 4 levels', `{"out": ${'{"elements": ['.repeat(5)}{"filename": "a"}${']}'.repeat(5)}}`],
+    ['exceeds 100000 lines', `${'\n'.repeat(100_000)}{"type": "dataset"}`],
+  ])('is unreadable at a limit: %s', async (cause, text) => {
+    writeFileSync(join(folder, 'working', 'galaxy.json'), text);
+    const reasons: string[] = [];
+    await readToolProvidedMetadata(folder, 'galaxy.json', findOutputName, (reason) => reasons.push(reason));
+    expect(reasons).toEqual([expect.stringContaining(cause)]);
   });
 
   it('is empty if the file does not exist', async () => {

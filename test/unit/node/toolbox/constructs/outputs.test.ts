@@ -191,13 +191,13 @@ describe('outputs', () => {
             extra_files: 'a_files',
             created_from_basename: 'a.csv',
           },
-          { filename: 'b.txt', extra_files: '../outside' },
+          { filename: 'b.txt' },
         ],
       },
     };
     const result = await runWrapper({
       command:
-        "mkdir -p a_files/in ../outside && echo x > a_files/in/x.png && echo y > ../outside/y && printf '1\\t2\\n' > a.txt && echo b > b.txt && cp '$j' galaxy.json && echo own > '$out'",
+        "mkdir -p a_files/in && echo x > a_files/in/x.png && printf '1\\t2\\n' > a.txt && echo b > b.txt && cp '$j' galaxy.json && echo own > '$out'",
       before: `<configfiles><configfile name="j">${JSON.stringify(provided)}</configfile></configfiles>`,
       outputs:
         '<data name="out" format="txt"><discover_datasets pattern="(?P&lt;name&gt;[ab])\\.txt" visible="true"/></data>',
@@ -215,9 +215,17 @@ describe('outputs', () => {
     });
     expect(second).toMatchObject({ name: 'b', extension: 'txt' });
     expect(second?.extra).toBeUndefined();
-    expect(result.found.notes).toEqual([
-      expect.stringContaining('../outside was skipped: it is outside the working folder'),
-    ]);
+    expect(result.found.notes).toEqual([]);
+  });
+
+  it('output <discover_datasets> fails for extra files outside the working folder', async () => {
+    const provided = { out: { datasets: [{ filename: 'b.txt', extra_files: '../outside' }] } };
+    const running = runWrapper({
+      command: "mkdir ../outside && echo y > ../outside/y && echo b > b.txt && cp '$j' galaxy.json",
+      before: `<configfiles><configfile name="j">${JSON.stringify(provided)}</configfile></configfiles>`,
+      outputs: '<data name="out" format="txt"><discover_datasets pattern="(?P&lt;name&gt;b)\\.txt"/></data>',
+    });
+    await expect(running).rejects.toThrow('../outside as an output, but it is outside the working folder');
   });
 
   it('output <collection> (310 tools): static, paired, discovered, nested and structured_like', async () => {
