@@ -2,6 +2,12 @@
 
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import { getMergedMetadata } from '../../protocol/account/records.js';
+import {
+  completeShortenedFields,
+  listOmittedFields,
+  listShortenedFields,
+} from '../formats/datatypes/metadata/large-values.js';
+import { toolErrors } from './errors.js';
 import type { ToolInputDataset } from './tool.js';
 
 /**
@@ -27,7 +33,7 @@ export function getEffectiveGenomeBuild({ record, content }: Pick<ToolInputDatas
   return typeof build === 'string' && build !== '' ? build : '?';
 }
 
-/** Returns the metadata that a tool sees, with the values that are stored in a file and the user's edits. */
+/** Returns the metadata with the values that are stored in a file and the user's edits. A field may be incomplete. */
 export function getEffectiveMetadata({ record, content, readLargeMetadata }: ToolInputDataset): JsonObject {
   const large = content && readLargeMetadata?.();
   return getMergedMetadata(
@@ -36,22 +42,62 @@ export function getEffectiveMetadata({ record, content, readLargeMetadata }: Too
   );
 }
 
-/** Completes the log's metadata from the file. An import stores a value in only one of them, so the log's is newer. */
+/** Completes the log's metadata from the file. A value that is whole in the log is the newer one. */
 export function addLargeMetadata(logged: JsonObject = {}, large: JsonObject = {}): JsonObject {
   const { column_names: names, ...rest } = large;
   // The header of a table from R lacks the first column.
   const hasOtherWidth = Array.isArray(names) && Math.abs(names.length - Number(logged.columns)) > 1;
-  const merged = { ...(hasOtherWidth ? rest : large), ...logged };
+  const fitting: JsonObject = hasOtherWidth ? rest : large;
+  const merged = { ...fitting, ...completeShortenedFields(logged, fitting) };
+  // An empty list says only that detection found no names, and an import may have brought some.
+  if (String(logged.column_names) === '' && fitting.column_names) merged.column_names = fitting.column_names;
   const [detected, imported] = [logged.column_types, large.column_types];
-  // Detection gives the types of only the first columns of a wide table.
+  // The log has the types of only the first columns of a wide table.
   if (Array.isArray(detected) && Array.isArray(imported) && imported.length === logged.columns)
     merged.column_types = [...detected, ...imported.slice(detected.length)];
   return merged;
 }
 
-/** Returns one value of `getEffectiveMetadata`, without reading the file for a number or text that the log has. */
-export function getEffectiveMetadatum(dataset: ToolInputDataset, name: string): JsonValue | undefined {
-  const value = getMergedMetadata(dataset.content, dataset.record)[name];
-  const mayBeLarge = dataset.readLargeMetadata && (value === undefined || typeof value === 'object');
-  return mayBeLarge ? getEffectiveMetadata(dataset)[name] : value;
+/** Lists the fields that may be shortened or omitted in the log, and that the file of large values does not have. */
+export function listIncompleteFields(extension: string, logged: JsonObject, large: JsonObject): string[] {
+  const merged = addLargeMetadata(logged, large);
+  return [...listShortenedFields(merged), ...listOmittedFields(extension, merged)].filter(
+    (name) => name === 'column_types' || !Object.hasOwn(large, name),
+  );
+}
+
+/**
+ * Whether this node has the whole value of a field, if the dataset has one. Unfinished data has no values yet.
+ * @param extension The built-in datatype whose fields the dataset has
+ */
+export function hasCompleteMetadatum(
+  dataset: ToolInputDataset,
+  name: string,
+  extension = getEffectiveExtension(dataset),
+): boolean {
+  const { record, content, readLargeMetadata } = dataset;
+  if (content === undefined || content.size === 0) return true;
+  if (!listIncompleteFields(extension, content.metadata, {}).includes(name)) return true;
+  if (Object.hasOwn(record.metadata, name)) return true;
+  return !listIncompleteFields(extension, content.metadata, readLargeMetadata?.() ?? {}).includes(name);
+}
+
+/**
+ * Returns the value of a field as a tool sees it, without reading the file for a number or text that the log has.
+ * @throws `toolbox/incomplete-metadata`, `toolbox/metadata-elsewhere`, if the dataset is read for a run
+ */
+export function getEffectiveMetadatum(
+  dataset: ToolInputDataset,
+  name: string,
+  extension?: string,
+): JsonValue | undefined {
+  const { record, content, hid, readLargeMetadata, isReadForRun } = dataset;
+  if (isReadForRun && !hasCompleteMetadatum(dataset, name, extension)) {
+    const isElsewhere = readLargeMetadata !== undefined && readLargeMetadata() === undefined;
+    throw toolErrors(isElsewhere ? 'metadata-elsewhere' : 'incomplete-metadata', { hid, name });
+  }
+  const own = (values: JsonObject) => (Object.hasOwn(values, name) ? values[name] : undefined);
+  const value = own(getMergedMetadata(content, record));
+  const mayBeLarge = readLargeMetadata && (value === undefined || typeof value === 'object');
+  return mayBeLarge ? own(getEffectiveMetadata(dataset)) : value;
 }

@@ -21,6 +21,21 @@ export const toolErrors = defineErrors('toolbox', {
     say: 'The tool needs an index of dataset {hid}, and none could be built.',
     mend: 'Check that the file is complete, sorted by position and of the right datatype. Sort it, and use the result.',
   },
+  'incomplete-metadata': {
+    kind: 'bad-request',
+    say: 'The tool needs the metadata "{name}" of dataset {hid}, which could not be read in full from its file.',
+    mend: 'Check that the file is complete and of the right datatype. If it exceeds a limit (docs/reference/limits.md), decompress or split it.',
+  },
+  'metadata-elsewhere': {
+    kind: 'bad-request',
+    say: 'The tool needs the metadata "{name}" of dataset {hid}, which has not reached this node.',
+    mend: 'Run the job again.',
+  },
+  'too-many-options': {
+    kind: 'bad-request',
+    say: 'The parameter would have more than {max} options.',
+    mend: 'Use a smaller dataset as their source.',
+  },
   expression: {
     kind: 'bad-request',
     say: 'The expression at {file}, line {line}, cannot be evaluated: {reason}.',

@@ -223,7 +223,12 @@ export interface ToolInputDataset {
   hid: number;
   /** Reads the metadata that is too large for `content`, if the dataset has any. Undefined while it is elsewhere. */
   readLargeMetadata?(): JsonObject | undefined;
+  /** Set while a run is prepared. Reading incomplete metadata then fails, whereas a form or request leaves it open. */
+  isReadForRun?: true;
 }
+
+/** The lines of a dataset. `isCut` is set if the file has more. */
+export type DatasetLines = readonly string[] & { isCut?: boolean };
 
 /** A collection element: a dataset or a nested collection. */
 export type ToolInputCollectionElement =
@@ -260,10 +265,10 @@ export interface ToolParameterDataLookup {
   collections?(): ToolInputCollection[];
   /** Looks up a collection element by the id that the client sends (`dce`). */
   element?(id: string): ToolInputCollectionElement | undefined;
-  /** Returns the first lines of a text dataset, if its content is on this node. */
-  lines?(dataset: string): readonly string[] | undefined;
+  /** Returns the first lines of a text dataset, or all up to a limit, if its content is on this node. */
+  lines?(dataset: string, extent?: 'start' | 'all'): DatasetLines | undefined;
   /** Like `lines`, for one of the dataset's metadata files. */
-  metadataLines?(dataset: string, name: string): readonly string[] | undefined;
+  metadataLines?(dataset: string, name: string): DatasetLines | undefined;
   /** This node's data tables, which list reference data such as genomes and indexes. */
   tables?: Pick<DataTables, 'table'> & Partial<Pick<DataTables, 'file'>>;
   /** Returns the user's custom genome builds. */

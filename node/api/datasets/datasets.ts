@@ -13,6 +13,7 @@ import { type HistoryContentsQuery, listSearchedHistories } from '../../data/dat
 import type { DatasetChange } from '../../data/datasets/datasets.js';
 import { findDatasetsInUse } from '../../data/datasets/in-use.js';
 import { type ComputedDatasetState, getShownState } from '../../data/datasets/item-info.js';
+import { withLargeMetadata } from '../../data/datasets/large-metadata.js';
 import { DatasetRowReader } from '../../data/datasets/row-reader.js';
 import { getBaseExtension } from '../../formats/datatypes/datatypes.js';
 import { isBamDatatype } from '../../formats/datatypes/preview-kind.js';
@@ -162,13 +163,20 @@ export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' |
       return serializeLibraryAssociation(place, found, getDatatypeClassName(deps, found));
     }
     const { view, facts: found } = await facts(request);
-    if (query.data_type === 'raw_data') return readRawDatasetRows(deps, rows, view, found, request);
+    if (query.data_type === 'raw_data')
+      return readRawDatasetRows(deps, rows, view, withLargeMetadata(deps.blobs, found), request);
     if (query.data_type === 'state') return sendTextAsQuotedJson(reply, dataState(getShownState(found)));
     if (query.data_type === 'in_use_state') return findDatasetsInUse(view).has(found.id);
     if (query.data_type !== undefined) {
       throw apiErrors('not-implemented', { method: 'GET', path: `datasets with data_type=${query.data_type}` });
     }
-    return serializeItemForCaller(deps, request.caller, view, withToolReport(request, found), query);
+    return serializeItemForCaller(
+      deps,
+      request.caller,
+      view,
+      withToolReport(request, withLargeMetadata(deps.blobs, found)),
+      query,
+    );
   });
 
   app.put('/api/datasets/:id', async (request) => {

@@ -205,6 +205,7 @@ async function prepareFile(
     throw notDisplayable(`its conversion to ${datatype} has the state "${source.state}"`, source.info);
   if (index === undefined) return source.id;
   if (request.caller?.account === view.account) await deps.datasets.ensureIndex(view, source.id);
+  await deps.datasets.assertIndexFit(view, source.id);
   const { content } = deps.datasets.get(view, source.id);
   if (!content?.files.some(({ role, path }) => role === 'metadata' && path === index))
     throw notDisplayable(

@@ -238,6 +238,7 @@ async function metadataFile(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, 
   const view = deps.datasets.held(await deps.histories.holderOf(request.caller, id), id);
   if ('history' in (request.params as object)) entityIdParam(request.params, 'history');
   if (request.caller?.account === view.account) await deps.datasets.ensureIndex(view, id);
+  await deps.datasets.assertIndexFit(view, id);
   const open = await deps.datasets.open(view, id, { file, signal: createDisconnectSignal(reply) });
   setSandboxHeaders(reply);
   reply.header('content-disposition', getDatasetContentDisposition(open, 'attachment', undefined));

@@ -7,6 +7,7 @@ import { type HistoryContentsQuery, UPDATE_TIME_FILTER_MARGIN_MS } from '../../d
 import { BULK_CHANGE_HISTORY_ITEMS_MAX } from '../../data/datasets/datasets.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
 import type { ComputedHistoryItemState } from '../../data/datasets/item-info.js';
+import { withLargeMetadata } from '../../data/datasets/large-metadata.js';
 import { parseTimestampToMs } from '../../data/histories/query.js';
 import type { HistoryWithOwner } from '../../data/sharing/owners.js';
 import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
@@ -272,7 +273,8 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const { view, id } = await openItem(request, typeIn(request));
       const wanted = parseRequestInput(z.object(fieldSelectionParams), request.query);
       const item = typeIn(request) === 'dataset' ? datasets.get(view, id) : await collections.read(view, id);
-      return serializeItemForCaller(deps, request.caller, view, withToolReport(request, item), wanted);
+      const whole = item.kind === 'dataset' ? withLargeMetadata(deps.blobs, item) : item;
+      return serializeItemForCaller(deps, request.caller, view, withToolReport(request, whole), wanted);
     });
 
     app.put(base, async (request) => {

@@ -60,7 +60,7 @@ export interface DatasetsDeps extends DatasetReaderDeps {
   activity: LiveJobStates;
   unwanted: HistoryItemDeletionListener;
   datatypes: Pick<Datatypes, 'get' | 'inspect' | 'sniff'>;
-  refresher: Pick<MetadataRefresher, 'indexAfterEdit' | 'refreshSelected'> | undefined;
+  refresher: Pick<MetadataRefresher, 'indexAfterEdit' | 'refreshSelected' | 'hasUnfitIndex'> | undefined;
   /** Without it, peeks are computed only from this node's files. */
   peeks: DatasetPeeks | undefined;
 }
@@ -177,6 +177,12 @@ export class Datasets {
   /** Builds a dataset's index if it has none, and waits for that briefly. */
   async ensureIndex(view: AccountView, id: string): Promise<void> {
     await this.deps.refresher?.indexAfterEdit(view, [id]);
+  }
+
+  /** @throws `datasets/unfit-index` if the stored index would make a viewer or program miss records */
+  async assertIndexFit(view: AccountView, id: string): Promise<void> {
+    if (await this.deps.refresher?.hasUnfitIndex(view, id))
+      throw datasetErrors('unfit-index', { name: this.get(view, id).record.name });
   }
 
   /** Updates outdated metadata of the data that a tool's state or form selects. Returns whether there was any. */

@@ -100,6 +100,11 @@ export const datasetErrors = defineErrors('datasets', {
     say: 'The dataset "{name}" has no file "{file}".',
     mend: 'List the available files with GET /api/datasets/ID/extra_files.',
   },
+  'unfit-index': {
+    kind: 'bad-request',
+    say: 'The stored index of "{name}" could miss records, and has not been built again.',
+    mend: 'If the dataset is yours, try again later. Otherwise, copy it into your history first.',
+  },
   elsewhere: {
     kind: 'unavailable',
     say: 'The content of "{name}" is not on this node and could not be fetched.',

@@ -9,17 +9,14 @@ import { isDeepStrictEqual } from 'node:util';
 import {
   createDraftEntry,
   type DatasetContent,
+  type DatasetContentFile,
+  type DatasetPrimaryFile,
   getPrimaryFile,
   type JobOutcome,
 } from '../../../protocol/account/entries.js';
 import type { AccountLogEntry, DraftLogEntry, JsonValue } from '../../../protocol/account/entry.js';
 import { isAccountReadOnly } from '../../../protocol/account/read-only.js';
-import {
-  type AccountView,
-  type DatasetRecord,
-  getDatasetContent,
-  getMergedMetadata,
-} from '../../../protocol/account/records.js';
+import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog, AccountLogEntriesAppliedEvent } from '../../../protocol/log/account-log.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
@@ -28,14 +25,21 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
-import { type DatatypeFinder, getBaseExtension } from '../../formats/datatypes/datatypes.js';
+import { getBaseExtension } from '../../formats/datatypes/datatypes.js';
 import { detectExtraFileMetadata } from '../../formats/datatypes/metadata/extra-file-metadata.js';
-import { findMetadataFile, type MetadataFile } from '../../formats/datatypes/metadata/metadata-files.js';
+import { findMetadataFile } from '../../formats/datatypes/metadata/metadata-files.js';
 import { findCollectionElementById, iterateCollectionDatasets } from '../collections/traversal.js';
 import { buildFileListDrafts } from './content-files.js';
 import { DatasetContentReader, type DatasetContentReaderDeps } from './dataset-files.js';
-import { type DatasetFileOnDisk, type DatasetInspectionDeps, inspectDatasetFile } from './inspection.js';
-import { applyPeekCorrections, hasOutdatedMetadata, repairMetadata } from './outdated-metadata.js';
+import type { DatasetFileOnDisk, DatasetInspectionDeps } from './inspection.js';
+import {
+  formatLargeMetadata,
+  isLargeMetadataFile,
+  LARGE_METADATA_FILE,
+  LargeMetadataReader,
+} from './large-metadata.js';
+import { checkStoredFile, findStoredFile, type MetadataSubject, mayLackFile, subjectOf } from './metadata-subject.js';
+import { applyPeekCorrections, needsInspection, repairSplitMetadata } from './outdated-metadata.js';
 
 export interface MetadataRefresherDeps extends DatasetContentReaderDeps, DatasetInspectionDeps {
   log: Pick<AccountLog, 'append' | 'view' | 'onApplied'>;
@@ -45,20 +49,12 @@ export interface MetadataRefresherDeps extends DatasetContentReaderDeps, Dataset
 
 type Repair = 'metadata' | 'file';
 
-interface Subject {
-  record: DatasetRecord;
-  content: DatasetContent;
-  extension: string;
-  /** The metadata file that the datatype has. */
-  wanted: MetadataFile | undefined;
-  /** Identifies the dataset together with its file and datatype. */
-  key: string;
-}
-
 /** How long a request waits. It then continues with the stored metadata, and its jobs wait instead. */
 const REQUEST_WAIT_MS = 15_000;
 /** A request fetches a file from another node only up to this size. */
 const FETCH_BYTES_MAX = 64 * 1024 ** 2;
+/** Lists of names are read as far as a job's own inspection reads them. */
+const INSPECTION_LIMITS = { countedBytesMax: 256 * 1024 ** 2, decompressedBytesMax: 1024 ** 3 };
 const INDEXING_MS_MAX = 60 * 60 * 1000;
 /** A small crafted BAM file can need a large index, so an index may exceed its file only by this much. */
 const INDEX_SPARE_BYTES = 16 * 1024 ** 2;
@@ -70,6 +66,7 @@ const PART_MAX = 9999;
 
 export class MetadataRefresher {
   private readonly files: DatasetContentReader;
+  private readonly largeMetadata: LargeMetadataReader;
   private readonly stopping = new AbortController();
   /** One lock for each kind of repair, so that a long indexing delays no inspection. */
   private readonly locks = new KeyedMutex();
@@ -80,6 +77,7 @@ export class MetadataRefresher {
 
   constructor(private readonly deps: MetadataRefresherDeps) {
     this.files = new DatasetContentReader(deps);
+    this.largeMetadata = new LargeMetadataReader(deps.blobs);
   }
 
   async start(): Promise<void> {
@@ -121,16 +119,20 @@ export class MetadataRefresher {
   async refreshSelected(view: AccountView, selection: JsonValue): Promise<boolean> {
     if (isAccountReadOnly(view)) return false;
     const { account } = view;
-    const outdated: Subject[] = [];
+    const outdated: MetadataSubject[] = [];
     await new EventLoopYielder('checking metadata').each(iterateSelectedDatasets(view, selection), (record) => {
       const subject = subjectOf(this.deps, view, record);
-      if (subject && this.listFormRepairs(subject).length > 0) outdated.push(subject);
+      if (subject && (this.listFormRepairs(subject).length > 0 || this.findRemoteMetadata(subject)))
+        outdated.push(subject);
     });
     if (outdated.length === 0) return false;
     await this.withinRequest(async (signal) => {
       for (const subject of outdated) {
         signal.throwIfAborted();
-        if (!(await this.fetchIfSmall(account, subject, signal))) continue;
+        const remote = this.findRemoteMetadata(subject);
+        if (remote) await this.fetch(account, subject, { id: remote.blob, size: remote.size }, signal);
+        if (this.listFormRepairs(subject).length === 0 || !(await this.fetchIfSmall(account, subject, signal)))
+          continue;
         for (const repair of this.listFormRepairs(subject)) await this.begin(account, subject, repair);
       }
     });
@@ -144,9 +146,16 @@ export class MetadataRefresher {
       await this.withinRequest(() => Promise.all(local.map((subject) => this.begin(view.account, subject, 'file'))));
   }
 
+  /** Whether the dataset's files are on this node, and show that its stored index would miss records. */
+  async hasUnfitIndex(view: AccountView, id: string): Promise<boolean> {
+    const subject = subjectOf(this.deps, view, view.get('dataset', id));
+    const isHere = subject?.content.files.every(({ blob }) => this.deps.blobs.has(blob));
+    return subject !== undefined && isHere === true && (await checkStoredFile(subject, this.deps)) === false;
+  }
+
   /** Indexes what a machine without the indexing program has made, so that viewers and downloads find an index too. */
   private async indexNewDatasets({ account, entries, own }: AccountLogEntriesAppliedEvent): Promise<void> {
-    const relevant = own ? entries.filter((entry) => listNewContents(entry).some((one) => this.lacksIndex(one))) : [];
+    const relevant = own ? entries.filter((entry) => listNewContents(entry).some((one) => this.mayLackIndex(one))) : [];
     if (relevant.length === 0) return;
     const view = await this.deps.log.view(account);
     const ids = relevant.flatMap(({ type, payload }) =>
@@ -155,13 +164,16 @@ export class MetadataRefresher {
     for (const subject of this.listUnindexed(view, ids)) await this.begin(account, subject, 'file');
   }
 
-  private lacksIndex({ extension, metadata, files }: DatasetContent): boolean {
+  private mayLackIndex({ extension, metadata, files }: DatasetContent): boolean {
     const wanted = findMetadataFile(getBaseExtension(this.deps.datatypes, extension), () => metadata);
-    return wanted?.use === 'index' && !files.some(({ role }) => role === 'metadata');
+    return (
+      wanted?.use === 'index' &&
+      (wanted.fits !== undefined || !files.some((file) => file.role === 'metadata' && !isLargeMetadataFile(file)))
+    );
   }
 
   /** Lists the datasets whose files are here and may lack their index. */
-  private listUnindexed(view: AccountView, ids: Iterable<string>): Subject[] {
+  private listUnindexed(view: AccountView, ids: Iterable<string>): MetadataSubject[] {
     if (isAccountReadOnly(view)) return [];
     return [...ids].flatMap((id) => {
       const subject = subjectOf(this.deps, view, view.get('dataset', id));
@@ -171,15 +183,20 @@ export class MetadataRefresher {
     });
   }
 
-  private listRepairs(subject: Subject | undefined): Repair[] {
+  private listRepairs(subject: MetadataSubject | undefined): Repair[] {
     if (subject === undefined) return [];
-    const { content, extension } = subject;
-    const repairs: Repair[] = hasOutdatedMetadata(extension, content) ? ['metadata'] : [];
+    const large = this.largeMetadata.read(subject.content, subject.extension);
+    // While its large values are on another node, a dataset cannot be judged.
+    const repairs: Repair[] = large && needsInspection(subject, large) ? ['metadata'] : [];
     if (mayLackFile(subject)) repairs.push('file');
     return repairs.filter((repair) => (this.attempts.get(keyOf(subject, repair)) ?? 0) < ATTEMPTS_MAX);
   }
 
-  private listFormRepairs(subject: Subject): Repair[] {
+  private findRemoteMetadata({ content }: MetadataSubject): DatasetContentFile | undefined {
+    return content.files.find((file) => isLargeMetadataFile(file) && !this.deps.blobs.has(file.blob));
+  }
+
+  private listFormRepairs(subject: MetadataSubject): Repair[] {
     return this.listRepairs(subject).filter((repair) => repair === 'metadata' || subject.wanted?.use === 'options');
   }
 
@@ -191,18 +208,23 @@ export class MetadataRefresher {
     );
   }
 
-  private async fetchIfSmall(account: string, { content, record }: Subject, signal: AbortSignal): Promise<boolean> {
+  private async fetchIfSmall(account: string, subject: MetadataSubject, signal: AbortSignal): Promise<boolean> {
+    const { content } = subject;
     const file = getPrimaryFile(content);
     if (file === undefined || (file.size > FETCH_BYTES_MAX && !file.linked && !this.deps.blobs.has(file.id)))
       return false;
     // Extra files may hold metadata too, and only a job fetches them.
     if (content.files.some(({ role, blob }) => role === 'extra' && !this.deps.blobs.has(blob))) return false;
+    return this.fetch(account, subject, file, signal);
+  }
+
+  private async fetch(account: string, { record }: MetadataSubject, file: DatasetPrimaryFile, signal: AbortSignal) {
     const fetching = this.files.bring(file, { account, name: record.name, ms: REQUEST_WAIT_MS, signal });
     return (await fetching.catch(() => undefined)) !== undefined;
   }
 
   /** Starts a repair, or joins the one that is under way. */
-  private begin(account: string, subject: Subject, repair: Repair): Promise<void> {
+  private begin(account: string, subject: MetadataSubject, repair: Repair): Promise<void> {
     const key = keyOf(subject, repair);
     const work =
       this.running.get(key) ?? this.repairIfNeeded(account, subject, repair).finally(() => this.running.delete(key));
@@ -211,13 +233,13 @@ export class MetadataRefresher {
   }
 
   /** Checks a stored file without the lock, so that the check does not wait for another dataset's indexing. */
-  private async repairIfNeeded(account: string, subject: Subject, repair: Repair): Promise<void> {
+  private async repairIfNeeded(account: string, subject: MetadataSubject, repair: Repair): Promise<void> {
     if (repair === 'metadata') return this.locks.take(repair, () => this.repair(account, subject, repair));
-    if (await checkStoredFile(subject, this.deps.blobs)) return this.attempts.set(keyOf(subject, repair), ATTEMPTS_MAX);
+    if (await checkStoredFile(subject, this.deps)) return this.attempts.set(keyOf(subject, repair), ATTEMPTS_MAX);
     return this.locks.take(`${subject.wanted?.name}`, () => this.repair(account, subject, repair));
   }
 
-  private async repair(account: string, subject: Subject, repair: Repair): Promise<void> {
+  private async repair(account: string, subject: MetadataSubject, repair: Repair): Promise<void> {
     this.stopping.signal.throwIfAborted();
     const { id, name } = subject.record;
     const key = keyOf(subject, repair);
@@ -236,29 +258,33 @@ export class MetadataRefresher {
     this.attempts.set(key, toDrafts ? ATTEMPTS_MAX : (this.attempts.get(key) ?? 0) + 1);
   }
 
-  private async inspect(subject: Subject, file: DatasetFileOnDisk) {
-    const found = await inspectDatasetFile(this.deps, file, subject.extension).catch(this.warnAbout(subject));
-    if (found === undefined) return undefined;
-    const { blobs } = this.deps;
-    const extra = subject.content.files.flatMap(({ role, path, blob }) =>
+  private async inspect(subject: MetadataSubject, file: DatasetFileOnDisk) {
+    const { blobs, datatypes } = this.deps;
+    const { extension, base, content } = subject;
+    const found = await datatypes.inspect(file.path, extension, INSPECTION_LIMITS).catch(this.warnAbout(subject));
+    const stored = this.largeMetadata.read(content, extension);
+    if (found === undefined || stored === undefined) return undefined;
+    const extra = content.files.flatMap(({ role, path, blob }) =>
       role === 'extra' && blobs.has(blob) ? [{ path, file: blobs.path(blob) }] : [],
     );
-    const detected = {
-      ...found.metadata,
-      ...(await detectExtraFileMetadata(getBaseExtension(this.deps.datatypes, subject.extension), extra)),
-    };
-    return ({ record, content, extension }: Subject): DraftLogEntry[] => {
-      const metadata = repairMetadata(extension, content, detected);
-      if (isDeepStrictEqual(metadata, content.metadata)) return [];
-      const { peek, blurb, validation } = applyPeekCorrections(extension, content);
+    const detected = { ...found.metadata, ...found.largeMetadata, ...(await detectExtraFileMetadata(base, extra)) };
+    const { logged: metadata, large } = repairSplitMetadata(subject, stored, detected);
+    const isNew = Object.keys(large).length > 0 && !isDeepStrictEqual(large, stored);
+    const added =
+      isNew && (await this.storeFile(LARGE_METADATA_FILE, Buffer.from(formatLargeMetadata(extension, large))));
+    return (current: MetadataSubject, view: AccountView): DraftLogEntry[] => {
+      const drafts = added ? added(current, view) : [];
+      if (isDeepStrictEqual(metadata, current.content.metadata)) return drafts;
+      const { id, extension: recorded } = current.record;
+      const { peek, blurb, validation } = applyPeekCorrections(extension, current.content);
       // The result applies while the record has this extension, which is `auto` for many uploads.
-      const inspected = { extension: record.extension, blob: file.id, peek, blurb, metadata };
-      return [createDraftEntry('dataset.updated', { id: record.id, inspected: { ...inspected, validation } })];
+      const inspected = { extension: recorded, blob: file.id, peek, blurb, metadata, validation };
+      return [...drafts, createDraftEntry('dataset.updated', { id, inspected })];
     };
   }
 
-  private async buildFile(subject: Subject, { path }: DatasetFileOnDisk) {
-    const { clock, blobs } = this.deps;
+  private async buildFile(subject: MetadataSubject, { path }: DatasetFileOnDisk) {
+    const { clock } = this.deps;
     const { wanted, content, record } = subject;
     const file = getPrimaryFile(content);
     if (file === undefined || wanted === undefined) return undefined;
@@ -266,19 +292,24 @@ export class MetadataRefresher {
       wanted.build({ path, signal, read: () => untilAborted(this.files.read(file, record.name), signal) }),
     ).catch(this.warnAbout(subject));
     if (bytes === undefined || bytes.length > file.size + INDEX_SPARE_BYTES) return undefined;
-    const { blob, size } = await blobs.put(Readable.from([bytes]));
-    return (current: Subject, view: AccountView): DraftLogEntry[] => {
+    return this.storeFile(wanted.name, bytes);
+  }
+
+  /** Stores a metadata file, and returns a function that adds it to a dataset. */
+  private async storeFile(path: string, bytes: Buffer) {
+    const { blob, size } = await this.deps.blobs.put(Readable.from([bytes]));
+    return (current: MetadataSubject, view: AccountView): DraftLogEntry[] => {
       const { id, content, made, job = '', moreFiles = [] } = current.record;
       // Added files count only if they name the run that the content came from.
       const { epoch = 0, attempt = 0 } = (content ? made : view.get('job', job)?.outcome) ?? {};
-      const files = [{ role: 'metadata' as const, path: wanted.name, blob, size }];
+      const files = [{ role: 'metadata' as const, path, blob, size }];
       // Each part of the list has a file, so no part has this number yet.
       const part = moreFiles.length;
       return part <= PART_MAX ? buildFileListDrafts(id, files, { epoch, attempt }, part) : [];
     };
   }
 
-  private warnAbout({ record }: Subject): (error: unknown) => undefined {
+  private warnAbout({ record }: MetadataSubject): (error: unknown) => undefined {
     return (error) => {
       this.stopping.signal.throwIfAborted();
       this.deps.logger.warn({ dataset: record.id, reason: describeError(error) }, 'failed to refresh metadata');
@@ -286,69 +317,15 @@ export class MetadataRefresher {
   }
 }
 
-/** Returns the name of a dataset's index if it was built for other columns, which remains so if rebuilding fails. */
-export async function findUnfitIndex(
-  view: AccountView,
-  record: DatasetRecord | undefined,
-  blobs: Pick<BlobStore, 'path'>,
-  datatypes: DatatypeFinder,
-): Promise<string | undefined> {
-  const subject = subjectOf({ datatypes }, view, record);
-  return subject && (await checkStoredFile(subject, blobs)) === false ? subject.wanted?.name : undefined;
-}
-
-/** Returns the name of the index that a dataset's datatype has, if the dataset has none. */
-export function findAbsentIndex(
-  view: AccountView,
-  record: DatasetRecord | undefined,
-  datatypes: DatatypeFinder,
-): string | undefined {
-  const subject = subjectOf({ datatypes }, view, record);
-  return subject?.wanted?.use === 'index' && findStoredFile(subject) === undefined ? subject.wanted.name : undefined;
-}
-
 function listNewContents({ type, payload }: AccountLogEntry): DatasetContent[] {
   if (type === 'job.outcome') return Object.values((payload as Partial<JobOutcome>).outputs ?? {});
   return type === 'dataset.created' && payload.content ? [payload.content as DatasetContent] : [];
 }
 
-/** Returns whether the stored metadata file fits, or undefined if there is none that can be checked. */
-async function checkStoredFile(subject: Subject, blobs: Pick<BlobStore, 'path'>): Promise<boolean | undefined> {
-  const stored = findStoredFile(subject);
-  return stored && subject.wanted?.fits?.(blobs.path(stored.blob)).catch(() => undefined);
-}
-
-/** Returns undefined for a dataset that has no file to read. */
-function subjectOf(
-  { datatypes }: { datatypes: DatatypeFinder },
-  view: AccountView,
-  record: DatasetRecord | undefined,
-): Subject | undefined {
-  const content = record && !record.purged ? getDatasetContent(view, record) : undefined;
-  if (record === undefined || content?.state !== 'ok') return undefined;
-  if (content.size === 0 && !content.files.some(({ role }) => role === 'extra')) return undefined;
-  const extension = ['', 'auto', '_sniff_'].includes(record.extension) ? content.extension : record.extension;
-  const file = getPrimaryFile(content);
-  if (file === undefined) return undefined;
-  const wanted = findMetadataFile(getBaseExtension(datatypes, extension), () => getMergedMetadata(content, record));
-  const key = `${view.account} ${record.id} ${file.id} ${extension}`;
-  return { record, content, extension, wanted, key };
-}
-
 /** Identifies a repair by everything that its result depends on. */
-function keyOf(subject: Subject, repair: Repair): string {
+function keyOf(subject: MetadataSubject, repair: Repair): string {
   const file = repair === 'file' ? [subject.wanted?.columns, findStoredFile(subject)?.blob] : [];
   return [repair, subject.key, ...file].join(' ');
-}
-
-function findStoredFile({ content, wanted }: Subject) {
-  const names = wanted?.name === 'bam_index' ? ['bam_index', 'bam_csi_index'] : [wanted?.name];
-  return content.files.find(({ role, path }) => role === 'metadata' && names.includes(path));
-}
-
-/** Whether the metadata file is missing, or may have been built for other columns. */
-function mayLackFile(subject: Subject): boolean {
-  return subject.wanted !== undefined && (subject.wanted.fits !== undefined || findStoredFile(subject) === undefined);
 }
 
 /** Yields the datasets to which `{src, id}` objects refer. A form's `options` are offered, not selected. */

@@ -7,8 +7,9 @@ export const JOB_OUTCOME_BYTES_MAX = ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX - 2 * 1
 
 /**
  * Drops the least useful data until the outcome fits: first logs and command line beyond a few KiB (JSON escapes can
- * make them six times longer), then peeks, metadata and messages, and finally the input blob ids. Outputs are never
- * dropped; their number is limited at submission (`computeSmallestJobOutcomeBytes`).
+ * make them six times longer), then peeks, messages and the input blob ids. Metadata goes last, because a tool may have
+ * set it; a run's is moved to files before it gets here. Outputs are never dropped; their number is limited at
+ * submission (`computeSmallestJobOutcomeBytes`).
  */
 export function shrinkOutcomeToFit(outcome: JobOutcome, bytesMax = JOB_OUTCOME_BYTES_MAX): JobOutcome {
   const steps: ((outcome: JobOutcome) => JobOutcome)[] = [
@@ -24,7 +25,7 @@ export function shrinkOutcomeToFit(outcome: JobOutcome, bytesMax = JOB_OUTCOME_B
         peek: clipText(content.peek, 256),
         info: clipText(content.info, 256),
       })),
-    (o) => mapOutputs(o, (content) => ({ ...content, metadata: {}, peek: '' })),
+    (o) => mapOutputs(o, (content) => ({ ...content, peek: '' })),
     (o) => ({
       ...o,
       stdout: '',
@@ -34,6 +35,7 @@ export function shrinkOutcomeToFit(outcome: JobOutcome, bytesMax = JOB_OUTCOME_B
     }),
     (o) => mapOutputs(o, ({ createdFrom: _, ...content }) => ({ ...content, info: '', blurb: '' })),
     ({ inputBlobs: _, toolVersion: __, digests: ___, programs: ____, ...o }) => ({ ...o, commandLine: '' }),
+    (o) => mapOutputs(o, (content) => ({ ...content, metadata: {} })),
   ];
   let fitting = outcome;
   for (const step of steps) {

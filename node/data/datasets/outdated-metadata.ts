@@ -6,13 +6,50 @@ import type { DatasetContent } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { correctBlurb } from '../../formats/datatypes/blurb.js';
 import {
+  completeShortenedFields,
+  type SplitMetadata,
+  splitMetadata,
+} from '../../formats/datatypes/metadata/large-values.js';
+import {
   getDatatypeLineage,
   getMetadataFields,
   stripCompressionSuffix,
 } from '../../formats/datatypes/metadata-names.js';
 import { hasTableDialect } from '../../formats/datatypes/table-dialect.js';
+import { addLargeMetadata, listIncompleteFields } from '../../toolbox/dataset-attributes.js';
 
 type StoredContent = Pick<DatasetContent, 'metadata' | 'peek'>;
+
+interface StoredDataset {
+  extension: string;
+  /** The built-in datatype whose metadata the dataset has. */
+  base: string;
+  content: StoredContent & Pick<DatasetContent, 'size'>;
+}
+
+/** A larger file probably has no count of its sequences because it was too large to count. */
+const RECOUNTED_BYTES_MAX = 32 * 1024 ** 2;
+
+/** Whether inspecting a dataset again can correct or complete its metadata, of which `large` is in a file. */
+export function needsInspection({ extension, base, content }: StoredDataset, large: JsonObject): boolean {
+  const { metadata, size } = content;
+  // A job with many outputs moves all their metadata to files, but the history and forms read the log's.
+  if (Object.keys(metadata).length === 0 && Object.keys(large).length > 0) return true;
+  if (hasOutdatedMetadata(extension, { ...content, metadata: addLargeMetadata(metadata, large) })) return true;
+  const incomplete = size === 0 ? [] : listIncompleteFields(base, metadata, large);
+  return incomplete.some((name) => name !== 'sequences' || size <= RECOUNTED_BYTES_MAX);
+}
+
+/** Like `repairMetadata`, for the log's values and the large ones together. */
+export function repairSplitMetadata(
+  { extension, content }: StoredDataset,
+  large: JsonObject,
+  detected: JsonObject,
+): SplitMetadata {
+  const whole = { ...content, metadata: addLargeMetadata(content.metadata, large) };
+  const metadata = completeShortenedFields(whole.metadata, detected);
+  return splitMetadata(repairMetadata(extension, { ...whole, metadata }, detected));
+}
 
 export function hasOutdatedMetadata(extension: string, content: StoredContent): boolean {
   if (lacksExpectedField(extension, content) || lacksDialect(extension, content)) return true;

@@ -1,14 +1,12 @@
 /**
- * Extracts the references, read groups and sort order from a BAM header, for tools to read. The decompressed header is
- * "BAM\1", a length-prefixed text, the number of references, and each reference's name and length.
+ * Extracts the references, read groups and sort order from a BAM or SAM header, for tools to read. A decompressed BAM
+ * header is "BAM\1", a length-prefixed text, the number of references, and each reference's name and length.
  */
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { replaceControlCharacters } from '../../../protocol/runtime/text/text.js';
 
-/** Number of bytes to decompress when reading a BAM header. */
+/** Number of bytes to decompress at first, which hold most BAM headers. */
 export const BAM_HEADER_READ_BYTES = 1024 * 1024;
-/** Maximum JSON size of each metadata list, because metadata is replicated in the account log. */
-const LIST_BYTES_MAX = 8 * 1024;
 const MAGIC = Buffer.from('BAM\u0001', 'latin1');
 
 /**
@@ -18,21 +16,40 @@ const MAGIC = Buffer.from('BAM\u0001', 'latin1');
 export function bamMetadata(bytes: Buffer): JsonObject {
   const sequences = parseReferences(bytes);
   if (sequences === undefined) return {};
-  const names = sequences.map(({ name }) => name);
-  const lengths = sequences.map(({ length }) => length);
-  const lines = bytes.toString('utf8', 8, 8 + bytes.readUInt32LE(4)).split(/\r?\n/);
-  const values = (record: string, tag: string) =>
-    lines
-      .filter((line) => line.startsWith(record))
-      .flatMap((line) => /^[ -~]{1,255}/.exec(line.split(`\t${tag}:`)[1] ?? '')?.[0] ?? []);
-  const [[version], [order], groups] = [values('@HD', 'VN'), values('@HD', 'SO'), values('@RG', 'ID')];
   return {
-    ...omitIfTooLarge('reference_names', names),
-    ...omitIfTooLarge('reference_lengths', lengths),
-    ...(groups.length > 0 ? omitIfTooLarge('read_groups', groups) : {}),
+    reference_names: sequences.map(({ name }) => name),
+    reference_lengths: sequences.map(({ length }) => length),
+    ...describeHeaderLines(bytes.toString('utf8', 8, 8 + bytes.readUInt32LE(4)).split(/\r?\n|\0/)),
+  };
+}
+
+/** Parses metadata from the start of a SAM file. Gives none unless the text goes on after the header. */
+export function parseSamHeaderMetadata(text: string): JsonObject {
+  const end = text.search(/(?:^|\n)[^@]/);
+  if (end < 0) return {};
+  const lines = text.slice(0, end).split(/\r?\n|\r$/);
+  const references = lines.filter((line) => line.startsWith('@SQ\t'));
+  return {
+    reference_names: references.map((line) => getTagValue(line, 'SN') ?? ''),
+    reference_lengths: references.map((line) => Number(getTagValue(line, 'LN')) || 0),
+    ...describeHeaderLines(lines),
+  };
+}
+
+function describeHeaderLines(lines: readonly string[]): JsonObject {
+  const values = (record: string, tag: string) =>
+    lines.flatMap((line) => (line.startsWith(record) && getTagValue(line, tag)) || []);
+  const [[version], [order]] = [values('@HD', 'VN'), values('@HD', 'SO')];
+  return {
+    read_groups: values('@RG', 'ID'),
     ...(version ? { bam_version: version } : {}),
     ...(order ? { sort_order: order } : {}),
   };
+}
+
+function getTagValue(line: string, tag: string): string | undefined {
+  const field = line.split('\t').find((one) => one.startsWith(`${tag}:`));
+  return field && replaceControlCharacters(field.slice(tag.length + 1), '?', '');
 }
 
 function parseReferences(bytes: Buffer): { name: string; length: number }[] | undefined {
@@ -53,8 +70,4 @@ function parseReferences(bytes: Buffer): { name: string; length: number }[] | un
     at += 8 + size;
   }
   return sequences;
-}
-
-function omitIfTooLarge(field: string, list: readonly (string | number)[]): JsonObject {
-  return Buffer.byteLength(JSON.stringify(list)) > LIST_BYTES_MAX ? {} : { [field]: [...list] };
 }

@@ -17,9 +17,8 @@ export interface DelimitedTextFormat {
 
 /** Maximum number of rows examined for column types, the same as in Galaxy. */
 const ROWS_MAX = 100_000;
-/** Maximum number of columns whose types and names are recorded, because metadata is replicated in the account log. */
-const COLUMNS_MAX = 250;
-const COLUMN_NAME_CHARS = 100;
+/** A wider table without names stores an empty list, because earlier releases omitted the names of such tables. */
+const NARROW_COLUMNS_MAX = 250;
 
 const INTEGER = /^\s*[+-]?\d+\s*$/;
 const DECIMAL = /^\s*(?:[+-]?(?:(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?|inf(?:inity)?|nan)|na)\s*$/i;
@@ -51,8 +50,9 @@ export function detectColumnMetadata(text: string, truncated: boolean, form: Del
       if (names === undefined && !line.startsWith('##')) names = splitFields(line.slice(1), delimiter);
       continue;
     }
-    // Ignore a truncated last line, unless it is the only row.
-    if (isCut && rows > 0) break;
+    // A first row that is cut has an unknown number of columns.
+    if (isCut && rows === 0) return { delimiter };
+    if (isCut) break;
     columns = Math.max(columns, fields.length);
     if (rows === 0 && marked?.length === fields.length) {
       // A first line that is as wide as the table is its header, even if it starts with `#`.
@@ -69,14 +69,13 @@ export function detectColumnMetadata(text: string, truncated: boolean, form: Del
   if (rows === 0 && marked !== undefined) [names, columns] = [marked, marked.length];
   // R writes no name for a table's first column.
   const hasNames = form.header === 'always' || names?.length === columns;
-  const types = Array.from({ length: Math.min(columns, COLUMNS_MAX) }, (_, i) => seen.at(i) ?? first?.at(i) ?? 'str');
+  const types = Array.from({ length: columns }, (_, i) => seen.at(i) ?? first?.at(i) ?? 'str');
   return {
     columns,
     column_types: types,
     delimiter,
-    ...(names && hasNames && columns <= COLUMNS_MAX
-      ? { column_names: names.map((name) => name.trim().slice(0, COLUMN_NAME_CHARS)) }
-      : {}),
+    ...(columns > NARROW_COLUMNS_MAX && { column_names: [] }),
+    ...(names && hasNames && { column_names: names.map((name) => name.trim()) }),
   };
 }
 
@@ -92,8 +91,7 @@ class ColumnTypeTracker {
   constructor(private readonly delimiter: string) {}
 
   add(fields: readonly string[]): void {
-    const count = Math.min(fields.length, COLUMNS_MAX);
-    for (let i = 0; i < count; i++) {
+    for (let i = 0; i < fields.length; i++) {
       const current = this.widths[i] ?? -1;
       if (current === WIDTHS.length - 1) continue;
       const type = detectTableCellType(fields[i] ?? '', this.delimiter);

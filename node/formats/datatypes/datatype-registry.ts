@@ -3,6 +3,8 @@ import { getAcceptingFormats } from './accepted-as.js';
 import type { Datatype, Datatypes, FileLineCountingLimits } from './datatypes.js';
 import { DATATYPE_TABLE, type DatatypeTableRow } from './datatypes-table.js';
 import { DEFAULT_FILE_INSPECTION_LIMITS, inspectFile, stripCompressionSuffix } from './inspect.js';
+import { detectHeaderMetadata } from './metadata/header-metadata.js';
+import { splitMetadata } from './metadata/large-values.js';
 import { SiteDatatypes } from './site-datatypes.js';
 import { sniffFile } from './sniff.js';
 import { validateFile } from './validation.js';
@@ -39,7 +41,15 @@ export function createDatatypes(
       const decided = UNDECIDED.has(extension) ? await sniffFile(file) : extension;
       const base = get(decided)?.base ?? decided;
       const kind = { extension: base, lineage: lineage(stripCompressionSuffix(base.toLowerCase())) };
-      const seen = { ...(await inspectFile(file, kind, limits)), extension: decided };
+      const found = await inspectFile(file, kind, limits);
+      const header = found.state === 'ok' && (await detectHeaderMetadata(file, kind.lineage, found.metadata));
+      const { logged, large } = splitMetadata({ ...found.metadata, ...header });
+      const seen = {
+        ...found,
+        extension: decided,
+        metadata: logged,
+        ...(Object.keys(large).length > 0 && { largeMetadata: large }),
+      };
       if (!limits.validates) return seen;
       return {
         ...seen,

@@ -44,7 +44,10 @@ export interface DatasetFileInspectionResult {
   state: 'ok' | 'empty';
   peek: string;
   blurb: string;
+  /** The part of the metadata that fits into the account log. */
   metadata: JsonObject;
+  /** The whole values of the fields that `metadata` lacks or has shortened, if there are any. */
+  largeMetadata?: JsonObject;
   /** A message that describes why the content is corrupt or truncated. */
   fault?: string;
   validation?: DatatypeValidationResult;

@@ -11,6 +11,8 @@ export interface MetadataField {
   prints?: 'joined' | 'json' | 'file';
   /** Whether inspection finds the field in any valid file, so that a dataset without it must be inspected again. */
   isExpected?: true;
+  /** Whether any valid file has a value, so that a dataset without one must not be read as having the default. */
+  mayBeOmitted?: true;
 }
 
 export type MetadataFields = Readonly<Record<string, MetadataField>>;
@@ -25,21 +27,22 @@ const NAMES: MetadataField = { default: [], prints: 'joined' };
 const FLAG: MetadataField = { default: false, noValue: false };
 
 const expected = (field: MetadataField): MetadataField => ({ ...field, isExpected: true });
+const omittable = (field: MetadataField): MetadataField => ({ ...field, mayBeOmitted: true });
 const each = (names: string, field: MetadataField): MetadataFields =>
   Object.fromEntries(names.split(' ').map((name) => [name, field]));
 const defaults = (values: JsonObject): MetadataFields =>
   Object.fromEntries(Object.entries(values).map(([name, value]) => [name, { default: value }]));
 
 const TABLE: MetadataFields = {
-  columns: COUNT,
-  column_types: JOINED,
+  columns: omittable(COUNT),
+  column_types: omittable(JOINED),
   column_names: LIST,
   comment_lines: COUNT,
   delimiter: { default: '\t', noValue: [] },
 };
 const ALIGNMENTS: MetadataFields = {
   ...each('bam_version sort_order', ANY),
-  ...each('read_groups reference_names reference_lengths', LIST),
+  ...each('read_groups reference_names reference_lengths', omittable(LIST)),
   bam_header: { default: {}, noValue: {} },
 };
 const BAM: MetadataFields = {
@@ -63,7 +66,7 @@ const ANNOTATED_MATRIX: MetadataFields = {
 /** The keys are lists of datatypes. A datatype also has the fields of its ancestors, unless it declares them itself. */
 const DECLARED: Readonly<Record<string, MetadataFields>> = {
   txt: { data_lines: COUNT },
-  'fasta fastq': { sequences: COUNT },
+  'fasta fastq': { sequences: omittable(COUNT) },
   phylip: { sequences: expected(COUNT) },
   'tabular csv': TABLE,
   'sra_manifest.tabular': { column_names: expected(LIST) },
@@ -78,8 +81,8 @@ const DECLARED: Readonly<Record<string, MetadataFields>> = {
   'juicer_medium_tabix.gz': defaults({ chromCol: 3, startCol: 4, endCol: 4 }),
   pileup: defaults({ chromCol: 1, startCol: 2, endCol: 2, baseCol: 3 }),
   len: defaults({ chrom: 1, length: 2 }),
-  gff: { attributes: expected(COUNT), attribute_types: { default: {}, noValue: [], prints: 'json' } },
-  vcf: { sample_names: LIST },
+  gff: { attributes: expected(COUNT), attribute_types: omittable({ default: {}, noValue: [], prints: 'json' }) },
+  vcf: { sample_names: omittable(LIST) },
   vcf_bgzip: { tabix_index: FILE },
   bcf: { bcf_index: FILE },
   sam: ALIGNMENTS,
@@ -87,20 +90,20 @@ const DECLARED: Readonly<Record<string, MetadataFields>> = {
   bam: { ...BAM, bam_index: FILE, bam_csi_index: FILE },
   cram: { cram_index: FILE },
   maf: {
-    species: NAMES,
-    blocks: expected(COUNT),
+    species: omittable(NAMES),
+    blocks: omittable(expected(COUNT)),
     ...each('species_chromosomes maf_index', FILE),
   },
-  'mothur.otu': { columns: expected(COUNT), ...each('labels otulabels', LIST) },
-  'mothur.shared': { groups: LIST },
-  'mothur.groups mothur.count_table': { groups: expected(LIST) },
+  'mothur.otu': { columns: expected(COUNT), ...each('labels otulabels', omittable(LIST)) },
+  'mothur.shared': { groups: omittable(LIST) },
+  'mothur.groups mothur.count_table': { groups: omittable(expected(LIST)) },
   'mothur.dist mothur.pair.dist': { sequence_count: { default: 0, noValue: '?' } },
   'mothur.lower.dist mothur.square.dist': { sequence_count: expected({ default: 0, noValue: '?' }) },
   'mothur.quan': each('filtered masked', FLAG),
   'mothur.sff.flow': { flow_values: expected(TEXT), flow_order: { default: 'TACG', noValue: 'TACG' } },
   biom1: {
     table_shape: expected(LIST),
-    ...each('table_rows table_columns table_column_metadata_headers', LIST),
+    ...each('table_rows table_columns table_column_metadata_headers', omittable(LIST)),
     ...each('table_matrix_element_type table_matrix_type table_type', TEXT),
     ...each('table_format table_format_url table_generated_by table_date', TEXT),
     table_id: ANY,
@@ -113,7 +116,7 @@ const DECLARED: Readonly<Record<string, MetadataFields>> = {
   h5ad: {
     ...ANNOTATED_MATRIX,
     anndata_spec_version: TEXT,
-    obs_names: { default: [] },
+    obs_names: omittable({ default: [] }),
     ...each('obs_layers obsm_layers raw_var_layers var_layers varm_layers uns_layers', NAMES),
     ...each('obs_count obsm_count raw_var_count raw_var_size var_count varm_count uns_count', COUNT),
     ...each('obs_size var_size', { default: -1, noValue: 0 }),
@@ -127,10 +130,10 @@ const DECLARED: Readonly<Record<string, MetadataFields>> = {
     shape: JOINED,
   },
   h5mlm: { hyper_params: FILE },
-  'imgt.json': { taxon_names: expected(LIST) },
-  'sdf mol mol2 smi inchi cml': { number_of_molecules: expected(COUNT) },
-  'pdb pqr': { chain_ids: expected({ default: [] }) },
-  'cm stockholm xmfa': { number_of_models: expected(COUNT) },
+  'imgt.json': { taxon_names: omittable(expected(LIST)) },
+  'sdf mol mol2 smi inchi cml': { number_of_molecules: omittable(expected(COUNT)) },
+  'pdb pqr': { chain_ids: omittable(expected({ default: [] })) },
+  'cm stockholm xmfa': { number_of_models: omittable(expected(COUNT)) },
   'png jpg gif bmp': IMAGE,
   tiff: { ...IMAGE, offsets: FILE },
   'qza qzv': {

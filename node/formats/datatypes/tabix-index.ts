@@ -17,7 +17,8 @@ import {
   undefinedIfUnreadable,
 } from './binning-index.js';
 import { LineStartSplitter } from './line-starts.js';
-import { readGzipPrefix } from './prefix.js';
+import { readGzipPrefix, readLeadingFileBytes } from './prefix.js';
+import { getVcfRecordEnd, mayHaveImpliedEnds } from './vcf-extent.js';
 
 /** The format and the one-based columns, as the header of a tabix index has them. */
 export type TabixColumns = readonly [format: number, sequence: number, start: number, end: number];
@@ -31,9 +32,30 @@ const LINE_BYTES_MAX = 16 * 1024 ** 2;
 const NAMES_BYTES_MAX = 32 * 1024 ** 2;
 const HEADER_BYTES_MAX = 64 * 1024 ** 2;
 
-/** Whether a tabix index was built from these columns. */
-export async function hasTabixColumns(index: string, columns: TabixColumns): Promise<boolean> {
-  return (await readGzipPrefix(index, 24))?.bytes.subarray(8, 24).equals(encodeIntegers(...columns)) ?? false;
+/** The end of a BCF record whose length is invalid, which readers work out from its fields. */
+const POSITION_MAX = 2 ** 31 - 1;
+/** Readers ignore the time in a gzip header. In a VCF index, this time says that SVLEN and LEN were considered. */
+const EXTENTS_MARK = { at: 4, time: encodeIntegers(1) };
+
+/**
+ * Whether a tabix index was built from these columns, and can be trusted to have the whole extent of each record.
+ * Releases up to 0.6.0 and htslib before 1.22 ignore the lengths of VCF records.
+ * @param file The indexed file, unless it is a link that cannot be read
+ */
+export async function isTabixIndexFit(
+  index: string,
+  columns: TabixColumns,
+  file: string | undefined,
+): Promise<boolean> {
+  if (!(await readGzipPrefix(index, 24))?.bytes.subarray(8, 24).equals(encodeIntegers(...columns))) return false;
+  if (!isVcfFormat(columns)) return true;
+  const { at, time } = EXTENTS_MARK;
+  if ((await readLeadingFileBytes(index, at + time.length)).bytes.subarray(at).equals(time)) return true;
+  return file !== undefined && !(await mayHaveImpliedEnds(file));
+}
+
+function isVcfFormat([format]: TabixColumns): boolean {
+  return format === TABIX_VCF_COLUMNS[0];
 }
 
 /** Returns undefined if the file is corrupt or unsorted, or exceeds a limit. */
@@ -64,23 +86,24 @@ export function buildTabixIndex(file: AsyncIterable<Uint8Array>, columns: TabixC
     add(splitter.end(), fileEnd);
     const names = Buffer.from([...references.keys()].map((name) => `${name}\0`).join(''), 'latin1');
     const header = encodeIntegers(references.size, ...columns, '#'.charCodeAt(0), 0, names.length);
-    return compress([Buffer.from('TBI\x01'), header, names, index.end(references.size)]);
+    const bytes = await compress([Buffer.from('TBI\x01'), header, names, index.end(references.size)]);
+    if (isVcfFormat(columns)) EXTENTS_MARK.time.copy(bytes, EXTENTS_MARK.at);
+    return bytes;
   });
 }
 
-function locateLine(line: string, [format, ...columns]: TabixColumns) {
-  const isVcf = format === TABIX_VCF_COLUMNS[0];
+function locateLine(line: string, layout: TabixColumns) {
+  const [, ...columns] = layout;
+  const isVcf = isVcfFormat(layout);
   const wanted = isVcf ? 8 : Math.max(...columns);
   const cells = line.split('\t', wanted + 1);
   const [name, first = '', last = ''] = columns.map((column) => cells[column - 1]);
   const start = Math.max(0, Number.parseInt(first, 10) - 1);
-  let end = Number.parseInt(last, 10);
-  if (isVcf) {
-    const declared = Number(/(?:^|;)END=(\d+)/.exec(cells[7] ?? '')?.[1]);
-    end = declared > start ? declared : start + (cells[3]?.length ?? 1);
-  }
-  const isCut = line.length >= LINE_BYTES_MAX && cells.length <= wanted;
-  if (name === undefined || name.includes('\0') || isCut || !(end >= start)) throw new UnreadableBamError();
+  const isLong = line.length >= LINE_BYTES_MAX;
+  const end = isVcf ? getVcfRecordEnd(start, cells, isLong ? undefined : line) : Number.parseInt(last, 10);
+  const isCut = isLong && cells.length <= wanted;
+  if (name === undefined || name.includes('\0') || isCut || end === undefined || !(end >= start))
+    throw new UnreadableBamError();
   return { name, start, end };
 }
 
@@ -101,7 +124,8 @@ export function buildBcfIndex(file: AsyncIterable<Uint8Array>): Promise<Buffer |
       // The header may number its contigs with gaps.
       references = Math.max(references, reference + 1);
       if (references > INDEX_ENTRIES_MAX) throw new UnreadableBamError();
-      index.add({ reference, start, end: start + fixed.readInt32LE(16), from, to: reader.offset });
+      const length = fixed.readInt32LE(16);
+      index.add({ reference, start, end: length < 0 ? POSITION_MAX : start + length, from, to: reader.offset });
     }
     const header = encodeIntegers(INDEX_WINDOW_BITS, INDEX_DEPTHS.csi, 0, references);
     return compress([Buffer.from('CSI\x01'), header, index.end(references)]);

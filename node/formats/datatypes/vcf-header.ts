@@ -2,33 +2,22 @@
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { replaceControlCharacters } from '../../../protocol/runtime/text/text.js';
 
-/** Maximum number of sample or contig names, because metadata is replicated in the account log. */
-const NAMES_MAX = 250;
-const NAME_CHARS = 100;
 /** Number of VCF columns before the samples (CHROM to FORMAT). */
 const FIXED_COLUMNS = 9;
 
-/** Parses VCF metadata from the start of a file. An unterminated last line may be truncated and is ignored. */
+/** Parses VCF metadata from the start of a file. Gives none if the text ends within the header. */
 export function parseVcfHeaderMetadata(text: string): JsonObject {
   const contigs: string[] = [];
-  let samples: string[] | undefined;
-  for (const line of text.split(/\r?\n/).slice(0, -1)) {
+  const clean = (name: string) => replaceControlCharacters(name, '?', '');
+  const lines = text.split(/\r?\n/).slice(0, -1);
+  for (const [index, line] of lines.entries()) {
     if (line.startsWith('##contig=<')) {
       const name = /[<,]ID=([^,>]+)/.exec(line)?.[1];
-      if (name !== undefined) contigs.push(name);
-    } else if (!line.startsWith('##')) {
-      if (line.startsWith('#CHROM\t')) samples = line.split('\t').slice(FIXED_COLUMNS);
-      break;
+      if (name !== undefined) contigs.push(clean(name));
+    } else if (!line.startsWith('##') && (line !== '' || index === lines.length - 1)) {
+      const samples = line.startsWith('#CHROM\t') ? line.split('\t').slice(FIXED_COLUMNS) : [];
+      return { sample_names: samples.map(clean), ...(contigs.length > 0 && { contigs }) };
     }
   }
-  return { ...named('sample_names', samples), ...named('contigs', contigs.length > 0 ? contigs : undefined) };
-}
-
-/**
- * Returns sample or contig names as a metadata field, or no field if there are too many: a partial list would be
- * misleading.
- */
-function named(field: string, names: readonly string[] | undefined): JsonObject {
-  if (names === undefined || names.length > NAMES_MAX) return {};
-  return { [field]: names.map((name) => replaceControlCharacters(name.slice(0, NAME_CHARS), '?', '')) };
+  return {};
 }

@@ -6,8 +6,8 @@ import { splitLongFileLists } from '../../data/datasets/content-files.js';
 import {
   formatLargeMetadata,
   isLargeMetadataFile,
-  LARGE_METADATA_BYTES_MAX,
   LARGE_METADATA_FILE,
+  LARGE_VALUES_BYTES_MAX,
 } from '../../data/datasets/large-metadata.js';
 import { clipText, clipTextToBytes, getJsonByteLength } from '../../data/datasets/outcome-size.js';
 import type { ModelStoreDataset } from '../../data/model-store/attributes.js';
@@ -415,8 +415,7 @@ function fitMetadata({ item, isUnreadable }: PlacedGalaxyDataset, note: Note): F
   const entries = Object.entries(given).filter(([name, value]) => value !== null && !Object.hasOwn(item.indexes, name));
   const { kept: metadata } = dropLargestValues(Object.fromEntries(entries), METADATA_BYTES_MAX);
   const rest = Object.fromEntries(entries.filter(([name]) => !Object.hasOwn(metadata, name)));
-  // The file also names the datatype.
-  const { kept: large, dropped } = dropLargestValues(rest, LARGE_METADATA_BYTES_MAX - 2048);
+  const { kept: large, dropped } = dropLargestValues(rest, LARGE_VALUES_BYTES_MAX);
   if (dropped.length > 0) note('dataset-clipped', clipText(`metadata: ${dropped.join(', ')}`, 255));
   return { dbkey, metadata, large };
 }

@@ -7,6 +7,8 @@ import type { RenderedJobCommand } from '../../toolbox/tool.js';
 
 export interface MissingIndex {
   dataset: string;
+  /** The parameter that has the dataset, without the numbers of repeats. */
+  parameter?: string | undefined;
   /** Galaxy's name of the metadata field. */
   name: string;
 }
@@ -29,7 +31,11 @@ export function findUntestedIndex<T extends MissingIndex>(
 ): T | undefined {
   const text = missing.length > 0 ? joinTexts(command) : '';
   if (!text.includes('None')) return undefined;
-  return missing.slice(0, CHECKED_INDEXES_MAX).find((index) => {
+  // The inputs of one parameter pass through the same part of the template, so each parameter's first is checked.
+  const firsts = [...Map.groupBy(missing, ({ parameter, name }) => `${parameter} ${name}`).values()].flatMap(
+    ([first]) => first ?? [],
+  );
+  return [...new Set([...missing.slice(0, CHECKED_INDEXES_MAX), ...firsts])].find((index) => {
     try {
       const other = joinTexts(renderWith(index, STAND_IN_PATH));
       return other !== text && !SHELL_TEST.test(other) && other.replaceAll(STAND_IN_PATH, 'None') === text;

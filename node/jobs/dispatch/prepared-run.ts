@@ -8,7 +8,7 @@ import { type AccountView, getDatasetContent, type JobRecord } from '../../../pr
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { ToolCredentials } from '../../accounts/tool-credentials/tool-credentials.js';
-import { findAbsentIndex, findUnfitIndex } from '../../data/datasets/metadata-refresher.js';
+import { findAbsentIndex, findUnfitIndex } from '../../data/datasets/metadata-subject.js';
 import type { LinkedDatasetFileReader } from '../../data/file-sources/linked-files.js';
 import { hasTemplateTableLookups } from '../../toolbox/data-tables/used-lines.js';
 import { toolErrors } from '../../toolbox/errors.js';
@@ -89,6 +89,7 @@ export function isUnrunnableOnThisNodeError(error: unknown): boolean {
     isDomainError(error, 'jobs/not-isolated') ||
     isDomainError(error, 'toolbox/programs') ||
     isDomainError(error, 'toolbox/program-version') ||
+    isDomainError(error, 'toolbox/metadata-elsewhere') ||
     isDomainError(error, 'toolbox/interactive') ||
     isDomainError(error, 'toolbox/unconfined')
   );
@@ -153,16 +154,23 @@ export async function prepareJobRun(
   const unfitIndexes = new Map<string, string | undefined>();
   const missingIndexes: (MissingIndex & { hid: number })[] = [];
   const conversions = getRequiredConversions(deps, view, job);
-  const datasets = listJobInputDatasets(view, job, createConvertedInputLookup(conversions));
+  const findConverted = createConvertedInputLookup(conversions);
+  const parameters = new Map<string, string>();
+  const datasets = listJobInputDatasets(view, job, (path, id) => {
+    const converted = findConverted(path, id);
+    parameters.set(converted ?? id, path.replace(/_\d+\|/g, '|'));
+    return converted;
+  });
   const inputs = datasets.flatMap(({ dataset }) => toFingerprintedInput(view, dataset));
   for (const { id, dataset } of datasets) {
     const content = dataset && getDatasetContent(view, dataset);
     const main = getPrimaryFile(content);
     if (content === undefined || main === undefined) continue;
     inputBlobs[id] = main.id;
-    unfitIndexes.set(id, await findUnfitIndex(view, dataset, deps.blobs, toolbox.siteDatatypes));
+    unfitIndexes.set(id, await findUnfitIndex(view, dataset, deps, toolbox.siteDatatypes));
     const index = unfitIndexes.get(id) ?? findAbsentIndex(view, dataset, toolbox.siteDatatypes);
-    if (dataset && index !== undefined) missingIndexes.push({ dataset: id, name: index, hid: dataset.hid });
+    if (dataset && index !== undefined)
+      missingIndexes.push({ dataset: id, parameter: parameters.get(id), name: index, hid: dataset.hid });
     const extra = content.files.filter(({ role, path }) => role === 'extra' && isSafeRelativePath(path));
     if (extra.length === 0 && main.linked === undefined) continue;
     // Link the input under a standard name. Tools expect extra files in a folder named after the main file, and a
@@ -180,7 +188,7 @@ export async function prepareJobRun(
   }
   let digests = computeJobCacheDigests(view, tool, job.params);
   const submitted = migrateLegacyToolJobParameters(asLoadedTool(tool), { state: job.params, inputs: job.inputs });
-  const known = createToolParameterDataLookup(view, job.history, { blobs, tables });
+  const known = createToolParameterDataLookup(view, job.history, { blobs, tables }, { isForRun: true });
   const { job: expanded, context } = applyFinishedConversions(view, submitted, known, conversions);
   // Validate again: validators, columns and options could not inspect unfinished or deferred data at submission.
   const errors = Object.entries(

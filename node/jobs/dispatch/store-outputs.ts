@@ -6,16 +6,19 @@ import { join, sep } from 'node:path';
 import type { DatasetContentFile, JobOutcome } from '../../../protocol/account/entries.js';
 import type { BlobStore, StampedManifest } from '../../../protocol/blobs/blob.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
-import { clipText, getJsonByteLength } from '../../data/datasets/outcome-size.js';
+import { formatLargeMetadata, isLargeMetadataFile, LARGE_METADATA_FILE } from '../../data/datasets/large-metadata.js';
+import { clipText, getJsonByteLength, JOB_OUTCOME_BYTES_MAX } from '../../data/datasets/outcome-size.js';
+import { splitMetadata } from '../../formats/datatypes/metadata/large-values.js';
 import { extraFilesFolder } from '../outputs/collect.js';
 import {
+  DISCOVERED_OUTPUT_LIST_BYTES_MAX,
   type DiscoveredDataset,
   type DiscoveredOutputList,
   discoveredOutputListSchema,
   isDiscoveredOutputListEmpty,
 } from '../outputs/discovered-list.js';
 import { trimDiscoveredOutputList } from '../outputs/fitted-list.js';
-import { type StoredJobOutputContent, toContentFiles } from '../outputs/outcome.js';
+import { computeSmallestJobOutcomeBytes, type StoredJobOutputContent, toContentFiles } from '../outputs/outcome.js';
 import {
   type DiscoveredJobOutputFile,
   getJobRunFolderPaths,
@@ -54,17 +57,24 @@ export async function storeJobOutputsAsBlobs(
   const list: DiscoveredOutputList = { version: 1, datasets: [], collections: {}, files: {}, said: {} };
   const adopted = new Map<string, StoredJobOutputContent>();
   const inline: DatasetContentFile[] = [];
+  let freeBytes = JOB_OUTCOME_BYTES_MAX - computeSmallestJobOutcomeBytes(result.outputs);
   for (const output of result.outputs) {
     const { name, file } = output;
     if (!importer.isLinked(output) && (file === undefined || allowed.get(name) !== file)) continue;
-    const stored = await importer.take(output);
+    const stored = await importer.take(output, freeBytes);
     const { more = [] } = stored;
     const isMany =
-      inline.length + more.length > INLINE_FILES_MAX || getJsonByteLength([...inline, ...more]) > INLINE_FILES_BYTES;
-    const index = more.filter(({ role }) => role === 'metadata');
-    if (isMany) list.files[name] = more.filter(({ role }) => role !== 'metadata');
-    else inline.push(...more);
-    adopted.set(name, { ...stored, more: isMany ? index : more });
+      getJsonByteLength([more, stored.metadata ?? output.metadata]) > freeBytes ||
+      inline.length + more.length > INLINE_FILES_MAX ||
+      getJsonByteLength([...inline, ...more]) > INLINE_FILES_BYTES;
+    // An outcome that has no space for metadata has none for the metadata's file either.
+    const isListed = (one: DatasetContentFile) =>
+      one.role === 'metadata' ? stored.metadata !== undefined && isLargeMetadataFile(one) : isMany;
+    const kept = more.filter((one) => !isListed(one));
+    if (kept.length < more.length) list.files[name] = more.filter(isListed);
+    if (!isMany) inline.push(...kept);
+    adopted.set(name, { ...stored, more: kept });
+    freeBytes -= getJsonByteLength([kept, stored.metadata ?? output.metadata]);
     if (output.label !== undefined || output.genomeBuild !== undefined) {
       list.said[name] = {
         ...(output.label === undefined ? {} : { name: clipText(output.label, 255) }),
@@ -73,9 +83,12 @@ export async function storeJobOutputsAsBlobs(
     }
   }
   const found = result.found ?? [];
+  const metadataBytesMax = DISCOVERED_OUTPUT_LIST_BYTES_MAX / 2 / found.length;
   for (let first = 0; first < found.length; first += CONCURRENCY) {
     list.datasets.push(
-      ...(await Promise.all(found.slice(first, first + CONCURRENCY).map((one) => importer.dataset(one)))),
+      ...(await Promise.all(
+        found.slice(first, first + CONCURRENCY).map((one) => importer.dataset(one, metadataBytesMax)),
+      )),
     );
   }
   list.collections = result.elements ?? {};
@@ -99,7 +112,7 @@ function mapOutputsToSources(items: readonly UploadJobFileSpec[]): Map<string, s
 
 class OutputImporter {
   constructor(
-    private readonly blobs: Pick<BlobStore, 'adopt'>,
+    private readonly blobs: Pick<BlobStore, 'adopt' | 'put'>,
     private readonly folder: string,
     /** Set only for an upload, whose result can be trusted because no tool ran. */
     private readonly uploadSources: ReadonlyMap<string, string> | undefined,
@@ -114,9 +127,8 @@ class OutputImporter {
     return this.mayLink && linked !== undefined;
   }
 
-  async take(
-    output: Pick<JobRunOutputResult, 'file' | 'hashed' | 'linked' | 'deferred' | 'extra' | 'metadataFiles'>,
-  ): Promise<StoredJobOutputContent> {
+  /** @param metadataBytesMax The space for the output's metadata in the log. All of larger metadata goes to a file */
+  async take(output: JobRunOutputResult, metadataBytesMax: number): Promise<StoredJobOutputContent> {
     const { linked, deferred, file = '' } = output;
     if (deferred) return { size: 0 };
     const primary = linked && this.mayLink ? { linked, size: linked.size } : await this.adopt(file, output.hashed);
@@ -127,11 +139,24 @@ class OutputImporter {
     for (const { path, file } of output.extra ?? []) {
       more.push({ role: 'extra', path, ...(await this.adopt(file)) });
     }
-    return { ...primary, ...(more.length > 0 ? { more } : {}) };
+    // Inspection has moved the large values that it detected, but a tool or wrapper may have added its own.
+    const split = splitMetadata(output.metadata);
+    const fits = getJsonByteLength(split.logged) <= metadataBytesMax;
+    const { logged, large } = fits ? split : { logged: {}, large: output.metadata };
+    if (getJsonByteLength(logged) === getJsonByteLength(output.metadata))
+      return { ...primary, ...(more.length > 0 ? { more } : {}) };
+    // This file replaces that of the inspection, whose values are detected again when they are needed.
+    const { blob, size } = await this.blobs.put(once(Buffer.from(formatLargeMetadata(output.extension, large))));
+    const others = more.filter((one) => !isLargeMetadataFile(one));
+    return {
+      ...primary,
+      more: [...others, { role: 'metadata', path: LARGE_METADATA_FILE, blob, size }],
+      metadata: logged,
+    };
   }
 
-  async dataset(found: DiscoveredJobOutputFile): Promise<DiscoveredDataset> {
-    const stored = await this.take(found);
+  async dataset(found: DiscoveredJobOutputFile, metadataBytesMax: number): Promise<DiscoveredDataset> {
+    const stored = await this.take(found, metadataBytesMax);
     return {
       key: found.key,
       name: clipText(found.label ?? found.name, 1024),
@@ -149,7 +174,7 @@ class OutputImporter {
         peek: clipText(found.peek, 4096),
         blurb: clipText(found.blurb, 1024),
         info: clipText(found.info, 1024),
-        metadata: JSON.stringify(found.metadata).length > 16_384 ? {} : found.metadata,
+        metadata: stored.metadata ?? found.metadata,
         ...(found.createdFrom === undefined ? {} : { createdFrom: clipText(found.createdFrom, 1024) }),
       },
     };

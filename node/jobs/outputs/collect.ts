@@ -7,9 +7,11 @@
  */
 
 import { writeFileSync } from 'node:fs';
-import { lstat } from 'node:fs/promises';
+import { lstat, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import { getErrorMessage } from '../../../protocol/runtime/errors.js';
+import { formatLargeMetadata, LARGE_METADATA_FILE } from '../../data/datasets/large-metadata.js';
 import type {
   DatasetFileInspectionResult,
   Datatypes,
@@ -76,8 +78,9 @@ export async function inspectOutput(
   limits?: FileLineCountingLimits,
 ): Promise<JobRunOutputResult & Pick<DatasetFileInspectionResult, 'fault'>> {
   try {
-    const inspection = await deps.datatypes.inspect(output.file, output.extension, limits);
-    return { name: output.name, file: output.file, info, ...inspection };
+    const { largeMetadata, ...inspection } = await deps.datatypes.inspect(output.file, output.extension, limits);
+    const metadataFiles = largeMetadata && (await writeLargeMetadata(output.file, inspection.extension, largeMetadata));
+    return { name: output.name, file: output.file, info, ...inspection, ...(metadataFiles && { metadataFiles }) };
   } catch (error) {
     const extension = isAutoDetectExtension(output.extension) ? 'data' : output.extension;
     return {
@@ -90,6 +93,24 @@ export async function inspectOutput(
       metadata: {},
       info: `The file could not be read as ${extension}: ${describeJobOutputError(error)}`,
     };
+  }
+}
+
+/** Returns undefined if the disk is full. The dataset's home then detects the values again when they are needed. */
+async function writeLargeMetadata(
+  outputFile: string,
+  extension: string,
+  values: JsonObject,
+): Promise<JobRunOutputResult['metadataFiles']> {
+  const file = `${outputFile}.${LARGE_METADATA_FILE}`;
+  // Remove anything that the tool left at this path, such as a link.
+  await rm(file, { recursive: true, force: true });
+  try {
+    await writeFile(file, formatLargeMetadata(extension, values), { flag: 'wx', mode: 0o600 });
+    return [{ name: LARGE_METADATA_FILE, file }];
+  } catch (error) {
+    if (!isOutOfSpaceError(error)) throw error;
+    return undefined;
   }
 }
 

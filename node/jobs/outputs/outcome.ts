@@ -25,6 +25,8 @@ export interface StoredJobOutputContent {
   size: number;
   /** The output's index and extra files. */
   more?: DatasetContentFile[];
+  /** The part of the metadata that stays in the log, if the rest was moved to a file. */
+  metadata?: JsonObject;
 }
 
 export interface JobExecutionDetails {
@@ -113,7 +115,7 @@ export function buildOutcomeFromRun(
       peek: clipText(output.peek, 8192),
       blurb: clipText(output.blurb, 1024),
       info: clipText(infoOf(output, result, details), 4096),
-      metadata: output.metadata,
+      metadata: adopted?.metadata ?? output.metadata,
       ...(createdFrom === undefined ? {} : { createdFrom: clipText(createdFrom, 1024) }),
     };
   }

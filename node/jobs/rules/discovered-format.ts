@@ -6,12 +6,12 @@ import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { jobErrors } from '../errors.js';
 
-/** Maximum number of datasets that one job may discover. The rest are skipped with a message. */
+/** Maximum number of datasets that one job may discover. A job with more fails. */
 export const DISCOVERED_DATASETS_MAX = 10_000;
 /** Maximum number of extra files across all outputs of one job. */
 export const EXTRA_FILES_PER_JOB_MAX = 10_000;
-/** Maximum number of files in one dataset: its extra files, its primary file and its index. */
-const FILES_MAX = EXTRA_FILES_PER_JOB_MAX + 2;
+/** Maximum number of files in one dataset: its extra files, its primary file, its index and its large metadata. */
+const FILES_MAX = EXTRA_FILES_PER_JOB_MAX + 3;
 /** Maximum size of the list of discovered outputs, including dataset descriptions. */
 export const DISCOVERED_OUTPUT_LIST_BYTES_MAX = 64 * 2 ** 20;
 /** Maximum nesting depth of a discovered collection, which is enough for Galaxy's tools. */

@@ -2,8 +2,10 @@
  * Compares the results of two runs of one job, without their paths and dates. A result consists of named parts. A part
  * that only one run has counts as different, so the names from several comparisons can be matched with each other.
  */
+
 import type { DatasetContent, DatasetContentFile, JobOutcome } from '../../../protocol/account/entries.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import { isLargeMetadataFile } from '../../data/datasets/large-metadata.js';
 import { RunFileComparer } from '../../formats/comparison/compare-files.js';
 import type { RunTraces } from '../../formats/comparison/run-traces.js';
 import type { ComparedFile } from '../../formats/comparison/unpack.js';
@@ -139,7 +141,9 @@ function* listContentParts(
   const primary = files.find(({ role }) => role === 'primary')?.blob;
   for (const file of [...files, ...moreFiles]) {
     const path = JSON.stringify(file.path);
-    if (file.role === 'metadata') yield [`${label}: index ${path}`, { is: 'added index', file, of: primary }];
+    // Tools trust large metadata, and every machine writes it, so it must not pass as an optional index.
+    if (isLargeMetadataFile(file)) yield [`${label}: large metadata`, { is: 'file', file }];
+    else if (file.role === 'metadata') yield [`${label}: index ${path}`, { is: 'added index', file, of: primary }];
     else {
       const [part, name] = file.role === 'primary' ? ['content', extension] : [`extra file ${path}`, file.path];
       yield [`${label}: ${part}`, { is: INDEX_NAME.test(name) ? 'tool index' : 'file', file }];

@@ -9,6 +9,7 @@ import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { getErrnoCode } from '../../../protocol/blobs/disk.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import {
   COLLECTION_NESTING_MAX,
   type CollectionElementAtPosition,
@@ -22,15 +23,17 @@ import { datasetErrors } from '../../data/datasets/errors.js';
 import { getChromosomeLengthsPath, listCustomBuilds } from '../../data/datasets/genome-builds.js';
 import { NO_LIVE_JOB_STATES } from '../../data/datasets/item-info.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
-import { isLargeMetadataFile, readLargeMetadata } from '../../data/datasets/large-metadata.js';
+import { isLargeMetadataFile, LargeMetadataReader } from '../../data/datasets/large-metadata.js';
 import { listHistoryItems } from '../../data/datasets/listing.js';
 import { type LazyHistoryContentsPage, preloadCollectionElements } from '../../data/datasets/long-lists.js';
 import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
 import { assertCopyOpen, getCopyAccess, hasControlledCopies } from '../../data/sharing/copy-control.js';
 import { detectCompression } from '../../formats/datatypes/prefix.js';
 import type { DataTable, DataTables } from '../../toolbox/data-tables/data-tables.js';
+import { getEffectiveExtension } from '../../toolbox/dataset-attributes.js';
 import { isSampleSheetType, sampleSheetToListType } from '../../toolbox/parameters/collection-type.js';
 import type {
+  DatasetLines,
   ToolInputCollection,
   ToolInputCollectionElement,
   ToolInputDataset,
@@ -53,9 +56,11 @@ const CHOICES: HistoryContentsQuery = {
   order: 'hid-dsc',
   limit: CHOICES_MAX,
 };
-/** Maximum number of bytes read from a dataset that supplies a select parameter's options, as in Galaxy. */
-const LINES_BYTES_MAX = 1024 * 1024;
-const LINES_MAX = 50_000;
+/** How much of a dataset is read for a header, and for a select's options. The read is synchronous. */
+const LINES_BYTES_MAX = { start: 1024 * 1024, all: 8 * 1024 * 1024 };
+const LINES_MAX = 250_000;
+/** A request can map over thousands of datasets, whose lines must not all stay in memory. */
+const DATASETS_WITH_LINES_MAX = 8;
 
 /** Preloads the records that a tool form offers, in batches that yield. Await it before building the form. */
 export async function preloadToolFormDataOptions(
@@ -86,16 +91,23 @@ export function createToolParameterDataLookup(
   deps: ToolParameterDataLookupDeps,
   {
     pausesOnFailedInputs = false,
+    isForRun = false,
     markIncomplete,
-  }: { pausesOnFailedInputs?: boolean } & Pick<ToolParameterDataLookup, 'markIncomplete'> = {},
+  }: { pausesOnFailedInputs?: boolean; isForRun?: boolean } & Pick<ToolParameterDataLookup, 'markIncomplete'> = {},
 ): ToolParameterDataLookup {
   const { blobs, tables } = deps;
+  const largeMetadata = new LargeMetadataReader(blobs);
   const describe = (record: DatasetRecord): ToolInputDataset => {
     assertCopyOpen(view, record);
     const content = getDatasetContent(view, record);
-    const dataset = { record, content, hid: getHistoryItemNumber(record) };
+    const dataset: ToolInputDataset = {
+      record,
+      content,
+      hid: getHistoryItemNumber(record),
+      ...(isForRun && { isReadForRun: true }),
+    };
     if (record.purged || !content?.files.some(isLargeMetadataFile)) return dataset;
-    return { ...dataset, readLargeMetadata: () => readLargeMetadata(blobs, content, record.extension) };
+    return { ...dataset, readLargeMetadata: () => largeMetadata.read(content, getEffectiveExtension(dataset)) };
   };
   const hasClosedElement = (record: CollectionRecord) =>
     hasControlledCopies(view) &&
@@ -153,11 +165,12 @@ export function createToolParameterDataLookup(
     described.set(record, cached);
     return cached;
   };
-  const read = new Map<string, readonly string[] | undefined>();
+  const read = new LruCache<string, DatasetLines>(DATASETS_WITH_LINES_MAX);
   const account = view.get('account', view.account);
-  const readLines = (id: string, metadataFile?: string) => {
-    const key = `${id} ${metadataFile}`;
-    if (read.has(key)) return read.get(key);
+  const readLines = (id: string, extent: keyof typeof LINES_BYTES_MAX, metadataFile?: string) => {
+    const key = `${id} ${extent} ${metadataFile}`;
+    const cached = read.get(key);
+    if (cached) return cached;
     const record = view.get('dataset', id);
     assertCopyOpen(view, record);
     const content = record === undefined || record.purged ? undefined : getDatasetContent(view, record);
@@ -169,8 +182,8 @@ export function createToolParameterDataLookup(
         ? []
         : blob === undefined
           ? undefined
-          : firstLines(blobs, blob, () => markIncomplete?.('limit'));
-    read.set(key, lines);
+          : firstLines(blobs, blob, LINES_BYTES_MAX[extent]);
+    if (lines) read.set(key, lines);
     return lines;
   };
   return {
@@ -220,8 +233,8 @@ export function createToolParameterDataLookup(
       if (offered.length > CHOICES_MAX) markIncomplete?.('limit');
       return offered.slice(0, CHOICES_MAX).map(collectionOf);
     },
-    lines: (id) => readLines(id),
-    metadataLines: readLines,
+    lines: (id, extent = 'start') => readLines(id, extent),
+    metadataLines: (id, name) => readLines(id, 'all', name),
   };
 }
 
@@ -278,7 +291,7 @@ function leavesOf(tree: readonly ToolInputCollectionElement[]): ToolInputCollect
 }
 
 /** Reads the first lines of a blob. Returns undefined if it is not on this node or is not text. */
-function firstLines(blobs: Pick<BlobStore, 'path'>, blob: string, onCut: () => void): string[] | undefined {
+function firstLines(blobs: Pick<BlobStore, 'path'>, blob: string, bytesMax: number): DatasetLines | undefined {
   let file: number;
   try {
     file = openSync(blobs.path(blob), 'r');
@@ -287,7 +300,7 @@ function firstLines(blobs: Pick<BlobStore, 'path'>, blob: string, onCut: () => v
     if (!isDomainError(error) && getErrnoCode(error) !== 'ENOENT') throw error;
     return undefined;
   }
-  const buffer = Buffer.alloc(LINES_BYTES_MAX);
+  const buffer = Buffer.allocUnsafe(bytesMax + 1);
   let length = 0;
   try {
     for (let count = -1; count !== 0 && length < buffer.length; length += count) {
@@ -298,10 +311,10 @@ function firstLines(blobs: Pick<BlobStore, 'path'>, blob: string, onCut: () => v
   }
   const bytes = buffer.subarray(0, length);
   if (bytes.includes(0) || detectCompression(bytes) !== undefined) return undefined;
-  const lines = bytes.toString('utf8').split(/\r?\n/);
+  const lines = bytes.toString('utf8').split(/\r?\n/, LINES_MAX + 2);
+  const isCut = length > bytesMax || lines.length > LINES_MAX + 1;
   // The last piece is either empty or an unterminated line. Drop it if the read limit may have truncated it.
   const last = lines.pop();
-  if (last && length < LINES_BYTES_MAX) lines.push(last);
-  if (length === LINES_BYTES_MAX || lines.length > LINES_MAX) onCut();
-  return lines.slice(0, LINES_MAX);
+  if (last && !isCut) lines.push(last);
+  return isCut ? Object.assign(lines, { isCut }) : lines;
 }

@@ -24,7 +24,7 @@ const REVISIONS = {
   /** The further environment of tools that are not bundled. */
   wrappers: 2,
   /** Discovered datasets and tool-provided metadata. */
-  discovery: 1,
+  discovery: 2,
   sniffing: 2,
   'site-datatypes': 1,
   'datatype-table': digestOfJson(DATATYPE_TABLE.map(({ extension, parent }) => [extension, parent])).slice(0, 12),
@@ -32,6 +32,16 @@ const REVISIONS = {
   'metadata:data': 1,
   'metadata:tabular': 2,
   'metadata:csv': 2,
+  'metadata:bam': 2,
+  'metadata:unsorted.bam': 2,
+  'metadata:qname_sorted.bam': 2,
+  'metadata:maf': 2,
+  'metadata:biom1': 2,
+  'metadata:h5ad': 2,
+  'metadata:loom': 2,
+  'metadata:imgt.json': 2,
+  'metadata:snpeffdb': 2,
+  'metadata:snpsiftdbnsfp': 2,
 };
 
 export const VOLUNTEER_FEATURES: string[] = Object.entries(REVISIONS).map(([name, revision]) => `${name}/${revision}`);

@@ -4,10 +4,9 @@
  */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { getMergedMetadata } from '../../../protocol/account/records.js';
 import { type CompiledCheetahTemplate, str, type TemplateRenderOptions } from '../cheetah/template.js';
 import { PyDict, type PyValue } from '../cheetah/values.js';
-import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
+import { getEffectiveExtension, getEffectiveGenomeBuild, getEffectiveMetadatum } from '../dataset-attributes.js';
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
 import { isObject, parseDataReferences } from '../parameters/data-reference.js';
 import { followToolStatePath, resolveCollectionReference, resolveParameterDatasets } from '../parameters/scope.js';
@@ -257,7 +256,7 @@ function attributeOf(
   const value = new TemplateInputDataset(dataset, '', undefined, actionContext.accepts, (text) => text);
   const direct = attribute.startsWith('metadata.') ? undefined : value.attribute(attribute);
   if (direct !== undefined && direct !== null) return String(direct);
-  const metadata = getMergedMetadata(dataset.content, dataset.record)[attribute.replace(/^metadata\./, '')];
+  const metadata = getEffectiveMetadatum(dataset, attribute.replace(/^metadata\./, ''));
   return metadata === undefined ? undefined : pythonText(metadata);
 }
 

@@ -2,7 +2,12 @@
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { getMetadataFields, isMetadataSet } from '../../formats/datatypes/metadata-names.js';
-import { getEffectiveExtension, getEffectiveGenomeBuild, getEffectiveMetadatum } from '../dataset-attributes.js';
+import {
+  getEffectiveExtension,
+  getEffectiveGenomeBuild,
+  getEffectiveMetadatum,
+  hasCompleteMetadatum,
+} from '../dataset-attributes.js';
 import { invalidWrapperError } from '../errors.js';
 import type { ToolInputDataset, ToolParameterDataLookup } from '../tool.js';
 import { parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
@@ -22,8 +27,11 @@ export function parseDatasetValidator(given: XmlElement): ToolInputDatasetValida
   if (!rule) return undefined;
   const { message } = given.attributes;
   const negate = parseXmlBoolean(given.attributes.negate, false);
+  const read = [...names(given.attributes.check), ...names(given.attributes.metadata_name)];
   return (dataset, context) => {
     if (!dataset.content || dataset.content.deferred) return undefined;
+    // The job completes the metadata, and is validated again before it starts.
+    if (!dataset.isReadForRun && !read.every((name) => hasCompleteMetadatum(dataset, name))) return undefined;
     return rule.passes(dataset, context) === negate ? (message ?? rule.otherwise) : undefined;
   };
 }

@@ -3,12 +3,23 @@
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { isGenomeTable, suggestGenomeInstall } from '../data-tables/genome-managers.js';
-import { getEffectiveExtension, getEffectiveGenomeBuild, getEffectiveMetadatum } from '../dataset-attributes.js';
+import {
+  getEffectiveExtension,
+  getEffectiveGenomeBuild,
+  getEffectiveMetadatum,
+  hasCompleteMetadatum,
+} from '../dataset-attributes.js';
+import { toolErrors } from '../errors.js';
 import type { LoadedToolParameter } from '../loaded.js';
 import type { ToolInputDataset, ToolParameterDataLookup, ToolSelectOption } from '../tool.js';
 import { resolveColumnIndex } from '../wrapper/columns.js';
 import { isObject } from './data-reference.js';
-import type { DynamicOptionColumns, DynamicOptionFilterContext, DynamicOptionRow } from './option-filters.js';
+import {
+  type DynamicOptionColumns,
+  type DynamicOptionFilterContext,
+  type DynamicOptionRow,
+  OPTION_ROWS_MAX,
+} from './option-filters.js';
 import type { DynamicSelectOptionsSpec } from './options-xml.js';
 import { resolveParameterDatasets, type ToolParameterReferenceResolver } from './scope.js';
 
@@ -43,9 +54,14 @@ export interface DynamicOptionRows {
   columns: DynamicOptionColumns;
   known: boolean;
   missing?: string;
+  /** Set if the rows come from only the start of a dataset. */
+  isCut?: boolean;
 }
 
-const OPTIONS_MAX = 20_000;
+const PARTIAL_OPTIONS =
+  'The options come from a dataset that is too large to list them all. Use a smaller dataset, such as one with only the distinct values.';
+const INCOMPLETE_METADATA =
+  "The options come from a dataset's metadata, which has not been read in full. Open the form again. If that does not help, check that the file is complete and of the right datatype.";
 
 /** Returns a select parameter's choices: its static options plus the current result of `<options>`. */
 export function getSelectChoices(
@@ -56,7 +72,7 @@ export function getSelectChoices(
   if (!dynamic) return { options, known: true };
   const stored = source.found?.get(dynamic)?.choices;
   if (stored) return stored;
-  const choices = computeChoices(dynamic, options, source);
+  const choices = computeChoices(parameter, dynamic, source);
   source.found?.set(dynamic, { ...source.found.get(dynamic), choices });
   return choices;
 }
@@ -76,8 +92,8 @@ export function explainMissingChoices(
 }
 
 function computeChoices(
+  { options = [], multiple }: LoadedToolParameter,
   dynamic: DynamicSelectOptionsSpec,
-  options: readonly ToolSelectOption[],
   source: DynamicOptionsContext,
 ): SelectParameterChoices {
   let found: DynamicOptionRows;
@@ -88,8 +104,18 @@ function computeChoices(
     if (!isDomainError(error)) throw error;
     return { options: [...options], known: true, missing: describeError(error) };
   }
-  const { rows, columns, known, missing } = found;
-  const generated = rows.slice(0, OPTIONS_MAX).map((row) => {
+  const { rows, columns, known, missing, isCut } = found;
+  // "Select all" would take a part for the whole. A single choice cannot, and `startswith` picks lines of a header.
+  if (isCut && multiple && dynamic.startsWith === undefined)
+    return { options: [...options], known, missing: PARTIAL_OPTIONS };
+  if (isCut) source.context?.markIncomplete?.('limit');
+  if (rows.length > OPTION_ROWS_MAX)
+    return {
+      options: [...options],
+      known: false,
+      missing: describeError(toolErrors('too-many-options', { max: OPTION_ROWS_MAX })),
+    };
+  const generated = rows.map((row) => {
     const value = row[columns.value] ?? '';
     return { value, label: row[columns.name] ?? value, selected: dynamic.source.kind === 'url' && row[2] === 'true' };
   });
@@ -120,20 +146,24 @@ function computeRows(
   source: DynamicOptionsContext,
   filtered: boolean,
 ): DynamicOptionRows {
-  const { rows, tableColumns, known, missing } = sourceRows(dynamic, source);
+  const { rows, tableColumns, ...state } = sourceRows(dynamic, source);
   const columns = columnsOf(dynamic, tableColumns);
-  const filterContext = createFilterContext(source);
+  let isComplete = true;
+  const filterContext = createFilterContext(source, () => {
+    isComplete = false;
+  });
   let result = rows.filter(
     (row) => row.length > Math.max(columns.value, columns.name) || dynamic.source.kind === 'filters',
   );
   if (filtered) for (const filter of dynamic.filters) result = [...filter.apply(result, columns, filterContext)];
-  return { rows: result, columns, known, ...(missing === undefined ? {} : { missing }) };
+  if (!isComplete) return { rows: [], columns, known: false, missing: INCOMPLETE_METADATA };
+  return { rows: result, columns, ...state };
 }
 
 function sourceRows(
   { source, separator, startsWith, depends, metadataFile }: DynamicSelectOptionsSpec,
   { context, scope }: DynamicOptionsContext,
-): { rows: readonly DynamicOptionRow[]; tableColumns?: ReadonlyMap<string, number>; known: boolean; missing?: string } {
+): Omit<DynamicOptionRows, 'columns'> & { tableColumns?: ReadonlyMap<string, number> } {
   if (source.kind === 'filters') {
     // Unfinished or deferred data has no metadata yet. The choice is checked when the job starts.
     const read = [...depends].flatMap((reference) => resolveParameterDatasets(scope.find(reference), context));
@@ -159,10 +189,10 @@ function sourceRows(
   }
   const datasets = resolveParameterDatasets(scope.find(source.reference), context);
   const rows: DynamicOptionRow[] = [];
-  let known = true;
+  let [known, isCut] = [true, false];
   for (const dataset of datasets) {
     const { id } = dataset.record;
-    const lines = metadataFile === undefined ? context?.lines?.(id) : context?.metadataLines?.(id, metadataFile);
+    const lines = metadataFile === undefined ? context?.lines?.(id, 'all') : context?.metadataLines?.(id, metadataFile);
     if (!lines) {
       known = false;
       continue;
@@ -171,7 +201,10 @@ function sourceRows(
       if (line === '' || line.startsWith('#') || (startsWith !== undefined && !line.startsWith(startsWith))) continue;
       rows.push(line.split(separator));
     }
+    isCut ||= lines.isCut === true;
+    if (rows.length > OPTION_ROWS_MAX) return { rows, known: false, isCut: true };
   }
+  if (isCut) return { rows, known: false, isCut };
   if (known || metadataFile === undefined) return { rows, known };
   return {
     rows,
@@ -196,7 +229,17 @@ function columnsOf(
   };
 }
 
-function createFilterContext({ context, scope }: DynamicOptionsContext): DynamicOptionFilterContext {
+function createFilterContext(
+  { context, scope }: DynamicOptionsContext,
+  onIncomplete: () => void,
+): DynamicOptionFilterContext {
+  const read = (dataset: ToolInputDataset, attributes: readonly string[]) => {
+    const name = attributes.at(-2) === 'metadata' ? attributes.at(-1) : undefined;
+    if (name === undefined || hasCompleteMetadatum(dataset, name))
+      return getDatasetAttributeValues(dataset, attributes);
+    onIncomplete();
+    return [];
+  };
   return {
     effort: scope.effort,
     texts(reference, attributes) {
@@ -206,14 +249,14 @@ function createFilterContext({ context, scope }: DynamicOptionsContext): Dynamic
         isObject(stored) || Array.isArray(stored) ? stored : undefined,
         context,
       );
-      if (datasets.length > 0) return datasets.flatMap((dataset) => getDatasetAttributeValues(dataset, attributes));
+      if (datasets.length > 0) return datasets.flatMap((dataset) => read(dataset, attributes));
       if (isObject(stored)) return undefined;
       return (Array.isArray(stored) ? stored : [stored]).map(textOf);
     },
     metadata(reference, key) {
       const datasets = resolveParameterDatasets(scope.find(reference), context);
       if (datasets.length === 0) return undefined;
-      const texts = datasets.flatMap((dataset) => getDatasetAttributeValues(dataset, ['metadata', key]));
+      const texts = datasets.flatMap((dataset) => read(dataset, ['metadata', key]));
       // "?" means that the genome build is unspecified.
       return key === 'dbkey' ? texts.filter((text) => text !== '?') : texts;
     },

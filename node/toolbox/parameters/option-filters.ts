@@ -1,6 +1,6 @@
 /** The `<filter>` elements of `<options>`. Each transforms the rows of a data table or file. No I/O. */
 import { PythonInterpreterStepBudget, RegexStepLimitError } from '../cheetah/pattern.js';
-import { invalidWrapperError, unsupportedFeatureError, type WrapperSourcePosition } from '../errors.js';
+import { invalidWrapperError, toolErrors, unsupportedFeatureError, type WrapperSourcePosition } from '../errors.js';
 import { resolveColumnIndex } from '../wrapper/columns.js';
 import { parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
 import { compilePythonPattern } from './python-pattern.js';
@@ -37,7 +37,7 @@ export interface DynamicOptionFilter {
   ): readonly DynamicOptionRow[];
 }
 
-const ROWS_MAX = 100_000;
+export const OPTION_ROWS_MAX = 500_000;
 /** Maximum interpreter steps for applying one `<options>` filter to all rows (a few hundred milliseconds). */
 const STEPS_MAX = 1_000_000;
 
@@ -212,8 +212,8 @@ function flatMapLimited(
 ): DynamicOptionRow[] {
   const result: DynamicOptionRow[] = [];
   for (const row of rows) {
-    result.push(...split(row));
-    if (result.length > ROWS_MAX) return result.slice(0, ROWS_MAX);
+    for (const part of split(row)) result.push(part);
+    if (result.length > OPTION_ROWS_MAX) throw toolErrors('too-many-options', { max: OPTION_ROWS_MAX });
   }
   return result;
 }

@@ -8,12 +8,11 @@ import type { DrillDownOptionNode, ToolInputDataset, ToolSelectOption } from '..
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
 import { countColumns, hasOnlyEmptyData, listCommonColumns, resolveColumnSources } from './column-choices.js';
 import { type DynamicOptionsContext, getSelectChoices } from './dynamic-options.js';
+import { OPTION_ROWS_MAX } from './option-filters.js';
 import { listGroupTagOptions } from './parameter-value.js';
 
 /** Maximum number of datasets or collections that the form offers for one parameter. */
 export const FORM_DATASET_CHOICES_MAX = 500;
-/** Maximum number of select options in a form. Higher than the limit for datasets, because genome tables are long. */
-const OPTIONS_MAX = 10_000;
 
 export function buildSelectBaseModel(parameter: LoadedToolParameter): JsonObject {
   return {
@@ -39,7 +38,7 @@ export function buildSelectOptionsModel(
   return {
     model: {
       ...buildSelectBaseModel(parameter),
-      options: listed(limitChoices(options, OPTIONS_MAX, source), value, dynamic),
+      options: listed(options, value, dynamic),
     },
     missing,
   };
@@ -89,7 +88,7 @@ export function buildColumnSelectModel(
   const datasets = resolveColumnSources(parameter, source);
   const isTrue = (name: string) => parseXmlBoolean(attributes[name], false);
   const numerical = isTrue('numerical');
-  const numbers = limitChoices(listCommonColumns(datasets, numerical), OPTIONS_MAX, source);
+  const numbers = limitChoices(listCommonColumns(datasets, numerical), OPTION_ROWS_MAX, source);
   const table = datasets.find((dataset) => countColumns(dataset) > 0);
   const names = isTrue('use_header_names') && table ? columnNames(table, source) : [];
   const isUnknown = datasets.length > 0 && table === undefined && !hasOnlyEmptyData(datasets);
@@ -114,8 +113,7 @@ function columnNames(
   { record, content, readLargeMetadata }: ToolInputDataset,
   { context }: DynamicOptionsContext,
 ): string[] {
-  const known =
-    content?.metadata.column_names ?? addLargeMetadata(content?.metadata, readLargeMetadata?.()).column_names;
+  const known = addLargeMetadata(content?.metadata, readLargeMetadata?.()).column_names;
   if (Array.isArray(known) && known.length > 0) return known.map((name) => String(name ?? ''));
   const [first] = context?.lines?.(record.id) ?? [];
   return first === undefined ? [] : first.replace(/^#/, '').split('\t');

@@ -2,7 +2,7 @@ import { createUnsupportedCheetahError } from '../cheetah/errors.js';
 import { callPyValue, defineBuiltin } from '../cheetah/functions.js';
 import { str, TemplateError, type TemplateRenderOptions } from '../cheetah/template.js';
 import { PyDict, PyObject, type PyValue } from '../cheetah/values.js';
-import { getEffectiveExtension, getEffectiveMetadata } from '../dataset-attributes.js';
+import { getEffectiveExtension, getEffectiveMetadatum } from '../dataset-attributes.js';
 import { toolErrors, translateTemplateErrors } from '../errors.js';
 import type { LoadedTool } from '../loaded.js';
 import { resolveParameterDatasets } from '../parameters/scope.js';
@@ -124,9 +124,8 @@ function valuesOf(tool: LoadedTool, job: ExpandedJobParameters, deps: ToolTempla
       const datatype = Object.assign(new HookObject('datatype', { file_ext: extension }), {
         is: (type: string) => deps.accepts([type], extension),
       });
-      const known = getEffectiveMetadata(dataset);
       const metadata = new HookObject('metadata', {}, (key) => {
-        const one = Object.hasOwn(known, key) ? known[key] : null;
+        const one = getEffectiveMetadatum(dataset, key) ?? null;
         return Array.isArray(one) ? one.map(String) : typeof one === 'object' ? null : one;
       });
       return [

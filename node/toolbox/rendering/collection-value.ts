@@ -88,8 +88,6 @@ export interface CheetahDatasetCollectionMetadata {
   identifier: string | undefined;
 }
 
-const LISTED_MAX = 100_000;
-
 export class TemplateInputCollection extends TemplateHostObject {
   readonly typeName = 'DatasetCollectionWrapper';
   constructor(
@@ -207,10 +205,9 @@ export class TemplateInputCollection extends TemplateHostObject {
   }
 
   private paths(): string[] {
-    const paths = this.elements.flatMap(({ value }) =>
+    return this.elements.flatMap(({ value }) =>
       value instanceof TemplateInputCollection ? value.paths() : [value.text()],
     );
-    return paths.slice(0, LISTED_MAX);
   }
 }
 

@@ -1,6 +1,7 @@
 /** The template value of `$input.metadata`. */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import { getMergedMetadata } from '../../../protocol/account/records.js';
 import {
   getMetadataFields,
   isMetadataSet,
@@ -10,7 +11,7 @@ import {
 import { defineBuiltin } from '../cheetah/functions.js';
 import { str } from '../cheetah/template.js';
 import { PyDict, PyFloat, PyTuple, type PyValue, TemplateHostObject } from '../cheetah/values.js';
-import { getEffectiveExtension, getEffectiveGenomeBuild, getEffectiveMetadata } from '../dataset-attributes.js';
+import { getEffectiveExtension, getEffectiveGenomeBuild, getEffectiveMetadatum } from '../dataset-attributes.js';
 import { passThroughParameterSanitizer, type ToolParameterSanitizer } from '../parameters/sanitizer.js';
 import type { ToolInputDataset } from '../tool.js';
 
@@ -46,10 +47,12 @@ export class TemplateMetadata extends TemplateHostObject {
   private readonly fields: MetadataFields;
 
   constructor(
-    private readonly given: JsonObject,
+    given: JsonObject,
     private readonly clean: ToolParameterSanitizer,
     extension = 'data',
     private readonly file: (name: string) => string | undefined = () => undefined,
+    /** Returns a field's whole value, which `given` may lack or have shortened. */
+    private readonly read = (name: string) => (Object.hasOwn(given, name) ? given[name] : undefined),
   ) {
     super();
     this.values = withMetadataDefaults(extension, { dbkey: '?', ...given });
@@ -74,7 +77,7 @@ export class TemplateMetadata extends TemplateHostObject {
       case 'get_stored':
         // Not Galaxy's. The bundled converters detect the columns of a dataset that stores none.
         return defineBuiltin(name, 'key', ([key = '']) =>
-          Object.hasOwn(this.given, str(key)) ? this.field(str(key)) : '',
+          this.read(str(key)) === undefined ? '' : this.field(str(key)),
         );
       case 'items':
         return defineBuiltin(name, '', () =>
@@ -92,7 +95,9 @@ export class TemplateMetadata extends TemplateHostObject {
   private stored(name: string): JsonValue {
     // A metadata file without a local path is None, even if the record has a value for it.
     const isFile = this.fields[name]?.prints === 'file' || name.endsWith('_index');
-    return (!isFile && Object.hasOwn(this.values, name) ? this.values[name] : null) ?? null;
+    if (isFile) return null;
+    const value = this.read(name);
+    return value === undefined && Object.hasOwn(this.values, name) ? (this.values[name] ?? null) : (value ?? null);
   }
 
   private isSet(name: string): boolean {
@@ -125,6 +130,8 @@ export function createInputMetadata(
   file: (name: string) => string | undefined,
   extension = getEffectiveExtension(dataset),
 ): TemplateMetadata {
-  const values = { ...getEffectiveMetadata(dataset), dbkey: getEffectiveGenomeBuild(dataset) };
-  return new TemplateMetadata(values, clean, extension, file);
+  const dbkey = getEffectiveGenomeBuild(dataset);
+  const read = (name: string) => (name === 'dbkey' ? dbkey : getEffectiveMetadatum(dataset, name, extension));
+  const logged = { ...getMergedMetadata(dataset.content, dataset.record), dbkey };
+  return new TemplateMetadata(logged, clean, extension, file, read);
 }

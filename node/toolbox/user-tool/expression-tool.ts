@@ -2,7 +2,8 @@
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { getMergedMetadata } from '../../../protocol/account/records.js';
-import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
+import { getMetadataFields } from '../../formats/datatypes/metadata-names.js';
+import { getEffectiveExtension, getEffectiveGenomeBuild, getEffectiveMetadatum } from '../dataset-attributes.js';
 import { toolErrors } from '../errors.js';
 import type { LoadedTool, LoadedToolParameter } from '../loaded.js';
 import { isObject, tryParseToolParameterJson } from '../parameters/data-reference.js';
@@ -39,7 +40,7 @@ export async function evaluateExpressionTool(
       throw failure(`expression tools only accept single datasets, but "${parameter.name}" takes several`);
     }
     const [dataset] = parameter.type === 'data' ? resolveParameterDatasets(stored, context) : [];
-    if (dataset) values.push(await datasetObject(dataset, parameter, readStart));
+    if (dataset) values.push(await datasetObject(dataset, parameter, code, readStart));
     else if (stored === null && parameter.optional && parameter.type === 'text') values.push(null);
     else values.push(toTypedParameterValue(tool, parameter, stored, context));
     size += JSON.stringify(values.at(-1)).length;
@@ -73,6 +74,7 @@ export async function evaluateExpressionTool(
 async function datasetObject(
   dataset: ToolInputDataset,
   { attributes }: LoadedToolParameter,
+  code: string,
   readStart: DatasetHeadReader,
 ): Promise<JsonValue> {
   const { record, content } = dataset;
@@ -83,10 +85,26 @@ async function datasetObject(
     file_ext: extension,
     file_size: content?.size ?? 0,
     name: record.name,
-    metadata: { ...getMergedMetadata(content, record), dbkey: getEffectiveGenomeBuild(dataset) },
+    metadata: {
+      ...getMergedMetadata(content, record),
+      ...readNamedFields(dataset, code),
+      dbkey: getEffectiveGenomeBuild(dataset),
+    },
     src: { src: 'hda', id: record.id },
     ...(bytes > 0 ? { contents: await readStart(dataset, bytes) } : {}),
   };
+}
+
+/** Reads the fields that the code names in full. The other large values would only fill the isolate's input. */
+function readNamedFields(dataset: ToolInputDataset, code: string): JsonObject {
+  const words = new Set(code.includes('metadata') ? code.match(/\w+/g) : []);
+  const named = Object.keys(getMetadataFields(getEffectiveExtension(dataset))).filter((name) => words.has(name));
+  return Object.fromEntries(
+    named.flatMap((name) => {
+      const value = getEffectiveMetadatum({ ...dataset, isReadForRun: true }, name);
+      return value === undefined ? [] : [[name, value]];
+    }),
+  );
 }
 
 /** Returns the value at a JavaScript-style path (`a.b`, `a[0]`, `a['b']`), or null if it does not exist. */

@@ -10,8 +10,7 @@ export interface ExtraFileOnDisk {
   file: string;
 }
 
-const FIRST_LINE_BYTES_MAX = 8 * 1024;
-const NAMES_MAX = 100;
+const FIRST_LINE_BYTES_MAX = 1024 * 1024;
 const SNPEFF_ANNOTATIONS = { 'nextProt.bin': 'nextprot', 'motif.bin': 'motif', 'interactions.bin': 'interaction' };
 
 export async function detectExtraFileMetadata(
@@ -27,7 +26,7 @@ export async function detectExtraFileMetadata(
     return {
       genome_version: posix.basename(posix.dirname(predictor.path)),
       ...(version ? { snpeff_version: `SnpEff${version}` } : {}),
-      regulation: names.flatMap((name) => /^regulation_(.+)\.bin$/.exec(name)?.[1] ?? []).slice(0, NAMES_MAX),
+      regulation: names.flatMap((name) => /^regulation_(.+)\.bin$/.exec(name)?.[1] ?? []),
       annotation: Object.entries(SNPEFF_ANNOTATIONS).flatMap(([file, name]) => (names.includes(file) ? [name] : [])),
     };
   }

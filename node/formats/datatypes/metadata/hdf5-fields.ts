@@ -4,8 +4,8 @@ import { Dataset, type Entity, Group } from 'h5wasm';
 import type { JsonObject, JsonValue } from '../../../../protocol/account/entry.js';
 import type { Hdf5Format } from './hdf5-metadata.js';
 
-/** More row names than this would not fit into a dataset's metadata. */
-const ROW_NAMES_MAX = 4096;
+/** More row names than this could exceed the limits of the reading thread, which would lose all fields. */
+const ROW_NAMES_MAX = 250_000;
 
 const pathField = (path: string) => path.replace(/[-.]/g, '_');
 
@@ -14,6 +14,7 @@ const BYTE_CHARACTERS = new TextDecoder('ascii').decode(Uint8Array.from({ length
 
 /** The library reads strings that are declared as ASCII byte by byte, but h5py's users store UTF-8 in them. */
 function decodeText(text: string): string {
+  if (/^[ -~]*$/.test(text)) return text;
   const bytes = Array.from(text, (one) => (one <= '\xff' ? one.charCodeAt(0) : BYTE_CHARACTERS.indexOf(one)));
   return bytes.includes(-1) || !isUtf8(Buffer.from(bytes)) ? text : Buffer.from(bytes).toString();
 }

@@ -13,7 +13,7 @@ export interface MetadataLineReader {
 /** The file has far more names than metadata can hold, so reading it further would only use memory. */
 export class TooManyNamesError extends Error {}
 
-const NAME_SET_CHARS_MAX = 1024 * 1024;
+const NAME_SET_CHARS_MAX = 16 * 1024 * 1024;
 /** A JSON file is parsed as a whole. */
 const JSON_CHARS_MAX = 32 * 1024 * 1024;
 /** The number of lines from which Galaxy takes the attributes of a GFF file. */

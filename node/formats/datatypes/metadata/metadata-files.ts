@@ -11,7 +11,7 @@ import { createLimitedFileReader } from '../sniffing/file-window.js';
 import {
   buildBcfIndex,
   buildTabixIndex,
-  hasTabixColumns,
+  isTabixIndexFit,
   TABIX_GENERIC_FORMAT,
   TABIX_VCF_COLUMNS,
   type TabixColumns,
@@ -33,8 +33,11 @@ export interface MetadataFile {
   /** Returns undefined if the dataset is malformed or exceeds a limit. */
   build(source: MetadataFileSource): Promise<Buffer | undefined>;
   columns?: TabixColumns;
-  /** Whether a stored file of this name is still right. If absent, it always is. */
-  fits?(path: string): Promise<boolean>;
+  /**
+   * Whether a stored file of this name is still right. If absent, it always is.
+   * @param source The dataset's own file, unless it is a link that cannot be read
+   */
+  fits?(path: string, source: string | undefined): Promise<boolean>;
 }
 
 const MAF_LINE_BYTES_MAX = 4096;
@@ -67,7 +70,7 @@ function describeTabixIndex(columns: TabixColumns): MetadataFile {
     use: 'index',
     columns,
     build: ({ read }) => buildTabixIndex(read(), columns),
-    fits: (path) => hasTabixColumns(path, columns),
+    fits: (path, source) => isTabixIndexFit(path, columns, source),
   };
 }
 

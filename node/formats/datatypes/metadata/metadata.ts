@@ -12,8 +12,6 @@ import { readHdf5Metadata } from './hdf5-metadata.js';
 import { readImageMetadata } from './image-metadata.js';
 import { LINE_READERS, TooManyNamesError } from './line-readers.js';
 
-/** Maximum JSON size of a dataset's fields, because metadata is replicated in the account log. */
-const FIELDS_BYTES_MAX = 12 * 1024;
 const LINE_CHARS_MAX = 32 * 1024 * 1024;
 
 export interface TextMetadataSource {
@@ -28,7 +26,7 @@ export interface TextMetadataSource {
 export async function detectBinaryMetadata(file: string, lineage: readonly string[]): Promise<JsonObject> {
   for (const read of [readImageMetadata, readArchiveMetadata, readHdf5Metadata]) {
     const fields = await read(file, lineage);
-    if (fields) return fitFields(fields);
+    if (fields) return fields;
   }
   return {};
 }
@@ -52,27 +50,12 @@ export async function detectTextMetadata(
       const lines = decoder.decode(bytes, { stream: true }).split('\n');
       lines[0] = rest + lines[0];
       rest = lines.pop() ?? '';
-      for (const line of lines) if (reader.add(line.replace(/\r$/, '')) === 'done') return fitFields(reader.end());
+      for (const line of lines) if (reader.add(line.replace(/\r$/, '')) === 'done') return reader.end();
     }
     if (rest !== '') reader.add(rest);
-    return fitFields(reader.end());
+    return reader.end();
   } catch (error) {
     if (error instanceof UnreadableArchiveError || error instanceof TooManyNamesError) return {};
     throw error;
   }
-}
-
-/** Omits the fields that exceed the size limit, keeping the smallest. A shortened list would mislead tools. */
-function fitFields(fields: JsonObject): JsonObject {
-  const sizes = Object.entries(fields).map(([name, value]) => ({
-    name,
-    size: Buffer.byteLength(JSON.stringify(value)),
-  }));
-  let total = 0;
-  const kept = new Set<string>();
-  for (const { name, size } of sizes.sort((a, b) => a.size - b.size)) {
-    total += size;
-    if (total <= FIELDS_BYTES_MAX) kept.add(name);
-  }
-  return Object.fromEntries(Object.entries(fields).filter(([name]) => kept.has(name)));
 }

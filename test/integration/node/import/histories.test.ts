@@ -175,7 +175,7 @@ describe('datasets', () => {
 
   it('keep their fields and bytes, and report what does not fit', async () => {
     const { galaxy, ada, history, run } = await open({ without: ['history.archived'] });
-    const metadata = { dbkey: ['hg38'], columns: 2, column_names: ['x'.repeat(9_000_000)], header: { version: 1 } };
+    const metadata = { dbkey: ['hg38'], columns: 2, column_names: ['x'.repeat(34_000_000)], header: { version: 1 } };
     const table = await galaxy.addDataset(history, {
       ...{ name: 'Counts', extension: 'tabular', content: 'a\t1\n', info: 'uploaded', blurb: '1 line', hid: 4 },
       ...{ peek: 'a\t1\n', metadata, visible: false, dataset: { created_from_basename: 'counts.tsv' } },

@@ -139,8 +139,7 @@ describe('trimDiscoveredOutputList', () => {
   it.each([
     [10_000, 1000, 1000],
     [4000, 0, 1000],
-    [2000, 0, 0],
-  ])('drops peeks, then metadata, to fit %i bytes: %i and %i characters remain', (max, peek, columns) => {
+  ])('drops peeks, but no metadata, to fit %i bytes: %i and %i characters remain', (max, peek, columns) => {
     const { datasets } = trimDiscoveredOutputList(list, max);
     expect(datasets.map(({ content: one }) => [one.peek.length, String(one.metadata.columns ?? '').length])).toEqual([
       [peek, columns],
@@ -149,13 +148,13 @@ describe('trimDiscoveredOutputList', () => {
     expect(Buffer.byteLength(JSON.stringify({ ...list, datasets }))).toBeLessThanOrEqual(max);
   });
 
-  it('throws if even the essential fields do not fit', () => {
-    expect(() => trimDiscoveredOutputList(list, 500)).toThrow(
-      /^the list of the tool's output files is too large \(\d+ bytes; the limit is 500\)/,
+  it('throws if the list does not fit without its peeks', () => {
+    expect(() => trimDiscoveredOutputList(list, 2000)).toThrow(
+      /^the list of the tool's output files is too large \(\d+ bytes; the limit is 2000\)/,
     );
   });
 
-  it('trims a dataset to fit its log entry, however large its fields are', () => {
+  it('trims a dataset to fit its log entry, or throws', () => {
     const escaped = '\u0001'.repeat(1024);
     const files = Array.from({ length: 5 }, (_, index) => ({
       role: 'extra' as const,
@@ -164,10 +163,12 @@ describe('trimDiscoveredOutputList', () => {
       size: 1,
     }));
     const details = { peek: escaped.repeat(4), info: escaped, blurb: escaped, createdFrom: escaped };
-    const metadata = { columns: '\u20ac'.repeat(16_000) };
+    const metadata = { columns: '\u20ac'.repeat(4000) };
     const one = { ...long('a', { ...details, metadata, files: [...content.files, ...files] }), name: escaped };
     const fitted = trimDiscoveredOutputList({ ...empty, datasets: [one] });
-    expect(fitted.datasets[0]?.content).toMatchObject({ peek: '', metadata: {}, info: escaped });
+    expect(fitted.datasets[0]?.content).toMatchObject({ peek: '', metadata, info: escaped });
+    const tooLarge = long('a', { metadata: { columns: 'm'.repeat(50_000) } });
+    expect(() => trimDiscoveredOutputList({ ...empty, datasets: [tooLarge] })).toThrow('exceed the limit');
     const drafts = buildDiscoveredOutputEntries(account(), outcome, fitted);
     expect(drafts.map(({ type }) => type)).toEqual([
       'dataset.created',
@@ -350,7 +351,18 @@ describe('storeJobOutputsAsBlobs', () => {
     expect((await readDiscoveredOutputList(putList(), { found: list }))?.files.out).toHaveLength(20);
   });
 
-  it('trims peeks and metadata to fit thousands of datasets in the list', async () => {
+  it('moves the metadata that a tool set to a file if the outcome has no space for it', async () => {
+    const metadata = { column_names: ['n'.repeat(25_000)] };
+    const outputs = ['a', 'b', 'c'].map((name) => ({ name, file: `/run/outputs/${name}`, extension: 'txt', metadata }));
+    const three = { ...spec, work: { kind: 'command', outputs } } as unknown as JobRunSpec;
+    const { found: list, adopted: stored } = await storeJobOutputsAsBlobs(deps, three, result(outputs));
+    expect([...stored.values()].map((one) => one.metadata)).toEqual([undefined, undefined, {}]);
+    expect(JSON.parse(put.at(-2) ?? '')).toEqual({ extension: 'txt', values: metadata });
+    const { files } = (await readDiscoveredOutputList(putList(), { found: list })) ?? {};
+    expect(files).toMatchObject({ c: [{ role: 'metadata', path: 'large_metadata' }] });
+  });
+
+  it('moves metadata to files to fit thousands of datasets in the list', async () => {
     const metadata = { columns: 'm'.repeat(16_000) };
     const many = Array.from({ length: 5000 }, (_, index) => ({
       ...part,
@@ -362,6 +374,9 @@ describe('storeJobOutputsAsBlobs', () => {
     expect(list?.size).toBeLessThanOrEqual(DISCOVERED_OUTPUT_LIST_BYTES_MAX);
     const storedList = await readDiscoveredOutputList(putList(), { found: list });
     expect(storedList?.datasets).toHaveLength(5000);
-    expect(storedList?.datasets[4999]?.content).toMatchObject({ peek: '', size: 3 });
+    expect(storedList?.datasets[4999]?.content).toMatchObject({
+      metadata: {},
+      files: [{ size: 3 }, { path: 'large_metadata' }],
+    });
   });
 });

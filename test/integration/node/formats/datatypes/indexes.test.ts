@@ -67,6 +67,29 @@ describe.skipIf(isSkipped)('an index finds the same records as that of htslib', 
     expect(run(query)).toBe(expected);
   });
 
+  // htslib reads SVLEN and LEN only from 1.22 on. The index is therefore built from a file that has them, and queried
+  // with a file of the same layout that gives the end which the VCF specification derives from them.
+  it.each([
+    ['<DEL>\t.\t.\tSVLEN=-90000', 90_100],
+    ['T,<DUP:TANDEM>\t.\t.\tEND=200;SVLEN=.,90000', 90_100],
+    ['<*>\t.\t.\tDP=1234567\tGT:LEN\t0:5\t0:90000', 90_099],
+  ])('a VCF record whose end is implied: %j', async (rest, end) => {
+    const write = (cells: string) => {
+      const text = `##fileformat=VCFv4.5\n#CHROM\nc\t100\t.\tA\t${cells}\n`;
+      writeFileSync(
+        join(folder, 'sv.vcf.gz'),
+        Buffer.concat([text, ''].map((one) => compressBgzfBlock(Buffer.from(one)))),
+      );
+    };
+    // Another record follows, so that the first one's chunk ends inside the block.
+    const next = '\nc\t200\t.\tA\tC\t.\t.\t.';
+    write(rest + next);
+    const index = (await build('sv.vcf.gz', 'vcf_bgzip')) ?? '';
+    write(`N\t.\t.\tEND=${end};`.padEnd(rest.length, 'X') + next);
+    writeFileSync(join(folder, 'sv.vcf.gz.tbi'), index);
+    expect(run(`tabix sv.vcf.gz c:${end}-${end}`)).toMatch(/^c\t100\t/);
+  });
+
   it.each(['2.1', '3.0', '3.1'])('CRAM %s, unless a slice has several references', async (version) => {
     const reads = listFeatures(100_000, (name, start) => `r\t0\t${name}\t${start}\t9\t2M\t*\t0\t0\tAC\t*`);
     const sam = `@SQ\tSN:b\tLN:500000000\n@SQ\tSN:a\tLN:500000000\n${reads}r\t4\t*\t0\t0\t*\t*\t0\t0\tAC\t*\n`;

@@ -7,12 +7,17 @@ import { afterEach, expect, it } from 'vitest';
 import { MetadataRefresher } from '../../../../../node/data/datasets/metadata-refresher.js';
 import { hasOutdatedMetadata, repairMetadata } from '../../../../../node/data/datasets/outdated-metadata.js';
 import { compressBgzfBlock } from '../../../../../node/formats/datatypes/bgzf-reader.js';
+import { encodeIntegers } from '../../../../../node/formats/datatypes/binning-index.js';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
 import { listTiffPageOffsets } from '../../../../../node/formats/datatypes/metadata/tiff-metadata.js';
 import { createToolParameterDataLookup } from '../../../../../node/jobs/submit/tool-context.js';
-import { getDynamicOptionRows } from '../../../../../node/toolbox/parameters/dynamic-options.js';
+import type { LoadedToolParameter } from '../../../../../node/toolbox/loaded.js';
+import { getDynamicOptionRows, getSelectChoices } from '../../../../../node/toolbox/parameters/dynamic-options.js';
 import { parseDynamicOptions } from '../../../../../node/toolbox/parameters/options-xml.js';
+import { passThroughParameterSanitizer } from '../../../../../node/toolbox/parameters/sanitizer.js';
 import type { ToolParameterReferenceResolver } from '../../../../../node/toolbox/parameters/scope.js';
+import { createInputMetadata } from '../../../../../node/toolbox/rendering/template-metadata.js';
+import type { ToolInputDataset } from '../../../../../node/toolbox/tool.js';
 import { parseXml } from '../../../../../node/toolbox/wrapper/wrapper-xml.js';
 import type { JsonObject } from '../../../../../protocol/account/entry.js';
 import { type DatasetRecord, getDatasetContent, getMergedMetadata } from '../../../../../protocol/account/records.js';
@@ -59,7 +64,19 @@ async function openFixture() {
     const { job } = await node.submit('true', { input });
     await node.until(async () => view.get('job', job)?.attempts[1]);
   }
-  return { node, refresher, view, store, edit, read, queueJobOn };
+  const lookUp = (isForRun: boolean) =>
+    createToolParameterDataLookup(view, JOB_HISTORY_ID, { blobs, tables: { table: () => undefined } }, { isForRun });
+  /** Reads a field as the template of a starting job does. */
+  function readForRun(id: string, name: string) {
+    const dataset = lookUp(true).dataset(id) as ToolInputDataset;
+    return createInputMetadata(dataset, passThroughParameterSanitizer, () => undefined).attribute(name);
+  }
+  function offer(id: string, options: string, multiple = true) {
+    const dynamic = parseDynamicOptions(parseXml(options, 'tool.xml'));
+    const scope = { find: () => ({ src: 'hda', id }) } as unknown as ToolParameterReferenceResolver;
+    return getSelectChoices({ dynamic, multiple } as LoadedToolParameter, { scope, context: lookUp(false) });
+  }
+  return { node, refresher, view, store, edit, read, queueJobOn, readForRun, offer };
 }
 
 it("a job starts only after its input's metadata was corrected, and the user's edit stays", async () => {
@@ -97,6 +114,81 @@ it('a form refreshes the dataset that it selects, and not those that it only off
   expect(read(selected).metadata).toMatchObject({ labels: ['0.03'], groups: ['soil'], data_lines: 1 });
   expect(read(offered).metadata).toEqual({ data_lines: 2 });
   expect(await refresher.refreshSelected(view, form)).toBe(false);
+});
+
+const listNames = (count: number, length = 0) => Array.from({ length: count }, (_, at) => `n${at}`.padEnd(length, 'x'));
+const toTable = (names: string[]) => `${names.join('\t')}\n${names.map(() => 1).join('\t')}\n`;
+const toVcf = (samples: string[]) => `#CHROM\tPOS\tID\tREF\tALT\tQUAL\tFILTER\tINFO\tFORMAT\t${samples.join('\t')}\n`;
+const cutTable = (columns: number) => ({
+  columns,
+  comment_lines: 1,
+  column_types: Array(Math.min(columns, 250)).fill('int'),
+});
+
+it.each<[string, string, string, string, JsonObject, string[]]>([
+  ['251 columns', 'column_types', 'tabular', toTable(listNames(251)), cutTable(251), Array(251).fill('int')],
+  ['20,000 columns', 'column_types', 'tsv', toTable(listNames(20_000)), cutTable(20_000), Array(20_000).fill('int')],
+  ['20,000 columns', 'column_names', 'tsv', toTable(listNames(20_000)), cutTable(20_000), listNames(20_000)],
+  [
+    'long names',
+    'column_names',
+    'tsv',
+    toTable(listNames(2, 120)),
+    { ...cutTable(2), column_names: listNames(2, 100) },
+    listNames(2, 120),
+  ],
+  ['a job with many inputs', 'column_types', 'tabular', toTable(listNames(2)), {}, ['int', 'int']],
+  ['3,000 samples', 'sample_names', 'vcf', toVcf(listNames(3000)), { columns: 0, column_types: [] }, listNames(3000)],
+])('a job gets what an earlier release cut or omitted for %s: %s', async (_, name, extension, text, stored, whole) => {
+  const { store, queueJobOn, readForRun, refresher, view } = await openFixture();
+  const id = await store(text, extension, stored);
+  expect(() => readForRun(id, name)).toThrow(`needs the metadata "${name}" of dataset 1`);
+  await queueJobOn(id);
+  expect(readForRun(id, name)).toEqual(whole);
+  expect(await refresher.refreshSelected(view, { src: 'hda', id })).toBe(false);
+});
+
+it('a job that reads the references of a damaged BAM file fails', async () => {
+  const { store, queueJobOn, readForRun } = await openFixture();
+  const id = await store(compressBgzfBlock(Buffer.from('BAM\x01')), 'unsorted.bam');
+  await queueJobOn(id);
+  expect(() => readForRun(id, 'reference_names')).toThrow('could not be read in full');
+});
+
+it('a form offers all names of the metadata, and none before it has them', async () => {
+  const { store, offer, refresher, view } = await openFixture();
+  const id = await store(toVcf(listNames(30_000)), 'vcf');
+  const options = '<options><filter type="data_meta" ref="input" key="sample_names"/></options>';
+  expect(offer(id, options)).toMatchObject({ options: [], known: false, missing: expect.stringContaining('in full') });
+  await refresher.refreshSelected(view, { src: 'hda', id });
+  expect(offer(id, options).options.map(({ value }) => value)).toEqual(listNames(30_000));
+});
+
+it("a multiple choice offers all of a dataset's lines, or none", async () => {
+  const { store, offer } = await openFixture();
+  const options = '<options from_dataset="input"><column name="value" index="0"/></options>';
+  expect(offer(await store(listNames(200_000).join('\n'), 'txt'), options).options).toHaveLength(200_000);
+  const tooLong = await store(listNames(9000, 1000).join('\n'), 'txt');
+  expect(offer(tooLong, options)).toMatchObject({ options: [], missing: expect.stringContaining('too large') });
+  expect(offer(tooLong, options, false)).toMatchObject({
+    known: false,
+    options: expect.objectContaining({ 0: expect.anything() }),
+  });
+});
+
+it.each([
+  ['SVLEN=-90000', true],
+  ['END=90100', false],
+])("another program's index of a deletion with %s is replaced: %s", async (info, isReplaced) => {
+  const { node, refresher, view, store, read, queueJobOn } = await openFixture();
+  const bytes = compressBgzfBlock(Buffer.from(`${toVcf(['s'])}c\t100\t.\tA\t<DEL>\t.\t.\t${info}\n`));
+  const header = Buffer.concat([Buffer.from('TBI\x01'), encodeIntegers(0, 2, 1, 2, 0)]);
+  const { blob, size } = await node.blobs.put(Readable.from([compressBgzfBlock(header)]));
+  const id = await store(bytes, 'vcf_bgzip', {}, [{ role: 'metadata', path: 'tabix_index', blob, size }]);
+  expect(await refresher.hasUnfitIndex(view, id)).toBe(isReplaced);
+  await queueJobOn(id);
+  expect(read(id).files[1]?.blob !== blob).toBe(isReplaced);
+  expect(await refresher.hasUnfitIndex(view, id)).toBe(false);
 });
 
 it('a stored BAM without an index gets one before a job', async () => {

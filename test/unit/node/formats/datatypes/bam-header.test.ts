@@ -27,12 +27,17 @@ const TWO: Sequence[] = [
   ['chr1', 248_956_422],
   ['chrM', 16_569],
 ];
-const KNOWN = { bam_version: '1.6', reference_names: ['chr1', 'chrM'], reference_lengths: [248_956_422, 16_569] };
+const KNOWN = {
+  bam_version: '1.6',
+  read_groups: [],
+  reference_names: ['chr1', 'chrM'],
+  reference_lengths: [248_956_422, 16_569],
+};
 
 describe('the header of a BAM file', () => {
   it('yields the reference names and lengths', () => {
     expect(bamMetadata(header(TWO))).toEqual(KNOWN);
-    expect(bamMetadata(header([]))).toEqual({ bam_version: '1.6', reference_names: [], reference_lengths: [] });
+    expect(bamMetadata(header([]))).toEqual({ ...KNOWN, reference_names: [], reference_lengths: [] });
   });
 
   it('yields no metadata if truncated or invalid', () => {
@@ -47,11 +52,25 @@ describe('the header of a BAM file', () => {
     expect(bamMetadata(many)).toEqual({});
   });
 
-  it('omits a list that is too large for a log entry instead of truncating it', () => {
-    expect(bamMetadata(header(Array.from({ length: 2000 }, (_, index): Sequence => [`contig_${index}`, 1])))).toEqual({
-      bam_version: '1.6',
-      reference_lengths: Array.from({ length: 2000 }, () => 1),
-    });
+  it.each([455, 200_000])('yields all %i references, as does that of a SAM or VCF file', async (count) => {
+    const names = Array.from({ length: count }, (_, index) => `chrUn_KI${270_000 + index}v1_random`);
+    const lines = (format: (name: string) => string) => names.map(format).join('');
+    const files = [
+      ['bam', 'reference_names', gzipSync(header(names.map((name) => [name, 9])))],
+      ['sam', 'reference_names', lines((name) => `@SQ\tSN:${name}\tLN:9\n`)],
+      ['vcf', 'contigs', `${lines((name) => `##contig=<ID=${name}>\n`)}#CHROM\tPOS`],
+    ] as const;
+    const folder = mkdtempSync(join(tmpdir(), 'galaxy-bam-'));
+    try {
+      for (const [extension, field, bytes] of files) {
+        writeFileSync(join(folder, extension), bytes);
+        const { metadata, largeMetadata } = await createDatatypes().inspect(join(folder, extension), extension);
+        expect(metadata[field]).toBeUndefined();
+        expect(String(largeMetadata?.[field]) === String(names), extension).toBe(true);
+      }
+    } finally {
+      rmSync(folder, { recursive: true });
+    }
   });
 
   it.each([

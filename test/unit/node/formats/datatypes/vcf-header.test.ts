@@ -29,15 +29,15 @@ describe('the header of a VCF file', () => {
     });
   });
 
-  it('is read only from complete header lines if truncated or invalid', () => {
-    expect(parseVcfHeaderMetadata(`${HEADER}\n${FIXED}\tmoth`)).toEqual({ contigs: ['chr1', 'chr2'] });
-    expect(parseVcfHeaderMetadata(`${RECORD}\n${FIXED}\tlate\n`)).toEqual({});
+  it('yields nothing if it is truncated, and no samples if it is missing', () => {
+    expect(parseVcfHeaderMetadata(`${HEADER}\n${FIXED}\tmoth`)).toEqual({});
+    expect(parseVcfHeaderMetadata(`${RECORD}\n${FIXED}\tlate\n`)).toEqual({ sample_names: [] });
     expect(parseVcfHeaderMetadata('')).toEqual({});
   });
 
-  it('omits sample names that are too many for a log entry, and replaces control characters', () => {
-    const many = Array.from({ length: 251 }, (_, index) => `s${index}`).join('\t');
-    expect(parseVcfHeaderMetadata(`${HEADER}\n${FIXED}\t${many}\n`)).toEqual({ contigs: ['chr1', 'chr2'] });
+  it('yields any number of samples, and replaces control characters', () => {
+    const many = Array.from({ length: 251 }, (_, index) => `s${index}`.padEnd(120, 'x'));
+    expect(parseVcfHeaderMetadata(`${HEADER}\n${FIXED}\t${many.join('\t')}\n`).sample_names).toEqual(many);
     expect(parseVcfHeaderMetadata(`${FIXED}\ta\u0007b\n`)).toEqual({ sample_names: ['a?b'] });
   });
 

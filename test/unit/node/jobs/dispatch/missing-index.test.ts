@@ -18,3 +18,12 @@ it.each<[string, Template, string | undefined]>([
   );
   expect(found?.dataset).toBe(expected);
 });
+
+it('checks an input that comes after many of another parameter', () => {
+  const reads = Array.from({ length: 30 }, (_, at) => ({ dataset: `${at}`, parameter: 'reads', name: 'bam_index' }));
+  const control = { dataset: 'control', parameter: 'control', name: 'bam_index' };
+  const found = findUntestedIndex(toCommand('ln -s None c.bai'), [...reads, control], (index, path) =>
+    toCommand(`ln -s ${index === control ? path : 'None'} c.bai`),
+  );
+  expect(found).toBe(control);
+});

@@ -24,7 +24,9 @@ it("looks a dataset's metadata up in the selected lines of a file", () => {
   );
   const tables = { table: () => undefined, file: () => ['seq hg19', 'align mm9'].map((line) => line.split(' ')) };
   const check = (genomeBuild: string) =>
-    validate?.({ record: { genomeBuild }, content: { metadata: {} } } as ToolInputDataset, { tables });
+    validate?.({ record: { genomeBuild, extension: 'txt' }, content: { metadata: {} } } as ToolInputDataset, {
+      tables,
+    });
   expect(check('hg19')).toBeUndefined();
   expect(check('mm9')).toContain('not in the file a.loc');
 });
