@@ -6,6 +6,7 @@
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
 import {
+  ALIGNED_TABLE,
   CLEAN_TABLE,
   COMPRESS_GZIP,
   COMPRESSED_EXTENSION,
@@ -47,6 +48,7 @@ export function dependsOnGenomeBuild(from: string, to: string): boolean {
 }
 
 export const CONVERTER_TOOL_IDS: ReadonlySet<string> = new Set([
+  ALIGNED_TABLE,
   CLEAN_TABLE,
   DECOMPRESS_BZIP2,
   ...CONVERTERS.map(([, , tool]) => tool),

@@ -5,6 +5,7 @@ export const DECOMPRESS_GZIP = 'CONVERTER_gz_to_uncompressed';
 export const DECOMPRESS_BZIP2 = 'CONVERTER_bz2_to_uncompressed';
 export const COMPRESS_GZIP = 'CONVERTER_uncompressed_to_gz';
 export const CLEAN_TABLE = 'CONVERTER_clean_table';
+export const ALIGNED_TABLE = 'CONVERTER_aligned_table';
 export const CSV_TO_TABULAR = 'csv_to_tabular';
 export const TABULAR_TO_CSV = 'tabular_to_csv';
 const SORT = 'CONVERTER_to_coordinate_sorted_bam';

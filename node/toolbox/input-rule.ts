@@ -6,11 +6,14 @@ import type { JsonObject } from '../../protocol/account/entry.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
 import { stripCompressionSuffix } from '../formats/datatypes/metadata-names.js';
 import type { FindConverter, InputRule } from './conversions.js';
-import { CLEAN_TABLE, CSV_TO_TABULAR, TABULAR_TO_CSV } from './converter-table.js';
+import { ALIGNED_TABLE, CLEAN_TABLE, CSV_TO_TABULAR, TABULAR_TO_CSV } from './converter-table.js';
 import { getEffectiveExtension, isDatatypeDetected } from './dataset-attributes.js';
 import { findTableInput } from './table-inputs.js';
 import type { DatatypeConverter, Tool, ToolInputDataset, ToolParameterDataLookup } from './tool.js';
 import { explainUnreadableInput } from './unreadable-inputs.js';
+
+/** A parameter's value by which the user tells a tool that the file has semicolons. */
+const SEMICOLON_VALUE = /"[^"]{0,3}(?:;|semi.?colon)[^"]{0,3}"/i;
 
 export interface InputRuleDeps {
   datatypes: Pick<Datatypes, 'accepts' | 'get'>;
@@ -30,16 +33,16 @@ export function createInputRule(
     if (!tool.bundled) {
       // Galaxy would detect such a file as `txt`, so a tool for CSV has never seen one, unless the user said so.
       const isForeign = extension === 'csv' && delimiter !== '\t' && delimiter !== ',' && isDatatypeDetected(source);
-      if (!isForeign || datatypes.accepts(formats, 'txt')) return undefined;
+      if (!isForeign || datatypes.accepts(formats, 'txt') || SEMICOLON_VALUE.test(JSON.stringify(state)))
+        return undefined;
       return { to: 'csv', tool: TABULAR_TO_CSV, after: { to: 'tabular', tool: CSV_TO_TABULAR, after } };
     }
     const input = findTableInput(tool.id, formats, state, String(delimiter));
     if (input === undefined) return undefined;
-    const { parameters, tolerates } = input;
-    if (datatypes.accepts(['csv'], extension) && extension !== 'auto')
-      return { to: 'tabular', tool: CSV_TO_TABULAR, after, parameters };
-    const hasQuirks = Array.isArray(dialect) && dialect.some((quirk) => quirk !== tolerates);
-    return hasQuirks ? { to: 'tabular', tool: CLEAN_TABLE, after } : undefined;
+    const isCsv = extension !== 'auto' && datatypes.accepts(['csv'], extension);
+    if (!isCsv && !(Array.isArray(dialect) && dialect.length > 0)) return undefined;
+    const cleaner = input.isPositional ? ALIGNED_TABLE : isCsv ? CSV_TO_TABULAR : CLEAN_TABLE;
+    return { to: 'tabular', tool: cleaner, after, parameters: input.parameters };
   };
   return (formats) => {
     // A collection has many datasets, but few datatypes.

@@ -3,13 +3,12 @@
  * Other tools get the user's bytes, because they may read the dialect themselves, as R's `read.table` does.
  */
 import type { JsonObject } from '../../protocol/account/entry.js';
-import type { TableQuirk } from '../formats/datatypes/table-dialect.js';
 
 export interface TableInput {
   /** Parameter values that apply to the clean copy instead of the user's. */
   parameters?: JsonObject;
-  /** A quirk that alone is no reason for a copy. */
-  tolerates?: TableQuirk;
+  /** Whether rows are matched by their position, so that one whose cells are all missing must stay. */
+  isPositional?: boolean;
 }
 
 /** `delimiter` is that of the dataset. */
@@ -31,8 +30,7 @@ const COLUMN_TOOLS: Readonly<Record<string, TableInputFinder>> = {
   Cut1: byDelimiter('delimiter', 'T', { ',': 'C', ' ': 'Sp' }),
   ChangeCase: byDelimiter('delimiter', 'TAB', { ',': 'COMMA', ' ': 'SPACE' }),
   'Convert characters1': byDelimiter('convert_from', 'T', { ',': 'C', ';': 'Sc', ' ': 's' }),
-  // Paste matches rows by their position, so a row whose cells are all missing must stay.
-  Paste1: ({ delimiter = 'T' }) => (delimiter === 'T' ? { tolerates: 'empty-rows' } : undefined),
+  Paste1: ({ delimiter = 'T' }) => (delimiter === 'T' ? { isPositional: true } : undefined),
   trimmer: ({ col }) => (Number(col) > 0 ? {} : undefined),
 };
 

@@ -66,6 +66,8 @@ export function repairMetadata(extension: string, content: StoredContent, detect
     return { ...stored, ...detected };
   const replaced = ['data_lines'];
   if (hasHeaderLine(extension) && hasSkippedHeader(content)) replaced.push('column_names', 'column_types');
+  const hasNewQuirks = stored.dialect === undefined && Array.isArray(detected.dialect) && detected.dialect.length > 0;
+  if (extension === 'csv' && hasNewQuirks) replaced.push('column_names', 'column_types');
   // A copy stores its original's edits as if they were detected. Detected counts add up to the number of lines.
   const sumOf = ({ data_lines: rows, comment_lines: comments }: JsonObject) => Number(rows) + Number(comments);
   const isUncertain = detected.data_lines === undefined || lacksExpectedField(extension, content);

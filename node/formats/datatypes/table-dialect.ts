@@ -23,8 +23,9 @@ export interface TableDialect {
   isSpaced: boolean;
   /** The indexes of the columns in which a comma is the decimal mark. */
   decimalColumns: readonly number[];
-  /** Whether the examined rows have a decimal comma, so that a point groups thousands. */
   hasDecimalCommas: boolean;
+  /** A number such as `1.250` beside decimal commas, in a column that does not show whether its point groups thousands. */
+  ambiguous: { line: number; cell: string } | undefined;
   /**
    * Empty rows below this line are no part of the table. Those above it stay, because users count them among the
    * header lines. In a single column, an empty row is a missing value.
@@ -42,11 +43,14 @@ const DELIMITER_ROWS_MAX = 1000;
 const MISSING = /^(?:|NA|NaN|N\/A|-?Inf|NULL|[-.])$/i;
 const INTEGER = /^[+-]?\d+(?:e[+-]?\d+)?%?$/i;
 const POINT_NUMBER = /^[+-]?(?:\d+\.\d*|\.\d+)(?:e[+-]?\d+)?%?$/i;
-const COMMA_NUMBER = /^[+-]?(?:\d+|[1-9]\d{0,2}(?:\.\d{3})+),\d+(?:e[+-]?\d+)?%?$/i;
+const COMMA_NUMBER = /^[+-]?(?:0|[1-9]\d*|[1-9]\d{0,2}(?:\.\d{3})+),\d+(?:e[+-]?\d+)?%?$/i;
 const POINT_GROUPED = /^[+-]?[1-9]\d{0,2}(?:\.\d{3})+$/;
 const COMMA_GROUPED = /^[+-]?[1-9]\d{0,2},\d{3}$/;
-/** What no list of two numbers has, such as the allele depths `12,5`: a sign, a leading zero, an exponent or a unit. */
-const DECIMAL_MARKS = /^-|,0\d|[e%.]/i;
+/** What no list of two numbers has, such as the allele depths `12,5`: a leading zero, an exponent or a unit. */
+const DECIMAL_MARKS = /,0\d|[e%.]/i;
+const IDENTIFIER_TITLE =
+  /^(?:.*(?:[ _.]id|name)|(?:gene|sample|transcript|feature|seq)?(?:id)?|chr(?:om|omosome)?|contig|locus)$/i;
+const GROUPED_POSITION = /:\d{1,3},\d{3}/;
 const QUOTED_HEADER = /^"[^"\n]*"(?: "[^"\n]*")*\r?\n/;
 
 /** Whether a datatype is a table that people save in many ways. A format with a specification has one dialect. */
@@ -124,6 +128,11 @@ export function isDelimitedTable(start: string, truncated: boolean): boolean {
   if (rows.some(({ cells, quoted }) => cells.some((cell, at) => cell.includes('\t') && !quoted.includes(at))))
     return false;
   const body = rows.slice(1).map(({ cells }) => cells);
+  // Lists of regions, chemicals and lineages divide evenly too, but have neither titles nor a column of numbers.
+  const titles = rows[0]?.cells ?? [];
+  const hasTitles = titles.every((title, at) => !isNumeric(title) && body.every((cells) => cells[at] !== title));
+  const hasNumbers = titles.some((_, at) => at > 0 && isNumberColumn(rows.slice(1), at));
+  if (!(hasTitles || hasNumbers) || GROUPED_POSITION.test(titles.join(delimiter))) return false;
   // Prose has a space after its commas, statements end in a semicolon, and a decimal comma divides no columns.
   const isProse = rows.some(({ cells }) => cells.slice(1).some((cell) => cell.startsWith(' ')));
   const isOneColumn = body.every(
@@ -196,6 +205,12 @@ function isRow(record: TableRecord): boolean {
 const isNumeric = (cell: string) => INTEGER.test(cell) || POINT_NUMBER.test(cell) || COMMA_NUMBER.test(cell);
 const isText = (cell: string) => !isNumeric(cell) && !MISSING.test(cell);
 
+function isNumberColumn(rows: readonly TableRecord[], column: number): boolean {
+  return (
+    rows.every(({ cells }) => !isText(cells[column] ?? '')) && rows.some(({ cells }) => isNumeric(cells[column] ?? ''))
+  );
+}
+
 function hasSpacedCells({ cells }: TableRecord): boolean {
   return cells.every((cell, column) => column === 0 || cell === '' || cell[0] === ' ');
 }
@@ -227,8 +242,8 @@ function hasShortHeader([header, ...body]: readonly TableRecord[]): boolean {
   if (header.quoted.length === header.cells.length) return true;
   // A single word may be the table's title.
   if (width === 2 || !header.cells.every(isText)) return false;
-  const isNumberColumn = (column: number) =>
-    body.every(({ cells }) => !isText(cells[column] ?? '')) && body.some(({ cells }) => isNumeric(cells[column] ?? ''));
+  // A title such as `gene` belongs to the names, not to the numbers beside them. The last title is missing then.
+  if (IDENTIFIER_TITLE.test(header.cells[0] ?? '') && isNumberColumn(body, 1)) return false;
   const shapeOf = (cell: string) =>
     cell
       .replace(/\d+/g, '0')
@@ -236,35 +251,72 @@ function hasShortHeader([header, ...body]: readonly TableRecord[]): boolean {
       .replace(/[A-Z]+/g, 'A');
   const shapes = new Set([...names].map(shapeOf));
   const isUnlikeNames = names.size > 1 && shapes.size === 1 && !shapes.has(shapeOf(header.cells[0] ?? ''));
-  return isUnlikeNames || header.cells.some((_, column) => isNumberColumn(column));
+  return isUnlikeNames || header.cells.some((_, column) => isNumberColumn(body, column));
 }
 
-function findDecimalCommas(
-  body: readonly TableRecord[],
-  delimiter: TableDelimiter,
-): Pick<TableDialect, 'decimalColumns' | 'hasDecimalCommas'> {
-  const columns: { numbers: number; words: number; isOther: boolean; hasComma: boolean; isCertain: boolean }[] = [];
+interface NumberColumn {
+  numbers: number;
+  words: number;
+  /** Whether it has a decimal point, or a longer list. */
+  isOther: boolean;
+  hasComma: boolean;
+  /** Whether one of its commas can only be a decimal mark. */
+  isCertain: boolean;
+  /** Its first number whose point may group thousands, and whether one has several such points. */
+  grouped?: { line: number; cell: string };
+  hasMillions: boolean;
+}
+
+function surveyNumbers(body: readonly TableRecord[]): { columns: NumberColumn[]; hasPoints: boolean } {
+  const columns: NumberColumn[] = [];
   let hasPoints = false;
-  for (const { cells } of body) {
+  for (const { cells, line } of body) {
     for (const [index, cell] of cells.entries()) {
-      columns[index] ??= { numbers: 0, words: 0, isOther: false, hasComma: false, isCertain: false };
+      columns[index] ??= {
+        numbers: 0,
+        words: 0,
+        isOther: false,
+        hasComma: false,
+        isCertain: false,
+        hasMillions: false,
+      };
       const column = columns[index];
       if (COMMA_NUMBER.test(cell)) {
         column.numbers += 1;
         column.hasComma = true;
         column.isCertain ||= DECIMAL_MARKS.test(cell) && !COMMA_GROUPED.test(cell);
-      } else if (INTEGER.test(cell) || POINT_GROUPED.test(cell)) column.numbers += 1;
+      } else if (POINT_GROUPED.test(cell)) {
+        column.numbers += 1;
+        column.grouped ??= { line, cell };
+        column.hasMillions ||= !POINT_NUMBER.test(cell);
+      } else if (INTEGER.test(cell)) column.numbers += 1;
       else if (POINT_NUMBER.test(cell)) column.isOther = hasPoints = true;
       else if (/^[\d.,]{2,}$/.test(cell)) column.isOther = true;
       else if (!MISSING.test(cell)) column.words += 1;
     }
   }
-  const indexes = [...columns.keys()].filter((index) => {
-    const column = columns[index];
-    return column !== undefined && !column.isOther && column.numbers >= column.words;
-  });
+  return { columns, hasPoints };
+}
+
+function findDecimalCommas(
+  body: readonly TableRecord[],
+  delimiter: TableDelimiter,
+): Pick<TableDialect, 'decimalColumns' | 'hasDecimalCommas' | 'ambiguous'> {
+  const { columns, hasPoints } = surveyNumbers(body);
+  const numeric = columns.filter(({ isOther, numbers, words }) => !isOther && numbers >= words);
+  const doubtful = numeric.find(({ grouped, hasComma, hasMillions }) => grouped && !hasComma && !hasMillions);
   // Two of three signs must agree. Spreadsheets use semicolons where the comma is the decimal mark.
-  const signs = [delimiter === ';', !hasPoints, indexes.some((index) => columns[index]?.isCertain)];
-  if (signs.filter(Boolean).length < 2) return { decimalColumns: [], hasDecimalCommas: false };
-  return { decimalColumns: indexes, hasDecimalCommas: indexes.some((index) => columns[index]?.hasComma) };
+  const signs = [
+    delimiter === ';',
+    !hasPoints && (delimiter === ';' || !doubtful),
+    numeric.some(({ isCertain }) => isCertain),
+  ];
+  if (signs.filter(Boolean).length < 2) return { decimalColumns: [], hasDecimalCommas: false, ambiguous: undefined };
+  const hasDecimalCommas = numeric.some(({ hasComma }) => hasComma);
+  const chosen = new Set(numeric);
+  return {
+    decimalColumns: columns.flatMap((column, index) => (chosen.has(column) ? index : [])),
+    hasDecimalCommas,
+    ambiguous: hasDecimalCommas ? doubtful?.grouped : undefined,
+  };
 }

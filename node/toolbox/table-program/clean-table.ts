@@ -6,9 +6,17 @@ import { LineReader, type LineWriter } from './lines.js';
 
 const BYTE_ORDER_MARK = /^\xef\xbb\xbf/;
 
-export function writeCleanTable(input: string, out: LineWriter, isCsv: boolean): string {
+/** With `isAligned`, an empty row keeps its place unless only empty rows follow it. */
+export function writeCleanTable(input: string, out: LineWriter, isCsv: boolean, isAligned = false): string {
   const start = readStart(input);
   const dialect = detectTableDialect(start.replace(BYTE_ORDER_MARK, ''), start.length === DIALECT_CHARS, isCsv);
+  if (dialect.ambiguous) {
+    const { line, cell } = dialect.ambiguous;
+    throw new Error(
+      `The table has decimal commas, so ${cell} in line ${line} may or may not have a thousands separator. Save the table without thousands separators and with one kind of decimal mark, and upload it again.`,
+    );
+  }
+  let emptyRows = 0;
   const reader = new LineReader(input);
   const next = () => (reader.number === 0 ? reader.read()?.replace(BYTE_ORDER_MARK, '') : reader.read());
   for (const record of readTableRecords(next, dialect.delimiter, dialect.hasQuotes)) {
@@ -17,7 +25,11 @@ export function writeCleanTable(input: string, out: LineWriter, isCsv: boolean):
       throw new Error(`Line ${record.line} has ${problem}. Correct that line, and upload the file again.`);
     }
     const line = formatCleanRow(record, dialect);
-    if (line !== undefined) out.write(line);
+    if (line === undefined) emptyRows += Number(isAligned);
+    else {
+      for (; emptyRows > 0; emptyRows--) out.write('\t'.repeat(record.cells.length - 1));
+      out.write(line);
+    }
   }
   return '';
 }

@@ -45,7 +45,7 @@ async function run(command: string, input: string, out: LineWriter, args: string
     case 'check-chromosomes':
       return (await import('./wiggle.js')).checkChromosomes(input, await lengths());
     case 'clean-table':
-      return (await import('./clean-table.js')).writeCleanTable(input, out, first === 'csv');
+      return (await import('./clean-table.js')).writeCleanTable(input, out, first === 'csv', second === 'aligned');
     case 'compute':
       return (await import('./compute.js')).runComputeColumnsTool(
         input,

@@ -132,6 +132,7 @@
       csv_to_tabular,
       tabular_to_csv,
       CONVERTER_clean_table,
+      CONVERTER_aligned_table,
       CONVERTER_fasta_to_tabular,
       CONVERTER_interval_to_bed_0,
       CONVERTER_gff_to_bed_0,

@@ -197,7 +197,7 @@ it.each([['0.6.0', { served: 644, onlyRefused: 111, notRequested: 33 }]])(
 );
 
 /** Bundled tools that no release has yet. The next release records their cases. */
-const UNRELEASED_TOOLS: string[] = ['CONVERTER_clean_table'];
+const UNRELEASED_TOOLS: string[] = ['CONVERTER_aligned_table', 'CONVERTER_clean_table'];
 
 it('every bundled tool has a case, and a recorded run that the node accepted', () => {
   const cases = parseToolCases(readProjectFile('test/data/tool-cases.txt')).map(({ toolId }) => toolId);

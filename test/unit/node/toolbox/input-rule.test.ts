@@ -101,12 +101,14 @@ describe('a table in a dialect', () => {
   });
 
   it('keeps its empty rows for Paste, which matches rows by position', () => {
-    expect(decide('tabular', 'txt', { tool: 'Paste1', metadata: { dialect: ['empty-rows'] } })).toBeUndefined();
+    for (const extension of ['tabular', 'csv'])
+      expect(decide(extension, 'txt', { tool: 'Paste1', ...quoted })?.tool).toBe('CONVERTER_aligned_table');
   });
 
-  it('gets commas for an installed CSV tool, unless the user declared it as CSV or the tool takes any text', () => {
+  it('gets commas for an installed CSV tool, unless the user declared it or chose semicolons, or the tool takes any text', () => {
     expect(stepsOf(decide('csv', 'csv', semicolons))).toEqual(['csv_to_tabular', 'tabular_to_csv']);
     expect(decide('csv', 'csv', { ...semicolons, origin: 'declared' })).toBeUndefined();
+    expect(decide('csv', 'csv', { ...semicolons, state: { options: { separator: ';' } } })).toBeUndefined();
     expect(decide('csv', 'csv,txt', semicolons)).toBeUndefined();
   });
 });

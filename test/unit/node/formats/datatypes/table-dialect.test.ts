@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { hasOutdatedMetadata } from '../../../../../node/data/datasets/outdated-metadata.js';
+import { hasOutdatedMetadata, repairMetadata } from '../../../../../node/data/datasets/outdated-metadata.js';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
 import { writeCleanTable } from '../../../../../node/toolbox/table-program/clean-table.js';
 import { LineWriter } from '../../../../../node/toolbox/table-program/lines.js';
@@ -12,7 +12,7 @@ const folder = mkdtempSync(join(tmpdir(), 'galaxy-dialect-'));
 afterAll(() => rmSync(folder, { recursive: true }));
 
 /** Detects a file's datatype and dialect, and returns them with the text that a table tool would get. */
-async function read(text: string, declared = 'auto') {
+async function read(text: string, declared = 'auto', isAligned = false) {
   const [input, output] = [join(folder, 'input'), join(folder, 'output')];
   writeFileSync(input, text);
   const { extension, metadata } = await datatypes.inspect(input, declared);
@@ -20,7 +20,7 @@ async function read(text: string, declared = 'auto') {
   if (!isCleaned) return { extension, metadata, clean: text };
   const out = new LineWriter(output);
   try {
-    writeCleanTable(input, out, extension === 'csv');
+    writeCleanTable(input, out, extension === 'csv', isAligned);
   } finally {
     out.close();
   }
@@ -108,6 +108,15 @@ describe('a table as programs save it', () => {
     expect((await read(`${rows}\t\n`)).clean).toBe(rows);
   });
 
+  it('keeps the empty rows between others in place for a tool that matches rows by position', async () => {
+    expect((await read('a,b\n1,2\n,\n3,4\n,\n', 'csv', true)).clean).toBe('a\tb\n1\t2\n\t\n3\t4\n');
+  });
+
+  it('fails if a point beside decimal commas may or may not group thousands', async () => {
+    await expect(read('id;depth;mass\na;31.125;12,5\nb;28.500;30,2\n')).rejects.toThrow(/31\.125 in line 2/);
+    expect((await read('id;reads;mass\na;31.125;1,5\nb;1.028.500;3\n')).clean).toContain('a\t31125\t1.5');
+  });
+
   it('fails with the line of a quote that has no end', async () => {
     await expect(read('id,note\na,x\nb,"open\nc,y\n', 'csv')).rejects.toThrow(
       /^Line 3 has a quoted cell that has no end/,
@@ -118,6 +127,9 @@ describe('a table as programs save it', () => {
 describe('a table whose cells only look like a dialect', () => {
   it.each([
     ['pairs of allele depths', 'id\tdepths\nv1\t12,5\nv2\t0,25\n'],
+    ['intervals around a position', 'id\tinterval\nv1\t-10,10\nv2\t-3,4\n'],
+    ['three decimals after a point', 'id\tp\tmz\na\t0,05\t301.125\nb\t0,2\t412.250\n'],
+    ['no title for its last column', 'sample\treads\tmapped\ns1\t10\t9\tPASS\ns2\t20\t18\tFAIL\n'],
     ['commas that may group thousands', 'id\treads\na\t1,050\nb\t12,000\n'],
     ['lists beside decimal points', 'id\tstarts\tp\na\t0,05\t0.5\nb\t10,20\t0.25\n'],
     ['a quoted value from a GTF file', 'chr1\tgene_id\t"g1"\nchr1\tgene_id\t"g2"\n'],
@@ -134,10 +146,19 @@ describe('a table whose cells only look like a dialect', () => {
   it.each([
     ['numbers with decimal commas', '0,5\n0,75\n12,25\n'],
     ['prose', 'First, wash the cells\nThen, spin them down\n'],
+    ['a list of regions', 'chr1:1,000-2,500\nchr2:5,000-6,500\n'],
+    ['a list of chemicals', '1,2-dichloroethane\n2,3-butanediol\n'],
+    ['a list of lineages', 'k__Bacteria;p__Firmicutes\nk__Bacteria;p__Chlorobi\n'],
     ['statements', 'x = 1;\ny = 2;\n'],
   ])('is no CSV file if it is %s', async (_, text) => {
     expect((await read(text)).extension).toBe('txt');
   });
+});
+
+it('replaces the stored columns of a CSV file with those of its clean copy, when it first gets its dialect', () => {
+  const stored = { peek: '', metadata: { column_names: ['mass'], column_types: ['str', 'str'] } };
+  const detected = { column_names: ['', 'mass'], column_types: ['str', 'float'], dialect: ['short-header'] };
+  expect(repairMetadata('csv', stored, detected)).toEqual(detected);
 });
 
 it('inspects a table again that was stored without its dialect', () => {
