@@ -19,7 +19,6 @@ import type { DiscardedDataPolicy } from '../model-store/import.js';
 import type { ParsedModelStore } from '../model-store/read.js';
 import {
   createReadPermissionCheck,
-  hasRole,
   isReadBlockedByDataPlacement,
   mayAccessLibrary,
   mayReadDataset,
@@ -29,6 +28,7 @@ import {
 import type { SharedItemOwnerLookupDeps } from '../sharing/owners.js';
 import { auditNonOwnerRead, type OtherNodeSharedItemAccess, SharedItemOwnerLookup } from '../sharing/owners.js';
 import { getReaderView } from '../sharing/reader-view.js';
+import { hasRole } from '../sharing/role-checks.js';
 import {
   appendDatasetCopies,
   type DatasetCopySource,

@@ -6,7 +6,6 @@
  * makes that decision for every route. See docs/design/decisions/058-private-unless-shared.md.
  */
 
-import { isStranger } from '../../../protocol/account/address-proof.js';
 import { isAccountWithdrawn } from '../../../protocol/account/deletion.js';
 import type { HybridTimeWriterStamp } from '../../../protocol/account/entry.js';
 import { listImportedServers } from '../../../protocol/account/read-only.js';
@@ -14,7 +13,6 @@ import {
   type AccountView,
   type DatasetRecord,
   isAccountPurged,
-  isAnonymousAccount,
   type JobRecord,
   type LibraryRecord,
   type ShareableItemKind,
@@ -25,12 +23,19 @@ import { iterateCollectionDatasets } from '../collections/traversal.js';
 import { isUploadJob } from '../datasets/job-state.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
 import { getCopyAccess, getCopyControl, isCopyOpen } from './copy-control.js';
-import { remoteAccountReadErrors } from './errors.js';
 import { findShareableRun, getRunLinkKey, isRunShared } from './invocation-links.js';
 import { getOwnerView } from './owner-view.js';
 import { getIndirectlySharedIds, type UnsharedPageIdFinder } from './references.js';
 import { isItemRemoved } from './removal.js';
 import { getRequiredRoles, isExplicitAccessGrant } from './restrictions.js';
+import {
+  getSignedInAccount,
+  hasAllRequiredRoles,
+  hasRole,
+  isInAudience,
+  mayManagePermissions,
+  type RoleSettings,
+} from './role-checks.js';
 import { getSharingStart } from './sharing-start.js';
 
 export type AccessControlledItemKind = 'dataset' | 'collection' | 'job' | 'invocation';
@@ -62,15 +67,7 @@ export type IncompleteAnswerMarker = (cause: 'limit' | 'unconfirmed' | 'proxied'
 /**
  * The node-level roles and settings that access decisions need in addition to the owner's account log.
  */
-export interface UserDataAccessSettings {
-  /**
-   * Returns the roles that administrators gave an account, directly or through groups, that apply to `owner`'s data.
-   */
-  rolesOf(account: string, owner?: string): Pick<ReadonlySet<string>, 'has'>;
-  /** Whether the role is that of an imported server, which all of its institution's users have. */
-  isInstitutionRole(role: string): boolean;
-  /** Whether this node's copy of the role's membership is too old to rely on. */
-  isUnconfirmed(role: string, owner: string): boolean;
+export interface UserDataAccessSettings extends RoleSettings {
   /** Whether anonymous users may read items that are published or shared by link. */
   admitsVisitors: boolean;
   /** Whether knowing an id is enough to read this owner's unrestricted data (`sharing.readById`). */
@@ -81,14 +78,6 @@ export interface UserDataAccessSettings {
   findUnsharedPageIds: UnsharedPageIdFinder;
   /** Audits a read of another user's record. Called by the services, never by the access checks in this file. */
   onRead: ((read: { actor: string | undefined; owner: string; kind: string; id: string }) => void) | undefined;
-}
-
-type RoleSettings = 'rolesOf' | 'isInstitutionRole';
-
-/** Returns the account id of a signed-in reader. Undefined for an anonymous user, even one with a temporary account. */
-export function getSignedInAccount({ view }: Pick<UserRequestingDataAccess, 'view'>): string | undefined {
-  const record = view?.get('account', view.account);
-  return record && isAnonymousAccount(record) ? undefined : view?.account;
 }
 
 /** Returns a reader for asking what a signed-in user of any node could read. Access decisions use only her id. */
@@ -139,7 +128,7 @@ export function mayRead(
   reader: UserRequestingDataAccess,
   ownedBy: AccountView,
   record: SharingFields & { id?: string },
-  policy: Pick<UserDataAccessSettings, 'admitsVisitors' | 'isReadById' | 'isLocalOnly' | RoleSettings>,
+  policy: Pick<UserDataAccessSettings, 'admitsVisitors' | 'isReadById' | 'isLocalOnly' | keyof RoleSettings>,
 ): boolean {
   const owner = ownedBy.account;
   if (isReadBlockedByDataPlacement(reader, owner, policy)) return false;
@@ -151,27 +140,6 @@ export function mayRead(
   if (!isInAudience(reader, owner, record, policy)) return false;
   if (record.published) return true;
   return Boolean(record.importable && (reader.links?.has(getSharingLinkKey(record)) || isReadById(ownedBy, policy)));
-}
-
-/** Whether the reader is among those for whom an item is published or accessible by link, if it is. */
-export function isInAudience(
-  reader: UserRequestingDataAccess,
-  owner: string,
-  { audience }: Pick<SharingFields, 'audience'>,
-  policy: Pick<UserDataAccessSettings, RoleSettings>,
-): boolean {
-  return !audience || isGivenRole(reader, owner, audience, policy);
-}
-
-function isGivenRole(
-  reader: Pick<UserRequestingDataAccess, 'view'>,
-  owner: string,
-  role: string,
-  policy: Pick<UserDataAccessSettings, RoleSettings>,
-): boolean {
-  const account = getSignedInAccount(reader);
-  if (account === undefined || (policy.isInstitutionRole(role) && isStranger(reader.view))) return false;
-  return policy.rolesOf(account, owner).has(role);
 }
 
 /**
@@ -441,45 +409,4 @@ export function mayAccessLibrary(
   if (deleted) return false;
   if (!access?.length) return account !== undefined || policy.admitsVisitors;
   return access.some((role) => hasRole(reader, view, role, policy));
-}
-
-/** Whether a reader other than the owner has all the roles of a dataset's restriction. */
-export function hasAllRequiredRoles(
-  reader: Pick<UserRequestingDataAccess, 'view'>,
-  view: AccountView,
-  record: Pick<DatasetRecord, 'access' | 'copiedFrom'>,
-  policy: Pick<UserDataAccessSettings, RoleSettings | 'isUnconfirmed'>,
-): boolean {
-  return getRequiredRoles(view, record).every((role) => hasRole(reader, view, role, policy));
-}
-
-/** Whether the reader may change a dataset's permissions. */
-export function mayManagePermissions(
-  reader: UserRequestingDataAccess,
-  view: AccountView,
-  { manage }: Pick<DatasetRecord, 'manage'>,
-  policy: Pick<UserDataAccessSettings, RoleSettings | 'isUnconfirmed'>,
-): boolean {
-  const account = reader.view?.account;
-  if (reader.admin || account === view.account) return true;
-  return account !== undefined && (manage ?? []).some((role) => hasRole(reader, view, role, policy));
-}
-
-/**
- * Whether the reader has a role. A private role has the account's id, and a sharing role is in the owner's log.
- * @throws `sharing/rights-unconfirmed` if the membership is stale; returning false would silently omit data from copies
- * and exports
- */
-export function hasRole(
-  reader: Pick<UserRequestingDataAccess, 'view'>,
-  view: AccountView,
-  role: string,
-  policy: Pick<UserDataAccessSettings, RoleSettings | 'isUnconfirmed'>,
-): boolean {
-  const account = getSignedInAccount(reader);
-  if (account === undefined) return false;
-  if (role === account || view.get('role', role)?.users.includes(account)) return true;
-  if (!isGivenRole(reader, view.account, role, policy)) return false;
-  if (policy.isUnconfirmed(role, view.account)) throw remoteAccountReadErrors('rights-unconfirmed');
-  return true;
 }

@@ -19,8 +19,6 @@ import { type Random, randomHex } from '../../../protocol/runtime/random.js';
 import { historyErrors } from '../histories/errors.js';
 import {
   getSharingLinkKey,
-  getSignedInAccount,
-  isInAudience,
   isReadBlockedByDataPlacement,
   mayRead,
   mayReadShareable,
@@ -35,6 +33,7 @@ import {
   type SharedItemOwnerLookupDeps,
 } from './owners.js';
 import { getReaderView } from './reader-view.js';
+import { getSignedInAccount, isInAudience } from './role-checks.js';
 import { buildShareableUpdate } from './sharing-start.js';
 import {
   createSlugLookup,

@@ -7,15 +7,10 @@ import { type AccountView, isAccountPurged } from '../../../protocol/account/rec
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { type CollectionElementAtPosition, selectCollectionElements } from '../collections/traversal.js';
-import {
-  getSignedInAccount,
-  isInAudience,
-  isReadBlockedByDataPlacement,
-  type UserDataAccessSettings,
-  type UserRequestingDataAccess,
-} from './access.js';
+import { isReadBlockedByDataPlacement, type UserDataAccessSettings, type UserRequestingDataAccess } from './access.js';
 import type { SharedItemOwnerLookup } from './owners.js';
 import { getReaderView } from './reader-view.js';
+import { getSignedInAccount, isInAudience } from './role-checks.js';
 
 /** Limits what one unknown id costs. The accounts that share with the reader are searched before those that publish. */
 const OWNERS_MAX = 100;

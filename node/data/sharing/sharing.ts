@@ -16,13 +16,7 @@ import { historyErrors } from '../histories/errors.js';
 import { iterateHistoryRecords } from '../histories/item-walk.js';
 import { MultiLogDataLibraryView } from '../libraries/library-view.js';
 import { DataLibraryLogWriter } from '../libraries/library-writer.js';
-import {
-  createReaderOf,
-  hasAllRequiredRoles,
-  mayManagePermissions,
-  type UserDataAccessSettings,
-  type UserRequestingDataAccess,
-} from './access.js';
+import { createReaderOf, type UserDataAccessSettings, type UserRequestingDataAccess } from './access.js';
 import {
   buildCopyReleaseDrafts,
   getCopyAccess,
@@ -38,6 +32,7 @@ import {
 import { controlledCopyErrors } from './errors.js';
 import { getOwnerView } from './owner-view.js';
 import { buildAccessRestrictionDraft, getRequiredRoles } from './restrictions.js';
+import { hasAllRequiredRoles, mayManagePermissions } from './role-checks.js';
 import type { ItemSharingService, ShareRecipient } from './shareables.js';
 
 export type SharedDatasetAccessOption = 'make_public' | 'make_accessible_to_shared' | 'no_changes';

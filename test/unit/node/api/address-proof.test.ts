@@ -8,7 +8,7 @@ import { getCsrfToken } from '../../../../node/api/http/auth.js';
 import { createShareableItemDeps } from '../../../../node/app/data-services.js';
 import { createUnprovedUserCommands } from '../../../../node/commands/unproved-users.js';
 import { createInvitationCommands } from '../../../../node/commands/users.js';
-import { isInAudience } from '../../../../node/data/sharing/access.js';
+import { isInAudience } from '../../../../node/data/sharing/role-checks.js';
 import type { NodeOptions } from '../../../../node/options.js';
 import { systemRandom } from '../../../../protocol/runtime/random.js';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
