@@ -33,7 +33,7 @@ export function redirectInputs(
   };
   // One search for each blob folder, because a job can have thousands of inputs.
   const folders = new Set(Array.from(blobs, (blob) => dirname(dirname(blob))));
-  const patterns = Array.from(folders, (folder) => new RegExp(`${escapeRegExp(folder)}/[\\w-]+/[a-zA-Z0-9]+`, 'g'));
+  const patterns = Array.from(folders, (folder) => new RegExp(`${RegExp.escape(folder)}/[\\w-]+/[a-zA-Z0-9]+`, 'g'));
   // A template can resolve the link to a linked file. A longer path goes first, since a shorter one may be its start.
   const linked = links.filter(({ stays }) => stays).sort((a, b) => b.target.length - a.target.length);
   const redirect = (text: string) =>
@@ -75,8 +75,4 @@ export function buildInputCopyScript(runFolder: string): string {
   rm "$link" && cp "$target" "$link" && chmod 644 "$link" || exit 1
 done`;
   return `[ ! -d ${inputs} ] || find ${inputs} -type l -exec /bin/sh -c '${copy}' ${inputs} {} +`;
-}
-
-function escapeRegExp(text: string): string {
-  return text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
 }

@@ -252,6 +252,7 @@ export class JobIsolation implements LifecycleService {
       for (const folder of folders) this.foundFolders.add(folder);
     };
     this.isSearching = true;
+    this.programs.forgetServers();
     const programs = this.findPrograms().then((found) => {
       this.found = found;
     });

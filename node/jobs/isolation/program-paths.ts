@@ -2,10 +2,11 @@
  * Finds what an isolated job must see to run the programs on the PATH, and those that set-up code activates. Nobody has
  * listed these paths, so a guess that would reveal a home folder or a Galaxy server is dropped.
  */
-import { access, readdir, readFile, realpath, stat } from 'node:fs/promises';
+import { readdir, readFile, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { isInside } from '../../../protocol/runtime/paths.js';
+import { hasAny, hasServerInside, isInServerData, isPartOfServer } from './galaxy-servers.js';
 import { findNamedPaths, findSourcedFiles, selectProgramStatements } from './named-paths.js';
 import { PRIVATE_FOLDERS } from './private-folders.js';
 import { SYSTEM_FOLDERS } from './system-paths.js';
@@ -20,10 +21,6 @@ export const PACKAGE_PARTS = ['package.json', 'dist/bundled/program', '.cache/co
 const PROGRAM_FOLDER = /^(?:s?bin|condabin|shims)$/;
 /** Mark a prefix that holds nothing but programs: conda's, Homebrew's or Java's. */
 const WHOLE_PREFIX_MARKS = ['conda-meta', 'Cellar', 'lib/jvm.cfg', 'jre/lib'];
-const GALAXY_SERVER_MARKS = ['galaxy.yml', 'config/galaxy.yml', 'config/galaxy.ini', 'lib/galaxy/webapps'];
-/** The parts of a server's folder that hold its secrets and its users' files. Its tools and reference data are beside them. */
-const SERVER_DATA = /\/(?:config|database(?:\/(?:files|objects|jobs_directory|tmp))?)$/;
-const ENTRIES_SEARCHED_MAX = 100;
 const GENERAL_FOLDERS = ['/home', '/root', '/etc', '/opt', '/run', '/srv', '/var/lib', ...PRIVATE_FOLDERS];
 const SOURCED_LEVELS_MAX = 3;
 const SOURCED_BYTES_MAX = 2 ** 20;
@@ -31,9 +28,15 @@ const CACHED_FOLDERS_MAX = 500;
 
 export class ProgramPathFinder {
   private readonly links = new LruCache<string, Promise<string[]>>(CACHED_FOLDERS_MAX);
+  private readonly servers = new LruCache<string, Promise<boolean>>(CACHED_FOLDERS_MAX);
 
   /** `homes` are the home folder of the node's user, as it is written and without links. */
   constructor(private readonly homes: readonly string[]) {}
+
+  /** Has the next job search its folders for Galaxy servers again. */
+  forgetServers(): void {
+    this.servers.clear();
+  }
 
   /** Drops the folders that hold more than programs or reference data. */
   async selectNarrow(paths: readonly string[]): Promise<string[]> {
@@ -87,8 +90,8 @@ export class ProgramPathFinder {
     const mentioned = await this.selectNarrow(
       findNamedPaths(code).filter((path) => mayUse(path) && !TOP_FOLDER.test(path)),
     );
-    const holdsServer = await Promise.all(mentioned.map(hasServerInside));
-    const named = mentioned.filter((_, index) => !holdsServer[index]);
+    const revealsServer = await Promise.all(mentioned.map((path) => this.revealsServer(path)));
+    const named = mentioned.filter((_, index) => !revealsServer[index]);
     const found = await Promise.all(named.map((path) => this.listAround(path)));
     for (const file of level < SOURCED_LEVELS_MAX ? findSourcedFiles(code).filter(mayUse) : []) {
       // The `env.sh` of one of Galaxy's packages names the `bin` beside it through a variable.
@@ -97,6 +100,14 @@ export class ProgramPathFinder {
       found.push(await this.listNamed(selectProgramStatements(await readScript(file)), mayUse, level + 1));
     }
     return [...new Set([...named, ...found.flat()])].filter(mayUse);
+  }
+
+  private revealsServer(path: string): Promise<boolean> {
+    return this.servers.getOrMake(path, async () => {
+      // A prefix of programs may have Galaxy's code, and a file named `galaxy.yml` in any of its packages.
+      if (await hasAny(path, WHOLE_PREFIX_MARKS)) return false;
+      return (await isInServerData(path)) || hasServerInside(path);
+    });
   }
 
   private async listAround(path: string): Promise<string[]> {
@@ -125,29 +136,12 @@ export class ProgramPathFinder {
   private async isTooWide(path: string): Promise<boolean> {
     const isGeneral = (one: string) =>
       dirname(one) === '/home' || [...this.homes, ...GENERAL_FOLDERS].some((folder) => isInside(folder, one));
-    return (
-      isGeneral(path) || isGeneral(await toRealPath(path)) || hasAny(path.replace(SERVER_DATA, ''), GALAXY_SERVER_MARKS)
-    );
+    return isGeneral(path) || isGeneral(await toRealPath(path)) || isPartOfServer(path);
   }
 }
 
 function toRealPath(path: string): Promise<string> {
   return realpath(path).catch(() => path);
-}
-
-async function hasAny(folder: string, names: readonly string[]): Promise<boolean> {
-  return Promise.any(names.map((name) => access(join(folder, name)))).then(
-    () => true,
-    () => false,
-  );
-}
-
-async function hasServerInside(folder: string): Promise<boolean> {
-  const names = (await readdir(folder).catch(() => [])).slice(0, ENTRIES_SEARCHED_MAX);
-  return hasAny(
-    folder,
-    names.flatMap((name) => GALAXY_SERVER_MARKS.map((mark) => join(name, mark))),
-  );
 }
 
 async function findCondaPrefix(path: string): Promise<string | undefined> {

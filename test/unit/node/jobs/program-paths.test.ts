@@ -23,6 +23,17 @@ it("a variable shows a server's tools, but not its settings, its datasets or the
   expect(await finder.listNamed(code, () => true)).toEqual([join(root, 'site/galaxy/database/shed_tools')]);
 });
 
+it('a variable shows no folder with a server deep inside, and no single secret or dataset', async () => {
+  write('deep/apps/bio/galaxy/config/galaxy.yml');
+  write('software/aligner/config/defaults.yml');
+  const parts = ['config/galaxy.yml', 'database/universe.sqlite', 'database/files/000', 'config/local_env.sh'];
+  const paths = ['deep', 'software', ...parts.map((part) => `deep/apps/bio/galaxy/${part}`)];
+  const code = paths.map((path) => `A=${join(root, path)}`).join('\n');
+  expect(await finder.listNamed(code, () => true)).toEqual(
+    ['software', 'deep/apps/bio/galaxy/config/local_env.sh'].map((path) => join(root, path)),
+  );
+});
+
 it("lists the linker's folders outside the system's", async () => {
   write('ld.so.conf', 'include /etc/ld.so.conf.d/*.conf\n/usr/local/lib\n');
   write('ld.so.conf.d/site.conf', '# /opt/old/lib\n/opt/compiler/lib # new\n');
