@@ -110,6 +110,7 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
       monitor: core.monitor,
       secondHolder: deps.secondHolder,
       listAdmitting: (domain) => core.neighbours.now.listAdmitting(domain),
+      findInstitutionUrl: (log, path) => core.neighbours.now.findInstitutionUrl(log, path),
       networkUrl,
       isNetworkUrlDown: createNetworkUrlDownCheck({
         facts: () => core.neighbours.now.facts(),

@@ -12,7 +12,9 @@ import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { COORDINATOR_STORAGE_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
+import { getInstitutionRoleGroupQuotaLogId } from '../../protocol/trust/institution.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
+import { buildInstitutionUrl } from '../../protocol/wire/network-visit.js';
 import type { RemoteUserAdministrationClient } from '../accounts/administration/remote-users.js';
 import type { CleanupNetwork } from '../accounts/cleanup/cleanup.js';
 import type { UserDirectory } from '../accounts/directory.js';
@@ -212,8 +214,17 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
 
   async listAdmitting(domain: string): Promise<{ name: string; url: string }[]> {
     const institutions = await this.services.fit.calls.listAdmitting(domain);
-    const formOf = (node: string) => `${this.networkUrl}/network/institution?node=${node}&to=/register/start`;
+    const formOf = (node: string) => buildInstitutionUrl(this.networkUrl, node, '/register/start');
     return institutions.map(({ name, node }) => ({ name, url: formOf(node) }));
+  }
+
+  findInstitutionUrl(log: string, path: string): string | undefined {
+    const { peers, members } = this.network;
+    const node = [...peers.statuses()].find(({ peerId, state, routable }) => {
+      const name = members.get(peerId) && members.institutionOf(peerId);
+      return state === 'serving' && routable && name !== undefined && getInstitutionRoleGroupQuotaLogId(name) === log;
+    });
+    return node && buildInstitutionUrl(this.networkUrl, node.peerId, path);
   }
 
   setPaused(paused: boolean): void {

@@ -155,6 +155,8 @@ export interface NetworkAccountsClient {
   findHomeOffer(account: string, address: string): Promise<HomeNodeOffer | undefined>;
   /** Lists other institutions that admit an address at this domain, each with its registration form. */
   listAdmitting(domain: string): Promise<{ name: string; url: string }[]>;
+  /** Returns a link to a path at a serving node of the institution that has this log. */
+  findInstitutionUrl(log: string, path: string): string | undefined;
 }
 
 export interface NetworkJobReportingClient {
@@ -287,6 +289,7 @@ export const standaloneNetworkClient: NetworkClient = {
   },
   findHomeOffer: async () => undefined,
   listAdmitting: async () => [],
+  findInstitutionUrl: () => undefined,
   isPaused: () => false,
   setPaused: () => {},
   bringAway: async () => {},

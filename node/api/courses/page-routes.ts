@@ -76,11 +76,13 @@ export const coursePageRoutes: ApiRouteModuleInstaller = (parent, context) => {
     const view = isAnonymousCaller(request.caller) ? undefined : request.caller.view;
     const obstacle = findJoinObstacle(course, view?.account ?? '', clock.now());
     const isRunning = getCourseState(course, clock.now()) === 'running';
+    const path = joinPath(tokenOf(request));
     return renderJoinPage({
       course,
-      path: joinPath(tokenOf(request)),
+      path,
       obstacle: obstacle && describeError(obstacle),
       isHostedElsewhere: !courses.isOwn(found),
+      hostUrl: courses.isOwn(found) ? undefined : server.findInstitutionUrl(found.log, path),
       user: view && {
         name: view.get('account', view.account)?.username ?? '',
         csrf: request.session?.csrf ?? '',

@@ -11,6 +11,8 @@ export interface JoinPage {
   obstacle: string | undefined;
   /** Whether this node belongs to another institution than the course. */
   isHostedElsewhere: boolean;
+  /** If so, the same page at a node of the course's institution, which alone admits newcomers by the link. */
+  hostUrl: string | undefined;
   /** Undefined before sign-in. `isListed` without `hasJoined` remains after an attempt to leave that failed halfway. */
   user: { name: string; csrf: string; hasJoined: boolean; isListed: boolean } | undefined;
 }
@@ -20,7 +22,7 @@ export interface CourseReuse {
   verdicts: readonly ReuseVerdict[];
 }
 
-export function renderJoinPage({ course, path, obstacle, isHostedElsewhere, user }: JoinPage): string {
+export function renderJoinPage({ course, path, obstacle, isHostedElsewhere, hostUrl, user }: JoinPage): string {
   const page = (content: string) => renderPage(course.name, formatDates(course), content);
   if (obstacle !== undefined) return page(`<section><p class="lead">${escapeHtml(obstacle)}</p></section>`);
   const terms = `<section><h2>What the trainers see</h2>
@@ -30,8 +32,12 @@ export function renderJoinPage({ course, path, obstacle, isHostedElsewhere, user
 <p>The course shows them <strong>no data</strong>: no datasets or histories, nor their names, and no parameters or error
 messages. You can leave at any time, here or under <a href="/courses">your courses</a>.</p></section>`;
   if (user === undefined) {
+    const signIn = `/login/start?redirect=${encodeURIComponent(path)}`;
+    const buttons = hostUrl
+      ? `<a class="button main" href="${escapeHtml(hostUrl)}">Register with the course's institution</a><a class="button" href="${signIn}">Sign in</a>`
+      : `<a class="button main" href="${signIn}">Sign in or register</a>`;
     return page(`${terms}<section><p>To join, you need an account. You will come back to this page afterwards.</p>
-<a class="button main" href="/login/start?redirect=${encodeURIComponent(path)}">Sign in or register</a></section>`);
+<div class="actions">${buttons}</div></section>`);
   }
   const elsewhere = isHostedElsewhere
     ? `<p>Another institution serves your account, so your jobs run there, and not in slots that are reserved for the course.</p>`

@@ -24,6 +24,8 @@ export interface ApiServerOptions extends AuthOptions {
   isNetworkUrlDown?: () => Promise<boolean>;
   /** Lists other institutions that admit an address at this domain. */
   listAdmitting: (domain: string) => Promise<{ name: string; url: string }[]>;
+  /** Returns a link to a path at a serving node of the institution that has this log. */
+  findInstitutionUrl: (log: string, path: string) => string | undefined;
   /** Returns the services for proxying requests to other nodes. Undefined on a standalone node. */
   detour?: () => NodeToNodeHttpProxyServices | undefined;
   /** This node's key, used to sign its return address in the sign-in hand-off. */

@@ -103,6 +103,10 @@ it("shows another institution's users, says who is not shown, and outlasts a dra
     await scene.world.until(freiburg.command('user-local-only', { login: 'dora', localOnly: true }));
     const course = await command(scene, 'create', { name: 'RNA', trainers: ['ada'], end: inMinutes(uppsala, 600) });
     expect((await cleo.send('GET', course.join_url)).text).toContain('Another institution serves your account');
+    const newcomer = (scene.web as SimHttpServers).browser(freiburg);
+    expect((await scene.world.until(newcomer('GET', course.join_url.replace(/^http:\/\/[^/]+/, '')))).text).toContain(
+      `/network/institution?node=${uppsala.key.peerId}`,
+    );
     for (const one of [ben, cleo, dora]) {
       expect((await one.send('POST', course.join_url)).status).toBe(303);
       await scene.dataset(one.user);
