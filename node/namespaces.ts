@@ -55,4 +55,6 @@ export const NODE_DATABASE_NAMESPACES = {
   ldap: 'ldap',
   /** Whether a request has ever come through a proxy. */
   reachability: 'reachability',
+  /** The invitations with which a user has registered, until they expire. */
+  usedInvitations: 'used-invitations',
 } as const;

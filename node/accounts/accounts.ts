@@ -8,7 +8,6 @@
 
 import { createDraftEntry, type LogEntryPayload } from '../../protocol/account/entries.js';
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
-import { buildFormerLinkDrafts } from '../../protocol/account/former-links.js';
 import {
   type AccountRecord,
   type AccountView,
@@ -30,7 +29,7 @@ import { redactIfPurged, UserAdministration, type UserFilter } from './administr
 import { RemoteUserAdministration, type RemoteUserAdministrationDeps } from './administration/remote-users.js';
 import { Admins } from './admins.js';
 import { SignUpAndSignInGuard, type SignUpAndSignInGuardDeps } from './admission/admission.js';
-import { UserInvitations, type UserInvitationsDeps } from './admission/invitations.js';
+import { UserInvitations } from './admission/invitations.js';
 import type { EmailAddressSource, SignUpAndSignInRules } from './admission/policy.js';
 import { AnonymousUsers, type AnonymousUsersDeps } from './anonymous-users.js';
 import {
@@ -63,6 +62,7 @@ import { ViewerLinks } from './auth/viewer-links.js';
 import { CourseRoles } from './courses/course-roles.js';
 import { retryOnCoordinatorFailover, type UserDirectory, type UserDirectoryAccount } from './directory.js';
 import { accountErrors } from './errors.js';
+import { planFormerLinks } from './former-links.js';
 import { type AccountScanFilter, HomeAccountScanner } from './homed-accounts.js';
 import type { InstitutionRoleGroupQuotaLogs } from './institution/institutions.js';
 import type { RoleGroupQuotaStore } from './institution/rights.js';
@@ -74,9 +74,9 @@ import { UserLookup } from './user-lookup.js';
 import { type PasswordAttempt, PasswordRules, type SignInSite } from './vouching/password-rules.js';
 import { VouchedUsers } from './vouching/vouched-users.js';
 
-export interface AccountsDeps
-  extends Pick<SignUpAndSignInGuardDeps, 'audit' | 'isOwnUser' | 'reachability'>,
-    Pick<UserInvitationsDeps, 'isOwnNode'> {
+export interface AccountsDeps extends Pick<SignUpAndSignInGuardDeps, 'audit' | 'isOwnUser' | 'reachability'> {
+  /** Asks the network which account has a record. */
+  findOwnerElsewhere: (id: string) => Promise<string | undefined>;
   /** Returns this node's storage limit for a user of another institution. Null for its own users or if unlimited. */
   hostedQuota: (account: string) => number | null;
   store: KeyValueStore;
@@ -388,11 +388,12 @@ export class Accounts implements LifecycleService {
     if (email === before.email && username === before.username) return;
     assertAccountWritable(await this.deps.accountLog.view(account));
     if (email !== before.email) this.admission.require({ action: 'change-email', email, source }, account);
+    const links = username === before.username ? [] : await planFormerLinks(this.deps, account, before.username);
     await this.deps.directory
       .update(account, { email, username })
       .catch((error: unknown) => Promise.reject(toDuplicateNameError(error, email)));
-    await this.deps.accountLog.append(account, (view) => [
-      ...(username === before.username ? [] : buildFormerLinkDrafts(view, before.username)),
+    await this.deps.accountLog.append(account, () => [
+      ...links,
       createDraftEntry('account.updated', { id: account, email, username }),
       ...(email.toLowerCase() === before.email.toLowerCase() ? [] : this.admission.draftsForNewAddress(before, source)),
     ]);

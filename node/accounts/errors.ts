@@ -44,8 +44,13 @@ export const accountErrors = defineErrors('accounts', {
   },
   'bad-invitation': {
     kind: 'bad-request',
-    say: 'This invitation has expired, is incomplete, or is for another institution.',
+    say: 'This invitation has expired, is incomplete, or is for another node.',
     mend: 'Ask the administrator for a new one.',
+  },
+  'used-invitation': {
+    kind: 'bad-request',
+    say: 'This invitation has been used.',
+    mend: 'Sign in, or ask the administrator for a new one.',
   },
   'other-invitation': {
     kind: 'forbidden',

@@ -5,6 +5,7 @@ import type { NotificationRecord } from '../../protocol/account/kinds/notificati
 import type { AccountView } from '../../protocol/account/records.js';
 import { homeNodeAccountCalls } from '../../protocol/calls/account.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import {
@@ -19,6 +20,7 @@ import type { Notifications } from './notifications/notifications.js';
 import {
   buildGuessableLinkNotice,
   buildShareNotice,
+  isShareNoticeDue,
   readSharedItem,
   type Share,
   withShareNames,
@@ -31,6 +33,7 @@ export interface ShareGrantsDeps {
   community: UserDataAccessSettings;
   /** Brings this node's copy of an owner's log up to date. */
   fetchOwner(account: string): Promise<AccountView | undefined>;
+  clock: Pick<Clock, 'now'>;
   logger: Logger;
 }
 
@@ -54,7 +57,7 @@ export class ShareGrants {
   private readonly reviewed = new Set<string>();
 
   constructor(private readonly deps: ShareGrantsDeps) {
-    const { homeCalls, log, notifications } = deps;
+    const { homeCalls, log, notifications, clock } = deps;
     this.checkAtHome = homeCalls.serve(
       homeNodeAccountCalls.checkRecipient,
       async ({ account }) =>
@@ -64,7 +67,8 @@ export class ShareGrants {
         },
     );
     this.announceAtHome = homeCalls.serve(homeNodeAccountCalls.announceShare, async ({ account, ...share }) => {
-      await notifications.send(account, buildShareNotice(share));
+      const recipient = await log.view(account, { inPassing: true, kinds: ['notification'] });
+      if (isShareNoticeDue(recipient, share, clock.now())) await notifications.send(account, buildShareNotice(share));
       await this.attempt('fetch the names of a shared item', deps.fetchOwner(share.owner));
       return {};
     });

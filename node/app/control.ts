@@ -1,6 +1,5 @@
 /** Builds the handlers for the commands that a running node receives on its control socket. Called by node.ts. */
 
-import { httpBaseUrlSchema } from '../../protocol/calls/shapes.js';
 import { formatBackupStatus, readBackupStatus } from '../../protocol/ops/backup/record.js';
 import { createBackupHandlers } from '../../protocol/ops/backup/service.js';
 import { createConfigControlHandlers } from '../../protocol/runtime/config/live-options.js';
@@ -34,6 +33,7 @@ import type { NodeAdminOverviewService } from '../status/overview.js';
 import { formatNodeStatus } from '../status/status-text.js';
 import type { NodeCore } from './core.js';
 import { createImportedIdResolver } from './data-services.js';
+import { createInvitationLinker } from './invitation-links.js';
 import { createJoinNetworkCommandHandler } from './join-command.js';
 import { isServedBy } from './missing-files.js';
 import type { NodeFeatureServices } from './services.js';
@@ -89,7 +89,7 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
     ...createBackupHandlers({ folder, store, blobs: () => blobs, clock, log: logger }),
     ...createUserCommandHandlers(accounts),
     ...createPasswordResetLinkCommands(accounts, passwords),
-    ...createInvitationCommands(accounts, () => httpBaseUrlSchema.safeParse(options.publicUrl).data ?? deps.url()),
+    ...createInvitationCommands(accounts, createInvitationLinker(core, deps.url)),
     ...createUnprovedUserCommands(core),
     ...createUserAdminHandlers({
       accounts,

@@ -523,8 +523,7 @@ function createAccounts(
         audit,
         isOwnUser,
         reachability,
-        isOwnNode: (peerId) =>
-          membership.record !== undefined && membership.members?.institutionOf(peerId) === membership.record.name,
+        findOwnerElsewhere: (id) => neighbours.now.otherHomes.ownerOf(id),
         hostedQuota: (account) => (isOwnUser(account) ? null : options['hosting.quotaBytes']),
         institutions,
         rights: new LogBackedRoleGroupQuotaStore({ self: key.peerId, store, institutions }),

@@ -13,6 +13,7 @@ import {
   type UserCreateAndPasswordCommands,
 } from '../commands/users.js';
 import type { NodeCore } from './core.js';
+import { createInvitationLinker } from './invitation-links.js';
 
 export function createOfflineUserCommands(
   core: NodeCore,
@@ -39,7 +40,10 @@ export function createOfflineUserCommands(
   return {
     ...createUserCommandHandlers(accounts),
     ...createPasswordResetLinkCommands(accounts, passwords),
-    ...createInvitationCommands(accounts, () => own),
+    ...createInvitationCommands(
+      accounts,
+      createInvitationLinker(core, () => own),
+    ),
     ...createUnprovedUserCommands(core),
     ...createUserAdminHandlers({
       accounts,

@@ -155,10 +155,9 @@ export interface InvitationCommands {
   ): Promise<{ invitations: { email: string; url: string }[]; days: number }>;
 }
 
-/** `url` is this node's own address, because the network's may lead to another institution. */
 export function createInvitationCommands(
   accounts: Pick<Accounts, 'byLogin' | 'invitations' | 'admission'>,
-  url: () => string,
+  linkTo: (path: string) => string,
 ): InvitationCommands {
   return {
     async 'user-invite'(args) {
@@ -167,10 +166,7 @@ export function createInvitationCommands(
         const email = checkEmail(typed);
         accounts.admission.require({ action: 'sign-up', email, source: 'invitation' });
         if (await accounts.byLogin(email)) throw nodeCliCommandErrors('user-exists', { email });
-        invitations.push({
-          email,
-          url: `${url().replace(/\/$/, '')}${INVITATION_PATH}?token=${accounts.invitations.issue(email)}`,
-        });
+        invitations.push({ email, url: linkTo(`${INVITATION_PATH}?token=${accounts.invitations.issue(email)}`) });
       }
       return { invitations, days: INVITATION_DAYS };
     },

@@ -49,6 +49,7 @@ export const LIST_ROWS_SCRIPT_PATH = '/static/galaxy-node/lists.js';
 export const SHARED_RUNS_SCRIPT_PATH = '/static/galaxy-node/shared-runs.js';
 export const SHARING_SCRIPT_PATH = '/static/galaxy-node/sharing.js';
 export const SIGN_IN_SITES_SCRIPT_PATH = '/static/galaxy-node/sign-in-sites.js';
+export const SIGN_UP_ADDRESS_SCRIPT_PATH = '/static/galaxy-node/sign-up-address.js';
 export const INSTITUTIONS_SCRIPT_PATH = '/static/galaxy-node/institutions.js';
 export const ABSENT_PAGES_SCRIPT_PATH = '/static/galaxy-node/absent-pages.js';
 export const TOOL_LANDING_SCRIPT_PATH = '/static/galaxy-node/landing.js';
@@ -77,6 +78,8 @@ export const PAGE_SCRIPT_PATHS = [
   ABSENT_PAGES_SCRIPT_PATH,
   MANUAL_LINKS_SCRIPT_PATH,
   SIGN_IN_SITES_SCRIPT_PATH,
+  // The next script removes the fragment that this one reads, and looks up the address that it fills in.
+  SIGN_UP_ADDRESS_SCRIPT_PATH,
   INSTITUTIONS_SCRIPT_PATH,
   EXPIRY_SCRIPT_PATH,
 ];

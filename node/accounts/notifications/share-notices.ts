@@ -17,6 +17,8 @@ export interface Share {
 
 const shareSchema = z.object({ owner: z.string(), kind: z.enum(SHAREABLE_ITEM_KINDS), item: z.string() });
 const LISTED_LINKS_MAX = 30;
+export const SHARE_NOTICES_PER_OWNER_DAY_MAX = 50;
+const DAY_MS = 86_400_000;
 
 /** The content has Galaxy's fields, but stores no names: the recipient's log outlives their owner's erasure. */
 export function buildShareNotice(share: Share): NewNotification {
@@ -34,6 +36,14 @@ export function buildShareNotice(share: Share): NewNotification {
 
 export function readSharedItem({ category, content }: NotificationRecord): Share | undefined {
   return category === 'new_shared_item' ? shareSchema.safeParse(content.share).data : undefined;
+}
+
+/** Whether a share is worth a notice. Anybody can share with a user, but must not fill her log and her mailbox. */
+export function isShareNoticeDue(recipient: AccountView, { owner, item }: Share, now: number): boolean {
+  const recent = [...recipient.list('notification')]
+    .flatMap((notice) => (notice.createdAt > now - DAY_MS && readSharedItem(notice)) || [])
+    .filter((share) => share.owner === owner);
+  return recent.length < SHARE_NOTICES_PER_OWNER_DAY_MAX && !recent.some((share) => share.item === item);
 }
 
 /** Fills the names into a notice's content, from the view of the item's owner. */

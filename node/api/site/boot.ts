@@ -8,6 +8,7 @@ import { getCsrfToken } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import type { ApiServerOptions } from '../http/route-file.js';
 import { serializeCurrentUser } from '../serializers/user.js';
+import { hasAdmittingLink } from '../users/invitations.js';
 import { buildClientConfiguration } from './configuration.js';
 import { isNetworkVisit } from './network-visit.js';
 
@@ -48,13 +49,14 @@ export function createClientBootstrap(
     const detour = server.detour?.();
     const home = account && detour?.standsInFor(account);
     const isNewcomer = via === 'anonymous' || Boolean(request.session?.visitor);
+    const mayChoose = isNewcomer && isNetworkVisit(request) && !hasAdmittingLink(deps, request);
     const page = {
       account: via === 'session' ? (account ?? null) : null,
       node: deps.identity.peerId,
       adminOnly: request.caller.isAway,
       entrances: detour?.entrances(),
       signInSites: listOtherSites(request, deps),
-      institution: isNewcomer && isNetworkVisit(request) ? deps.identity.name : undefined,
+      institution: mayChoose ? deps.identity.name : undefined,
       notice:
         home &&
         `${describeOtherNode(home, deps.identity.name, 'The')} is not responding, so ${deps.identity.name} is serving you temporarily. Your work here is saved. Earlier jobs, and possibly your latest changes, are on hold until ${describeOtherNode(home, deps.identity.name)} or the network's coordinator is back.`,

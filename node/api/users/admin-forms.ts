@@ -1,6 +1,7 @@
 /** Forms on the client's admin pages for users, roles, groups and quotas. GET describes a form and PUT saves it. */
 
 import { z } from 'zod';
+import { isAddressClaimed } from '../../../protocol/account/address-proof.js';
 import type { ImportedIdKind } from '../../../protocol/account/imported-ids.js';
 import { UNCOMPRESSED } from '../../../protocol/runtime/http/response-compression.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
@@ -357,7 +358,10 @@ async function userChoice(accounts: Accounts, value: readonly string[], onIncomp
 
 /** Returns the selectable users: those that this node lists, plus any other current members. */
 async function userOptions(accounts: Accounts, users: readonly string[], onIncomplete?: () => void): Promise<Option[]> {
-  const here = (await accounts.list({ deleted: false }, onIncomplete)).map(({ email, id }): Option => [email, id]);
+  // An administrator chooses by address, and must not give a role to whoever has only claimed one.
+  const here = (await accounts.list({ deleted: false }, onIncomplete)).map(
+    (user): Option => [isAddressClaimed(user) ? `${user.email} (address not proved)` : user.email, user.id],
+  );
   const listed = new Set(here.map(([, id]) => id));
   const others: Option[] = [];
   for (const id of users.filter((user) => !listed.has(user)).slice(0, OTHERS_SHOWN_MAX)) {

@@ -2,6 +2,7 @@
 
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import { isAddressClaimed } from '../../../protocol/account/address-proof.js';
 import type { AccountRecord } from '../../../protocol/account/records.js';
 import { formatDuration } from '../../../protocol/runtime/text/amounts.js';
 import { isEmailUnverified } from '../../accounts/admission/admission.js';
@@ -201,7 +202,7 @@ function userRow(record: AccountRecord): Row {
     deleted: record.deleted ?? false,
     purged: record.purged,
     active: !isEmailUnverified(record),
-    status: record.purged ? 'purged' : record.deleted ? 'deleted' : 'ok',
+    status: record.purged ? 'purged' : record.deleted ? 'deleted' : isAddressClaimed(record) ? 'unproved' : 'ok',
     create_time: formatGalaxyTime(record.createdAt),
   };
 }

@@ -124,7 +124,9 @@ export const signInUpAndOutFormRoutes: ApiRouteModuleInstaller = (app, context) 
 
   async function signUp(request: FastifyRequest, reply: FastifyReply, form: z.output<typeof createForm>) {
     const byAdmin = request.caller.admin && request.caller.account !== undefined;
-    const source = byAdmin ? 'admin' : await findAddressSource(context, request, form.email);
+    const { source, invitation } = byAdmin
+      ? { source: 'admin' as const }
+      : await findAddressSource(context, request, form.email);
     const isInvited = source === 'admin' || source === 'invitation';
     // A directory would admit its people although the form is closed.
     if (!isInvited && options.allowRegistration === false) throw accountErrors('no-registration');
@@ -140,7 +142,10 @@ export const signInUpAndOutFormRoutes: ApiRouteModuleInstaller = (app, context) 
     const { caller } = request;
     const visitor = caller.via === 'visitor' ? caller.account : undefined;
     const signedIn = await accounts.signUp(form, visitor, source);
-    if (source === 'invitation') reply.clearCookie(INVITATION_COOKIE, { path: '/' });
+    if (invitation !== undefined) {
+      await accounts.invitations.markUsed(invitation);
+      reply.clearCookie(INVITATION_COOKIE, { path: '/' });
+    }
     // An administrator who creates an account for another user stays signed in as the administrator.
     if (byAdmin) return { message: `Created new user account (${form.email}).`, status: 'info' };
     await sendSignUpVerification(context, request, signedIn.account);

@@ -111,10 +111,6 @@
   }
 
   function guardRegistration(panel, form, field) {
-    if (chosenFor && field.value === '') {
-      field.value = chosenFor;
-      field.dispatchEvent(new Event('input'));
-    }
     const { notice, list, update } = follow(panel, field, true);
     const textContent = `An account that you register here will belong to ${here}, whose rules apply to your data. This cannot be changed later.`;
     panel.append(

@@ -25,8 +25,11 @@ function takeCsrfToken(cookies: Map<string, string>): string {
   return getCsrfToken(request as never, reply as never, systemRandom, null);
 }
 
-async function register(api: TestApi, name: string, { link = '', email = `${name}@example.org` } = {}) {
-  const browser = api.browser();
+async function register(
+  api: TestApi,
+  name: string,
+  { link = '', email = `${name}@example.org`, browser = api.browser() } = {},
+) {
   if (link) await browser.get(link.replace(/^http:\/\/[^/]+/, ''));
   const isOffered = (await browser.get('/api/configuration')).text.includes('"allow_local_account_creation":true');
   const form = { email, username: name, password: 'long enough', session_csrf_token: takeCsrfToken(browser.cookies) };
@@ -36,7 +39,7 @@ async function register(api: TestApi, name: string, { link = '', email = `${name
 }
 
 async function invite(api: TestApi, email: string): Promise<string> {
-  const commands = createInvitationCommands(api.core.accounts, () => REACHABLE.publicUrl);
+  const commands = createInvitationCommands(api.core.accounts, (path) => path);
   return (await commands['user-invite']({ emails: [email] })).invitations[0]?.url ?? '';
 }
 
@@ -81,6 +84,25 @@ describe('registration', () => {
     },
   );
 
+  it('accepts an invitation once, also after its address has become free again', async () => {
+    const api = await openTestApi(REACHABLE);
+    const link = await invite(api, 'bea@example.org');
+    const early = api.browser();
+    await early.get(link);
+    const bea = await register(api, 'bea', { link });
+    await api.core.accounts.rename(bea.account, { email: 'other@example.org' }, 'user');
+    expect((await api.browser().get(link)).text).toContain('has been used');
+    const second = await register(api, 'eve', { email: 'bea@example.org', browser: early });
+    expect(second).toMatchObject({ account: '', text: expect.stringContaining('has been used') });
+  });
+
+  it('ignores an invalid invitation where none is needed', async () => {
+    const api = await openTestApi(OPEN);
+    const browser = api.browser();
+    browser.cookies.set('galaxyinvitation', 'expired');
+    expect((await register(api, 'eve', { browser })).status).toBe(200);
+  });
+
   it("rejects another node's invitation", async () => {
     const link = await invite(await openTestApi(REACHABLE), 'bea@example.org');
     expect((await register(await openTestApi(REACHABLE), 'bea', { link })).status).toBe(403);
@@ -122,6 +144,17 @@ describe('an account without proof', () => {
     });
   });
 
+  it('is marked where an administrator chooses users by address', async () => {
+    const api = await openTestApi(OPEN);
+    await register(api, 'eve');
+    const admin = await api.user('root', { admin: true });
+    const { text } = await admin.get('/admin/create_group');
+    expect(text).toContain('"eve@example.org (address not proved)"');
+    expect(text).toContain('"root@example.org"');
+    const { rows } = JSON.parse((await admin.get('/admin/users_list?sort_by=email')).text);
+    expect(rows).toMatchObject([{ status: 'unproved' }, { status: 'ok' }]);
+  });
+
   it("is not one of the institution's users", async () => {
     const api = await openTestApi(OPEN);
     const policy = {
@@ -130,7 +163,7 @@ describe('an account without proof', () => {
       isInstitutionRole: () => true,
     };
     const counts = async ({ account }: TestUser) =>
-      isInAudience({ view: await api.core.log.view(account), admin: false }, 'owner', { audience: 'server' }, policy);
+      isInAudience({ view: await api.core.log.view(account) }, 'owner', { audience: 'server' }, policy);
     expect([await counts(await register(api, 'eve')), await counts(await api.user('ada'))]).toEqual([false, true]);
   });
 
@@ -153,7 +186,7 @@ it('an account from before the node was reachable keeps its access, and is liste
   await api.core.reachability.noteRequest({ via: 'proxy' });
   const eve = await register(api, 'eve');
   const gone = await register(api, 'gone');
-  await gone.delete(`/api/users/${gone.account}`);
+  expect((await gone.delete(`/api/users/${gone.account}`)).status).toBe(200);
   expect((await (await createHistory(ada)).share('old@example.org')).errors).toEqual([]);
   expect((await createUnprovedUserCommands(api.core)['user-unproved']()).users).toEqual([
     { id: old.account, email: 'old@example.org', keepsAccess: true },

@@ -1,5 +1,6 @@
 /** What an owner withdraws is closed to everybody else, and only her links and shares open anything. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { SHARE_NOTICES_PER_OWNER_DAY_MAX } from '../../../../node/accounts/notifications/share-notices.js';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 
 let api: TestApi;
@@ -111,6 +112,18 @@ describe('a link', () => {
     expect(await opens(link)).toBe(false);
   });
 
+  it('stays with its item if somebody takes the freed name, makes the same link, and gives the name up', async () => {
+    const [author, thief] = [await createOwner(), await createOwner()];
+    const link: string = (await author.change('publish')).username_and_slug;
+    const rename = ({ owner }: typeof author, username: string) =>
+      owner.put(`/api/users/${owner.account}`, { username });
+    await rename(author, `${author.name}-b`);
+    await rename(thief, author.name);
+    expect((await thief.change('publish')).username_and_slug).toBe(link);
+    expect((await rename(thief, thief.name)).status).toBe(200);
+    expect((await api.anonymous.get(`/${link}`)).headers.location).toContain(author.history);
+  });
+
   it('of an earlier release keeps working, and its owner is told once', async () => {
     const { name, owner, history } = await createOwner();
     const payload = { id: history, importable: true, slug: 'reads' };
@@ -136,6 +149,19 @@ it('a recipient is notified once, and sees the names only while the item is shar
   expect((await cleo.get('/api/notifications')).body).toMatchObject([{ category: 'new_shared_item', content }]);
   await change('share_with_users', { user_ids: [] });
   expect((await cleo.get('/api/notifications')).text).not.toMatch(new RegExp(`Reads|${name}`));
+});
+
+it('sharing again and again does not flood the recipient', async () => {
+  const { owner, change } = await createOwner();
+  const dora = await api.user('dora');
+  const count = async () => (await dora.get('/api/notifications')).body.length;
+  for (const user_ids of [[dora.account], [], [dora.account]]) await change('share_with_users', { user_ids });
+  expect(await count()).toBe(1);
+  for (let page = 0; page < SHARE_NOTICES_PER_OWNER_DAY_MAX; page++) {
+    const { id } = (await owner.post('/api/pages', { title: 'Spam', content: '', content_format: 'markdown' })).body;
+    await owner.put(`/api/pages/${id}/share_with_users`, { user_ids: [dora.account] });
+  }
+  expect(await count()).toBe(SHARE_NOTICES_PER_OWNER_DAY_MAX);
 });
 
 it("a page's author is asked about the datasets that its readers cannot open", async () => {
