@@ -101,6 +101,11 @@ export const gatewayErrors = defineErrors('gateway', {
     say: '{name} cannot take a registration at the moment.',
     mend: 'Wait for it, or go back and choose another institution.',
   },
+  'institution-left': {
+    kind: 'not-found',
+    say: 'This link is for a node that has left the network.',
+    mend: 'Ask whoever gave it to you for a new one.',
+  },
   'no-node': {
     kind: 'unavailable',
     say: 'No Galaxy node is available at the moment.',

@@ -295,12 +295,16 @@ export class CoordinatorHttpGateway {
 
   /**
    * Handles `/network/institution`: sends a newcomer to the node that they chose, and to no other.
-   * @throws `gateway/institution-away`
+   * @throws `gateway/institution-away`, `gateway/institution-left`
    */
   sendToInstitution(request: FastifyRequest, reply: FastifyReply, peerId: string, to: string): void {
     const node = this.visitors.findServingNode(peerId);
-    if (node === undefined)
-      throw gatewayErrors('institution-away', { name: this.deps.registry.get(peerId)?.record.name ?? 'That node' });
+    if (node === undefined) {
+      const record = this.deps.registry.get(peerId)?.record;
+      const hasLeft = record?.state === 'drained' || record?.state === 'revoked';
+      if (hasLeft) throw gatewayErrors('institution-left');
+      throw gatewayErrors('institution-away', { name: record?.name ?? 'That node' });
+    }
     if (!node.url.verified)
       reply.header('set-cookie', formatGatewayCookie(GATEWAY_NODE_AFFINITY_COOKIE, peerId, this.isSecure()));
     redirect(reply, node.url.verified ? this.visitors.getVisitUrl(node, request, to) : to);

@@ -45,7 +45,7 @@ export const accountErrors = defineErrors('accounts', {
   'bad-invitation': {
     kind: 'bad-request',
     say: 'This invitation has expired, is incomplete, or is for another node.',
-    mend: 'Ask the administrator for a new one.',
+    mend: 'If that node is only down, try again later. Otherwise ask the administrator for a new invitation.',
   },
   'used-invitation': {
     kind: 'bad-request',

@@ -176,3 +176,18 @@ it("a node's own address offers no other institution", async () => {
   await browser.page.locator('#register-form-email').waitFor();
   expect(await panel().count()).toBe(0);
 });
+
+it('an invited newcomer finds her address in the form, and stays although another institution names its domain', async () => {
+  const { page } = browser;
+  const email = 'guest+lab@melbourne.example';
+  const { invitations } = await network.node('Uppsala').command('user', 'invite', email);
+  await openRegistration();
+  await page.goto((invitations as { url: string }[])[0]?.url ?? '');
+  await page.getByRole('link', { name: 'Register' }).click();
+  await expect.poll(() => page.inputValue('input[name=email]')).toBe(email);
+  expect(await panel().count()).toBe(0);
+  for (const field of ['password', 'confirm']) await page.fill(`input[name=${field}]`, 'an engine');
+  await page.fill('input[name=username]', 'guest');
+  await page.click('button[name=create]');
+  await homePage().getByText('Your home node is at Uppsala').waitFor();
+});

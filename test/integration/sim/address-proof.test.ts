@@ -1,7 +1,9 @@
 /** Whether an address is proved stays with its account, whatever happens to the account's home. */
 import { expect, it } from 'vitest';
 import type { EmailAddressSource } from '../../../node/accounts/admission/policy.js';
+import { buildInstitutionUrl } from '../../../protocol/wire/network-visit.js';
 import { runSimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
+import type { SimHttpServers } from '../../sim/web.js';
 
 it('only a proved address gets a share, also while its home is down, and after a crash and a drain', () => {
   const play = async (scene: SimScenarioDriver) => {
@@ -29,6 +31,9 @@ it('only a proved address gets a share, also while its home is down, and after a
     await scene.drain(home);
     await world.pass(30_000);
     expect(await listObstacles()).toEqual(onlyBea);
+    // An open invitation of that node must not tell its bearer to wait.
+    const link = buildInstitutionUrl('', home.key.peerId, '/user/invitation');
+    expect((await world.until((scene.web as SimHttpServers).call('GET', link, { key: '' }))).status).toBe(404);
   };
-  return runSimScenario({ nodes: 3, play });
+  return runSimScenario({ nodes: 3, hasWeb: true, play });
 });
