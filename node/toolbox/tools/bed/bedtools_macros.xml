@@ -8,7 +8,9 @@
   #set $file = 'input_%d' % ($number + 1)
   #silent $files.append($file)
   #if $dataset.is_of_type('interval', 'customtrack')
-bed_records '$dataset' $file -header &&
+## grep is several times faster than awk, and most files need no copy. bedtools itself rejects a start after its end.
+if LC_ALL=C grep -qvE "\$(printf '^([^\t"\# \357]+\t[0-9]+\t[0-9]+(\t[^"]*[^" \t\r])?|\#.*)\$')" '$dataset';
+then bed_records '$dataset' $file -header; else ln -s '$dataset' $file; fi &&
   #elif $dataset.is_of_type('gff')
 LC_ALL=C awk '/^(\#\#FASTA|>)/ { exit } NF' '$dataset' > $file &&
   #else
