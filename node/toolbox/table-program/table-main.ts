@@ -93,7 +93,7 @@ async function run(command: string, input: string, out: LineWriter, args: string
     case 'utf8':
       return (await import('./characters.js')).writeAsUtf8(input, out);
     case 'wiggle':
-      return (await import('./wiggle.js')).wiggleToBedGraph(input, out, await lengths(), second);
+      return (await import('./wiggle.js')).wiggleToBedGraph(input, out, await lengths(), second === '-clip');
     case 'wiggle-to-interval':
       return (await import('./wiggle.js')).wiggleToIntervals(input, out);
     default:

@@ -57,14 +57,14 @@ export function checkChromosomes(input: string, lengths: ReadonlyMap<string, num
 }
 
 /**
- * Converts wiggle to bedGraph. An item that extends past its chromosome fails, unless `overhang` is `-clip`, which drops
- * it as UCSC's wigToBigWig does, or `-trim`, which keeps its bases on the chromosome.
+ * Converts wiggle to bedGraph. With `clips`, items that extend past their chromosome are dropped, as by UCSC's
+ * wigToBigWig.
  */
 export function wiggleToBedGraph(
   input: string,
   out: LineWriter,
   lengths: ReadonlyMap<string, number>,
-  overhang: string,
+  clips: boolean,
 ): string {
   const clipped = new TableToolFailedLineCounter();
   eachItem(input, 'step', ([chrom, start, end, value], line, number) => {
@@ -73,13 +73,8 @@ export function wiggleToBedGraph(
       throw new Error('The genome build has no such chromosome. Check the build of the dataset.');
     const parsed = parseValue(value);
     if (end <= length) out.write(`${chrom}\t${start}\t${end}\t${parsed}`);
-    else if (overhang === '-clip') clipped.add(number, line, `the chromosome ends at ${length}`);
-    else if (overhang === '-trim' && start < length) out.write(`${chrom}\t${start}\t${length}\t${parsed}`);
-    else {
-      throw new Error(
-        `The chromosome ends at ${length}. Check the build of the dataset, or run Wig/BedGraph-to-bigWig with clipping.`,
-      );
-    }
+    else if (clips) clipped.add(number, line, `the chromosome ends at ${length}`);
+    else throw new Error(`The chromosome ends at ${length}. Check the build of the dataset, or turn clipping on.`);
   });
   return clipped.report().trim();
 }

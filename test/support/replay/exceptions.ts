@@ -115,6 +115,11 @@ const SAFE_DEFAULTS = [
 
 const CORRECTIONS = [
   {
+    toolCase: /^CONVERTER_fasta_to_len /,
+    changes: [/\.outputs\[\]\.bytes was "one\\t9.* and is "one\\t8.*/],
+    note: 'A blank among the bases is not a base.',
+  },
+  {
     toolCase: /^(addValue|cat1) .*@endings\.tabular/,
     changes: [/\.outputs\[\]\.bytes was .*/],
     note: 'A CR does not end up within a line, and two lines do not become one.',

@@ -7,7 +7,7 @@
     <edam_operation>operation_3434</edam_operation>
   </edam_operations>
   <command detect_errors="exit_code"><![CDATA[
-$__table_program__ wiggle '$input' items '$chromInfo' -trim &&
+$__table_program__ wiggle '$input' items '$chromInfo' -clip &&
 @SORT_ITEMS@ &&
 $__table_program__ bigwig items '$output' '$chromInfo' 256 1024
   ]]></command>
@@ -31,8 +31,7 @@ $__table_program__ bigwig items '$output' '$chromInfo' 256 1024
 **What it does**
 
 Writes values along a genome as bigWig. The dataset needs a genome build whose chromosome lengths the node knows, such as a
-custom build. Items may come in any order, but must not overlap. An item that crosses the end of its chromosome
-is shortened, and one that starts beyond it fails the job.
+custom build. Items may come in any order, but must not overlap.
   ]]></help>
   <expand macro="cite_bigwig"/>
 </tool>

@@ -42,9 +42,9 @@ function converted(text: string, convert: (input: string, out: LineWriter) => st
 }
 
 describe('wiggle', () => {
-  const items = (text: string, overhang = '-clip') =>
+  const items = (text: string) =>
     readFileSync(
-      converted(text, (input, out) => wiggleToBedGraph(input, out, LENGTHS, overhang)),
+      converted(text, (input, out) => wiggleToBedGraph(input, out, LENGTHS, true)),
       'utf8',
     );
 
@@ -53,11 +53,6 @@ describe('wiggle', () => {
     ['fixedStep chrom=c start=1 step=10 span=2\n1\n2\n', 'c\t0\t2\t1\nc\t10\t12\t2\n'],
     ['fixedStep chrom=c start=86 step=10\n1\n2\n', 'c\t85\t95\t1\n'],
   ])('reads %j', (text, expected) => expect(items(text)).toBe(expected));
-
-  it('keeps the bases on the chromosome when it trims, and fails on an item beyond it', () => {
-    expect(items('c\t95\t105\t2\n', '-trim')).toBe('c\t95\t100\t2\n');
-    expect(() => items('c\t100\t105\t2\n', '-trim')).toThrow('The chromosome ends at 100');
-  });
 
   it.each([
     ['d 0 1 1', 'no such chromosome'],
