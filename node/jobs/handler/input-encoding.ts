@@ -19,8 +19,8 @@ const CHUNK_BYTES = 2 ** 20;
 /** Reads are far larger than other texts, and one program has written all their names. */
 const FASTQ_BYTES_MAX = 4 * 2 ** 20;
 const FASTQ_START = /^@[^\n]*\n[A-Za-z.]*\r?\n\+/;
-/** A longer text gets the C locale unread, in which no line is lost. */
-const TEXT_BYTES_MAX = 64 * 2 ** 30;
+/** A longer text gets the C locale unread. No line is lost in it, and reading a genome would hold the job for minutes. */
+const TEXT_BYTES_MAX = 256 * 2 ** 20;
 const CACHE_ENTRIES_MAX = 20_000;
 
 export class InputEncodingCache {

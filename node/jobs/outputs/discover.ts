@@ -4,7 +4,7 @@
  * cannot be collected throws, so that no later step takes the rest for the whole.
  */
 import { mkdir, rm, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { getErrnoCode } from '../../../protocol/blobs/disk.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import {
@@ -160,7 +160,7 @@ class DatasetFinder {
     const depth = collection.collectionType.split(':').length;
     const elements: DiscoveredOutputs['elements'][string] = [];
     this.result.elements[collection.name] = elements;
-    const seen = new Set<string>();
+    const seen = new Map<string, string>();
     const own = new Set<string>();
     for (const rule of collection.discover) {
       for (const match of await this.matches(rule, collection.name, '[0-9a-f]+')) {
@@ -180,11 +180,17 @@ class DatasetFinder {
           );
         }
         const place = JSON.stringify(identifiers);
-        if (seen.has(place)) {
+        const first = seen.get(place);
+        // In one folder, such files are forms of one result, of which Galaxy keeps one too. In two, they are samples.
+        if (first !== undefined && dirname(first) !== dirname(shown))
+          throw new Error(
+            `${first} and ${shown} would both be the element ${identifiers.join(', ')} of ${collection.name}.`,
+          );
+        if (first !== undefined) {
           this.note(`${shown} was skipped: ${collection.name} already has an element ${identifiers.join(', ')}.`);
           continue;
         }
-        seen.add(place);
+        seen.set(place, shown);
         const name = match.groups.name ?? match.groups.designation ?? identifiers.at(-1) ?? '';
         const extension = this.extensionOf(match, rule);
         const key = await this.addDataset(match, `${collection.name}/${identifiers.join('/')}`, {

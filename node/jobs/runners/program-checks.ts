@@ -120,6 +120,8 @@ function buildCheckFunction(script: string, faultFile: string): string {
   const report = (words: string) => `printf '%s %s\\n' ${words} >>${quoteForShell(faultFile)} || kill $$`;
   const body = [
     `set -- "$?" "$@"; case $2:$1 in ${patterns.join('|')}) ${report(`"$1" "\${3:-}"`)} ;;`,
+    // xargs turns the signal of a program that it runs into this code.
+    `call:125) [ "$3" != xargs ] || ${report('125 xargs')} ;;`,
     `call:[12]) [ -z "\${4:-}" ] || [ -e "$4" ] || ${report('127 "$4"')} ;; esac; return "$1"`,
   ];
   // The script's own functions contain checks, and may be exported to another shell.

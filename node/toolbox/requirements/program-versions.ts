@@ -2,7 +2,7 @@
  * Remembers the versions of the programs on PATH and in conda environments. A package manager's record is read at once.
  * A program without one is asked with `--version` in the background, because that can take seconds.
  */
-import { execFile, spawnSync } from 'node:child_process';
+import { type ExecFileException, execFile, spawnSync } from 'node:child_process';
 import { mkdtempDisposableSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -14,6 +14,8 @@ import { findCondaVersion, findRecordedVersion } from './installed-versions.js';
 const ENTRIES_MAX = 20_000;
 const CONCURRENT_QUERIES_MAX = 8;
 const QUERY_MS_MAX = 10_000;
+/** A busy machine can make a query time out, but a program that ignores the flag always does. */
+const TIMEOUTS_MAX = 3;
 const BLOCKING_QUERY_MS_MAX = 1000;
 /** Later lines name the versions of libraries. */
 const VERSION_LINES_MAX = 3;
@@ -21,7 +23,8 @@ const VERSION = /(?<![\w./])v?(\d{1,10}(?:\.\d{1,10}){1,5}(?:[a-z]\w{0,20}|[-.](
 
 interface KnownVersion {
   version: string | undefined;
-  query?: 'pending' | 'ended';
+  query?: 'pending' | 'ended' | undefined;
+  timeouts?: number;
 }
 
 export class ProgramVersionCache {
@@ -44,8 +47,14 @@ export class ProgramVersionCache {
     if (known.version === undefined && !known.query && mayAsk && !dirname(file).endsWith('/sbin')) {
       known.query = 'pending';
       const query = this.turns.run(async () => {
-        known.version = await askVersion(file, this.options.path).catch(() => known.version);
-        known.query = 'ended';
+        try {
+          known.version = await askVersion(file, this.options.path);
+          known.query = 'ended';
+        } catch (error) {
+          const hasTimedOut = (error as ExecFileException).killed === true;
+          known.timeouts = (known.timeouts ?? 0) + Number(hasTimedOut);
+          known.query = hasTimedOut && known.timeouts < TIMEOUTS_MAX ? undefined : 'ended';
+        }
       });
       this.queries.add(query);
       void query.finally(() => this.queries.delete(query));

@@ -48,7 +48,19 @@ export function intervalToBed(input: string, out: LineWriter, from: string, to: 
     let index = 0;
     return eachInterval(input, ({ cells }) => visit(toBedOrder(cells, columns, from, index), index++), columns);
   };
-  if (to === 'bed') return describeConvertedLines(eachRow((row) => out.write(row.join('\t'))));
+  if (to === 'bed') {
+    // bedtools needs rows of one width, so empty last cells stay if other rows fill them.
+    let widest: number | undefined;
+    let index = 0;
+    const write = ({ cells, text }: IntervalLine) => {
+      if (text.endsWith('\t')) {
+        widest ??= countWidestInterval(input, columns);
+        for (const width = Math.min(widest, text.split('\t').length); cells.length < width;) cells.push('');
+      }
+      out.write(toBedOrder(cells, columns, from, index++).join('\t'));
+    };
+    return describeConvertedLines(eachInterval(input, write, columns));
+  }
   let standardWidth = 0;
   let hasOtherData = false;
   eachRow((row) => {
@@ -60,6 +72,18 @@ export function intervalToBed(input: string, out: LineWriter, from: string, to: 
   return describeConvertedLines(
     eachRow((row, index) => out.write(toStrictRow(row.slice(0, standardWidth), width, index))),
   );
+}
+
+function countWidestInterval(input: string, columns: IntervalColumns): number {
+  let widest = 0;
+  eachInterval(
+    input,
+    ({ cells }) => {
+      widest = Math.max(widest, cells.length);
+    },
+    columns,
+  );
+  return widest;
 }
 
 function resolveColumns(input: string, from: string, assigned: number[]): IntervalColumns {

@@ -20,16 +20,26 @@
 
   <!-- Defines `bed_records BED COPY [-header]`, which copies the intervals in the one form that all programs read, and
        fails on a line that is no interval. Programs skip such lines silently, or reject track lines and blank rows.
+       Empty last cells stay if other rows fill them, because bedtools needs rows of one width.
        table-program/interval-lines.ts has the same rules. -->
   <token name="@BED_RECORDS@"><![CDATA[
 bed_records() { LC_ALL=C awk -v header="\$3" '
 function fail(problem) { print "Line " NR ", \"" substr(line, 1, 200) "\": " problem > "/dev/stderr"; exit 1 }
 function is_position(cell) { return cell ~ /^ *[-+]?[0-9]+(\.[0-9]+)?(e\+[0-9]+)? *\$/ && cell + 0 == int(cell) }
+function find_widest(  row, cells, count) {
+  while ((getline row < FILENAME) > 0) {
+    sub(/[ \t\r]+\$/, "", row); count = split(row, cells, "\t");
+    if (count > widest && is_position(cells[2])) widest = count
+  }
+  is_measured = 1
+}
 BEGIN { FS = OFS = "\t" }
 rows && /^[^\t\#" ]+\t[0-9]+\t[0-9]+(\t[^"]*[^" \t\r])?\$/ && \$2 + 0 <= \$3 + 0 { print; next }
-{ sub(/^\357\273\277/, ""); sub(/[ \t\r]+\$/, ""); line = \$0 }
+{ given = NF; sub(/^\357\273\277/, ""); sub(/[ \t\r]+\$/, ""); line = \$0 }
 NF == 0 { next }
 /^\#/ || /^(track|browser)( |\$|\t[^0-9])/ { if (header && !rows) print; next }
+given > NF && !is_measured { find_widest() }
+given > NF { for (at = NF; at < given && at < widest; at++) \$0 = \$0 "\t" }
 NF == 1 { sub(/^ +/, ""); gsub(/ +/, "\t") }
 {
   for (at = 1; at <= NF; at++) if (\$at ~ /^".*"\$/ && (line ~ /^"/ || \$at ~ /,/)) {

@@ -69,7 +69,7 @@ fi
 **What it does**
 
 Counts how often each value of a column occurs, or each combination of values of several columns. Every line of the
-output is a count, a tab and the values. Every line counts, including headers and blank lines. A line that lacks
+output is a count, a tab and the values. Every line counts, including headers and comments. A line that lacks
 the column has an empty value.
   ]]></help>
   <expand macro="cite_awk"/>

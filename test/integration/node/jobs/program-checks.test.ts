@@ -67,6 +67,7 @@ describe.each(['/bin/sh', 'bash'])('in %s', (shell) => {
     ['crash | sort', CRASHED],
     ['a=$(crash); echo "$a"', CRASHED],
     ['crash || true', CRASHED],
+    ['echo a | xargs crash | cat', /has crashed/],
     ["sh -c 'kill -KILL $$' | cat", /^sh was ended by signal SIGKILL/],
   ])('reports the fault of `%s`', async (script, fault) => {
     expect(await findFault(shell, script)).toMatch(fault);

@@ -269,3 +269,15 @@ it('Secure Hash writes the digests that the standards give for "abc"', async () 
     table('#md5|sha1', '900150983cd24fb0d6963f7d28e17f72|a9993e364706816aba3e25717850c26c9cd0d89d'),
   );
 });
+
+describe('an interval whose last cell is empty', () => {
+  const rows = table('chr1|10|20|a|0|+|note', 'chr1|30|40|b|0|+|');
+
+  itWithPrograms('bedtools')('keeps its width in bedtools', async () => {
+    expect(await run('bedtools_sortbed', {}, 'bed', rows)).toMatchObject({ exitCode: 0, output: rows });
+  });
+
+  it('keeps its width in the conversion to BED', async () => {
+    expect(await run('CONVERTER_interval_to_bed_0', {}, 'interval', rows)).toMatchObject({ exitCode: 0, output: rows });
+  });
+});

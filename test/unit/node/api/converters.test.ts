@@ -73,7 +73,7 @@ it("offers a CSV file in the run form of a workflow that reads a table, as the t
   const workflow = { class: 'GalaxyWorkflow', inputs: { table: 'data' }, steps };
   const stored = (await ana.post('/api/workflows', { workflow })).body.id;
   const form = (await ana.get(`/api/workflows/${stored}/download?style=run&history_id=${history}`)).body;
-  expect(form.steps[0].inputs[0].options.hda).toMatchObject([{ id, name: `${name} (as tabular)` }]);
+  expect(form.steps[0]).toMatchObject({ inputs: [{ options: { hda: [{ id, name: `${name} (as tabular)` }] } }] });
 });
 
 it("converts a dataset on its edit page like any job, for the dataset's owner", async () => {

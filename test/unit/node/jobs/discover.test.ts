@@ -157,6 +157,12 @@ describe('discovered collection elements', () => {
     );
   });
 
+  it('fail if files of two folders have the same identifiers', async () => {
+    writeWorkingFiles('liver/out.bam', 'lung/out.bam');
+    const pattern = { ...rule('(?P<designation>\\w+)\\.(?P<ext>\\w+)'), recurse: true };
+    await expect(discoverForCollections(list('list', pattern))).rejects.toThrow('would both be the element out');
+  });
+
   it('use the first file when identifiers collide', async () => {
     writeWorkingFiles('a.bed', 'a.txt');
     const { elements, notes } = await discoverForCollections(
