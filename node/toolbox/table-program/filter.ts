@@ -18,6 +18,9 @@ const ESCAPES = new Map(
   Object.entries({ lt: '<', le: '<=', eq: '==', ne: '!=', gt: '>', ge: '>=', sq: "'", dq: '"', ob: '[', cb: ']' }),
 );
 
+/** The header lines of SAM and BED files. */
+const FORMAT_HEADER = /^(?:@[A-Z]{2}|track|browser)\s/;
+
 export function unescapeCondition(text: string): string {
   return text.replace(/__([a-z]{2})__/g, (all, name) => ESCAPES.get(name) ?? all);
 }
@@ -49,7 +52,7 @@ export function runFilterTool(
     condition.rejectCommaNumbers(line, number);
     const isFirst = headerLines === 0 && judged + invalid.count === 0;
     const isHeader = isFirst && condition.uses.every(({ column }) => isTitle(getTabularCell(line, column) ?? ''));
-    if (!isHeader) invalidData.add(number, line, result.reason);
+    if (!isHeader && !FORMAT_HEADER.test(line)) invalidData.add(number, line, result.reason);
     invalid.add(number, line, result.reason);
     return false;
   };

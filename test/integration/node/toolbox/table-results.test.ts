@@ -84,6 +84,7 @@ describe('Filter', () => {
     ['c2<0.05', '', ''],
     ['c2<0.05', 'gene|padj;', ''],
     ['c2<0.05', '#gene|padj;;', ''],
+    ['c5>30', '@HD|VN:1.6;@SQ|SN:a|LN:9;', ''],
     ['c2<0.001', P_VALUES, ''],
   ])('keeps the lines with %s of %j', (cond, table, expected, metadata) =>
     check('Filter1', { cond }, table, expected, metadata),
