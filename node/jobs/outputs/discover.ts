@@ -163,7 +163,10 @@ class DatasetFinder {
     const seen = new Map<string, string>();
     const own = new Set<string>();
     for (const rule of collection.discover) {
-      for (const match of await this.matches(rule, collection.name, '[0-9a-f]+')) {
+      const matches = await this.matches(rule, collection.name, '[0-9a-f]+');
+      // Fail before thousands of files are inspected in vain.
+      assertDatasetCount(new Set(matches.map((match) => identifiersOf(match).join('/'))).size);
+      for (const match of matches) {
         if (own.has(match.path)) continue;
         own.add(match.path);
         const identifiers = identifiersOf(match);
@@ -209,10 +212,7 @@ class DatasetFinder {
     wanted: string,
     details: { name: string; extension: string; visible: boolean; genomeBuild: string | undefined },
   ): Promise<string | undefined> {
-    if (this.result.files.length >= DISCOVERED_DATASETS_MAX)
-      throw new Error(
-        `The tool produced more than the limit of ${DISCOVERED_DATASETS_MAX} datasets. Run it on parts of the input, or let it write fewer files.`,
-      );
+    assertDatasetCount(this.result.files.length + 1);
     const file = this.nextFile();
     if (!(await this.take(match, file))) return undefined;
     const key = this.freeKey(wanted.slice(0, 2000));
@@ -418,4 +418,11 @@ function orderOf(rule: DatasetDiscoveryRule): (a: Match, b: Match) => number {
 
 function number(text: string): number {
   return Number.parseFloat(text);
+}
+
+function assertDatasetCount(count: number): void {
+  if (count <= DISCOVERED_DATASETS_MAX) return;
+  throw new Error(
+    `The tool produced more than the limit of ${DISCOVERED_DATASETS_MAX} datasets. Run it on parts of the input, or let it write fewer files.`,
+  );
 }

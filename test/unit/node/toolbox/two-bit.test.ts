@@ -23,9 +23,10 @@ function convert(fasta: string): string {
 
 it('writes the index, the runs of unknown and masked bases, and four bases to a byte', () => {
   const parts = [
-    '4327411a 00000000 02000000 00000000',
-    '0163 1c000000 0164 3f000000',
+    '4327411a 00000000 03000000 00000000',
+    '0163 26000000 05656d707479 49000000 0164 59000000',
     '0a000000 01000000 04000000 02000000 01000000 05000000 05000000 00000000 9c09c0',
+    '00000000 00000000 00000000 00000000',
     '04000000 00000000 00000000 00000000 1b',
   ];
   expect(convert('>c first\nACG\r\nTRnacgt\n>empty\n>d\nTCAG')).toBe(parts.join('').replaceAll(' ', ''));
