@@ -22,9 +22,9 @@ fi
   ]]></command>
   <inputs>
     <param name="input1" type="data" format="tabular" label="Compare"/>
-    <param name="field1" type="data_column" data_ref="input1" accept_default="true" label="Using column"/>
+    <param name="field1" type="data_column" data_ref="input1" label="Using column"/>
     <param name="input2" type="data" format="tabular" label="against"/>
-    <param name="field2" type="data_column" data_ref="input2" accept_default="true" label="and column"/>
+    <param name="field2" type="data_column" data_ref="input2" label="and column"/>
     <param name="mode" type="select" label="To find">
       <option value="N">Matching rows of 1st dataset</option>
       <option value="V">Non Matching rows of 1st dataset</option>

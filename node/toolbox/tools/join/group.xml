@@ -15,7 +15,7 @@ $__table_program__ group '$input1' '$out_file1' '$groupcol' '$ignorecase' '$igno
       ]]></command>
       <inputs>
         <param name="input1" type="data" format="tabular" label="Select data" help="A dataset with columns separated by tabs."/>
-        <param name="groupcol" type="data_column" data_ref="input1" accept_default="true" label="Group by column"/>
+        <param name="groupcol" type="data_column" data_ref="input1" label="Group by column"/>
         <param name="ignorecase" type="boolean" truevalue="1" falsevalue="0" checked="false" label="Ignore case while grouping?"/>
         <param name="ignorelines" type="select" display="checkboxes" multiple="true" optional="true" label="Ignore lines beginning with these characters">
           <option value="62">&gt;</option>
@@ -50,7 +50,7 @@ $__table_program__ group '$input1' '$out_file1' '$groupcol' '$ignorecase' '$igno
             <option value="random">Randomly pick</option>
             <yield/>
           </param>
-          <param name="opcol" type="data_column" data_ref="input1" accept_default="true" label="On column"/>
+          <param name="opcol" type="data_column" data_ref="input1" label="On column"/>
           <param name="opround" type="select" label="Round result to nearest integer?">
             <option value="no">NO</option>
             <option value="yes">YES</option>

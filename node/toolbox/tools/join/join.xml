@@ -19,9 +19,9 @@ $__table_program__ join '$input1' '$out_file1' '$parameters' '$input2' '${input1
   </configfiles>
   <inputs>
     <param name="input1" type="data" format="tabular" label="Join"/>
-    <param name="field1" type="data_column" data_ref="input1" accept_default="true" label="using column"/>
+    <param name="field1" type="data_column" data_ref="input1" label="using column"/>
     <param name="input2" type="data" format="tabular" label="with"/>
-    <param name="field2" type="data_column" data_ref="input2" accept_default="true" label="and column"/>
+    <param name="field2" type="data_column" data_ref="input2" label="and column"/>
     <param name="unmatched" type="select" label="Keep lines of first input that do not join with second input">
       <option value="-u">Yes</option>
       <option value="" selected="true">No</option>

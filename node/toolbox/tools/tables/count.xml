@@ -23,7 +23,7 @@ fi
   ]]></command>
   <inputs>
     <param name="input" type="data" format="tabular" label="from dataset"/>
-    <param name="column" type="data_column" data_ref="input" multiple="true" accept_default="true" label="Count occurrences of values in column(s)" help="With several columns, combinations of their values are counted."/>
+    <param name="column" type="data_column" data_ref="input" multiple="true" label="Count occurrences of values in column(s)" help="With several columns, combinations of their values are counted."/>
     <param name="delim" type="select" label="Delimited by">
       <option value="T">Tab</option>
       <option value="Sp">Whitespace</option>

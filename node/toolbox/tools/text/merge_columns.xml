@@ -21,10 +21,10 @@ BEGIN { many = split(columns, wanted, ",") }
   ]]></command>
   <inputs>
     <param name="input1" type="data" format="tabular" label="Select data"/>
-    <param name="col1" type="data_column" data_ref="input1" accept_default="true" label="Merge column"/>
-    <param name="col2" type="data_column" data_ref="input1" accept_default="true" label="with column" help="Need to add more columns? Use the controls below."/>
+    <param name="col1" type="data_column" data_ref="input1" label="Merge column"/>
+    <param name="col2" type="data_column" data_ref="input1" label="with column" help="Need to add more columns? Use the controls below."/>
     <repeat name="columns" title="Columns">
-      <param name="datacol" type="data_column" data_ref="input1" accept_default="true" label="Add column"/>
+      <param name="datacol" type="data_column" data_ref="input1" label="Add column"/>
     </repeat>
   </inputs>
   <outputs>
