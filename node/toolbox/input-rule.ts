@@ -60,6 +60,8 @@ export function createInputRule(
         });
         return rejection === undefined ? undefined : { to: formats.join(' or '), tool: '', rejection };
       }
+      if (tool.bundled && converter.tool === CSV_TO_TABULAR)
+        return findCleaner(formats, source, converter.after) ?? converter;
       const onlyDecompresses = converter.after === undefined && converter.to === stripCompressionSuffix(extension);
       return (onlyDecompresses && findCleaner(formats, source, converter)) || converter;
     };

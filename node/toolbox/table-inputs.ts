@@ -25,9 +25,10 @@ function byDelimiter(name: string, tab: string, own: Record<string, string>): Ta
   };
 }
 
-/** The tools whose inputs take any text, but which read columns with some parameters. */
+/** The tools whose parameters decide whether they split lines at tabs. */
 const COLUMN_TOOLS: Readonly<Record<string, TableInputFinder>> = {
   Cut1: byDelimiter('delimiter', 'T', { ',': 'C', ' ': 'Sp' }),
+  Count1: byDelimiter('delim', 'T', { ',': 'C', ' ': 'Sp' }),
   ChangeCase: byDelimiter('delimiter', 'TAB', { ',': 'COMMA', ' ': 'SPACE' }),
   'Convert characters1': byDelimiter('convert_from', 'T', { ',': 'C', ';': 'Sc', ' ': 's' }),
   Paste1: ({ delimiter = 'T' }) => (delimiter === 'T' ? { isPositional: true } : undefined),

@@ -98,6 +98,8 @@ describe('a table in a dialect', () => {
     expect(cut('T')).toMatchObject({ tool: 'csv_to_tabular' });
     expect(cut('C')).toMatchObject({ tool: 'csv_to_tabular', parameters: { delimiter: 'T' } });
     expect(cut('U')).toBeUndefined();
+    const count = decide('csv', 'tabular', { tool: 'Count1', state: { delim: 'C' }, ...semicolons });
+    expect(count).toMatchObject({ tool: 'csv_to_tabular', parameters: { delim: 'T' } });
   });
 
   it('keeps its empty rows for Paste, which matches rows by position', () => {
