@@ -98,7 +98,7 @@ $report $split $sorted $bed $header > '$output'
       <param name="inputA" value="genes.bed" ftype="bed"/>
       <conditional name="reduce_or_iterate">
         <param name="selector" value="reduce"/>
-        <param name="inputB" value="marks.bed,calls.vcf" ftype="bed"/>
+        <param name="inputB" value="marks.bed,calls.vcf"/>
         <param name="names" value="true"/>
       </conditional>
       <param name="overlap_mode" value="-wa,-wb"/>

@@ -57,7 +57,7 @@ awk -v value='$exp' -v iterate='$iterate' '
       <param name="iterate" value="yes"/>
       <output name="out_file1" file="expected/added_names.tabular" ftype="tabular">
         <assert_contents>
-          <has_size size="86"/>
+          <has_size size="79"/>
         </assert_contents>
       </output>
     </test>

@@ -274,7 +274,8 @@ describe('an interval whose last cell is empty', () => {
   const rows = table('chr1|10|20|a|0|+|note', 'chr1|30|40|b|0|+|');
 
   itWithPrograms('bedtools')('keeps its width in bedtools', async () => {
-    expect(await run('bedtools_sortbed', {}, 'bed', rows)).toMatchObject({ exitCode: 0, output: rows });
+    const inputs = { inputA: hda(1), reduce_or_iterate: { selector: 'iterate', inputB: hda(1) } };
+    expect(await run('bedtools_intersectbed', inputs, 'bed', rows)).toMatchObject({ exitCode: 0, output: rows });
   });
 
   it('keeps its width in the conversion to BED', async () => {

@@ -433,44 +433,37 @@ describe('files left by a run', () => {
   it('a discovery folder that the tool replaced with a link is not entered', async () => {
     const prepare = (folder: string, secret: string) => symlink(join(secret, '..'), join(folder, 'working', 'd'));
     await inRun(prepare, async (folder) => {
-      const found = await discoverDatasets(
-        deps,
-        folder,
-        { outputs: [output(folder, { discover: [rule({ directory: 'd' })] })], collections: [] },
-        none,
+      const outputs = [output(folder, { discover: [rule({ directory: 'd' })] })];
+      await expect(discoverDatasets(deps, folder, { outputs, collections: [] }, none)).rejects.toThrow(
+        "outside the job's folder",
       );
-      expect(found.files).toEqual([]);
     });
   });
 
   it('galaxy.json cannot refer to outside files, and is not read from outside the job folder', async () => {
     const metadataJson = (files: string[]) =>
       JSON.stringify({ out: { elements: files.map((filename) => ({ filename, name: 'x', ext: 'txt' })) } });
-    const prepare = async (folder: string, secret: string) => {
-      await symlink(secret, join(folder, 'working', 'link'));
-      await writeFile(
-        join(folder, 'working', 'galaxy.json'),
-        metadataJson([
-          '../../secret',
-          secret,
-          '/etc/hostname',
-          'link',
-          'a/../../../secret',
-          `${folder}/working/../../secret`,
-        ]),
+    const discover = (name: (folder: string, secret: string) => string) =>
+      inRun(
+        async (folder, secret) => {
+          await symlink(secret, join(folder, 'working', 'link'));
+          await writeFile(join(folder, 'working', 'galaxy.json'), metadataJson([name(folder, secret)]));
+        },
+        async (folder) => {
+          const provided = await readToolProvidedMetadata(folder, 'galaxy.json', () => undefined);
+          const outputs = [output(folder, { discover: [rule({ fromProvidedMetadata: true })] })];
+          return discoverDatasets(deps, folder, { outputs, collections: [] }, provided);
+        },
       );
-    };
-    await inRun(prepare, async (folder) => {
-      const provided = await readToolProvidedMetadata(folder, 'galaxy.json', () => undefined);
-      const found = await discoverDatasets(
-        deps,
-        folder,
-        { outputs: [output(folder, { discover: [rule({ fromProvidedMetadata: true })] })], collections: [] },
-        provided,
-      );
-      expect(found.files).toEqual([]);
-      expect(found.notes.length).toBeGreaterThan(0);
-    });
+    for (const name of [
+      () => '../../secret',
+      (_: string, secret: string) => secret,
+      () => '/etc/hostname',
+      () => 'a/../../../secret',
+      (folder: string) => `${folder}/working/../../secret`,
+    ])
+      await expect(discover(name)).rejects.toThrow('outside the working folder');
+    expect(await discover(() => 'link')).toMatchObject({ files: [], notes: [expect.any(String)] });
     await inRun(
       async (folder, secret) => symlink(secret, join(folder, 'working', 'galaxy.json')),
       async (folder) => {
