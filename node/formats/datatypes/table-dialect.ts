@@ -24,7 +24,7 @@ export interface TableDialect {
   /** The indexes of the columns in which a comma is the decimal mark. */
   decimalColumns: readonly number[];
   hasDecimalCommas: boolean;
-  /** A number such as `1.250` beside decimal commas, in a column that does not show whether its point groups thousands. */
+  /** A number such as `1.250` where commas are decimal marks, in a column that does not show whether its point groups thousands. */
   ambiguous: { line: number; cell: string } | undefined;
   /**
    * Empty rows below this line are no part of the table. Those above it stay, because users count them among the
@@ -50,6 +50,8 @@ const COMMA_GROUPED = /^[+-]?[1-9]\d{0,2},\d{3}$/;
 const DECIMAL_MARKS = /,0\d|[e%.]/i;
 const IDENTIFIER_TITLE =
   /^(?:.*(?:[ _.]id|name)|(?:gene|sample|transcript|feature|seq)?(?:id)?|chr(?:om|omosome)?|contig|locus)$/i;
+/** Thousands that are grouped by spaces or apostrophes, in decoded text or in the bytes of UTF-8. */
+const SPACE_GROUPED = /^[+-]?[1-9]\d{0,2}(?:(?:[ '\xa0\u202f’]|\xc2\xa0|\xe2\x80[\xaf\x99])\d{3})+(?:[.,]\d+)?$/;
 const GROUPED_POSITION = /:\d{1,3},\d{3}/;
 const QUOTED_HEADER = /^"[^"\n]*"(?: "[^"\n]*")*\r?\n/;
 
@@ -102,8 +104,8 @@ export function formatCleanRow(record: TableRecord, dialect: TableDialect): stri
   if (record.line === dialect.shortHeaderLine) return `\t${cells.join('\t')}`;
   for (const column of dialect.decimalColumns) {
     const cell = cells[column] ?? '';
-    if (COMMA_NUMBER.test(cell) || (dialect.hasDecimalCommas && POINT_GROUPED.test(cell)))
-      cells[column] = cell.replaceAll('.', '').replace(',', '.');
+    if (COMMA_NUMBER.test(cell) || POINT_GROUPED.test(cell)) cells[column] = cell.replaceAll('.', '').replace(',', '.');
+    else if (SPACE_GROUPED.test(cell)) cells[column] = cell.replace(/[^\d.,+-]/g, '').replace(',', '.');
   }
   return cells.join('\t');
 }
@@ -122,6 +124,9 @@ export function detectCsvDelimiter(start: string, truncated: boolean): TableDeli
 /** Whether text without tabs is a table, although Galaxy would not detect it as CSV. */
 export function isDelimitedTable(start: string, truncated: boolean): boolean {
   if (!/[,;"]/.test(start.slice(0, DIALECT_CHARS))) return false;
+  const lines = splitSample(start, truncated, DELIMITER_ROWS_MAX);
+  // R quotes a list of names too.
+  if (lines.length > 1 && lines.every((line) => /^"[^"\t]*"$/.test(line))) return true;
   const split = findBestSplit(start, truncated);
   if (split === undefined || split.delimiter === '\t' || split.fit < 1 || split.rows.length < 2) return false;
   const { rows, delimiter } = split;
@@ -289,7 +294,7 @@ function surveyNumbers(body: readonly TableRecord[]): { columns: NumberColumn[];
         column.numbers += 1;
         column.grouped ??= { line, cell };
         column.hasMillions ||= !POINT_NUMBER.test(cell);
-      } else if (INTEGER.test(cell)) column.numbers += 1;
+      } else if (INTEGER.test(cell) || SPACE_GROUPED.test(cell)) column.numbers += 1;
       else if (POINT_NUMBER.test(cell)) column.isOther = hasPoints = true;
       else if (/^[\d.,]{2,}$/.test(cell)) column.isOther = true;
       else if (!MISSING.test(cell)) column.words += 1;
@@ -317,6 +322,6 @@ function findDecimalCommas(
   return {
     decimalColumns: columns.flatMap((column, index) => (chosen.has(column) ? index : [])),
     hasDecimalCommas,
-    ambiguous: hasDecimalCommas ? doubtful?.grouped : undefined,
+    ambiguous: doubtful?.grouped,
   };
 }

@@ -5,6 +5,8 @@ import { readTableRecords } from '../../formats/datatypes/table-records.js';
 import { LineReader, type LineWriter } from './lines.js';
 
 const BYTE_ORDER_MARK = /^\xef\xbb\xbf/;
+/** A spreadsheet's error value, or a numbered sample. */
+const COMMENT_LIKE_VALUE = /^#(?:\d+|N\/A|[A-Z/0]+[!?])$/;
 
 /** With `isAligned`, an empty row keeps its place unless only empty rows follow it. */
 export function writeCleanTable(input: string, out: LineWriter, isCsv: boolean, isAligned = false): string {
@@ -13,7 +15,7 @@ export function writeCleanTable(input: string, out: LineWriter, isCsv: boolean, 
   if (dialect.ambiguous) {
     const { line, cell } = dialect.ambiguous;
     throw new Error(
-      `The table has decimal commas, so ${cell} in line ${line} may or may not have a thousands separator. Save the table without thousands separators and with one kind of decimal mark, and upload it again.`,
+      `In a table with semicolons, the point of ${cell} in line ${line} may be a decimal mark or a thousands separator. Save the table without thousands separators and with decimal commas, or with tabs, and upload it again.`,
     );
   }
   let emptyRows = 0;
@@ -23,6 +25,11 @@ export function writeCleanTable(input: string, out: LineWriter, isCsv: boolean, 
     if (record.fault !== undefined) {
       const problem = record.fault === 'unclosed' ? 'a quoted cell that has no end' : 'a quote that encloses no cell';
       throw new Error(`Line ${record.line} has ${problem}. Correct that line, and upload the file again.`);
+    }
+    if (record.cells.length > 1 && COMMENT_LIKE_VALUE.test(record.cells[0] ?? '')) {
+      throw new Error(
+        `Line ${record.line} begins with ${record.cells[0]}, so tools would skip it as a comment. Change that cell, and upload the file again.`,
+      );
     }
     const line = formatCleanRow(record, dialect);
     if (line === undefined) emptyRows += Number(isAligned);

@@ -1,6 +1,6 @@
 /** Sort (`sort1`): header lines and comments come first, and blank lines are dropped. */
 import { LineSorter } from './line-sorter.js';
-import { type LineWriter, readLineChunks } from './lines.js';
+import { getTabularCell, isBlankOrComment, LineReader, type LineWriter, readLineChunks } from './lines.js';
 import type { SortKey } from './sort-keys.js';
 import { TableWorkspace } from './workspace.js';
 
@@ -14,8 +14,23 @@ export function runSortTool(
   const [headerLines, ...keys] = args;
   const data = readDataChunks(input, Number(headerLines), out);
   const order = { keys: keys.map(parseKey), isStable: false };
+  assertColumnExists(input, Math.max(...order.keys.map(({ column }) => column)));
   for (const chunk of new LineSorter(workspace).sort(data, order)) out.write(chunk, '');
   return '';
+}
+
+/** Without the column, the lines would be ordered by their whole text, and look sorted. */
+function assertColumnExists(input: string, column: number): void {
+  const reader = new LineReader(input);
+  let hasData = false;
+  for (let line = reader.read(); line !== undefined; line = reader.read()) {
+    if (getTabularCell(line, column) !== undefined) return;
+    hasData ||= !isBlankOrComment(line);
+  }
+  if (hasData)
+    throw new Error(
+      `No line has column ${column}. Choose another column, or check that the columns are separated by tabs.`,
+    );
 }
 
 function parseKey(text: string): SortKey {

@@ -26,7 +26,15 @@ bedtools sort -i $files[0]
 #else
 $order.option
 #end if
+#if 'Score' in str($order.option)
+## bedtools compares scores as text, and so puts 80 above 1000.
+#set $score = 6 if $input.is_of_type('gff', 'vcf') else 5
+$header > by_text &&
+LC_ALL=C awk '/^(\#|(track|browser) )/ { print; next } { print > "records" } END { printf "" > "records" }' by_text > '$output' &&
+LC_ALL=C sort -s -T . -t "\$(printf '\t')" -k1,1 -k${score},${score}g${'r' if str($order.option).endswith('D') else ''} records >> '$output'
+#else
 $header > '$output'
+#end if
   ]]></command>
   <inputs>
     <param name="input" type="data" format="@INTERVALS@" label="Sort the following BED, bedGraph, GFF or VCF file"/>

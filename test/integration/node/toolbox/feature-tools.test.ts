@@ -282,3 +282,17 @@ describe('an interval whose last cell is empty', () => {
     expect(await run('CONVERTER_interval_to_bed_0', {}, 'interval', rows)).toMatchObject({ exitCode: 0, output: rows });
   });
 });
+
+itWithPrograms('bedtools')('SortBED orders scores as numbers', async () => {
+  const [best, worst, middle] = ['c|100|200|a|1000|.', 'c|150|300|b|80|.', 'c|400|500|d|200|.'];
+  const inputs = { order: { option: '-chrThenScoreD' }, header: true };
+  expect(await run('bedtools_sortbed', inputs, 'bed', table('#peaks', best, worst, middle))).toMatchObject({
+    exitCode: 0,
+    output: table('#peaks', best, middle, worst),
+  });
+});
+
+it('Sort fails on a column that no line has', async () => {
+  const { exitCode, stderr } = await run('sort1', { column: '2', style: 'num' }, 'txt', 'b 2\na 10\n');
+  expect([exitCode, stderr]).toEqual([1, expect.stringContaining('No line has column 2')]);
+});

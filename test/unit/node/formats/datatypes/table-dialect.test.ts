@@ -117,6 +117,22 @@ describe('a table as programs save it', () => {
     expect((await read('id;reads;mass\na;31.125;1,5\nb;1.028.500;3\n')).clean).toContain('a\t31125\t1.5');
   });
 
+  it('reads grouped thousands between semicolons, or fails if a point may be a decimal mark', async () => {
+    expect((await read('id;n\na;1.200\nb;950\nc;1.250.000\n')).clean).toBe('id\tn\na\t1200\nb\t950\nc\t1250000\n');
+    expect((await read("id;n\na;1 200\nb;12\u202f000,5\nc;3'000\n")).clean).toBe(
+      'id\tn\na\t1200\nb\t12000.5\nc\t3000\n',
+    );
+    await expect(read('id;n\na;1.200\nb;950\n')).rejects.toThrow(/1\.200 in line 2/);
+  });
+
+  it('takes the quotes off a list of names from R', async () => {
+    expect((await read('"x"\n"TP53"\n"MYC"\n')).clean).toBe('x\nTP53\nMYC\n');
+  });
+
+  it('fails on a row that tools would skip as a comment', async () => {
+    await expect(read('id,n\n#N/A,10\nb,5\nc,7\n', 'csv')).rejects.toThrow('Line 2 begins with #N/A');
+  });
+
   it('fails with the line of a quote that has no end', async () => {
     await expect(read('id,note\na,x\nb,"open\nc,y\n', 'csv')).rejects.toThrow(
       /^Line 3 has a quoted cell that has no end/,
