@@ -14,7 +14,7 @@ export function runSortTool(
   const [headerLines, ...keys] = args;
   const data = readDataChunks(input, Number(headerLines), out);
   const order = { keys: keys.map(parseKey), isStable: false };
-  assertColumnExists(input, Math.max(...order.keys.map(({ column }) => column)));
+  assertColumnExists(input, order.keys[0]?.column ?? 1);
   for (const chunk of new LineSorter(workspace).sort(data, order)) out.write(chunk, '');
   return '';
 }

@@ -49,7 +49,7 @@ function run(blockBytesMax: number, tool: (out: LineWriter, workspace: TableWork
   return readFileSync(join(scratch.path, 'out'), 'latin1').split('\n').slice(0, -1);
 }
 
-it.each(['1,1', '2,2r', '3,3 1,1r 2,2r', '9,9'])('sorts by %s like coreutils', (text) => {
+it.each(['1,1', '2,2r', '3,3 1,1r 2,2r', '1,1 9,9'])('sorts by %s like coreutils', (text) => {
   const cell = () => times(random.between(0, 4), () => random.pick(CELL_PARTS)).join('');
   const input = store('in', [
     ...times(4000, () => times(random.between(1, 3), cell)),
