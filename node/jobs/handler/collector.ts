@@ -176,8 +176,10 @@ export class JobRunResultCollector {
         { request: spec.request, job: spec.job, err: error },
         'failed to collect the outputs of a run',
       );
+      const toolVersion = await this.versionOf(spec, work, end).catch(() => undefined);
       result = {
         ...base,
+        ...(toolVersion ? { toolVersion } : {}),
         ...withoutOutputs(work, `The job's outputs could not be collected: ${describeJobOutputError(error)}`),
       };
     }

@@ -113,6 +113,44 @@ const SAFE_DEFAULTS = [
   },
 ];
 
+/** Tables are read in the dialect in which they were saved. */
+const TABLE_DIALECTS = [
+  {
+    request: /^GET \/api\/datasets\/\$csvSemicolons/,
+    changes: [
+      /\.(extension|file_ext) was "txt" and is "csv"/,
+      /\.(metadata_data_lines|data_type|misc_blurb|peek) was .*/,
+      'the body was text/plain and is text/csv',
+    ],
+    note: 'A table with semicolons is CSV.',
+  },
+  {
+    request: /^GET \/api\/(tools\/.*\/build\?history_id=\$tables|histories\/\$tables\/contents)/,
+    changes: [/\.inputs\[\]\.options\.hda also has "semicolons.*"/, '[dataset].extension was "txt" and is "csv"'],
+    note: 'Forms offer that table.',
+  },
+  {
+    request: /\$tables|\/\$(csvHead|csvConverted|picked|report|pickedChosen|reportChosen|parts)$/,
+    changes: [/\S*\.hid was \d+ and is \d+/, 'the body also has "plain"'],
+    note: 'Cut reads a hidden copy of a CSV file, which takes a number.',
+  },
+  {
+    request: /^GET \/api\/histories\/\$tables\/citations/,
+    changes: [/\[\]\.(type|content) was .*/, '[].doi is missing', /the body also has .*/],
+    note: "The converter's citation moves the later ones.",
+  },
+  {
+    toolCase: /^(addValue|Cut1|Count1|Paste1|tabular_to_csv) .*@comments\.tabular|^csv_to_tabular .*@quoted\.csv/,
+    changes: [/\.outputs\[\]\.bytes was .*/],
+    note: 'An empty row is no data. Paste keeps its place and its width.',
+  },
+  {
+    toolCase: /^csv_to_tabular .*@semicolons\.csv/,
+    changes: [/\.outputs\[\]\.bytes was .*1,5.* and is .*1\.5.*/],
+    note: 'A decimal comma becomes a point.',
+  },
+];
+
 const CORRECTIONS = [
   {
     toolCase: /^CONVERTER_fasta_to_len /,
@@ -138,6 +176,6 @@ const CORRECTIONS = [
 ];
 
 export const REPLAY_EXCEPTIONS: ReplayException[] = [
-  ...[...ONE_BEHAVIOUR, ...SAFE_DEFAULTS].map((selector) => ({ ...selector, ...LISTED })),
+  ...[...ONE_BEHAVIOUR, ...SAFE_DEFAULTS, ...TABLE_DIALECTS].map((selector) => ({ ...selector, ...LISTED })),
   ...CORRECTIONS.map((selector) => ({ ...selector, ...LISTED, reason: 'the old result was wrong' as const })),
 ];
