@@ -44,13 +44,21 @@ export function createInputRule(
     const cleaner = input.isPositional ? ALIGNED_TABLE : isCsv ? CSV_TO_TABULAR : CLEAN_TABLE;
     return { to: 'tabular', tool: cleaner, after, parameters: input.parameters };
   };
+  // A tool for `tsv` or `bed` is given `tabular` unchanged, but cannot read commas.
+  const findTabs = (formats: readonly string[], extension: string) =>
+    extension === 'csv' && formats.some((format) => datatypes.get(format)?.parents.includes('tabular'))
+      ? converterFor(['tabular'], extension)
+      : undefined;
   return (formats) => {
     // A collection has many datasets, but few datatypes.
     const converters = new Map<string, DatatypeConverter | undefined>();
     return (source) => {
       const extension = getEffectiveExtension(source);
       if (datatypes.accepts(formats, extension)) return findCleaner(formats, source);
-      const converter = converters.getOrInsertComputed(extension, () => converterFor(formats, extension));
+      const converter = converters.getOrInsertComputed(
+        extension,
+        () => converterFor(formats, extension) ?? findTabs(formats, extension),
+      );
       if (converter === undefined) {
         const rejection = explainUnreadableInput(datatypes, formats, {
           extension,

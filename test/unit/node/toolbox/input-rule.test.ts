@@ -45,6 +45,10 @@ describe('a dataset of another datatype', () => {
     expect(decide(extension, format, { tool: 'bundled' })?.to).toBe(format);
   });
 
+  it.each(['tsv', 'bed,bam'])('gets tabs if it is CSV, and the input takes a kind of table such as %s', (formats) => {
+    expect(decide('csv', formats)).toMatchObject({ tool: 'csv_to_tabular' });
+  });
+
   it.each<[string, string, NonNullable<Case['origin']>, RegExp]>([
     ['bigwig', 'wig', 'tool', /binary/],
     ['bam', 'tabular', 'tool', /binary/],
