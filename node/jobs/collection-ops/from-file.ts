@@ -74,7 +74,9 @@ function labelsByIdentifier(
   for (const row of rows) {
     const { line, cells } = row;
     if (isExtended ? cells.length < Math.max(from, to) : cells.length !== 2)
-      throw invalidCollectionOpError(`line ${line} of the file has the wrong number of columns (${cells.length})`);
+      throw invalidCollectionOpError(
+        `line ${line} of the file has ${cells.length} column(s) instead of ${isExtended ? Math.max(from, to) : 2}; ${cells.length === 1 ? 'if commas separate them, change its datatype to csv' : 'choose the columns with the old and the new names'}`,
+      );
     const [old = '', label = ''] = getCells(row, [from, to]);
     if (!names.has(old)) continue;
     if ((labels.get(old) ?? label) !== label)
