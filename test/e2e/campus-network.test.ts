@@ -94,6 +94,11 @@ itWithPrograms(
     environment,
   });
   expect(installed.code, installed.stderr).toBe(0);
+  // The wrapper pins an image, and this node has no container engine.
+  const accepted = await runProgramToExit('galaxy-node', ['tool', 'accept', '--all', '--data', folder], {
+    environment,
+  });
+  expect(accepted.code, accepted.stderr).toBe(0);
   const seen = await run('/api/tools', { tool_id: `${new URL(site).host}/repos/ada/look/look/1`, inputs: {} });
   expect(seen).toContain(`https_proxy=http://${proxy.host}\n`);
   expect(seen.split('BEGIN CERTIFICATE').length).toBeGreaterThan(10);

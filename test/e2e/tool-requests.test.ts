@@ -190,10 +190,11 @@ it('converts a compressed alignment for the genome build that it has now', async
   expect((await run('converted', { input })).text).toBe('#chrom\tstart\tend\tstrand\nchr1\t45\t50\t-\n');
 });
 
-it('gives a bundled tool the dataset that release 0.3.0 gave it', async () => {
+it('converts a binary table for a bundled tool that reads text', async () => {
   const { run, upload } = await newHistory();
   const input = await upload(readSample('types.parquet'), 'parquet');
-  expect((await run('Show beginning1', { input })).text).toMatch(/^PAR1/);
+  const [titles] = String(readSample('expected/types.csv')).split('\n');
+  expect((await run('Show beginning1', { input })).text.split('\n')[0]).toBe(titles);
 });
 
 it('gives a job no tabix index if the stored one is for other columns and cannot be rebuilt', async () => {

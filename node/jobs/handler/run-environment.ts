@@ -64,7 +64,8 @@ export function createToolRunFolder(spec: JobRunSpec, work: ToolCommandWorkload,
   const { outputs, links = [] } = work;
   const { folder, localPath } = spec;
   const paths = getJobRunFolderPaths(folder);
-  const command = addProgramChecks(work.command, paths.programFaults);
+  // An interactive tool is stopped by a signal to its programs, which is no crash.
+  const command = work.command.entryPoints ? work.command : addProgramChecks(work.command, paths.programFaults);
   if (localPath !== undefined) {
     // Create the link first, because removing the run finds the shared part through it.
     linkSharedRun(localPath, folder);
