@@ -11,7 +11,7 @@ const HARMLESS_SIGNAL = /^SIG(?:PIPE|CHLD|CONT|STOP|TSTP|TTIN|TTOU|URG|WINCH)$/;
 const SIGNALS_BY_EXIT_CODE = new Map(
   Object.entries(constants.signals)
     .filter(([name]) => !HARMLESS_SIGNAL.test(name))
-    // Of two names for one signal, the first is the usual one.
+    // A signal can have two names, such as SIGABRT and SIGIOT. Reversing the list keeps the first name in the map.
     .reverse()
     .map(([name, number]) => [128 + number, name]),
 );

@@ -59,7 +59,7 @@ export function describeUnpinnedPrograms(programs: readonly UnpinnedProgram[]): 
   return programs.map(describe).join(', ');
 }
 
-/** Returns a clause that says why a tool may not run with these programs, and how that is mended. */
+/** Returns the reason that a tool may not run with these program versions, and the remedy, as a clause. */
 export function describeUnacceptedPrograms(
   { id, confine }: Pick<Tool, 'id' | 'confine'>,
   programs: readonly UnpinnedProgram[],
