@@ -4,7 +4,7 @@
  * cannot be collected throws, so that no later step takes the rest for the whole.
  */
 import { mkdir, rm, stat } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { basename, join } from 'node:path';
 import { getErrnoCode } from '../../../protocol/blobs/disk.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import {
@@ -32,11 +32,8 @@ import {
   type JobRunOutputSpec,
 } from '../run-spec.js';
 import { describeJobOutputError, extraFilesFolder, inspectOutput } from './collect.js';
-import {
-  DISCOVERED_COLLECTION_DEPTH_MAX,
-  DISCOVERED_DATASETS_MAX,
-  EXTRA_FILES_PER_JOB_MAX,
-} from './discovered-list.js';
+import { DISCOVERED_NAME_CHARS_MAX, DiscoveredElementList, getElementIdentifiers } from './discovered-elements.js';
+import { DISCOVERED_DATASETS_MAX, EXTRA_FILES_PER_JOB_MAX } from './discovered-list.js';
 import {
   PROVIDED_METADATA_ANY_OUTPUT_KEY,
   type ToolProvidedFileMetadata,
@@ -49,7 +46,7 @@ export interface DiscoveredOutputs {
   elements: Record<string, { identifiers: string[]; key: string }[]>;
   /** Outputs whose primary file was replaced by the first discovered file, with that file's details. */
   primaries: Map<string, Primary>;
-  /** Messages for the job's owner about matches that are no results. */
+  /** Messages for the job's owner about matches that are no results or no elements. */
   notes: string[];
   /** Files already moved out of the working folder, which `from_work_dir` outputs may also refer to. */
   taken: MovedJobOutputFileTracker;
@@ -73,8 +70,6 @@ interface Match {
   said?: ToolProvidedFileMetadata | undefined;
 }
 
-/** Maximum length of a discovered name, which is displayed and used in URLs and file names. */
-const NAME_MAX = 255;
 const NOTES_MAX = 20;
 /** Maximum number of pattern matching steps for one file name. */
 const NAME_STEPS_MAX = 50_000;
@@ -157,76 +152,57 @@ class DatasetFinder {
   }
 
   async collection(collection: DiscoveredCollectionSpec): Promise<void> {
-    const depth = collection.collectionType.split(':').length;
-    const elements: DiscoveredOutputs['elements'][string] = [];
-    this.result.elements[collection.name] = elements;
-    const seen = new Map<string, string>();
+    const elements = new DiscoveredElementList(collection);
     const own = new Set<string>();
     for (const rule of collection.discover) {
       const matches = await this.matches(rule, collection.name, '[0-9a-f]+');
       // Fail before thousands of files are inspected in vain.
-      assertDatasetCount(new Set(matches.map((match) => identifiersOf(match).join('/'))).size);
+      assertDatasetCount(new Set(matches.map((match) => getElementIdentifiers(match).join('/'))).size);
       for (const match of matches) {
-        if (own.has(match.path)) continue;
-        own.add(match.path);
-        const identifiers = identifiersOf(match);
-        const shown = match.path;
-        if (identifiers.some((one) => one.length > NAME_MAX))
-          throw new Error(`An identifier of ${shown} is longer than the limit of ${NAME_MAX} characters.`);
-        if (
-          identifiers.length !== depth ||
-          depth > DISCOVERED_COLLECTION_DEPTH_MAX ||
-          identifiers.some((one) => one === '')
-        ) {
-          throw new Error(
-            `The identifiers of ${shown} do not fit ${collection.name}, which is a ${collection.collectionType}.`,
-          );
-        }
-        const place = JSON.stringify(identifiers);
-        const first = seen.get(place);
-        // In one folder, such files are forms of one result, of which Galaxy keeps one too. In two, they are samples.
-        if (first !== undefined && dirname(first) !== dirname(shown))
-          throw new Error(
-            `${first} and ${shown} would both be the element ${identifiers.join(', ')} of ${collection.name}.`,
-          );
-        if (first !== undefined) {
-          this.note(`${shown} was skipped: ${collection.name} already has an element ${identifiers.join(', ')}.`);
-          continue;
-        }
-        seen.set(place, shown);
-        const name = match.groups.name ?? match.groups.designation ?? identifiers.at(-1) ?? '';
+        const { path, groups } = match;
+        if (own.has(path)) continue;
+        own.add(path);
+        const identifiers = getElementIdentifiers(match);
+        elements.assertFits(path, identifiers);
         const extension = this.extensionOf(match, rule);
-        const key = await this.addDataset(match, `${collection.name}/${identifiers.join('/')}`, {
-          name,
+        const dataset = await this.addDataset(match, `${collection.name}/${identifiers.join('/')}`, {
+          name: groups.name ?? groups.designation ?? identifiers.at(-1) ?? '',
           extension,
           visible: false,
           genomeBuild: genomeBuildOf(match, rule),
         });
-        if (key !== undefined) elements.push({ identifiers, key });
+        if (dataset === undefined) continue;
+        const format = extension === 'auto' ? (groups.ext ?? '') : extension;
+        const replaced = elements.add({ path, identifiers, format, dataset });
+        if (replaced === undefined) continue;
+        Object.assign(replaced.dataset, { name: basename(replaced.path), visible: true });
+        this.note(`${replaced.path} is a dataset of its own, because ${path} has its place in ${collection.name}.`);
       }
     }
+    this.result.elements[collection.name] = elements.list();
   }
 
   private async addDataset(
     match: Match,
     wanted: string,
     details: { name: string; extension: string; visible: boolean; genomeBuild: string | undefined },
-  ): Promise<string | undefined> {
+  ): Promise<DiscoveredJobOutputFile | undefined> {
     assertDatasetCount(this.result.files.length + 1);
     const file = this.nextFile();
     if (!(await this.take(match, file))) return undefined;
     const key = this.freeKey(wanted.slice(0, 2000));
     const inspection = await inspectOutput(this.deps, { name: key, file, extension: details.extension }, '');
-    this.result.files.push({
+    const dataset = {
       ...inspection,
       ...(await this.described(match, file, inspection)),
       file,
       key,
-      name: details.name.slice(0, NAME_MAX),
+      name: details.name.slice(0, DISCOVERED_NAME_CHARS_MAX),
       visible: details.visible,
-      ...(details.genomeBuild ? { genomeBuild: details.genomeBuild.slice(0, NAME_MAX) } : {}),
-    });
-    return key;
+      ...(details.genomeBuild ? { genomeBuild: details.genomeBuild.slice(0, DISCOVERED_NAME_CHARS_MAX) } : {}),
+    };
+    this.result.files.push(dataset);
+    return dataset;
   }
 
   private async described(
@@ -386,20 +362,6 @@ function datasetIdIn(file: string): string {
 
 function genomeBuildOf({ groups }: Match, rule: DatasetDiscoveryRule): string | undefined {
   return groups.dbkey || rule.genomeBuild;
-}
-
-/**
- * Returns a file's element identifiers: the groups `identifier_0`, `identifier_1`, …, or else its designation or name.
- */
-function identifiersOf({ groups, path }: Match): string[] {
-  const identifiers: string[] = [];
-  for (let level = 0; level < DISCOVERED_COLLECTION_DEPTH_MAX; level++) {
-    const one = groups[`identifier_${level}`];
-    if (one === undefined) break;
-    identifiers.push(one);
-  }
-  if (identifiers.length > 0) return identifiers;
-  return [groups.designation ?? groups.name ?? path.split('/').at(-1) ?? ''];
 }
 
 function orderOf(rule: DatasetDiscoveryRule): (a: Match, b: Match) => number {

@@ -163,13 +163,31 @@ describe('discovered collection elements', () => {
     await expect(discoverForCollections(list('list', pattern))).rejects.toThrow('would both be the element out');
   });
 
-  it('use the first file when identifiers collide', async () => {
-    writeWorkingFiles('a.bed', 'a.txt');
-    const { elements, notes } = await discoverForCollections(
+  it('fail if two files of one format have the same identifiers', async () => {
+    writeWorkingFiles('liver_L1.txt', 'liver_L2.txt');
+    await expect(discoverForCollections(list('list', rule('(?P<designation>[a-z]+)_.*')))).rejects.toThrow(
+      'liver_L1.txt and liver_L2.txt would both be the element liver',
+    );
+  });
+
+  it('are the last of several formats of one result, as in Galaxy, and the others become visible datasets', async () => {
+    writeWorkingFiles('a.bed', 'a.txt', 'b.txt');
+    const { elements, files } = await discoverForCollections(
       list('list', rule('(?P<designation>\\w+)\\.(?P<ext>\\w+)')),
     );
+    const contents = new Map(files.map(({ key, file }) => [key, readFileSync(file, 'utf8')]));
+    expect(elements.c?.map(({ identifiers, key }) => [identifiers, contents.get(key)])).toEqual([
+      [['a'], 'a.txt\n'],
+      [['b'], 'b.txt\n'],
+    ]);
+    expect(files.filter(({ visible }) => visible)).toMatchObject([{ name: 'a.bed', extension: 'bed' }]);
+  });
+
+  it('are not hidden by a staged link with the same identifiers', async () => {
+    writeWorkingFiles('a_trimmed.txt');
+    symlinkSync(import.meta.filename, join(folder, 'working', 'a_raw.txt'));
+    const { elements } = await discoverForCollections(list('list', rule('(?P<designation>[a-z]+)_.*')));
     expect(elements.c).toEqual([{ identifiers: ['a'], key: 'c/a' }]);
-    expect(notes).toEqual(['a.txt was skipped: c already has an element a.']);
   });
 
   it('can get their identifiers from a relative path', async () => {

@@ -1,0 +1,76 @@
+/** Decides which discovered files are the elements of an output collection. Has no side effects. */
+import { dirname } from 'node:path';
+import type { DiscoveredCollectionSpec, DiscoveredJobOutputFile } from '../run-spec.js';
+import { DISCOVERED_COLLECTION_DEPTH_MAX } from './discovered-list.js';
+
+/** Maximum length of a discovered name, which is displayed and used in URLs and file names. */
+export const DISCOVERED_NAME_CHARS_MAX = 255;
+
+interface DiscoveredElement {
+  /** The file's path in the working folder. */
+  path: string;
+  identifiers: string[];
+  /** The datatype, or the file's extension if that names none. */
+  format: string;
+  dataset: DiscoveredJobOutputFile;
+}
+
+export class DiscoveredElementList {
+  /** The files of each element, by its identifiers. The last one is the element, as in Galaxy. */
+  private readonly candidates = new Map<string, DiscoveredElement[]>();
+
+  constructor(private readonly collection: Pick<DiscoveredCollectionSpec, 'name' | 'collectionType'>) {}
+
+  /** @throws if the collection cannot have an element with these identifiers */
+  assertFits(path: string, identifiers: readonly string[]): void {
+    const { name, collectionType } = this.collection;
+    const depth = collectionType.split(':').length;
+    if (identifiers.some((one) => one.length > DISCOVERED_NAME_CHARS_MAX))
+      throw new Error(`An identifier of ${path} is longer than the limit of ${DISCOVERED_NAME_CHARS_MAX} characters.`);
+    if (identifiers.length !== depth || depth > DISCOVERED_COLLECTION_DEPTH_MAX || identifiers.includes(''))
+      throw new Error(`The identifiers of ${path} do not fit ${name}, which is a ${collectionType}.`);
+  }
+
+  /**
+   * Adds an element, and returns the one that it replaces. Only another form of the same result can be replaced, such
+   * as `plot.pdf` by `plot.png`.
+   * @throws if an earlier file with these identifiers is in another folder or has the same format, since the collection
+   * would then lack a sample or a part of one
+   */
+  add(element: DiscoveredElement): DiscoveredElement | undefined {
+    const { path, identifiers, format } = element;
+    const earlier = this.candidates.getOrInsert(JSON.stringify(identifiers), []);
+    const rival = earlier.find((one) => one.format === format || dirname(one.path) !== dirname(path));
+    if (rival !== undefined)
+      throw new Error(
+        `${rival.path} and ${path} would both be the element ${identifiers.join(', ')} of ${this.collection.name}. If the tool names its files after its inputs, give those more distinct names.`,
+      );
+    earlier.push(element);
+    return earlier.at(-2);
+  }
+
+  list(): { identifiers: string[]; key: string }[] {
+    const elements = [...this.candidates.values()].flatMap((files) => files.slice(-1));
+    return elements.map(({ identifiers, dataset }) => ({ identifiers, key: dataset.key }));
+  }
+}
+
+/**
+ * Returns a file's element identifiers: the groups `identifier_0`, `identifier_1`, …, or else its designation or name.
+ */
+export function getElementIdentifiers({
+  groups,
+  path,
+}: {
+  groups: Record<string, string | undefined>;
+  path: string;
+}): string[] {
+  const identifiers: string[] = [];
+  for (let level = 0; level < DISCOVERED_COLLECTION_DEPTH_MAX; level++) {
+    const one = groups[`identifier_${level}`];
+    if (one === undefined) break;
+    identifiers.push(one);
+  }
+  if (identifiers.length > 0) return identifiers;
+  return [groups.designation ?? groups.name ?? path.split('/').at(-1) ?? ''];
+}
