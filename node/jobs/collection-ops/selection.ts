@@ -4,9 +4,9 @@
  * from this list.
  */
 import { type AccountView, getDatasetContent } from '../../../protocol/account/records.js';
+import { DISCOVERED_DATASETS_MAX } from '../../toolbox/outputs/discovery-limit.js';
 import {
   DISCOVERED_COLLECTION_DEPTH_MAX,
-  DISCOVERED_DATASETS_MAX,
   DISCOVERED_OUTPUT_LIST_BYTES_MAX,
   type DiscoveredOutputList,
 } from '../outputs/discovered-list.js';

@@ -13,6 +13,7 @@ import {
   RegexStepLimitError,
   StepLimitedRegex,
 } from '../../toolbox/cheetah/pattern.js';
+import { DISCOVERED_DATASETS_MAX } from '../../toolbox/outputs/discovery-limit.js';
 import type { DatasetDiscoveryRule } from '../../toolbox/tool.js';
 import { type DiskSpaceGuard, isOutOfSpaceError, noopDiskSpaceGuard } from '../disk-space.js';
 import {
@@ -33,7 +34,7 @@ import {
 } from '../run-spec.js';
 import { describeJobOutputError, extraFilesFolder, inspectOutput } from './collect.js';
 import { DISCOVERED_NAME_CHARS_MAX, DiscoveredElementList, getElementIdentifiers } from './discovered-elements.js';
-import { DISCOVERED_DATASETS_MAX, EXTRA_FILES_PER_JOB_MAX } from './discovered-list.js';
+import { EXTRA_FILES_PER_JOB_MAX } from './discovered-list.js';
 import {
   PROVIDED_METADATA_ANY_OUTPUT_KEY,
   type ToolProvidedFileMetadata,

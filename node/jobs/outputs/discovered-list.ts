@@ -24,7 +24,6 @@ import { inputNameTags } from '../rules/name-tags.js';
 
 export {
   DISCOVERED_COLLECTION_DEPTH_MAX,
-  DISCOVERED_DATASETS_MAX,
   DISCOVERED_OUTPUT_LIST_BYTES_MAX,
   type DiscoveredCollectionElement,
   type DiscoveredDataset,

@@ -4,10 +4,9 @@ import { datasetContentFileSchema, datasetContentSchema, type JobOutcome } from 
 import { withoutPeek } from '../../../protocol/account/peeks.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
+import { DISCOVERED_DATASETS_MAX } from '../../toolbox/outputs/discovery-limit.js';
 import { jobErrors } from '../errors.js';
 
-/** Maximum number of datasets that one job may discover. A job with more fails. */
-export const DISCOVERED_DATASETS_MAX = 10_000;
 /** Maximum number of extra files across all outputs of one job. */
 export const EXTRA_FILES_PER_JOB_MAX = 10_000;
 /** Maximum number of files in one dataset: its extra files, its primary file, its index and its large metadata. */

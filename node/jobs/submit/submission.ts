@@ -16,6 +16,7 @@ import {
 import { isUploadJob } from '../../data/datasets/job-state.js';
 import { getJsonByteLength, JOB_OUTCOME_BYTES_MAX } from '../../data/datasets/outcome-size.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
+import { DISCOVERED_DATASETS_MAX } from '../../toolbox/outputs/discovery-limit.js';
 import { jobErrors } from '../errors.js';
 import type {
   ImplicitCollection,
@@ -24,7 +25,7 @@ import type {
   SubmittedJob,
   UploadJobSubmission,
 } from '../job.js';
-import { DISCOVERED_DATASETS_MAX, getDiscoveredDatasetIdSeed } from '../outputs/discovered-list.js';
+import { getDiscoveredDatasetIdSeed } from '../outputs/discovered-list.js';
 import { computeSmallestJobOutcomeBytes } from '../outputs/outcome.js';
 import { getSharedNameTags } from '../rules/name-tags.js';
 

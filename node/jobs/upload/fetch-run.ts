@@ -32,10 +32,10 @@ import {
   type UrlDownloadDeps,
   type UrlDownloadOptions,
 } from '../../remote/download.js';
+import { DISCOVERED_DATASETS_MAX } from '../../toolbox/outputs/discovery-limit.js';
 import { getFreeDiskBytes, InsufficientSpaceError, isOutOfSpaceError, writeWithSpaceCheck } from '../disk-space.js';
 import type { UploadArchiveExtractionOptions } from '../job.js';
 import { describeJobOutputError, failedOutputResult } from '../outputs/collect.js';
-import { DISCOVERED_DATASETS_MAX } from '../outputs/discovered-list.js';
 import {
   getJobRunFolderPaths,
   type JobRunOutputResult,

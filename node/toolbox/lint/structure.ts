@@ -35,6 +35,7 @@ function walk(given: XmlElement, kindName: string, findings: LintFindingCollecto
       near === undefined ? 'Remove the attribute.' : `Did you mean ${near}=?`,
     );
   }
+  if (given.name === 'param') lintDefaultRange(given, findings);
   for (const child of childElements(given)) {
     if (kindName === 'assertions') {
       lintAssertion(child, findings);
@@ -55,6 +56,16 @@ function walk(given: XmlElement, kindName: string, findings: LintFindingCollecto
         near === undefined ? 'Remove the element, or move it to the correct parent.' : `Write <${near}>.`,
       );
     }
+  }
+}
+
+function lintDefaultRange(param: XmlElement, findings: LintFindingCollector): void {
+  const { type, value = '', min = '', max = '' } = param.attributes;
+  if (type !== 'integer' && type !== 'float') return;
+  const number = Number.parseFloat(value);
+  if (number < Number.parseFloat(min) || number > Number.parseFloat(max)) {
+    const problem = `value="${value}" is not between min and max`;
+    findings.add('warning', 'default-range', param, problem, 'Correct it, or users must always enter another value.');
   }
 }
 

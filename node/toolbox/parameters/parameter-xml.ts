@@ -75,10 +75,10 @@ export interface ToolParameterXmlParseOptions {
   check?: boolean;
   /** The words in the tool's output filters. */
   filterWords?: ReadonlySet<string>;
-  rules?: Pick<ToolProfileBehaviour, 'strictDefaults' | 'emptyTextIsNone' | 'dataRefRequired'>;
+  rules?: Pick<ToolProfileBehaviour, 'emptyTextIsNone' | 'dataRefRequired'>;
 }
 
-const LENIENT = { strictDefaults: false, emptyTextIsNone: false, dataRefRequired: false };
+const LENIENT = { emptyTextIsNone: false, dataRefRequired: false };
 
 export function parseInputs(
   parent: XmlElement | undefined,
@@ -296,7 +296,7 @@ function extras(
     }
     case 'integer':
     case 'float':
-      return numberExtras(child, type, rules);
+      return numberExtras(child, type);
     case 'text':
       known.add('option');
       return { ...(value === undefined ? {} : { value }), options: parseStaticOptions(child) };
@@ -333,21 +333,14 @@ function dynamicOf(child: XmlElement): { dynamic?: DynamicSelectOptionsSpec } {
   return dynamic ? { dynamic } : {};
 }
 
-function numberExtras(
-  child: XmlElement,
-  type: 'integer' | 'float',
-  rules: NonNullable<ToolParameterXmlParseOptions['rules']>,
-): Partial<LoadedToolParameter> {
+/** As in Galaxy, a default outside `min` and `max` is rejected only in a request that leaves it unchanged. */
+function numberExtras(child: XmlElement, type: 'integer' | 'float'): Partial<LoadedToolParameter> {
   const { value } = child.attributes;
   const numbers = numberAttributes(child);
   if (value === undefined || value.trim() === '') return numbers;
   const number = parsePythonFloat(value);
   if (Number.isNaN(number) || (type === 'integer' && !Number.isInteger(number))) {
     throw invalidWrapperError(`value="${value}" is not ${type === 'integer' ? 'a whole' : 'a'} number`, child);
-  }
-  const { min = Number.NEGATIVE_INFINITY, max = Number.POSITIVE_INFINITY } = numbers;
-  if (rules.strictDefaults && (number < min || number > max)) {
-    throw invalidWrapperError(`value="${value}" is not between min and max`, child);
   }
   return { ...numbers, value: encodeFloatForJson(number) };
 }

@@ -3,6 +3,7 @@ import { keyError } from '../cheetah/exceptions.js';
 import { defineBuiltin } from '../cheetah/functions.js';
 import { str } from '../cheetah/template.js';
 import { PyObject, type PyValue } from '../cheetah/values.js';
+import { DISCOVERED_DATASETS_MAX } from '../outputs/discovery-limit.js';
 import { sanitizeDatasetName } from '../parameters/sanitizer.js';
 import type { ToolParameterDataLookup } from '../tool.js';
 import { type TemplateDatasetDetailLookups, TemplateUserObject } from './template-values.js';
@@ -60,7 +61,11 @@ export function createGalaxyAppStub({ tables }: ToolParameterDataLookup): PyValu
     security: new FixedObject('security', {
       encode_id: defineBuiltin('encode_id', 'obj_id', ([id = null]) => str(id)),
     }),
-    config: new FixedObject('config', { galaxy_infrastructure_url: GALAXY_URL_FOR_TEMPLATES, output_size_limit: 0 }),
+    config: new FixedObject('config', {
+      galaxy_infrastructure_url: GALAXY_URL_FOR_TEMPLATES,
+      max_discovered_files: DISCOVERED_DATASETS_MAX,
+      output_size_limit: 0,
+    }),
     tool_data_tables: new DataTablesValue(tables),
   });
 }

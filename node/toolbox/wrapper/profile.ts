@@ -27,8 +27,6 @@ export interface ToolProfileBehaviour {
   versionOptional: boolean;
   /** Whether each job gets its own HOME folder. */
   jobHome: boolean;
-  /** Whether an invalid default value of a parameter is a load error. */
-  strictDefaults: boolean;
   /** The Python major version that the templates are written for. */
   python: 2 | 3;
   /** Whether JSON config files use null for an empty selection and a list for multiple values. */
@@ -59,7 +57,6 @@ export const TOOL_PROFILE_BEHAVIOUR_CHANGES: readonly ToolProfileBehaviourChange
   { since: '16.04', name: 'versionOptional', what: 'a tool must declare its version' },
   { since: '16.04', name: 'stderrIsFailure', what: 'an exit code other than 0 is a failure, output on stderr is not' },
   { since: '18.01', name: 'jobHome', what: 'each job has its own home folder' },
-  { since: '18.09', name: 'strictDefaults', what: 'an invalid default value is an error' },
   { since: '19.05', name: 'python', what: 'templates are Python 3' },
   { since: '20.05', name: 'typedJson', what: 'JSON config files use null and lists' },
   { since: '20.09', name: 'strictShell', what: 'the command stops at the first step that fails (set -e)' },
@@ -106,7 +103,6 @@ export function resolveToolProfileBehaviour(
     findsPrimaryFiles: !has('extra-files'),
     versionOptional: !has('versionOptional'),
     jobHome: has('jobHome'),
-    strictDefaults: has('strictDefaults'),
     python: pythonOf(pythonVersion, has('python') ? 3 : 2, spot),
     typedJson: has('typedJson'),
     strictShell: has('strictShell'),

@@ -17,7 +17,6 @@ describe('each profile change', () => {
     ['16.04', '16.01', 'interpreter', true, false],
     ['16.04', '16.01', 'versionOptional', true, false],
     ['18.01', '17.09', 'jobHome', false, true],
-    ['18.09', '18.05', 'strictDefaults', false, true],
     ['19.05', '19.01', 'python', 2, 3],
     ['20.05', '20.01', 'typedJson', false, true],
     ['20.09', '20.05', 'strictShell', false, true],

@@ -44,6 +44,12 @@ describe('defaults', () => {
     [param('data_column', 'force_select="false"'), 'None'],
   ])('of %s', async (inputs, expected) => expect(await render('$x', inputs)).toBe(expected));
 
+  it('outside their limits let the wrapper load, and fail only a request that keeps them', async () => {
+    const wrapper = { command: 'x', inputs: param('integer', 'value="0" min="1"'), attributes: 'profile="23.2"' };
+    expect(await getRequestErrors(wrapper, { x: 5 })).toEqual({});
+    expect(await getRequestErrors(wrapper, {})).toHaveProperty('x');
+  });
+
   it('do not change to make a request valid', async () => {
     const several = select('multiple="true" optional="false" value="b"', 'a', 'b');
     expect(await getRequestErrors({ command: 'x', inputs: several }, {})).toHaveProperty('x');

@@ -87,6 +87,7 @@ it("exposes only a sanitized subset of Galaxy's server objects", async () => {
   expect(await render('$__app__.config.galaxy_infrastructure_url $__galaxy_url__')).toBe(
     'http://localhost:8080 http://localhost:8080',
   );
+  expect(await render('$__app__.config.max_discovered_files')).toBe('10000');
   await expect(render('$__app__.config.id_secret')).rejects.toThrow("cannot find 'id_secret'");
 });
 
