@@ -167,7 +167,7 @@ class DatasetFinder {
         elements.assertFits(path, identifiers);
         const extension = this.extensionOf(match, rule);
         const dataset = await this.addDataset(match, `${collection.name}/${identifiers.join('/')}`, {
-          name: groups.name ?? groups.designation ?? identifiers.at(-1) ?? '',
+          name: groups.name || groups.designation || identifiers.at(-1) || basename(path),
           extension,
           visible: false,
           genomeBuild: genomeBuildOf(match, rule),

@@ -24,10 +24,11 @@ export class DiscoveredElementList {
   /** @throws if the collection cannot have an element with these identifiers */
   assertFits(path: string, identifiers: readonly string[]): void {
     const { name, collectionType } = this.collection;
-    const depth = collectionType.split(':').length;
+    const levels = collectionType.split(':');
     if (identifiers.some((one) => one.length > DISCOVERED_NAME_CHARS_MAX))
       throw new Error(`An identifier of ${path} is longer than the limit of ${DISCOVERED_NAME_CHARS_MAX} characters.`);
-    if (identifiers.length !== depth || depth > DISCOVERED_COLLECTION_DEPTH_MAX || identifiers.includes(''))
+    const lacksMate = identifiers.some((one, level) => one === '' && levels[level] !== 'list');
+    if (identifiers.length !== levels.length || levels.length > DISCOVERED_COLLECTION_DEPTH_MAX || lacksMate)
       throw new Error(`The identifiers of ${path} do not fit ${name}, which is a ${collectionType}.`);
   }
 
@@ -51,8 +52,29 @@ export class DiscoveredElementList {
 
   list(): { identifiers: string[]; key: string }[] {
     const elements = [...this.candidates.values()].flatMap((files) => files.slice(-1));
-    return elements.map(({ identifiers, dataset }) => ({ identifiers, key: dataset.key }));
+    const fill = createEmptyIdentifierFiller(elements.map(({ identifiers }) => identifiers));
+    return elements.map(({ identifiers, dataset }) => ({ identifiers: fill(identifiers), key: dataset.key }));
   }
+}
+
+/**
+ * Returns a function that replaces an empty identifier with its position in its list, as Galaxy does. A tool that splits
+ * a table by a column produces one for the rows that have no value there.
+ */
+function createEmptyIdentifierFiller(all: readonly string[][]): (identifiers: readonly string[]) => string[] {
+  const getListKey = (identifiers: readonly string[], level: number) => JSON.stringify(identifiers.slice(0, level));
+  const lists = new Map<string, Set<string>>();
+  for (const identifiers of all)
+    for (const [level, one] of identifiers.entries())
+      lists.getOrInsert(getListKey(identifiers, level), new Set()).add(one);
+  const replacements = new Map<string, string>();
+  for (const [key, used] of lists) {
+    let replacement = String([...used].indexOf(''));
+    while (used.has(replacement)) replacement += '_';
+    replacements.set(key, replacement);
+  }
+  return (identifiers) =>
+    identifiers.map((one, level) => one || (replacements.get(getListKey(identifiers, level)) ?? one));
 }
 
 /**

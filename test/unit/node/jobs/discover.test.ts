@@ -183,6 +183,15 @@ describe('discovered collection elements', () => {
     expect(files.filter(({ visible }) => visible)).toMatchObject([{ name: 'a.bed', extension: 'bed' }]);
   });
 
+  it.each([
+    ['as in Galaxy', '1', '0'],
+    ['and a suffix if another element has that name', '0', '0_'],
+  ])('without a name get their position, %s', async (_, other, expected) => {
+    writeWorkingFiles('.txt', `${other}.txt`);
+    const { elements } = await discoverForCollections(list('list', rule('(?P<name>.*)\\.(?P<ext>\\w+)')));
+    expect(elements.c?.map(({ identifiers }) => identifiers)).toEqual([[expected], [other]]);
+  });
+
   it('are not hidden by a staged link with the same identifiers', async () => {
     writeWorkingFiles('a_trimmed.txt');
     symlinkSync(import.meta.filename, join(folder, 'working', 'a_raw.txt'));
