@@ -1,4 +1,4 @@
-/** Runs the table tools on a node of this build and on one of release 0.2.0, and compares their time and memory. */
+/** Runs the table tools on a node of this build and on one of release 0.6.0, and compares their time and memory. */
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
@@ -7,8 +7,9 @@ import { join } from 'node:path';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { killAllPrograms, scratchFolder, spawnProgram } from '../support/processes.js';
 import { buildNodeStartArguments, signUpTestUser } from '../support/stand-alone.js';
-import { ensureReleaseBuilt } from '../support/upgrade/built-release.js';
+import { ensureReleaseBundled } from './bundled-release.js';
 import { requireProcFilesystem } from './grow/node-process.js';
+import { startCpuCounter } from './process-tree.js';
 import { type BenchResultRow, BenchResults } from './rows.js';
 import { asDatasetInput, BenchAccount } from './server/account.js';
 import { GalaxyClient } from './server/client.js';
@@ -17,7 +18,7 @@ import { JobProcessSampler } from './tables/job-sampler.js';
 import { measureTableStarts } from './tables/start.js';
 import { findExecutableInPath } from './transfer/programs.js';
 
-const RELEASE = '0.2.0';
+const RELEASE = '0.6.0';
 
 export interface TablesBenchOptions {
   runs: number;
@@ -34,14 +35,14 @@ export async function benchTables(options: TablesBenchOptions): Promise<BenchRes
   requireProcFilesystem();
   const cases = Object.entries(TABLE_CASES).filter(([name]) => only.includes(name));
   if (cases.some(([, { tool }]) => tool === 'Grouping1') && !findExecutableInPath('datamash')) {
-    throw new Error(`Group needs datamash in release ${RELEASE}. Install it, or choose other cases with --only.`);
+    throw new Error(`The expected result of Group needs datamash. Install it, or choose other cases with --only.`);
   }
   const scratch = scratchFolder('galaxy-bench-tables-');
   try {
     say('starting the tools on two lines');
     const starts = await measureTableStarts(scratch.path, options);
     say(`starting this build and release ${RELEASE}`);
-    const release = await startNode(join(scratch.path, 'release'), options, ensureReleaseBuilt(RELEASE));
+    const release = await startNode(join(scratch.path, 'release'), options, ensureReleaseBundled(RELEASE));
     const ours = await startNode(join(scratch.path, 'ours'), options);
     for (const table of new Set(cases.flatMap(([, { tables }]) => Object.values(tables)))) {
       say(`uploading the table "${table}"`);
@@ -57,13 +58,15 @@ export async function benchTables(options: TablesBenchOptions): Promise<BenchRes
         say(`run ${run} of ${runs}: ${name}`);
         const [now, then] = [await ours.run(one), await release.run(one)];
         if (now.sha256 !== expected.sha256) throw new Error(`The result of ${name} differs from: ${one.expected}`);
-        // The release orders ties differently from Galaxy, so only the size of its result can be compared.
         if (then.bytes !== expected.bytes) throw new Error(`The result of ${name} has the wrong size in ${RELEASE}.`);
         say(`  ${describeRun(now)}; release: ${describeRun(then)}`);
         note('time', 's', now.jobMs / 1000);
         note('release_time', 's', then.jobMs / 1000);
         note('time_ratio', 'ratio', now.jobMs / then.jobMs);
         note('tool_ratio', 'ratio', now.toolMs / then.toolMs);
+        note('cpu', 's', now.cpuMs / 1000);
+        note('release_cpu', 's', then.cpuMs / 1000);
+        note('cpu_ratio', 'ratio', now.cpuMs / then.cpuMs);
         note('rss', 'MB', now.peakMb);
         note('release_rss', 'MB', then.peakMb);
       }
@@ -77,13 +80,18 @@ export async function benchTables(options: TablesBenchOptions): Promise<BenchRes
   }
 }
 
-function describeRun({ jobMs, toolMs, peakMb }: Record<'jobMs' | 'toolMs' | 'peakMb', number>): string {
-  return `${(jobMs / 1000).toFixed(1)} s (tool ${(toolMs / 1000).toFixed(1)} s), ${Math.round(peakMb)} MB`;
+function describeRun({
+  jobMs,
+  toolMs,
+  cpuMs,
+  peakMb,
+}: Record<'jobMs' | 'toolMs' | 'cpuMs' | 'peakMb', number>): string {
+  return `${(jobMs / 1000).toFixed(1)} s (tool ${(toolMs / 1000).toFixed(1)} s, CPU ${(cpuMs / 1000).toFixed(1)} s), ${Math.round(peakMb)} MB`;
 }
 
 async function startNode(folder: string, { timeoutMs, signal }: TablesBenchOptions, packageFolder?: string) {
   const sampler = new JobProcessSampler(folder);
-  const { url } = await spawnProgram('galaxy-node', buildNodeStartArguments({ folder, listen: '127.0.1.95' }), {
+  const { url, pid } = await spawnProgram('galaxy-node', buildNodeStartArguments({ folder, listen: '127.0.1.95' }), {
     packageFolder,
   }).ready;
   const { visitor, history } = await signUpTestUser(url, 'ada');
@@ -101,12 +109,18 @@ async function startNode(folder: string, { timeoutMs, signal }: TablesBenchOptio
       const datasets = Object.fromEntries(Object.entries(tables).map(([name, table]) => [name, uploaded.get(table)]));
       const target = await account.createHistory();
       try {
+        const readCpuMs = startCpuCounter([pid]);
         const start = systemClock.monotonic();
         const { result, ...usage } = await sampler.during(() =>
           account.runTool(target, tool, { ...datasets, ...inputs }),
         );
         const jobMs = systemClock.monotonic() - start;
-        return { jobMs, ...usage, ...(await account.client.download(result, 'tabular', summarise)) };
+        return {
+          jobMs,
+          cpuMs: readCpuMs(),
+          ...usage,
+          ...(await account.client.download(result, 'tabular', summarise)),
+        };
       } catch (error) {
         // A job outlives its node unless it is cancelled.
         await account.cleanUp();

@@ -44,7 +44,7 @@ export function addComparisonBenchmarks(program: Command): void {
     );
 
   addBenchmark(program, 'tables')
-    .description('Compare the time and memory of Filter, Group, Join, Sort and Cut with those of release 0.2.0.')
+    .description('Compare the time and memory of Filter, Group, Join, Sort and Cut with those of release 0.6.0.')
     .option('--lines <count>', 'lines of the table', parseCountUpTo(100_000_000), 10_000_000)
     .option('--padding <bytes>', 'width of its last column', parseCountUpTo(1_000_000), 1)
     .addOption(timeoutOption())
