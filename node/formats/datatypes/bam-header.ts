@@ -5,8 +5,6 @@
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { replaceControlCharacters } from '../../../protocol/runtime/text/text.js';
 
-/** Number of bytes to decompress at first, which hold most BAM headers. */
-export const BAM_HEADER_READ_BYTES = 1024 * 1024;
 const MAGIC = Buffer.from('BAM\u0001', 'latin1');
 
 /**

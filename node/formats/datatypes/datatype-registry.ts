@@ -42,7 +42,7 @@ export function createDatatypes(
       const base = get(decided)?.base ?? decided;
       const kind = { extension: base, lineage: lineage(stripCompressionSuffix(base.toLowerCase())) };
       const found = await inspectFile(file, kind, limits);
-      const header = found.state === 'ok' && (await detectHeaderMetadata(file, kind.lineage, found.metadata));
+      const header = found.state === 'ok' && (await detectHeaderMetadata(file, kind.lineage));
       const { logged, large } = splitMetadata({ ...found.metadata, ...header });
       const seen = {
         ...found,

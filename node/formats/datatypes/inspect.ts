@@ -10,7 +10,6 @@ import { getBinaryPeek } from '../../../protocol/account/peeks.js';
 import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
 import { decompressFile, type StreamCompression, underestimateGunzippedSize } from '../archives/decompress.js';
 import { UnreadableArchiveError } from '../archives/unreadable-archive-error.js';
-import { BAM_HEADER_READ_BYTES, bamMetadata } from './bam-header.js';
 import { buildBlurb } from './blurb.js';
 import { type DelimitedTextFormat, detectColumnMetadata } from './columns.js';
 import type { DatasetFileInspectionResult, FileLineCountingLimits } from './datatypes.js';
@@ -40,7 +39,6 @@ import {
   detectTextEncoding,
   transcodeToUtf8,
 } from './text-encoding.js';
-import { parseVcfHeaderMetadata } from './vcf-header.js';
 
 export { stripCompressionSuffix };
 
@@ -71,11 +69,6 @@ export async function inspectFile(
   const { extension } = kind;
   if (size === 0) return { extension, state: 'empty', peek: '', blurb: 'empty', metadata: {} };
   const is = (type: string) => kind.lineage.includes(type);
-  if (extension === 'bam' || extension.endsWith('.bam')) {
-    const header = await readDecompressedPrefix(file, 'gzip', BAM_HEADER_READ_BYTES).catch(() => undefined);
-    const metadata = header ? bamMetadata(header.bytes) : {};
-    return { extension, state: 'ok', peek: getBinaryPeek(extension), blurb: formatGalaxySize(size), metadata };
-  }
   const base = stripCompressionSuffix(extension);
   const packing = base === extension ? undefined : await detectFileCompression(file);
   const prefix = await readStart(file, packing, PEEK_PREFIX_BYTES);
@@ -90,6 +83,8 @@ export async function inspectFile(
   const comment = is('sam') ? '@' : '#';
   const { counts, fault } = await countLines(file, { packing, form, size, comment, whole }, options);
   const metadata: JsonObject = {};
+  // Concatenate would have to decompress the whole file to learn this.
+  if (packing && counts?.isEnded && form.encoding === 'utf-8') metadata.ends_with_newline = true;
   if (counts) {
     metadata.data_lines = counts.lines - counts.comments - counts.blanks;
     if (table) metadata.comment_lines = counts.comments;
@@ -109,7 +104,6 @@ export async function inspectFile(
   if (is('sra_manifest.tabular')) metadata.comment_lines = 1;
   const bytesMax = Math.min(options.decompressedBytesMax, packing === 'bzip2' ? BZIP2_COUNTED_BYTES : Infinity);
   Object.assign(metadata, await detectTextMetadata({ file, packing, form, bytesMax }, kind.lineage, metadata));
-  if (is('vcf')) Object.assign(metadata, parseVcfHeaderMetadata(text));
   if (is('bed')) Object.assign(metadata, bedColumns(Number(metadata.columns ?? 3)));
   else if (is('interval')) Object.assign(metadata, detectIntervalColumns(text));
   const peek = getTextPeek(text);

@@ -7,6 +7,8 @@ export interface LineCounts {
   blanks: number;
   /** Lines that begin with `>`. */
   headers: number;
+  /** Whether the last line ends with a line feed. A scan of an earlier release does not say. */
+  isEnded?: boolean;
 }
 
 /** The counts of a whole file that was read as UTF-8 without a byte-order mark, before its datatype was known. */
@@ -65,6 +67,7 @@ export class LineCounter {
       comments: this.countStartingWith(this.comment),
       blanks: this.blanks + (this.within === 'blank' ? 1 : 0),
       headers: this.countStartingWith('>'),
+      isEnded: this.within === 'start',
     };
   }
 

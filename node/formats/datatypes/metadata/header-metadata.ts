@@ -10,16 +10,12 @@ import { parseVcfHeaderMetadata } from '../vcf-header.js';
 const START_BYTES = [2 ** 18, 2 ** 21, 2 ** 24, 2 ** 26];
 
 /**
- * Returns the fields of a header that `known` lacks, and none if the header is damaged or too long.
+ * Returns the fields of a header, and none if it is damaged or too long.
  * @param lineage The datatype and its ancestors
  */
-export async function detectHeaderMetadata(
-  file: string,
-  lineage: readonly string[],
-  known: JsonObject,
-): Promise<JsonObject> {
+export async function detectHeaderMetadata(file: string, lineage: readonly string[]): Promise<JsonObject> {
   const parse = findParser(lineage);
-  if (parse === undefined || 'reference_names' in known || 'sample_names' in known) return {};
+  if (parse === undefined) return {};
   const packing = detectCompression((await readLeadingFileBytes(file, COMPRESSION_HEAD_BYTES)).bytes);
   if (packing === 'xz') return {};
   for (const bytesMax of START_BYTES) {

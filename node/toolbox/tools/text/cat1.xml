@@ -12,7 +12,8 @@
   <command><![CDATA[
 sh '$__tool_directory__/concatenate.sh'
 #for $one in [$input1] + [$query.input2 for $query in $queries]
-  ${str('text' if $one.is_of_type('txt') or $one.ext.endswith(('.gz', '.bz2')) else 'binary')} '$one'
+  #set $is_text = $one.is_of_type('txt') or $one.ext.endswith(('.gz', '.bz2'))
+  ${str('check' if $is_text and not $one.metadata.ends_with_newline else 'copy')} '$one'
 #end for
 > '$out_file1'
   ]]></command>

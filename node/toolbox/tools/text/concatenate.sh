@@ -1,4 +1,4 @@
-# Usage: concatenate.sh KIND FILE [KIND FILE]..., where KIND is "text" for a datatype that may hold lines.
+# Usage: concatenate.sh KIND FILE [KIND FILE]..., where KIND is "check" if the file may end within a line.
 # Concatenates files, converting each to the compression of the first. Files that already match are appended unchanged,
 # because gzip and bzip2 read concatenated streams as one.
 set -e
@@ -46,7 +46,7 @@ while [ $# -gt 0 ]; do
     file=unpacked.tmp found=none
   fi
   if [ "$found" = "$wanted" ]; then cat -- "$file"; else pack < "$file"; fi
-  if [ $# -gt 0 ] && [ "$kind" = text ]; then
+  if [ $# -gt 0 ] && [ "$kind" = check ]; then
     read_end "$file" "$found"
     if ends_within_line; then is_line_open=yes; fi
   fi

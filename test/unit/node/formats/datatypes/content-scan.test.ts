@@ -42,6 +42,7 @@ it('counts lines and finds invalid UTF-8 wherever the chunks end', async () => {
         comments: count(/^#/),
         headers: count(/^>/),
         blanks: count(/^\s*$/),
+        isEnded: count(/[^\n]$/) === 0,
       });
       expect(lines.notUtf8InLine ?? 0).toBe(1 + all.findIndex((line) => /\xc3(?!\xa9)|(?<!\xc3)\xa9/.test(line)));
     }),

@@ -283,6 +283,12 @@ describe('inspection reports', () => {
     expect((await datatypes.inspect(await file('a\n'.repeat(600_000)), 'txt')).blurb).toBe('600,000 lines');
   });
 
+  it('that compressed text ends with a newline, only if it does', async () => {
+    const inspect = async (text: string) => (await datatypes.inspect(await file(gzipSync(text)), 'fasta.gz')).metadata;
+    expect(await inspect('>a\nT\n')).toHaveProperty('ends_with_newline', true);
+    expect(await inspect('>a\nT')).not.toHaveProperty('ends_with_newline');
+  });
+
   it('the size instead of counts when a gzip file exceeds the decompression limit', async () => {
     const small = createDatatypes({ countedBytesMax: 1e9, decompressedBytesMax: 1000 });
     const compressed = gzipSync(FASTQ.repeat(1000));
