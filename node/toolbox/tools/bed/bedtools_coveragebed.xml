@@ -10,9 +10,16 @@
     </edam_operations>
   </expand>
   <expand macro="bedtools_requirements"/>
+  <required_files>
+    <include path="strands.awk"/>
+  </required_files>
   <command detect_errors="exit_code"><![CDATA[
 #set $datasets = [$inputA] + [$one for $one in $inputB]
 @PROVIDE_INTERVALS@
+#if str($strand) != ''
+#set $needs_all_strands = False
+@REQUIRE_STRANDS@
+#end if
 bedtools coverage -a $files[0] -b ${' '.join($files[1:])}
 $report $split $strand
 @FRACTIONS@

@@ -10,6 +10,9 @@
     </edam_operations>
   </expand>
   <expand macro="bedtools_requirements"/>
+  <required_files>
+    <include path="strands.awk"/>
+  </required_files>
   <command detect_errors="exit_code"><![CDATA[
 #if str($reduce_or_iterate.selector) == 'iterate'
 #set $datasets = [$inputA, $reduce_or_iterate.inputB]
@@ -17,6 +20,10 @@
 #set $datasets = [$inputA] + [$one for $one in $reduce_or_iterate.inputB]
 #end if
 @PROVIDE_INTERVALS@
+#if str($strand) != ''
+#set $needs_all_strands = False
+@REQUIRE_STRANDS@
+#end if
 bedtools intersect -a $files[0] -b ${' '.join($files[1:])}
 #if str($reduce_or_iterate.selector) == 'reduce'
   #if str($reduce_or_iterate.names) == 'true'

@@ -7,7 +7,9 @@
 #for $number, $dataset in enumerate($datasets)
   #set $file = 'input_%d' % ($number + 1)
   #silent $files.append($file)
-  #if $dataset.is_of_type('interval', 'customtrack')
+## A BED file with a row of titles is detected as a plain table.
+  #set $is_table = $dataset.ext in ('tabular', 'tsv') and str($dataset.metadata.column_types).split(',')[1:3] == ['int', 'int']
+  #if $is_table or $dataset.is_of_type('interval', 'customtrack')
 ## grep is several times faster than awk, and most files need no copy. bedtools itself rejects a start after its end.
 if LC_ALL=C grep -qvE "\$(printf '^([^\t"\# \357]+\t[0-9]+\t[0-9]+(\t[^"]*[^" \t\r])?|\#.*)\$')" '$dataset';
 then bed_records '$dataset' $file -header; else ln -s '$dataset' $file; fi &&
@@ -15,6 +17,15 @@ then bed_records '$dataset' $file -header; else ln -s '$dataset' $file; fi &&
 LC_ALL=C awk '/^(\#\#FASTA|>)/ { exit } NF' '$dataset' > $file &&
   #else
 ln -s '$dataset' $file &&
+  #end if
+#end for
+  ]]></token>
+  <!-- After @PROVIDE_INTERVALS@, for a job that goes by strand. bedtools silently leaves out an interval without one.
+       Fails if a dataset has only such intervals or, with $needs_all_strands, any. -->
+  <token name="@REQUIRE_STRANDS@"><![CDATA[
+#for $dataset, $file in zip($datasets, $files)
+  #if $dataset.is_of_type('txt')
+LC_ALL=C awk -v needs_all=${1 if $needs_all_strands else 0} -f '$__tool_directory__/strands.awk' $file &&
   #end if
 #end for
   ]]></token>

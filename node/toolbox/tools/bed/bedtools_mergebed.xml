@@ -10,6 +10,9 @@
     </edam_operations>
   </expand>
   <expand macro="bedtools_requirements"/>
+  <required_files>
+    <include path="strands.awk"/>
+  </required_files>
   <command detect_errors="exit_code"><![CDATA[
 @PIPEFAIL@
 #set $columns = [str($one.col) for $one in $c_and_o_argument_repeat]
@@ -17,6 +20,10 @@
 #set $verbs = [str($one.operation) for $one in $c_and_o_argument_repeat]
 #set $datasets = [$input]
 @PROVIDE_INTERVALS@
+#if str($strand) != ''
+#set $needs_all_strands = str($strand) == 'both'
+@REQUIRE_STRANDS@
+#end if
 #if str($sort) == 'true' and not $input.is_of_type('bam')
 bedtools sort -header -i $files[0] | bedtools merge -i stdin
 #else
