@@ -270,6 +270,8 @@ interface NumberColumn {
   /** Its first number whose point may group thousands, and whether one has several such points. */
   grouped?: { line: number; cell: string };
   hasMillions: boolean;
+  /** Whether it has a number such as `1.234,5`, which shows that the table groups thousands with points. */
+  hasPointAndComma: boolean;
 }
 
 function surveyNumbers(body: readonly TableRecord[]): { columns: NumberColumn[]; hasPoints: boolean } {
@@ -284,12 +286,19 @@ function surveyNumbers(body: readonly TableRecord[]): { columns: NumberColumn[];
         hasComma: false,
         isCertain: false,
         hasMillions: false,
+        hasPointAndComma: false,
       };
       const column = columns[index];
       if (COMMA_NUMBER.test(cell)) {
         column.numbers += 1;
         column.hasComma = true;
         column.isCertain ||= DECIMAL_MARKS.test(cell) && !COMMA_GROUPED.test(cell);
+        column.hasPointAndComma ||= cell.includes('.');
+      } else if (SPACE_GROUPED.test(cell) && cell.includes(',')) {
+        column.numbers += 1;
+        column.hasComma = true;
+        // A plain space may separate the items of a list.
+        column.isCertain ||= !cell.includes(' ');
       } else if (POINT_GROUPED.test(cell)) {
         column.numbers += 1;
         column.grouped ??= { line, cell };
@@ -313,7 +322,7 @@ function findDecimalCommas(
   // Two of three signs must agree. Spreadsheets use semicolons where the comma is the decimal mark.
   const signs = [
     delimiter === ';',
-    !hasPoints && (delimiter === ';' || !doubtful),
+    !hasPoints && (delimiter === ';' || !doubtful || numeric.some(({ hasPointAndComma }) => hasPointAndComma)),
     numeric.some(({ isCertain }) => isCertain),
   ];
   if (signs.filter(Boolean).length < 2) return { decimalColumns: [], hasDecimalCommas: false, ambiguous: undefined };

@@ -175,9 +175,10 @@ function checkNumericColumns(text: string, truncated: boolean): string[] {
       else if (type !== undefined && column.odd.length <= ODD_MAX) column.odd.push({ row, field });
     }
   }
-  if (names?.length === 1 && last.length > 1) {
+  // A spreadsheet fills the line of a title with empty cells.
+  if (names?.[0] && last.length > 1 && names.slice(1).every((name) => name === '' && last.length > 2)) {
     return [
-      `Row 1 (${quote(names[0] ?? '')}) has only one column, unlike the other rows, and tools will read it as data. Remove that row.`,
+      `Row 1 (${quote(names[0])}) has only one column, unlike the other rows, and tools will read it as data. Remove that row.`,
     ];
   }
   const total = truncated ? undefined : last.find((field) => TOTAL.test(field));

@@ -188,6 +188,10 @@ export function createToolParameterDataLookup(
   };
   return {
     isUpload: ({ job = '' }) => isUploadJob(view.get('job', job) ?? { tool: '' }),
+    isToolOutput: ({ job = '' }) => {
+      const producer = view.get('job', job);
+      return producer !== undefined && !isUploadJob(producer);
+    },
     historyId,
     pausesOnFailedInputs,
     tables: cacheTables(tables),

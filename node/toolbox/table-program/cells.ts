@@ -1,10 +1,16 @@
-/** Classifies the cells that are not plain numbers: missing values, column titles and numbers with commas. */
-import { quoteExcerptForMessage } from './lines.js';
+/** Classifies the cells that are not plain numbers: missing values, column titles and misspelt numbers. */
+import { decodeByteString, quoteExcerptForMessage } from './lines.js';
 import { parseFloatCell } from './numbers.js';
 
-const MISSING_VALUE = /^[^\w\x80-\xff]*(?:(?:n\W?[ad]|nan|none|null|missing|unknown|fail(?:ed)?|error)\W*)?$/i;
-/** A decimal comma, or commas between thousands. */
-const COMMA_NUMBER = /^\s*[-+]?(?:\d[\d.]*,\d+(?:e[-+]?\d+)?|\d{1,3}(?:,\d{3})+(?:\.\d+)?)\s*$/i;
+const MISSING_VALUE =
+  /^[^\w\x80-\xff]*(?:(?:n\W?[ad]|nan|none|null|missing|unknown|fail(?:ed)?|error|#(?:div\/0|value|num|ref|name))\W*)?$/i;
+/** The ways in which spreadsheets and documents show numbers. `1,234` and `1 234` have two readings each. */
+const MISSPELLINGS: readonly [pattern: RegExp, feature: string][] = [
+  [/^[-+]?(?:\d[\d.]*,\d+(?:e[-+]?\d+)?|\d{1,3}(?:,\d{3})+(?:\.\d+)?)$/i, 'a comma'],
+  [/^[-+]?[1-9]\d{0,2}(?:(?:[ '’]\d{3})+(?:[.,]\d+)?|(?:\.\d{3}){2,})$/, 'separators between thousands'],
+  [/^(?:[−–]\d[\d.,]*(?:e[-+−–]?\d+)?|-?\d[\d.,]*e[−–]\d+)$/i, 'a typographic minus sign'],
+  [/^(?:\(\d[\d.,]*\)|\d[\d.,]*-)$/, 'brackets or a final minus sign'],
+];
 const QUALIFIED_NUMBER = /^(?:[<>]=? ?[-+]?[\d.]+(?:e[-+]?\d+)?|[-+]?[\d.]+ ?%)$/i;
 const SAMPLE_CELLS = 1000;
 
@@ -21,13 +27,21 @@ export function isTitle(cell: string): boolean {
   return parseFloatCell(cell) === undefined && !isMissingValue(cell) && /^\D*?[a-z]/i.test(cell);
 }
 
-/** `1,234` has two readings, and neither skipping the cell nor reading it as 1 is right. */
-export function isCommaNumber(cell: string): boolean {
-  return COMMA_NUMBER.test(cell);
+function findMisspelling(cell: string): string | undefined {
+  const text = decodeByteString(cell).trim();
+  // No-break and narrow spaces become plain ones.
+  const plain = text.normalize('NFKC');
+  const found = MISSPELLINGS.find(([pattern]) => pattern.test(plain))?.[1];
+  return found ?? (/^[-+.\d\uff0b-\uff19]+$/.test(text) && plain !== text ? 'full-width characters' : undefined);
 }
 
-export function describeCommaNumber(cell: string, column: number): string {
-  return `${quoteExcerptForMessage(cell)} in column ${column} is not a number, because it has a comma. Write numbers with a decimal point, and without separators between thousands.`;
+/** Returns a message if a person would read a cell as a number that programs cannot. Skipping or cutting it is wrong. */
+export function explainMisspeltNumber(cell: string, column: number): string | undefined {
+  const misspelling = findMisspelling(cell);
+  return (
+    misspelling &&
+    `${quoteExcerptForMessage(cell)} in column ${column} is not a number, because it has ${misspelling}. Write numbers as in -1234.5, with a decimal point and without separators between thousands.`
+  );
 }
 
 /** Whether text outnumbers the numbers among the first cells of a column. Missing values count as neither. */
@@ -36,7 +50,7 @@ export function isMostlyText(cells: Iterable<string | undefined>): boolean {
   let numbers = 0;
   for (const cell of cells) {
     if (cell === undefined || isMissingValue(cell)) continue;
-    if (parseFloatCell(cell) !== undefined || isCommaNumber(cell) || QUALIFIED_NUMBER.test(cell)) numbers += 1;
+    if (parseFloatCell(cell) !== undefined || findMisspelling(cell) || QUALIFIED_NUMBER.test(cell)) numbers += 1;
     else texts += 1;
     if (texts + numbers === SAMPLE_CELLS) break;
   }

@@ -15,7 +15,7 @@ export function writeCleanTable(input: string, out: LineWriter, isCsv: boolean, 
   if (dialect.ambiguous) {
     const { line, cell } = dialect.ambiguous;
     throw new Error(
-      `In a table with semicolons, the point of ${cell} in line ${line} may be a decimal mark or a thousands separator. Save the table without thousands separators and with decimal commas, or with tabs, and upload it again.`,
+      `In a table with semicolons or decimal commas, the point of ${cell} in line ${line} may be a decimal mark or a thousands separator. Save the table with one decimal mark and without thousands separators, and upload it again.`,
     );
   }
   let emptyRows = 0;

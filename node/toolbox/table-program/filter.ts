@@ -49,7 +49,7 @@ export function runFilterTool(
       judged += 1;
       return isTruthy(result);
     }
-    condition.rejectCommaNumbers(line, number);
+    condition.rejectMisspeltNumbers(line, number);
     const isFirst = headerLines === 0 && judged + invalid.count === 0;
     const isHeader = isFirst && condition.uses.every(({ column }) => isTitle(getTabularCell(line, column) ?? ''));
     if (!isHeader && !FORMAT_HEADER.test(line)) invalidData.add(number, line, result.reason);

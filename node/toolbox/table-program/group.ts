@@ -1,14 +1,16 @@
 /** Group (`Grouping1`): sorts a table, and aggregates one group at a time. */
 
 import { randomInt } from 'node:crypto';
-import { describeCommaNumber, isCommaNumber, isTitle } from './cells.js';
+import { explainMisspeltNumber, isTitle } from './cells.js';
 import { GroupNumbers } from './group-numbers.js';
 import { GroupTextCounts, GroupTexts } from './group-texts.js';
+import { normaliseKeyColumn } from './keys.js';
 import { LineSorter } from './line-sorter.js';
 import {
   eachLine,
   getTabularCell,
   LineReader,
+  type LineSource,
   type LineWriter,
   prependNotes,
   quoteExcerptForMessage,
@@ -87,7 +89,7 @@ export function runTableGroupByTool(
     return groupLines(input, out, args, workspace);
   } catch (error) {
     if (!(error instanceof LineFault)) throw error;
-    const reader = new LineReader(input);
+    const reader = new LineReader(readSortableChunks(input, Number(args[0])));
     for (let line = reader.read(); line !== undefined && line !== error.line;) line = reader.read();
     throw new Error(`Line ${reader.number}: ${error.message}`, { cause: error });
   }
@@ -113,7 +115,7 @@ function groupLines(input: string, out: LineWriter, args: readonly string[], wor
     column: operation.column,
     aggregate: aggregateOf(operation, workspace.createPath(), bytesMax, sorter, notes),
   }));
-  const header = headerOf(input, operations, isIgnored);
+  const header = headerOf(readSortableChunks(input, groupColumn), operations, isIgnored);
   const headerKey = header && keyOf(header.line);
   let current: string | undefined;
   // Sorting only ignores ASCII case, so lines whose keys differ in the case of other letters may not be adjacent.
@@ -132,7 +134,7 @@ function groupLines(input: string, out: LineWriter, args: readonly string[], wor
     }
     out.write('');
   };
-  const sorted = sorter.sort(readChunksWithLineFeeds(input), {
+  const sorted = sorter.sort(readSortableChunks(input, groupColumn), {
     keys: [{ column: groupColumn, type: ignoreCase === '1' ? 'caseless' : 'text', isDescending: false }],
     isStable: ignoreCase !== '1' && operations.every(({ type }) => ORDER_INDEPENDENT.has(type)),
   });
@@ -160,9 +162,10 @@ function groupLines(input: string, out: LineWriter, args: readonly string[], wor
   return prependNotes(notes, header ? `${report}\nSkipped line ${header.number}, which is a header.` : report);
 }
 
-/** Turns each lone CR into LF. `eachLine` ends a line at both, but the sorter does not, which would split groups. */
-function* readChunksWithLineFeeds(path: string): Generator<string, void> {
-  for (const chunk of readLineChunks(path)) yield chunk.includes('\r') ? chunk.replace(/\r(?!\n)/g, '\n') : chunk;
+/** Gives each key one spelling, and turns each lone CR into LF, at which the sorter would not end a line. */
+function* readSortableChunks(path: string, column: number): Generator<string, void> {
+  for (const chunk of readLineChunks(path))
+    yield normaliseKeyColumn(chunk.includes('\r') ? chunk.replace(/\r(?!\n)/g, '\n') : chunk, column);
 }
 
 function parseOperation(specification: string): Operation {
@@ -177,9 +180,9 @@ function parseOperation(specification: string): Operation {
 }
 
 /** Detects a header: a first line with a title in every column where a calculation requires a number. */
-function headerOf(path: string, operations: readonly Operation[], isIgnored: (line: string) => boolean) {
+function headerOf(source: LineSource, operations: readonly Operation[], isIgnored: (line: string) => boolean) {
   const strict = operations.filter(({ type, fallback }) => type in PRECISE_CALCULATIONS && fallback === undefined);
-  const reader = new LineReader(path);
+  const reader = new LineReader(source);
   let line = reader.read();
   while (line !== undefined && isIgnored(line)) line = reader.read();
   if (line === undefined || strict[0] === undefined) return undefined;
@@ -266,7 +269,8 @@ function calculating(
   return {
     add(cell, line) {
       let value = parseFloatCell(cell) ?? parseFloatCell(stripCell(cell));
-      if (value === undefined && isCommaNumber(cell)) throw new LineFault(line, describeCommaNumber(cell, column));
+      const misspelling = value === undefined && explainMisspeltNumber(cell, column);
+      if (misspelling) throw new LineFault(line, misspelling);
       value ??= fallback;
       if (value === undefined) throw notNumeric(line, cell, column);
       values.add(value);

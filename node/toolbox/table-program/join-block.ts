@@ -1,5 +1,6 @@
 /** A block of consecutive lines of a table, indexed by one column. Flat buffers keep its memory fixed and small. */
-import { getTabularCell, type LineReader } from './lines.js';
+import { getMatchingKey } from './keys.js';
+import type { LineReader } from './lines.js';
 
 const SHORT_LINE_BYTES = 24;
 
@@ -37,7 +38,7 @@ export class HashJoinBlock {
         this.bytes = Buffer.allocUnsafe(line.length);
       }
       reader.read();
-      const key = getTabularCell(line, this.column);
+      const key = getMatchingKey(line, this.column);
       if (!key) continue;
       size += this.bytes.write(line, size, 'latin1');
       count += 1;
@@ -59,7 +60,7 @@ export class HashJoinBlock {
     for (let number = this.chains[hash & (this.chains.length - 1)]; number; number = this.nextInChain[number]) {
       if (this.hashes[number] !== hash) continue;
       const line = this.bytes.toString('latin1', this.ends[number - 1], this.ends[number]);
-      if (getTabularCell(line, this.column) === key) visit(line);
+      if (getMatchingKey(line, this.column) === key) visit(line);
     }
   }
 }

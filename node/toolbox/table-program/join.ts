@@ -4,7 +4,8 @@
  */
 import { rmSync, statSync } from 'node:fs';
 import { getJoinPartition, HashJoinBlock } from './join-block.js';
-import { eachLine, encodeTextAsByteString, getTabularCell, LineReader, LineWriter, readLineChunks } from './lines.js';
+import { getMatchingKey } from './keys.js';
+import { eachLine, encodeTextAsByteString, joinByteStrings, LineReader, LineWriter, readLineChunks } from './lines.js';
 import { TableWorkspace } from './workspace.js';
 
 /** Each partition needs an open file and a buffer. */
@@ -60,11 +61,11 @@ export function runJoinTool(
   const fillsAll = parameters.fill_empty_columns.fill_columns_by === 'fill_all';
   const absentMatch = fill2.map((value) => `\t${value}`).join('');
   eachLine(first, (line, number) => {
-    if (isHeader(number)) return out.write(`${line}\t${secondHeader}`);
-    const key = getTabularCell(line, column);
+    if (isHeader(number)) return out.write(joinByteStrings(line, secondHeader));
+    const key = getMatchingKey(line, column);
     let isJoined = false;
     const write = (match: string) => {
-      out.write(fillsAll ? `${filled(line, fill1)}\t${filled(match, fill2)}` : `${line}\t${match}`);
+      out.write(fillsAll ? joinByteStrings(filled(line, fill1), filled(match, fill2)) : joinByteStrings(line, match));
       isJoined = true;
     };
     if (key) eachMatch(key, number, write);
@@ -92,7 +93,7 @@ function createMatchFinder(
     const paths = Array.from({ length: count }, () => workspace.createPath());
     const writers = paths.map((path) => new LineWriter(path));
     eachLine(table.path, (line, number) => {
-      const key = getTabularCell(line, table.column);
+      const key = getMatchingKey(line, table.column);
       if (key) write(writers[getJoinPartition(key, count)] as LineWriter, line, key, number);
     });
     for (const writer of writers) writer.close();

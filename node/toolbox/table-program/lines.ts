@@ -10,6 +10,9 @@ const CHUNK_BYTES = 64 * 1024;
 const PENDING_WRITES_MAX = 32;
 const EXCERPT_CHARS = 200;
 const NON_ASCII = /[\u0080-\uffff]/;
+const WESTERN = new TextDecoder('windows-1252');
+/** The character of each byte in Windows-1252. */
+const WESTERN_CHARACTERS = WESTERN.decode(Uint8Array.from({ length: 256 }, (_, byte) => byte));
 /** Python's white space as a character class, except 0x85, which is an ellipsis in text from Windows. */
 export const PYTHON_WHITESPACE = '[\\t-\\r\\x1c-\\x20\\xa0\\u1680\\u2000-\\u200a\\u2028\\u2029\\u202f\\u205f\\u3000]';
 const IS_SPACE = new RegExp(PYTHON_WHITESPACE);
@@ -129,28 +132,41 @@ export function isBlankOrComment(line: string): boolean {
   return line === '' || line[0] === '#';
 }
 
-/** Decodes a byte string as UTF-8, or as Latin-1 if it is not valid UTF-8. */
+/** Decodes a byte string as UTF-8, or as Windows-1252 if it is not valid UTF-8. */
 export function decodeByteString(bytes: string): string {
   if (!NON_ASCII.test(bytes)) return bytes;
   const buffer = Buffer.from(bytes, 'latin1');
-  return isUtf8(buffer) ? buffer.toString() : bytes;
+  return isUtf8(buffer) ? buffer.toString() : WESTERN.decode(buffer);
 }
 
 export function encodeTextAsByteString(text: string): string {
   return NON_ASCII.test(text) ? Buffer.from(text).toString('latin1') : text;
 }
 
-/** Encodes text for a line, in Latin-1 if the line is, so that a file does not get two encodings. */
+/** Encodes text for a line, in Windows-1252 if the line is, so that a file does not get two encodings. */
 export function encodeTextLike(line: string, text: string): string {
   if (!NON_ASCII.test(text)) return text;
-  const isLatin1 = !isUtf8(Buffer.from(line, 'latin1')) && !/[\u0100-\uffff]/.test(text);
-  return isLatin1 ? text : encodeTextAsByteString(text);
+  if (isUtf8ByteString(line)) return encodeTextAsByteString(text);
+  const codes = Array.from(text, (character) => WESTERN_CHARACTERS.indexOf(character));
+  return codes.includes(-1) ? encodeTextAsByteString(text) : Buffer.from(codes).toString('latin1');
+}
+
+/** Puts two lines side by side. If their encodings differ, both become UTF-8, because a line is decoded as a whole. */
+export function joinByteStrings(left: string, right: string): string {
+  const line = `${left}\t${right}`;
+  if (!NON_ASCII.test(right) || !NON_ASCII.test(left) || isUtf8ByteString(left) === isUtf8ByteString(right))
+    return line;
+  return encodeTextAsByteString(`${decodeByteString(left)}\t${decodeByteString(right)}`);
+}
+
+function isUtf8ByteString(bytes: string): boolean {
+  return isUtf8(Buffer.from(bytes, 'latin1'));
 }
 
 /** Applies a text transformation to a byte string, preserving its encoding. */
 export function transformByteString(bytes: string, change: (text: string) => string): string {
-  const text = decodeByteString(bytes);
-  return text === bytes ? change(text) : encodeTextAsByteString(change(text));
+  if (!NON_ASCII.test(bytes)) return change(bytes);
+  return encodeTextLike(bytes, change(decodeByteString(bytes)));
 }
 
 export function stripWhitespace(text: string): string {

@@ -9,7 +9,7 @@ import { PYTHON_MATH_MODULE } from '../cheetah/module-math.js';
 import { DEFAULT_CHEETAH_LIMITS, parseExpression } from '../cheetah/template.js';
 import type { PyValue } from '../cheetah/values.js';
 import { chooseCellReader, type ExpressionColumn, isNumericType } from './cell-readers.js';
-import { describeCommaNumber, isCommaNumber } from './cells.js';
+import { explainMisspeltNumber } from './cells.js';
 import { decodeByteString, getTabularCell, quoteExcerptForMessage } from './lines.js';
 import {
   CACHED_ERRORS_MAX,
@@ -110,12 +110,13 @@ export class TabularRowExpression {
 
   /**
    * Call it before skipping a line that could not be evaluated.
-   * @throws If a cell of the line was not read only because it has a decimal comma.
+   * @throws If a cell of the line was not read only because its number is misspelt.
    */
-  rejectCommaNumbers(line: string, number: number): void {
+  rejectMisspeltNumbers(line: string, number: number): void {
     for (const { column, role } of this.uses) {
       const cell = role?.kind === 'text' || role?.kind === 'sequence' ? undefined : getTabularCell(line, column);
-      if (cell && isCommaNumber(cell)) throw new Error(`Line ${number}: ${describeCommaNumber(cell, column)}`);
+      const misspelling = cell && explainMisspeltNumber(cell, column);
+      if (misspelling) throw new Error(`Line ${number}: ${misspelling}`);
     }
   }
 

@@ -1,5 +1,5 @@
 /** Encodes cells so that the order of their bytes is the order of the cells. No code is a prefix of another. */
-import { describeCommaNumber, isCommaNumber, isMissingValue } from './cells.js';
+import { explainMisspeltNumber, isMissingValue } from './cells.js';
 
 export interface SortKey {
   column: number;
@@ -16,9 +16,9 @@ export const SORT_KEY_OVERHEAD_BYTES = 8;
 
 const TAB = 9;
 const LINE_FEED = 10;
+const CARRIAGE_RETURN = 13;
 const SPACE = 32;
 const PLUS = 43;
-const COMMA = 44;
 const MINUS = 45;
 const POINT = 46;
 const ZERO = 48;
@@ -28,7 +28,7 @@ const ZERO = 48;
  */
 const RANKS = { text: 0, nan: 1, zero: 0x80, small: 0x81, one: 0xbf, large: 0xfc, infinite: 0xfd, missing: 0xff };
 const EXPONENT_MAX = 2 ** 30;
-/** Longer cells are neither missing values nor numbers with commas, and need no closer look. */
+/** Longer cells are neither missing values nor misspelt numbers, and need no closer look. */
 const ODD_NUMBER_BYTES_MAX = 40;
 /** A cell contains no tab, so the lower bytes can move up by one, which frees 0 as the terminator. */
 const TEXT_CODES = Uint8Array.from({ length: 256 }, (_, byte) => (byte < TAB ? byte + 1 : byte));
@@ -80,8 +80,8 @@ function writeNumber(
       const decimal = Buffer.from(`${hexadecimal[1]}${BigInt(hexadecimal[2] as string)}\n`);
       return writeNumber(key, orderMask, decimal, 0, target, at);
     }
-    if (source[end] === COMMA) rejectCommaNumber(readCellStart(source, start), key.column);
     power = readExponent(source, end, key.type === 'general');
+    if (power === 0 && source[end] !== CARRIAGE_RETURN) rejectMisspeltNumber(readCellStart(source, start), key.column);
   }
   while (first < end && (source[first] === ZERO || first === point)) first += 1;
   while (end > first && (source[end - 1] === ZERO || end - 1 === point)) end -= 1;
@@ -118,7 +118,8 @@ function readExponent(source: Buffer, start: number, allowsSuffix: boolean): num
   return hasMinus ? -size : size;
 }
 
-function writeNonNumber({ type }: SortKey, mask: number, cell: string, target: Buffer, at: number): number {
+function writeNonNumber({ type, column }: SortKey, mask: number, cell: string, target: Buffer, at: number): number {
+  if (/^ *[(\x80-\xff]/.test(cell)) rejectMisspeltNumber(cell, column);
   const infinity = (type === 'general' ? /^ *([-+]?)inf/i : /^ *([-+]?)inf(?:inity)?\s*$/i).exec(cell);
   if (infinity) target[at] = RANKS.infinite ^ (infinity[1] === '-' ? 0xff : 0) ^ mask;
   else if (type === 'general') target[at] = (/^ *[-+]?nan/i.test(cell) ? RANKS.nan : RANKS.text) ^ mask;
@@ -126,8 +127,9 @@ function writeNonNumber({ type }: SortKey, mask: number, cell: string, target: B
   return at + 1;
 }
 
-function rejectCommaNumber(cell: string, column: number): void {
-  if (isCommaNumber(cell)) throw new Error(`Cannot sort: ${describeCommaNumber(cell, column)}`);
+function rejectMisspeltNumber(cell: string, column: number): void {
+  const misspelling = explainMisspeltNumber(cell, column);
+  if (misspelling) throw new Error(`Cannot sort: ${misspelling}`);
 }
 
 function readCellStart(source: Buffer, start: number): string {

@@ -73,7 +73,7 @@ export function runSummaryStatisticsTool(
     const result = expression.evaluateLine(line);
     const value = result instanceof PythonError ? Number.NaN : Number(toJsNumber(result));
     if (!Number.isNaN(value)) return list.add(value);
-    expression.rejectCommaNumbers(line, number);
+    expression.rejectMisspeltNumbers(line, number);
     invalid.add(number, line, result instanceof PythonError ? result.reason : 'the result is not a number');
   });
   const values = list.take().sort();

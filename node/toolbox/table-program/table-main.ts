@@ -80,6 +80,8 @@ async function run(command: string, input: string, out: LineWriter, args: string
       return (await import('./intervals.js')).intervalToBed(input, out, first, second, rest.map(Number));
     case 'join':
       return (await import('./join.js')).runJoinTool([input, second], out, parameters(), rest.map(Number));
+    case 'keyed':
+      return (await import('./keys.js')).writeKeyedLines(input, out, Number(first));
     case 'parquet-to-csv':
       return (await import('./parquet.js')).parquetToCsv(input, out);
     case 'random':

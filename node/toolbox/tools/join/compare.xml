@@ -12,9 +12,14 @@
   <command detect_errors="exit_code"><![CDATA[
 sh '$__tool_directory__/../shared/without-cr.sh' '$input1' input1.txt &&
 sh '$__tool_directory__/../shared/without-cr.sh' '$input2' input2.txt &&
-LC_ALL=C sort -S 200M -t "\$(printf '\t')" -k '$field1,$field1' -o first.tabular input1.txt &&
-LC_ALL=C sort -S 200M -t "\$(printf '\t')" -k '$field2,$field2' -u -o second.tabular input2.txt &&
-LC_ALL=C awk -v field1='$field1' -v field2='$field2' -v mode='$mode' -v first=first.tabular -v second=second.tabular
+## Most tables have neither accents nor spaces around cells, and are compared as they are.
+if LC_ALL=C grep -a -q -P '[\x80-\xff]| (?![^\t])|(?<![^\t]) ' input1.txt input2.txt ; then
+  $__table_program__ keyed input1.txt keyed1.txt '$field1' && $__table_program__ keyed input2.txt keyed2.txt '$field2' &&
+  source=keyed key1=1 key2=1 ;
+else source=input key1='$field1' key2='$field2' ; fi &&
+LC_ALL=C sort -S 200M -t "\$(printf '\t')" -k "\$key1,\$key1" -o first.tabular "\$source"1.txt &&
+LC_ALL=C sort -S 200M -t "\$(printf '\t')" -k "\$key2,\$key2" -u -o second.tabular "\$source"2.txt &&
+LC_ALL=C awk -v field1="\$key1" -v field2="\$key2" -v source="\$source" -v mode='$mode' -v first=first.tabular -v second=second.tabular
   -f '$__tool_directory__/compare.awk' first.tabular > '$out_file1' &&
 if [ \$(head -n 2 '$out_file1' | wc -l) -eq 2 ] && ! LC_ALL=C sort -C -t "\$(printf '\t')" -k '$field1,$field1' input1.txt ; then
   echo "The rows, including any header, are sorted by column $field1 instead of keeping their order." ;

@@ -50,6 +50,7 @@ describe('Sort', () => {
     ['sort1', ASCENDING, '0.03;5e-10;2.1E-4;0.5;1e-400;0;', '0;1e-400;5e-10;2.1E-4;0.03;0.5;'],
     ['sort1', {}, '+5;-Inf;1e2;Inf;99;-1e-3;', 'Inf;1e2;99;+5;-1e-3;-Inf;'],
     ['sort1', { column: 2, ...ASCENDING }, 'a|NA;b|1;c|;d|-1;e|.;@HD;', 'd|-1;@HD;b|1;a|NA;c|;e|.;'],
+    ['sort1', { column: 2 }, 'a|#DIV/0!;b|1;c|-1;', 'b|1;c|-1;a|#DIV/0!;'],
     ['sort1', {}, 'NA;1;-1;', '1;-1;NA;'],
     ['sort1', ASCENDING, '30;2E13Rik;1e1\r;', '2E13Rik;1e1\r;30;'],
   ])('%s %j orders %j by value', check);
@@ -149,6 +150,53 @@ describe('text in Latin-1', () => {
   ])('%s %j loses and alters nothing', check);
 });
 
+describe('keys that look alike', () => {
+  // The second table has "b" and a Latin-1 "ä". These are "ä" in UTF-8, as one character and as two.
+  const [COMPOSED, DECOMPOSED] = ['\xc3\xa4', 'a\xcc\x88'];
+  const KEYS = `x|1;${COMPOSED}|2; b |3;${DECOMPOSED}|4;`;
+  const FIRST = { field1: 1, field2: 1 };
+
+  it.each<Case>([
+    ['join1', FIRST, KEYS, `${COMPOSED}|2|${COMPOSED}; b |3|b;${DECOMPOSED}|4|${COMPOSED};`],
+    ['comp1', FIRST, KEYS, ` b |3;${DECOMPOSED}|4;${COMPOSED}|2;`],
+    ['comp1', { ...FIRST, mode: 'V' }, `${KEYS}y;`, 'x|1;y|;'],
+    ['Grouping1', summed(), `${KEYS}b\xc2\xa0|5;`, `b|8;x|1;${COMPOSED}|6;`],
+    ['Grouping1', summed(), '\x8a |1;\x8a|2;', '\x8a|3;'],
+    ['Filter1', { cond: "c1=='Š'" }, '\x8a;S;', '\x8a;'],
+    ['Add_a_column1', computed('c1.lower()'), '\x8a;', '\x8a|\x9a;'],
+  ])('%s %j matches them in %j', check);
+});
+
+it.each<Case>([
+  ['Paste1', {}, 'x|1;|;y|2;', 'x|1|b;y|2|\xe4;'],
+  ['Paste1', {}, '|;y|2;', '||b;y|2|\xe4;'],
+  ['Paste1', {}, 'x;;y;z;', 'x|b;|\xe4;y|;z|;'],
+])('%s %j leaves out the empty rows of %j only if the other table lacks just those', check);
+
+it.each([
+  ['1 200', 'separators between thousands'],
+  ['1\xe2\x80\xaf200,5', 'separators between thousands'],
+  ["1'200", 'separators between thousands'],
+  ['1.200.000', 'separators between thousands'],
+  ['\xe2\x88\x921.5', 'a typographic minus sign'],
+  ['\x961.5', 'a typographic minus sign'],
+  ['1e\xe2\x88\x925', 'a typographic minus sign'],
+  ['(1.5)', 'brackets or a final minus sign'],
+  ['1.5-', 'brackets or a final minus sign'],
+  ['\xef\xbc\x92', 'full-width characters'],
+])('neither cuts, skips nor replaces the number %j', async (cell, feature) => {
+  const tools = {
+    sort1: { column: 2 },
+    Filter1: { cond: 'c2>0' },
+    Summary_Statistics1: { cond: 'c2' },
+    Grouping1: summed({ opdefault: 0 }),
+  };
+  for (const [tool, inputs] of Object.entries(tools)) {
+    const { exitCode, stderr } = await run(tool, inputs, `a|1;a|${cell};`);
+    expect([tool, exitCode, stderr]).toEqual([tool, 1, expect.stringContaining(`because it has ${feature}.`)]);
+  }
+});
+
 it.each<Case>([
   ['Filter1', { cond: 'c2<0.05', header_lines: 1 }, 'g|p;a|NA;b|NA;', 'any line. Correct it or the data. See line #2'],
   ['Filter1', { cond: 'c2<0.05' }, 'g|p;a|5%;', '"5%" is not a number'],
@@ -195,6 +243,11 @@ describe.each(['cat', 'cat1'])('Concatenate (%s)', (tool) => {
   it('does so between gzip members', async () => {
     const { outputs } = await concatenate(packed('>a\nT'), plain('>b\nG'), packed('>c\nA\n'), packed('>d\nC\n'));
     expect(gunzipSync(Buffer.from(outputs.out_file1 ?? '', 'latin1')).toString()).toBe('>a\nT\n>b\nG\n>c\nA\n>d\nC\n');
+  });
+
+  it('does not decompress a dataset that is known to end with a newline', async () => {
+    const unread = { ...packed('>a\nT'), metadata: { ends_with_newline: true } };
+    expect((await concatenate(unread, packed('>b\n'))).outputs.out_file1).toBe(unread.text + packed('>b\n').text);
   });
 
   it('adds nothing to binary data', async () => {

@@ -27,7 +27,7 @@ function decide(
     { datatypes, converterFor },
     { id: tool ?? 'installed', ...(tool && { bundled: true }) },
     state,
-    { isUpload: () => origin === 'declared' },
+    { isUpload: () => origin === 'declared', isToolOutput: () => origin === 'tool' },
   );
   return rule(formats.split(','))({ record, content, hid: 1 } as ToolInputDataset);
 }
@@ -109,6 +109,14 @@ describe('a table in a dialect', () => {
   it('keeps its empty rows for Paste, which matches rows by position', () => {
     for (const extension of ['tabular', 'csv'])
       expect(decide(extension, 'txt', { tool: 'Paste1', ...quoted })?.tool).toBe('CONVERTER_aligned_table');
+  });
+
+  it('keeps the rows that a tool left empty, but not those of an upload', () => {
+    const clean = (origin: NonNullable<Case['origin']>, ...dialect: string[]) =>
+      decide('tabular', 'txt', { tool: 'Cut1', origin, metadata: { dialect } })?.tool;
+    expect(clean('declared', 'empty-rows')).toBe('CONVERTER_clean_table');
+    expect(clean('tool', 'empty-rows')).toBeUndefined();
+    expect(clean('tool', 'empty-rows', 'quotes')).toBe('CONVERTER_aligned_table');
   });
 
   it('gets commas for an installed CSV tool, unless the user declared it or chose semicolons, or the tool takes any text', () => {

@@ -117,6 +117,12 @@ describe('a table as programs save it', () => {
     expect((await read('id;reads;mass\na;31.125;1,5\nb;1.028.500;3\n')).clean).toContain('a\t31125\t1.5');
   });
 
+  it('takes grouped thousands between tabs as a sign of decimal commas', async () => {
+    await expect(read('id\tn\tmass\na\t12.500\t2,5\nb\t45\t1.250,5\n')).rejects.toThrow(/12\.500 in line 2/);
+    const spaced = 'id\tn\tmass\na\t12\xa0500\t2,5\nb\t45\t1\xa0250,5\n';
+    expect((await read(spaced)).clean).toBe('id\tn\tmass\na\t12500\t2.5\nb\t45\t1250.5\n');
+  });
+
   it('reads grouped thousands between semicolons, or fails if a point may be a decimal mark', async () => {
     expect((await read('id;n\na;1.200\nb;950\nc;1.250.000\n')).clean).toBe('id\tn\na\t1200\nb\t950\nc\t1250000\n');
     expect((await read("id;n\na;1 200\nb;12\u202f000,5\nc;3'000\n")).clean).toBe(

@@ -20,6 +20,7 @@ describe('upload warnings report', () => {
     ['a title above two columns', 'txt', 'Plate 7\ngene,score\nMYC,1.5\nTP53,2\n', 'line 1 ("Plate 7") does not'],
     ['commas between words alone', 'txt', 'a,b\nc,d\ne,f\n,\n', 'change its datatype to csv'],
     ['spaces between columns', 'txt', 'track name=x\nchr1 10 20 a\nchr2  5 9 b\n', '4 columns are separated by spaces'],
+    ['a title from a spreadsheet', 'csv', 'Plate 7,,\ngene,n,p\nMYC,1,2\n', 'Row 1 ("Plate 7") has only one column'],
     ['a row of totals', 'tabular', `gene\tscore\n${ROWS}Total\t10.5\n`, 'Row 6 contains a total'],
   ])('%s', (_what, extension, text, expected) => {
     expect(getWarnings(text, extension)).toContain(expected);
