@@ -3,6 +3,7 @@
  * is passed on as in Galaxy: workflows rely on it where a datatype is only vague or inherited, as when awk turns a
  * table into FASTA.
  */
+import { isCompositeDatatype } from '../formats/datatypes/composite.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
 import { stripCompressionSuffix } from '../formats/datatypes/metadata-names.js';
 import { COMPRESSED_EXTENSION, MISSING_CONVERTERS } from './converter-table.js';
@@ -45,6 +46,8 @@ export function explainUnreadableInput(
   const isUnknownBinary = extension === 'data' && isTypeCertain && !hasLines;
   const kind = isUnknownBinary ? 'binary' : kindOf(datatypes, extension);
   if (kind === undefined || (extension === 'binary' && !isTypeCertain)) return undefined;
+  // A composite datatype counts as text because of its index page, but wrappers also use it for one binary part.
+  if ((isUnknownBinary || extension === 'binary') && formats.some(isCompositeDatatype)) return undefined;
   const wanted = formats.map((format) => kindOf(datatypes, stripCompressionSuffix(format)));
   if (wanted.includes(undefined) || wanted.includes(kind)) return undefined;
   if (kind === 'binary') return 'The dataset is binary, and the tool reads text.';
