@@ -71,9 +71,8 @@ export async function sendOutgoingRequest(
   const host = getBareHostname(url);
   const socket = await tryAddresses(addresses ?? [host], (one) => openProxyTunnel(proxy, one, getUrlPort(url), signal));
   try {
-    return await send({
-      createConnection: () => (isTls ? connectTls({ socket, host, servername: serverNameOf(host) }) : socket),
-    });
+    const connection = isTls ? await startTls(socket, host, signal, request.idleMs) : socket;
+    return await send({ createConnection: () => connection });
   } catch (error) {
     socket.destroy();
     throw error;
@@ -118,16 +117,30 @@ export const outgoingFetch: typeof fetch = async (input, init) => {
  */
 export async function connectToServer(url: URL, signal: AbortSignal): Promise<Socket> {
   const [proxy, host, port] = [selectProxy(url), getBareHostname(url), getUrlPort(url)];
-  let socket = proxy === undefined ? connectTcp({ host, port }) : await openProxyTunnel(proxy, host, port, signal);
+  const socket = proxy === undefined ? connectTcp({ host, port }) : await openProxyTunnel(proxy, host, port, signal);
   try {
     if (proxy === undefined) await once(socket, 'connect', { signal });
     socket.setNoDelay();
-    if (url.protocol !== 'https:') return socket;
-    socket = connectTls({ socket, host, servername: serverNameOf(host) });
-    await once(socket, 'secureConnect', { signal });
-    return socket;
+    return url.protocol === 'https:' ? await startTls(socket, host, signal, IDLE_MS) : socket;
   } catch (error) {
     socket.on('error', () => {}).destroy();
+    throw error;
+  }
+}
+
+/**
+ * Completes a TLS handshake on an open socket. Send the request before any further I/O: Node.js refuses a socket with
+ * unread bytes, and the server's handshake messages and session tickets are such bytes.
+ */
+async function startTls(socket: Socket, host: string, signal: AbortSignal, idleMs: number): Promise<Socket> {
+  const secured = connectTls({ socket, host, servername: serverNameOf(host) });
+  const onTimeout = () => secured.destroy(idleError(idleMs));
+  secured.setTimeout(idleMs, onTimeout);
+  try {
+    await once(secured, 'secureConnect', { signal });
+    return secured.setTimeout(0).off('timeout', onTimeout);
+  } catch (error) {
+    secured.on('error', () => {}).destroy();
     throw error;
   }
 }
@@ -217,9 +230,7 @@ function awaitResponse(outgoing: ClientRequest, { body, idleMs }: OutgoingReques
     });
     // Node.js closes the request without an error after status 101.
     outgoing.on('close', () => reject(new Error('its server ended the exchange without a usable response')));
-    outgoing.setTimeout(idleMs, () =>
-      outgoing.destroy(new IdleConnectionError(`its server sent nothing for ${idleMs / 1000} seconds`)),
-    );
+    outgoing.setTimeout(idleMs, () => outgoing.destroy(idleError(idleMs)));
     outgoing.end(body);
   });
 }
@@ -227,6 +238,10 @@ function awaitResponse(outgoing: ClientRequest, { body, idleMs }: OutgoingReques
 /** Whether only the end of the connection marks the end of the body (RFC 9112, 6.3). */
 function isDelimitedByClose({ headers }: IncomingMessage): boolean {
   return headers['content-length'] === undefined && !/chunked$/i.test(headers['transfer-encoding'] ?? '');
+}
+
+function idleError(idleMs: number): IdleConnectionError {
+  return new IdleConnectionError(`its server sent nothing for ${idleMs / 1000} seconds`);
 }
 
 function unreachableError({ code = 'no response' }: NodeJS.ErrnoException): ForwardProxyError {

@@ -1,7 +1,11 @@
 /** Tests downloads and `outgoingFetch` through tinyproxy. */
-import { writeFileSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, expect, vi } from 'vitest';
+import { getCACertificates, setDefaultCACertificates } from 'node:tls';
+import { afterEach, expect, onTestFinished, vi } from 'vitest';
 import { outgoingFetch } from '../../../../protocol/runtime/outgoing/client.js';
 import {
   createTestAuthority,
@@ -83,4 +87,22 @@ it('outgoingFetch passes bodies and headers through the proxy, and can be aborte
   const endless = await outgoingFetch(`${site.url}/endless`, { signal: stop.signal });
   stop.abort();
   await expect(endless.text()).rejects.toThrow();
+});
+
+it('outgoingFetch reaches a server that responds to the TLS handshake while this process is busy', async () => {
+  vi.stubEnv('https_proxy', (await startTinyproxy()).url).stubEnv('no_proxy', '');
+  const authority = createTestAuthority();
+  // The server has its own process, so that it can respond while this one is blocked.
+  const server = spawn('openssl', ['s_server', '-www', '-no_dhe', '-accept', '127.0.0.1:0', '-cert', authority]);
+  const trusted = getCACertificates();
+  const block = () => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300);
+  onTestFinished(() => {
+    server.kill('SIGKILL');
+    setDefaultCACertificates(trusted);
+    unsubscribe('http.client.request.created', block);
+  });
+  const [, address] = /ACCEPT (\S+)/.exec(String(await once(server.stdout, 'data'))) ?? [];
+  setDefaultCACertificates([readFileSync(authority, 'utf8')]);
+  subscribe('http.client.request.created', block);
+  expect(await (await outgoingFetch(`https://${address}/`)).text()).toContain('s_server -www');
 });
