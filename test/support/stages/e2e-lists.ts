@@ -118,6 +118,7 @@ export const NETWORK_E2E_FILES = [
   'recent-changes',
   'relays',
   'reuse',
+  'saved-tables-moves',
   'storage-folders',
   'storage-owner',
   'reload-and-logs',
