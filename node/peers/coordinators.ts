@@ -132,7 +132,8 @@ export class CoordinatorListTracker implements LifecycleService {
       defineRpcHandler(exchangeCoordinatorListCall, async ({ roster }, { peer }) => {
         if (roster !== undefined) await this.mutex.run(() => this.storeIfNewer(roster, peer));
         if (peer === this.deps.members.coordinator) this.deps.onFound();
-        return { roster: this.roster?.token };
+        // While the coordinator is down, members ask each other every few seconds, and mostly have the same list.
+        return roster === this.roster?.token ? {} : { roster: this.roster?.token };
       }),
       defineRpcHandler(offlineStandbyChangeBufferCalls.put, async ({ roster, ...deposit }, { peer }) => {
         await fenced(roster, peer, () => deposits.put(deposit));
