@@ -62,7 +62,7 @@ export interface FailureDetectionServiceDeps {
     'peerId' | 'clock' | 'subscribe' | 'publish' | 'openStream' | 'ping' | 'onPeer' | 'connectedPeers'
   >;
   signer: Signer;
-  members: Pick<NodeMembershipList, 'admits' | 'get' | 'size' | 'onChange'>;
+  members: Pick<NodeMembershipList, 'admits' | 'get' | 'list' | 'size' | 'onChange'>;
   contacts: Pick<PeerConnectionManager, 'onChosen' | 'onLost'>;
   clock: Clock;
   random: Random;
@@ -94,6 +94,7 @@ export class FailureDetectionService implements LifecycleService {
     this.heartbeats = new HeartbeatExchange({
       ...deps,
       listSources: () => deps.host.connectedPeers().filter((peer) => this.servesHeartbeats(peer)),
+      getLatestChange: (peer) => this.standings.get(peer),
       verify: (token) => this.verify(token),
       learn: (signed, from, accusations) => {
         // Otherwise the accusations would be hearsay in every round, which would shorten the wait for a refutation.

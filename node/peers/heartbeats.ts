@@ -1,8 +1,10 @@
 /** Fetches the members' heartbeats from one connected member after another, and serves them in turn. */
 import type { MemberNodeAnnouncement, PeerFailureAccusation } from '../../protocol/membership/announcement.js';
 import type { SignedAnnouncement } from '../../protocol/membership/announcement-store.js';
+import { applyHeartbeatRenewal } from '../../protocol/membership/heartbeat-renewal.js';
 import {
   fetchHeartbeatsCall,
+  getHeartbeatIntervalMs,
   getHeartbeatRoundMs,
   HeartbeatTable,
   type MemberHeartbeat,
@@ -21,12 +23,14 @@ const FETCHING_LAG_MS_MAX = 4000;
 
 export interface HeartbeatExchangeDeps {
   host: Pick<P2pHost, 'peerId' | 'clock' | 'openStream'>;
-  members: Pick<NodeMembershipList, 'get' | 'size'>;
+  members: Pick<NodeMembershipList, 'get' | 'list' | 'size'>;
   clock: Clock;
   random: Random;
   log: Logger;
   /** Returns the connected members that can be asked for heartbeats. */
   listSources(): string[];
+  /** Returns the last change that a member announced. */
+  getLatestChange(peer: string): MemberNodeAnnouncement | undefined;
   /** @throws The errors of `verifyMemberAnnouncement` */
   verify(token: string): MemberNodeAnnouncement;
   /** Applies any change of status in a heartbeat, with the accusations that the peer `from` knows against its signer. */
@@ -62,6 +66,7 @@ export class HeartbeatExchange {
     const { clock, members, random } = this.deps;
     const now = clock.monotonic();
     if (now < this.nextRoundAt || getOwnLagMs(clock) >= FETCHING_LAG_MS_MAX) return undefined;
+    if (this.listWanted().length === 0) return undefined;
     const sources = this.deps.listSources();
     if (sources.every((peer) => this.asked.has(peer))) this.asked.clear();
     const waiting = sources.filter((peer) => !this.asked.has(peer));
@@ -79,9 +84,13 @@ export class HeartbeatExchange {
     // Ages count from the request, so that neither a slow response nor a pause of this process hides any time.
     const askedAt = clock.monotonic();
     try {
-      const request = { known: this.table.listKnown() };
+      const due = this.listWanted();
+      const earlierTokens = new Map(due.map(({ wanted: [nodeNumber], token }) => [nodeNumber, token]));
+      const request = { wanted: due.map(({ wanted }) => wanted) };
       const { heartbeats, accusations } = await callPeer(host, source, fetchHeartbeatsCall, request, signal);
-      for (const { announcement: token, ageMs } of heartbeats) {
+      for (const [nodeNumber, ageMs, content] of heartbeats) {
+        const token =
+          typeof content === 'string' ? content : applyHeartbeatRenewal(earlierTokens.get(nodeNumber) ?? '', content);
         const signed = { announcement: this.deps.verify(token), token };
         const { peer } = signed.announcement;
         if (peer === host.peerId) continue;
@@ -95,13 +104,22 @@ export class HeartbeatExchange {
   }
 
   call(): RpcHandler {
-    return defineRpcHandler(fetchHeartbeatsCall, async ({ known }) => {
-      const newer = this.table.listNewer(known, this.deps.clock.monotonic());
+    return defineRpcHandler(fetchHeartbeatsCall, async ({ wanted }) => {
+      const newer = this.table.listNewer(wanted, this.deps.clock.monotonic());
       const signers = new Set(newer.map(({ peer }) => peer));
       return {
-        heartbeats: newer.map(({ announcement, ageMs }) => ({ announcement, ageMs })),
+        heartbeats: newer.map(({ sent }) => sent),
         accusations: this.deps.listAccusations().filter(({ peer }) => signers.has(peer)),
       };
     });
+  }
+
+  private listWanted() {
+    const { host, members, clock } = this.deps;
+    const time = { now: clock.monotonic(), intervalMs: getHeartbeatIntervalMs(members.size) };
+    return members
+      .list()
+      .filter(({ peerId }) => peerId !== host.peerId)
+      .flatMap((member) => this.table.findWanted(member, this.deps.getLatestChange(member.peerId), time) ?? []);
   }
 }

@@ -13,6 +13,7 @@ import {
 } from '../wire/limits.js';
 import { defineCall } from '../wire/rpc.js';
 import { type MemberLoad, type MemberNodeAnnouncement, peerFailureAccusationSchema } from './announcement.js';
+import { applyHeartbeatRenewal, heartbeatRenewalSchema, toHeartbeatRenewal } from './heartbeat-renewal.js';
 
 const INTERVAL_MS_MIN = 10_000;
 const INTERVAL_MS_PER_MEMBER = 1000;
@@ -23,18 +24,20 @@ export const fetchHeartbeatsCall = defineCall({
   protocol: 'members',
   name: 'heartbeats',
   request: z.object({
-    /** The node number, boot and beat of each heartbeat that the caller has. */
-    known: z.array(z.tuple([count, count, count])).max(TRACKED_PEERS_MAX),
+    /** The node number of each member whose next heartbeat is due, with the boot and beat that the caller has, or zeros. */
+    wanted: z.array(z.tuple([count, count, count])).max(TRACKED_PEERS_MAX),
   }),
   response: z.object({
+    /** The node number, the age in milliseconds, and the whole announcement or its renewal. */
     heartbeats: z
-      .array(z.object({ announcement: z.string().min(1).max(ANNOUNCEMENT_CHARS_MAX), ageMs: count }))
+      .array(z.tuple([count, count, z.union([z.string().min(1).max(ANNOUNCEMENT_CHARS_MAX), heartbeatRenewalSchema])]))
       .max(HEARTBEATS_PER_RESPONSE_MAX),
     /** The accusations against the signers, without which a caller would take a dead member that is new to it as alive. */
     accusations: z.array(peerFailureAccusationSchema).max(HEARTBEATS_PER_RESPONSE_MAX),
   }),
 });
-type KnownHeartbeats = z.output<typeof fetchHeartbeatsCall.request>['known'];
+export type WantedHeartbeat = z.output<typeof fetchHeartbeatsCall.request>['wanted'][number];
+type SentHeartbeat = z.output<typeof fetchHeartbeatsCall.response>['heartbeats'][number];
 
 /** A member's last heartbeat, as a peer list shows it. */
 export interface MemberHeartbeat extends MemberLoad, Pick<MemberNodeAnnouncement, 'state' | 'freeBytes'> {
@@ -48,6 +51,11 @@ interface DatedHeartbeat {
   nodeNumber: number;
   /** The earliest time at which it can have been signed, on this process's monotonic clock. */
   signedAt: number;
+}
+
+interface StoredHeartbeat extends DatedHeartbeat {
+  /** The earliest known beat of this boot from which a renewal rebuilds this heartbeat. */
+  renewsFromBeat: number;
 }
 
 /** Returns the time between a member's heartbeats. Each member thus verifies at most one heartbeat per second. */
@@ -71,7 +79,7 @@ export function isBusy(heartbeat: MemberHeartbeat | undefined): boolean {
 
 /** Each member's newest heartbeat of known age. The caller removes former members, which limits the size. */
 export class HeartbeatTable {
-  private readonly heartbeats = new Map<string, DatedHeartbeat>();
+  private readonly heartbeats = new Map<string, StoredHeartbeat>();
 
   get(peer: string, now: number): MemberHeartbeat | undefined {
     const dated = this.heartbeats.get(peer);
@@ -83,35 +91,52 @@ export class HeartbeatTable {
 
   /** Stores a heartbeat if it is newer than the stored one. A repeated heartbeat therefore never becomes younger. */
   keep(dated: DatedHeartbeat): void {
-    const { peer, boot, heartbeat } = dated.announcement;
-    if (heartbeat === undefined) return;
-    const stored = this.heartbeats.get(peer)?.announcement;
-    if (stored === undefined || isAfter([boot, heartbeat.beat], positionOf(stored))) this.heartbeats.set(peer, dated);
+    const renewal = toHeartbeatRenewal(dated);
+    if (renewal === undefined) return;
+    const { announcement } = dated;
+    const stored = this.heartbeats.get(announcement.peer);
+    if (stored !== undefined && !isAfter(positionOf(announcement), positionOf(stored.announcement))) return;
+    const isRenewal = stored !== undefined && applyHeartbeatRenewal(stored.token, renewal) === dated.token;
+    const [beat] = renewal;
+    this.heartbeats.set(announcement.peer, { ...dated, renewsFromBeat: isRenewal ? stored.renewsFromBeat : beat });
   }
 
   forget(peer: string): void {
     this.heartbeats.delete(peer);
   }
 
-  listKnown(): KnownHeartbeats {
-    return [...this.heartbeats.values()].map(({ nodeNumber, announcement }) => [
-      nodeNumber,
-      ...positionOf(announcement),
-    ]);
+  /**
+   * Returns a request for a member's next heartbeat, with the token that a renewal would apply to. Returns undefined while
+   * the stored one is younger than the interval and has the member's `latestChange`, because no newer one exists then.
+   */
+  findWanted(
+    member: { peerId: string; nodeNumber: number },
+    latestChange: MemberNodeAnnouncement | undefined,
+    { now, intervalMs }: { now: number; intervalMs: number },
+  ): { wanted: WantedHeartbeat; token?: string } | undefined {
+    const stored = this.heartbeats.get(member.peerId);
+    if (stored === undefined) return { wanted: [member.nodeNumber, 0, 0] };
+    const position = positionOf(stored.announcement);
+    const lacksChange = latestChange !== undefined && isAfter(positionOf(latestChange), position);
+    if (!lacksChange && getAgeMs(stored, now) < intervalMs) return undefined;
+    return { wanted: [member.nodeNumber, ...position], token: stored.token };
   }
 
-  /** Returns the heartbeats that are newer than the `known` ones, as far as they fit in a response. */
-  listNewer(known: KnownHeartbeats, now: number): { peer: string; announcement: string; ageMs: number }[] {
-    const positions = new Map(known.map(([nodeNumber, ...position]) => [nodeNumber, position]));
-    const newer = [];
+  /** Returns the `wanted` heartbeats that this table has, as far as they fit in a response. */
+  listNewer(wanted: readonly WantedHeartbeat[], now: number): { peer: string; sent: SentHeartbeat }[] {
+    const positions = new Map(wanted.map(([nodeNumber, ...position]) => [nodeNumber, position]));
+    const newer: { peer: string; sent: SentHeartbeat }[] = [];
     let chars = 0;
-    for (const [peer, dated] of this.heartbeats) {
-      const position = positions.get(dated.nodeNumber);
-      if (position !== undefined && !isAfter(positionOf(dated.announcement), position)) continue;
-      if (dated.token.length > ANNOUNCEMENT_CHARS_MAX) continue;
-      chars += dated.token.length;
+    for (const [peer, stored] of this.heartbeats) {
+      const position = positions.get(stored.nodeNumber);
+      if (position === undefined || !isAfter(positionOf(stored.announcement), position)) continue;
+      if (stored.token.length > ANNOUNCEMENT_CHARS_MAX) continue;
+      chars += stored.token.length;
       if (chars > ANNOUNCEMENT_RESPONSE_CHARS_MAX || newer.length === HEARTBEATS_PER_RESPONSE_MAX) break;
-      newer.push({ peer, announcement: dated.token, ageMs: getAgeMs(dated, now) });
+      const [boot, beat] = position;
+      const canRenew = boot === stored.announcement.boot && beat >= stored.renewsFromBeat;
+      const content = (canRenew ? toHeartbeatRenewal(stored) : undefined) ?? stored.token;
+      newer.push({ peer, sent: [stored.nodeNumber, getAgeMs(stored, now), content] });
     }
     return newer;
   }

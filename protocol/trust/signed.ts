@@ -66,6 +66,16 @@ export function verifySignedToken<S extends z.ZodType>(
   return { payload: payload.data, signer: kid };
 }
 
+export function getTokenSignature(token: string): string {
+  return token.slice(token.lastIndexOf('.') + 1);
+}
+
+/** Returns a token with other values for some fields of its payload, and another signature. It must still be verified. */
+export function amendToken(token: string, fields: object, signature: string): string {
+  const [head, body = ''] = token.split('.');
+  return `${head}.${encodeJson({ ...(decodeJson(body) as object), ...fields })}.${signature}`;
+}
+
 function encodeJson(value: object): string {
   return Buffer.from(JSON.stringify(value)).toString('base64url');
 }

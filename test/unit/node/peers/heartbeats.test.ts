@@ -1,7 +1,8 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { HeartbeatExchange } from '../../../../node/peers/heartbeats.js';
 import { type OwnAnnouncedNodeStatus, OwnAnnouncementSigner } from '../../../../node/peers/own-announcement.js';
-import { verifyMemberAnnouncement } from '../../../../protocol/membership/announcement.js';
+import { type MemberNodeAnnouncement, verifyMemberAnnouncement } from '../../../../protocol/membership/announcement.js';
+import { type HeartbeatRenewal, toHeartbeatRenewal } from '../../../../protocol/membership/heartbeat-renewal.js';
 import { fetchHeartbeatsCall, getHeartbeatIntervalMs } from '../../../../protocol/membership/heartbeats.js';
 import { silentLogger as log } from '../../../../protocol/runtime/logging/logger.js';
 import { issueMemberCredential } from '../../../../protocol/trust/credential.js';
@@ -37,23 +38,33 @@ async function createMembers(count: number) {
       return issueMemberCredential(coordinator, fields, clock.now()).token;
     }),
   );
+  /** The changes that gossip has spread. */
+  const changes = new Map<string, MemberNodeAnnouncement>();
   const createNode = async (key: NodeKey) => {
     const host = { ...streams.host(key.peerId), clock };
     const signer = new OwnAnnouncementSigner({ signer: key, clock }, { network });
     const exchange = new HeartbeatExchange({
       ...{ host, members, clock, random, log },
       listSources: () => keys.map(({ peerId }) => peerId).filter((peer) => peer !== key.peerId),
+      getLatestChange: (peer) => changes.get(peer),
       verify: (token) => verifyMemberAnnouncement(token, network),
       learn: () => {},
       listAccusations: () => [],
     });
-    await serveCalls({ host, clock, log }, 'members', [exchange.call()]);
-    const beat = () => {
-      const signed = signer.signHeartbeat(STATUS, CLAIM);
+    const handler = exchange.call();
+    const responses = vi.spyOn(handler, 'handle').mock.settledResults;
+    await serveCalls({ host, clock, log }, 'members', [handler]);
+    const change = (status: OwnAnnouncedNodeStatus) => {
+      const signed = signer.signChange(status, CLAIM);
+      changes.set(key.peerId, signed.announcement);
+      exchange.keep(signed, clock.monotonic());
+    };
+    const beat = (status = STATUS) => {
+      const signed = signer.signHeartbeat(status, CLAIM);
       exchange.keep(signed, clock.monotonic());
       return signed.token;
     };
-    return { peer: key.peerId, key, host, signer, exchange, beat };
+    return { peer: key.peerId, key, host, signer, exchange, beat, change, responses };
   };
   return { clock, createKey, nodes: await Promise.all(keys.map(createNode)) };
 }
@@ -63,11 +74,14 @@ async function createTrio() {
   type Member = (typeof nodes)[number];
   const [origin, relay, reader] = nodes as [Member, Member, Member];
   // Calls share a stream, which keeps its first handler.
-  let announcement = '';
+  let content: string | HeartbeatRenewal = '';
   /** Lets the reader fetch from a relay that responds with this token, as if it were new. */
-  const receive = async (token: string) => {
-    announcement = token;
-    const respond = async () => ({ heartbeats: [{ announcement, ageMs: 0 }], accusations: [] });
+  const receive = async (token: typeof content) => {
+    content = token;
+    const respond = async () => ({
+      heartbeats: [[0, 0, content] as [number, number, typeof content]],
+      accusations: [],
+    });
     await serveCalls({ host: relay.host, clock: rest.clock, log }, 'members', [
       defineRpcHandler(fetchHeartbeatsCall, respond),
     ]);
@@ -134,6 +148,58 @@ describe('a fetched heartbeat', () => {
     expect([origin.peer, stranger.peerId].map((peer) => reader.exchange.get(peer))).toEqual([undefined, undefined]);
     await receive(origin.beat());
     expect(reader.exchange.get(origin.peer)).toBeDefined();
+  });
+});
+
+describe('a later heartbeat', () => {
+  const BUSY = { ...STATUS, freeBytes: 9e8, load: { slots: 7, freeSlots: 1, running: 6, queued: 4, atRiskBytes: 123 } };
+
+  it('passes a relay without the unchanged status, also after a missed one', async () => {
+    const { clock, origin, relay, reader } = await createTrio();
+    for (const status of [STATUS, STATUS, BUSY]) {
+      clock.advance(10_000);
+      origin.beat(status);
+      await relay.exchange.fetchFrom(origin.peer, signal);
+      if (status === BUSY || relay.responses.length === 0) await reader.exchange.fetchFrom(relay.peer, signal);
+    }
+    expect(reader.exchange.get(origin.peer)).toEqual({ state: 'serving', ...BUSY.load, freeBytes: 9e8, ageMs: 0 });
+    expect(JSON.stringify(relay.responses.at(-1)?.value).length).toBeLessThan(200);
+  });
+
+  it('arrives whole if the caller missed a change', async () => {
+    const { clock, origin, reader } = await createTrio();
+    origin.beat();
+    await reader.exchange.fetchFrom(origin.peer, signal);
+    origin.change({ ...STATUS, state: 'draining' });
+    clock.advance(10_000);
+    origin.beat({ ...BUSY, state: 'draining' });
+    await reader.exchange.fetchFrom(origin.peer, signal);
+    expect(reader.exchange.get(origin.peer)).toMatchObject({ state: 'draining', queued: 4, ageMs: 0 });
+  });
+
+  it('is dropped if a relay altered the load', async () => {
+    const { clock, origin, reader, receive } = await createTrio();
+    await receive(origin.beat());
+    clock.advance(10_000);
+    const renewal = toHeartbeatRenewal(origin.signer.signHeartbeat(BUSY, CLAIM)) as HeartbeatRenewal;
+    await receive(renewal.with(2, 0) as HeartbeatRenewal);
+    expect(reader.exchange.get(origin.peer)).toMatchObject({ ...STATUS.load, ageMs: 10_000 });
+    await receive(renewal);
+    expect(reader.exchange.get(origin.peer)).toMatchObject(BUSY.load);
+  });
+
+  it('is asked for only after an interval or a change', async () => {
+    const { clock, origin, relay, reader } = await createTrio();
+    for (const source of [origin, relay]) {
+      source.beat();
+      await reader.exchange.fetchFrom(source.peer, signal);
+    }
+    clock.advance(9000);
+    expect(reader.exchange.takeDueSource()).toBeUndefined();
+    origin.change({ ...STATUS, state: 'draining' });
+    expect(reader.exchange.takeDueSource()).toBeDefined();
+    await reader.exchange.fetchFrom(origin.peer, signal);
+    expect(reader.exchange.get(origin.peer)?.state).toBe('draining');
   });
 });
 

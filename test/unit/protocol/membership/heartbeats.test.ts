@@ -4,6 +4,7 @@ import {
   getHeartbeatRoundMs,
   HeartbeatTable,
   isBusy,
+  type WantedHeartbeat,
 } from '../../../../protocol/membership/heartbeats.js';
 import { HEARTBEATS_PER_RESPONSE_MAX } from '../../../../protocol/wire/limits.js';
 
@@ -55,23 +56,24 @@ describe('the table of heartbeats', () => {
     const table = new HeartbeatTable();
     const dated = createHeartbeat({});
     table.keep({ ...dated, announcement: { ...dated.announcement, heartbeat: undefined } });
-    expect(table.listKnown()).toEqual([]);
+    expect(table.listNewer([[1, 0, 0]], 0)).toEqual([]);
   });
 
   it('lists only the heartbeats that a caller lacks', () => {
-    const [ours, theirs] = [new HeartbeatTable(), new HeartbeatTable()];
-    for (const nodeNumber of [1, 2, 3, 4]) ours.keep(createHeartbeat({ nodeNumber, beat: 2 }));
-    for (const nodeNumber of [1, 2, 3]) theirs.keep(createHeartbeat({ nodeNumber, beat: nodeNumber }));
-    expect(ours.listNewer(theirs.listKnown(), 700)).toEqual([
-      { peer: 'node 1', announcement: '1.1.2', ageMs: 700 },
-      { peer: 'node 4', announcement: '4.1.2', ageMs: 700 },
+    const table = new HeartbeatTable();
+    for (const nodeNumber of [1, 2, 3, 4, 5]) table.keep(createHeartbeat({ nodeNumber, beat: 2 }));
+    const wanted = [1, 2, 3].map((nodeNumber): WantedHeartbeat => [nodeNumber, 1, nodeNumber]);
+    expect(table.listNewer([...wanted, [4, 0, 0]], 700)).toEqual([
+      { peer: 'node 1', sent: [1, 700, '1.1.2'] },
+      { peer: 'node 4', sent: [4, 700, '4.1.2'] },
     ]);
   });
 
   it('lists no more than fit in a response', () => {
     const table = new HeartbeatTable();
     for (let nodeNumber = 0; nodeNumber < 1000; nodeNumber++) table.keep(createHeartbeat({ nodeNumber }));
-    expect(table.listNewer([], 0)).toHaveLength(HEARTBEATS_PER_RESPONSE_MAX);
+    const wanted = Array.from({ length: 1000 }, (_, nodeNumber): WantedHeartbeat => [nodeNumber, 0, 0]);
+    expect(table.listNewer(wanted, 0)).toHaveLength(HEARTBEATS_PER_RESPONSE_MAX);
   });
 
   it('shows a member as busy only if it reported no free slot', () => {
