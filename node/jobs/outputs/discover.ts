@@ -165,16 +165,14 @@ class DatasetFinder {
         own.add(path);
         const identifiers = getElementIdentifiers(match);
         elements.assertFits(path, identifiers);
-        const extension = this.extensionOf(match, rule);
         const dataset = await this.addDataset(match, `${collection.name}/${identifiers.join('/')}`, {
           name: groups.name || groups.designation || identifiers.at(-1) || basename(path),
-          extension,
+          extension: this.extensionOf(match, rule),
           visible: false,
           genomeBuild: genomeBuildOf(match, rule),
         });
         if (dataset === undefined) continue;
-        const format = extension === 'auto' ? (groups.ext ?? '') : extension;
-        const replaced = elements.add({ path, identifiers, format, dataset });
+        const replaced = elements.add({ path, identifiers, dataset });
         if (replaced === undefined) continue;
         Object.assign(replaced.dataset, { name: basename(replaced.path), visible: true });
         this.note(`${replaced.path} is a dataset of its own, because ${path} has its place in ${collection.name}.`);

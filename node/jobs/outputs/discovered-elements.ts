@@ -10,8 +10,6 @@ interface DiscoveredElement {
   /** The file's path in the working folder. */
   path: string;
   identifiers: string[];
-  /** The datatype, or the file's extension if that names none. */
-  format: string;
   dataset: DiscoveredJobOutputFile;
 }
 
@@ -35,13 +33,15 @@ export class DiscoveredElementList {
   /**
    * Adds an element, and returns the one that it replaces. Only another form of the same result can be replaced, such
    * as `plot.pdf` by `plot.png`.
-   * @throws if an earlier file with these identifiers is in another folder or has the same format, since the collection
+   * @throws if an earlier file with these identifiers is in another folder or has the same datatype, since the collection
    * would then lack a sample or a part of one
    */
   add(element: DiscoveredElement): DiscoveredElement | undefined {
-    const { path, identifiers, format } = element;
+    const { path, identifiers, dataset } = element;
     const earlier = this.candidates.getOrInsert(JSON.stringify(identifiers), []);
-    const rival = earlier.find((one) => one.format === format || dirname(one.path) !== dirname(path));
+    const rival = earlier.find(
+      (one) => one.dataset.extension === dataset.extension || dirname(one.path) !== dirname(path),
+    );
     if (rival !== undefined)
       throw new Error(
         `${rival.path} and ${path} would both be the element ${identifiers.join(', ')} of ${this.collection.name}. If the tool names its files after its inputs, give those more distinct names.`,

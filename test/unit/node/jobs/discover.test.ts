@@ -170,6 +170,13 @@ describe('discovered collection elements', () => {
     );
   });
 
+  it('fail if the parts of one sample differ only in a suffix that names no datatype', async () => {
+    writeWorkingFiles('reads.1', 'reads.2');
+    await expect(discoverForCollections(list('list', rule('(?P<designation>\\w+)\\.(?P<ext>\\w+)')))).rejects.toThrow(
+      'reads.1 and reads.2 would both be the element reads',
+    );
+  });
+
   it('are the last of several formats of one result, as in Galaxy, and the others become visible datasets', async () => {
     writeWorkingFiles('a.bed', 'a.txt', 'b.txt');
     const { elements, files } = await discoverForCollections(
