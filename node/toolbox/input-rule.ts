@@ -25,7 +25,7 @@ export function createInputRule(
   { datatypes, converterFor }: InputRuleDeps,
   tool: Pick<Tool, 'id' | 'bundled'>,
   state: JsonObject,
-  context: Pick<ToolParameterDataLookup, 'isUpload' | 'isToolOutput'>,
+  context: Pick<ToolParameterDataLookup, 'isUpload' | 'hasEmptyRecords'>,
 ): InputRule {
   const findCleaner = (formats: readonly string[], source: ToolInputDataset, after?: DatatypeConverter) => {
     const { delimiter = '\t', dialect } = source.content?.metadata ?? {};
@@ -40,10 +40,10 @@ export function createInputRule(
     const input = findTableInput(tool.id, formats, state, String(delimiter));
     if (input === undefined) return undefined;
     const isCsv = extension !== 'auto' && datatypes.accepts(['csv'], extension);
-    // A row that a tool such as Cut left empty is a record whose values are missing.
-    const hasEmptyRecords = !isCsv && context.isToolOutput?.(source.record) === true;
-    const needsCleaning = Array.isArray(dialect) && dialect.some((quirk) => quirk !== 'empty-rows' || !hasEmptyRecords);
-    if (!isCsv && !needsCleaning) return undefined;
+    const quirks = Array.isArray(dialect) ? dialect : [];
+    const hasEmptyRecords =
+      !isCsv && quirks.includes('empty-rows') && context.hasEmptyRecords?.(source.record) === true;
+    if (!isCsv && quirks.every((quirk) => quirk === 'empty-rows' && hasEmptyRecords)) return undefined;
     const cleaner = input.isPositional || hasEmptyRecords ? ALIGNED_TABLE : isCsv ? CSV_TO_TABULAR : CLEAN_TABLE;
     return { to: 'tabular', tool: cleaner, after, parameters: input.parameters };
   };

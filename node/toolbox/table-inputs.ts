@@ -35,6 +35,12 @@ const COLUMN_TOOLS: Readonly<Record<string, TableInputFinder>> = {
   trimmer: ({ col }) => (Number(col) > 0 ? {} : undefined),
 };
 
+/** The bundled tools whose output has an empty row only where an input has one. */
+export const LINE_COPYING_TOOLS: ReadonlySet<string> = new Set([
+  ...['cat', 'cat1', 'Paste1', 'Grep1', 'random_lines1'],
+  ...['head', 'tail1', 'Remove beginning1', 'Show beginning1', 'Show tail1'],
+]);
+
 /** Returns how an input of a bundled tool reads a table, or undefined if it reads whole lines. */
 export function findTableInput(
   tool: string,

@@ -255,8 +255,8 @@ export interface ToolParameterDataLookup {
   dataset(id: string): ToolInputDataset | undefined;
   /** Whether a dataset was uploaded, rather than made by a tool. */
   isUpload?(dataset: DatasetRecord): boolean;
-  /** Whether a tool is known to have made a dataset. An imported dataset is neither this nor an upload. */
-  isToolOutput?(dataset: DatasetRecord): boolean;
+  /** Whether a table's empty rows are records with missing values, which a tool such as Cut wrote. */
+  hasEmptyRecords?(table: DatasetRecord): boolean;
   /** Looks up a collection by id, including nested collections. */
   collection(id: string): ToolInputCollection | undefined;
   /** The target history's datasets, visible and not deleted, newest first: choices for the form. */

@@ -39,6 +39,7 @@ import type {
   ToolInputDataset,
   ToolParameterDataLookup,
 } from '../../toolbox/tool.js';
+import { hasEmptyRecords } from './empty-records.js';
 
 export interface ToolParameterDataLookupDeps {
   blobs: Pick<BlobStore, 'path'>;
@@ -188,10 +189,7 @@ export function createToolParameterDataLookup(
   };
   return {
     isUpload: ({ job = '' }) => isUploadJob(view.get('job', job) ?? { tool: '' }),
-    isToolOutput: ({ job = '' }) => {
-      const producer = view.get('job', job);
-      return producer !== undefined && !isUploadJob(producer);
-    },
+    hasEmptyRecords: (table) => hasEmptyRecords(view, table),
     historyId,
     pausesOnFailedInputs,
     tables: cacheTables(tables),

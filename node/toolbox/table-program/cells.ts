@@ -9,7 +9,7 @@ const MISSPELLINGS: readonly [pattern: RegExp, feature: string][] = [
   [/^[-+]?(?:\d[\d.]*,\d+(?:e[-+]?\d+)?|\d{1,3}(?:,\d{3})+(?:\.\d+)?)$/i, 'a comma'],
   [/^[-+]?[1-9]\d{0,2}(?:(?:[ '’]\d{3})+(?:[.,]\d+)?|(?:\.\d{3}){2,})$/, 'separators between thousands'],
   [/^(?:[−–]\d[\d.,]*(?:e[-+−–]?\d+)?|-?\d[\d.,]*e[−–]\d+)$/i, 'a typographic minus sign'],
-  [/^(?:\(\d[\d.,]*\)|\d[\d.,]*-)$/, 'brackets or a final minus sign'],
+  [/^(?:\(\d[\d.,]*\)|\d+(?:[.,]\d+)?-)$/, 'brackets or a final minus sign'],
 ];
 const QUALIFIED_NUMBER = /^(?:[<>]=? ?[-+]?[\d.]+(?:e[-+]?\d+)?|[-+]?[\d.]+ ?%)$/i;
 const SAMPLE_CELLS = 1000;

@@ -140,9 +140,14 @@ const TABLE_DIALECTS = [
     note: "The converter's citation moves the later ones.",
   },
   {
-    toolCase: /^(addValue|Cut1|Count1|Paste1|tabular_to_csv) .*@comments\.tabular|^csv_to_tabular .*@quoted\.csv/,
+    toolCase: /^(addValue|Cut1|Count1|tabular_to_csv) .*@comments\.tabular|^csv_to_tabular .*@quoted\.csv/,
     changes: [/\.outputs\[\]\.bytes was .*/],
-    note: 'An empty row is no data. Paste keeps its place and its width.',
+    note: 'An empty row is no data.',
+  },
+  {
+    toolCase: /^Paste1 .*@comments\.tabular/,
+    changes: [/\.states\[.*/, /\.outputs\[\]\.state was "ok" and is "error"/, /\.outputs\[\]\.(bytes|tags) .*/],
+    note: 'One table is longer by just its empty row, so it is not clear which rows belong together.',
   },
   {
     toolCase: /^csv_to_tabular .*@semicolons\.csv/,

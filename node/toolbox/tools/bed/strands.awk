@@ -14,6 +14,6 @@ unstranded == "" {
 END {
   if (unstranded == "") exit
   problem = needs_all ? "An interval has no strand" : "No interval has a strand"
-  print problem " (+ or -) " unstranded ". Choose either strand in the form, or use intervals that have one." > "/dev/stderr"
+  print problem " (+ or -) " unstranded ". Let the tool ignore strands, or use intervals that have one." > "/dev/stderr"
   exit 1
 }

@@ -16,7 +16,7 @@ sh '$__tool_directory__/../shared/without-cr.sh' '$input2' input2.txt &&
 if LC_ALL=C grep -a -q -P '[\x80-\xff]| (?![^\t])|(?<![^\t]) ' input1.txt input2.txt ; then
   $__table_program__ keyed input1.txt keyed1.txt '$field1' && $__table_program__ keyed input2.txt keyed2.txt '$field2' &&
   source=keyed key1=1 key2=1 ;
-else source=input key1='$field1' key2='$field2' ; fi &&
+else [ \$? -eq 1 ] && source=input key1='$field1' key2='$field2' ; fi &&
 LC_ALL=C sort -S 200M -t "\$(printf '\t')" -k "\$key1,\$key1" -o first.tabular "\$source"1.txt &&
 LC_ALL=C sort -S 200M -t "\$(printf '\t')" -k "\$key2,\$key2" -u -o second.tabular "\$source"2.txt &&
 LC_ALL=C awk -v field1="\$key1" -v field2="\$key2" -v source="\$source" -v mode='$mode' -v first=first.tabular -v second=second.tabular

@@ -4,13 +4,13 @@
     <import>../shared/citations.xml</import>
   </macros>
   <required_files>
-    <include path="align-rows.sh"/>
+    <include path="check-rows.sh"/>
   </required_files>
   <command detect_errors="exit_code"><![CDATA[
 #set $delimiters = {'T': '\\t', 'Dt': '.', 'C': ',', 'D': '-', 'U': '_', 'P': '|', 'Sp': ' '}
 sh '$__tool_directory__/../shared/without-cr.sh' '$input1' first.txt &&
 sh '$__tool_directory__/../shared/without-cr.sh' '$input2' second.txt &&
-sh '$__tool_directory__/align-rows.sh' first.txt second.txt &&
+sh '$__tool_directory__/check-rows.sh' first.txt second.txt &&
 paste -d '${delimiters[str($delimiter)]}' first.txt second.txt > '$out_file1'
   ]]></command>
   <inputs>

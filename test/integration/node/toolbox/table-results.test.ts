@@ -51,6 +51,7 @@ describe('Sort', () => {
     ['sort1', {}, '+5;-Inf;1e2;Inf;99;-1e-3;', 'Inf;1e2;99;+5;-1e-3;-Inf;'],
     ['sort1', { column: 2, ...ASCENDING }, 'a|NA;b|1;c|;d|-1;e|.;@HD;', 'd|-1;@HD;b|1;a|NA;c|;e|.;'],
     ['sort1', { column: 2 }, 'a|#DIV/0!;b|1;c|-1;', 'b|1;c|-1;a|#DIV/0!;'],
+    ['sort1', {}, '1.1.1.-;3.4.21.-;', '3.4.21.-;1.1.1.-;'],
     ['sort1', {}, 'NA;1;-1;', '1;-1;NA;'],
     ['sort1', ASCENDING, '30;2E13Rik;1e1\r;', '2E13Rik;1e1\r;30;'],
   ])('%s %j orders %j by value', check);
@@ -168,10 +169,15 @@ describe('keys that look alike', () => {
 });
 
 it.each<Case>([
-  ['Paste1', {}, 'x|1;|;y|2;', 'x|1|b;y|2|\xe4;'],
   ['Paste1', {}, '|;y|2;', '||b;y|2|\xe4;'],
-  ['Paste1', {}, 'x;;y;z;', 'x|b;|\xe4;y|;z|;'],
-])('%s %j leaves out the empty rows of %j only if the other table lacks just those', check);
+  ['Paste1', {}, 'x;;y;', 'x|b;|\xe4;y|;'],
+  ['Paste1', {}, 'x|1;y|2;|;', 'x|1|b;y|2|\xe4;||;'],
+])('%s %j keeps each row of %j in its place', check);
+
+it('Paste fails if one table is longer by just its empty rows', async () => {
+  const stderr = expect.stringContaining('The first dataset has empty rows, such as line 2');
+  expect(await run('Paste1', {}, 'x|1;|;y|2;')).toMatchObject({ exitCode: 1, stderr });
+});
 
 it.each([
   ['1 200', 'separators between thousands'],

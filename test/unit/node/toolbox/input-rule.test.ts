@@ -27,7 +27,7 @@ function decide(
     { datatypes, converterFor },
     { id: tool ?? 'installed', ...(tool && { bundled: true }) },
     state,
-    { isUpload: () => origin === 'declared', isToolOutput: () => origin === 'tool' },
+    { isUpload: () => origin === 'declared', hasEmptyRecords: () => origin === 'tool' },
   );
   return rule(formats.split(','))({ record, content, hid: 1 } as ToolInputDataset);
 }
