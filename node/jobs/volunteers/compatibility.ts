@@ -8,6 +8,7 @@
 import type { VolunteerReport } from '../../../protocol/calls/volunteer.js';
 import { compareVersions, OLDEST_SUPPORTED_PEER_VERSION } from '../../../protocol/wire/versions.js';
 import { DATATYPE_TABLE } from '../../formats/datatypes/datatypes-table.js';
+import { stripCompressionSuffix } from '../../formats/datatypes/metadata-names.js';
 import { digestOfJson } from '../../toolbox/data-tables/line-files.js';
 
 /**
@@ -27,6 +28,8 @@ const REVISIONS = {
   discovery: 2,
   sniffing: 2,
   'site-datatypes': 1,
+  /** The metadata that only compressed datatypes have. */
+  compressed: 1,
   'datatype-table': digestOfJson(DATATYPE_TABLE.map(({ extension, parent }) => [extension, parent])).slice(0, 12),
   /** The metadata, peek and index of a datatype and its descendants. Add a key such as `metadata:bam` to change one. */
   'metadata:data': 1,
@@ -106,6 +109,7 @@ function isNeeded(
   if (name === 'site-datatypes') return hasSiteDatatypes;
   if (name === 'discovery') return hasDiscovery;
   if (name === 'sniffing' || name === 'datatype-table') return datatypes === 'any';
+  if (name === 'compressed') return datatypes === 'any' || datatypes.some((one) => stripCompressionSuffix(one) !== one);
   return name === 'metadata' && (datatypes === 'any' || datatypes.includes(datatype));
 }
 

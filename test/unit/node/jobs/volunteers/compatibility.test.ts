@@ -93,6 +93,8 @@ it.each([
   ['metadata:tabular', 'bed', '', false],
   ['metadata:fasta', 'fasta.gz', '', false],
   ['metadata:bam', 'bed', '2> galaxy.json', false],
+  ['compressed', 'fasta', '', true],
+  ['compressed', 'fasta.gz', '', false],
   ['discovery', 'bed', '', true],
   ['discovery', 'bed', '2> galaxy.json', false],
   ['wrappers', 'bed', '', false],
