@@ -383,6 +383,8 @@ describe('an expired history', () => {
         carry: async ({ subject }) => (subjects.push(subject) ? 'accepted' : 'refused'),
       }),
     );
+    // A history does not expire while a job runs in it, and a simulated job's duration is otherwise random.
+    home.runMs = 1000;
     const inputs = { input1: { src: 'hda', id: dataset } };
     const uses = [
       async () => expect(await call('GET', `/api/histories/${history}`)).toMatchObject({ deleted: false }),
