@@ -57,8 +57,8 @@ async function askCoordinator(folder: DataFolder): Promise<KnownMachine[]> {
     const { standby, releaseGate } = coordinatorStatus.parse(
       await sendControlCommandWithTimeout(folder.path, 'status'),
     );
-    const isUpgraded = releaseGate?.older.every(({ name }) => name !== STANDBY_NAME);
-    return [...toMembers(peers), ...(standby && !isUpgraded ? [UNKNOWN_STANDBY] : [])];
+    const isStandbyCurrent = releaseGate?.older.every(({ name }) => name !== STANDBY_NAME);
+    return [...toMembers(peers), ...(standby && !isStandbyCurrent ? [UNKNOWN_STANDBY] : [])];
   } catch (error) {
     if (isDomainError(error, 'standby/passive')) return [];
     throw error;
