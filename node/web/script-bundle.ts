@@ -9,7 +9,7 @@ export interface ScriptBundle {
 }
 
 /**
- * `scripts` maps each file's path to its text, in the order in which they run. A page names those that it needs in its
+ * `scripts` maps each file's name to its text, in the order in which they run. A page names those that it needs in its
  * script element's `data-parts`. As with separate files, one that throws does not stop the others.
  */
 export function buildScriptBundle(scripts: ReadonlyMap<string, string>): ScriptBundle {

@@ -18,57 +18,30 @@ import { formatBytes } from '../../protocol/runtime/text/amounts.js';
 import { isUseTracked } from '../accounts/cleanup/history-use.js';
 import { SITE_WELCOME } from '../data/site-welcome.js';
 import type { NodeOptions } from '../options.js';
-import { WEB_CLIENT_PACKAGE } from '../remote/assets/client-asset.js';
 import {
   getWebClientFolders,
   WebClientInstaller,
   type WebClientInstallerDeps,
   type WebClientInstallState,
 } from './client-installer.js';
+import { buildInlineScripts, CLIENT_FILES_PATH, renderClientPage } from './client-page.js';
 import { simulateExampleCounts } from './example-data.js';
-import { HOME_MOVE_SCRIPT_PATH, type HomeSectionFacts } from './home-section.js';
+import type { HomeSectionFacts } from './home-section.js';
+import { OWN_FILES_PATH, PAGE_SCRIPT_NAMES } from './page-scripts.js';
 import {
-  ABSENT_PAGES_SCRIPT_PATH,
-  API_KEYS_SCRIPT_PATH,
-  BANNER_SCRIPT_PATH,
-  buildInlineScripts,
-  CHANGES_SCRIPT_PATH,
-  CHARTS_SCRIPT_PATH,
-  CLIENT_HOOK_SCRIPT_PATH,
-  EXPIRY_SCRIPT_PATH,
-  HOME_NODE_REDIRECT_SCRIPT_PATH,
-  HTML_PAGES_SCRIPT_PATH,
-  INSTITUTIONS_SCRIPT_PATH,
-  LIST_ROWS_SCRIPT_PATH,
-  MANUAL_LINKS_SCRIPT_PATH,
-  PAGE_SCRIPT_PATHS,
-  PICK_VALUE_SCRIPT_PATH,
-  RUN_GRAPH_SCRIPT_PATH,
   renderClientInstallPage,
-  renderClientPage,
   renderVegaChartFrame,
   renderWelcomePage,
-  SANITIZE_SCRIPT_PATH,
-  SHARED_RUNS_SCRIPT_PATH,
-  SHARING_SCRIPT_PATH,
-  SIGN_IN_RELOAD_SCRIPT_PATH,
-  SIGN_IN_SITES_SCRIPT_PATH,
-  SIGN_UP_ADDRESS_SCRIPT_PATH,
-  TOOL_LANDING_SCRIPT_PATH,
-  UPLOAD_ERRORS_SCRIPT_PATH,
-  VISITOR_SCRIPT_PATH,
   type WebClientInstallNotice,
 } from './pages.js';
 import { buildChartFrameCsp, buildNodeStatusPageCsp, buildSiteWelcomeCsp, buildWebClientCsp } from './policies.js';
 import { buildScriptBundle, type ScriptBundle } from './script-bundle.js';
-import { WELCOME_SCRIPT_PATH, WELCOME_STYLE_PATH } from './welcome-sections.js';
 
 export interface WebFrontendDeps {
   clock: Clock;
   log: Logger;
   identity: { name: string; peerId: string };
-  options: Pick<NodeOptions, 'client.folder' | 'dataFolder' | 'brand'> &
-    Partial<Pick<NodeOptions, 'interactive.enabled'>>;
+  options: Pick<NodeOptions, 'client.folder' | 'dataFolder' | 'brand'>;
   /** Returns the folder of a visualisation's static files, by the visualisation's name. */
   visualizations?: { files(name: string): string | undefined };
   /** The network's address, which the /node page queries for the user's home node. */
@@ -85,8 +58,6 @@ export interface WebFrontendDeps {
 }
 
 export interface WebFrontendOptions {
-  /** Paths of scripts that the client's page loads before Galaxy's own. */
-  scripts?: readonly string[];
   /** Candidate folders of the web client. Defaults to the package's copy, then the data folder. */
   clientFolders?: readonly string[];
 }
@@ -95,7 +66,12 @@ export interface WebFrontendOptions {
 export type ClientBootConfigProvider = (
   request: FastifyRequest,
   reply: FastifyReply,
-) => { mustSignIn: boolean; isReadOnly?: boolean; options: object; network?: { url: string; account: string | null } };
+) => {
+  mustSignIn: boolean;
+  isReadOnly?: boolean;
+  context: { session_csrf_token: string };
+  network?: { url: string; account: string | null };
+};
 
 export interface WebFrontend extends LifecycleService {
   start(): Promise<void>;
@@ -111,45 +87,21 @@ const REFRESH_SECONDS = 5;
 const YEAR_MS = 365 * 24 * 3_600_000;
 const IMMUTABLE = `public, max-age=${YEAR_MS / 1000}, immutable`;
 const DAY_MS = 24 * 3_600_000;
-/** File names of the node's own scripts and styles, by URL path. */
-const VERSIONED = {
-  [SANITIZE_SCRIPT_PATH]: 'sanitize.js',
-  [CLIENT_HOOK_SCRIPT_PATH]: 'client-hook.js',
-  [HTML_PAGES_SCRIPT_PATH]: 'html-pages.js',
-  [PICK_VALUE_SCRIPT_PATH]: 'pick-value.js',
-  [RUN_GRAPH_SCRIPT_PATH]: 'run-graph.js',
-  [VISITOR_SCRIPT_PATH]: 'visitor.js',
-  [CHANGES_SCRIPT_PATH]: 'changes.js',
-  [CHARTS_SCRIPT_PATH]: 'charts.js',
-  [BANNER_SCRIPT_PATH]: 'banner.js',
-  [HOME_NODE_REDIRECT_SCRIPT_PATH]: 'follow.js',
-  [UPLOAD_ERRORS_SCRIPT_PATH]: 'uploads.js',
-  [SIGN_IN_RELOAD_SCRIPT_PATH]: 'signed-in.js',
-  [SIGN_IN_SITES_SCRIPT_PATH]: 'sign-in-sites.js',
-  [SIGN_UP_ADDRESS_SCRIPT_PATH]: 'sign-up-address.js',
-  [INSTITUTIONS_SCRIPT_PATH]: 'institutions.js',
-  [HOME_MOVE_SCRIPT_PATH]: 'home-move.js',
-  [TOOL_LANDING_SCRIPT_PATH]: 'landing.js',
-  [API_KEYS_SCRIPT_PATH]: 'api-keys.js',
-  [EXPIRY_SCRIPT_PATH]: 'expiry.js',
-  [LIST_ROWS_SCRIPT_PATH]: 'lists.js',
-  [SHARED_RUNS_SCRIPT_PATH]: 'shared-runs.js',
-  [SHARING_SCRIPT_PATH]: 'sharing.js',
-  [ABSENT_PAGES_SCRIPT_PATH]: 'absent-pages.js',
-  [MANUAL_LINKS_SCRIPT_PATH]: 'manual-links.js',
-  [WELCOME_SCRIPT_PATH]: 'welcome.js',
-  [WELCOME_STYLE_PATH]: 'welcome.css',
-  '/static/galaxy-node/example-workflow.yml': 'example-workflow.yml',
-  '/static/galaxy-node/again.js': 'again.js',
-  '/static/galaxy-node/node.js': 'node/node.js',
-  '/static/galaxy-node/admin.js': 'node/admin.js',
-  '/static/galaxy-node/parts.js': 'node/parts.js',
-  '/static/galaxy-node/node.css': 'node/node.css',
-  '/static/galaxy-node/course.js': 'node/course.js',
-  '/static/galaxy-node/course.css': 'node/course.css',
-};
-/** Matches files that webpack names by their content hash. */
-const NAMED_BY_CONTENT = /(^|\/)[0-9a-f]{20}\.\w+$/;
+/** The node's own files below `OWN_FILES_PATH`, by their paths in `static/`. */
+const OWN_FILES = [
+  ...PAGE_SCRIPT_NAMES,
+  'home-move.js',
+  'welcome.js',
+  'welcome.css',
+  'example-workflow.yml',
+  'again.js',
+  'node/node.js',
+  'node/admin.js',
+  'node/parts.js',
+  'node/node.css',
+  'node/course.js',
+  'node/course.css',
+];
 
 export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOptions = {}): WebFrontend {
   const { clock, log } = deps;
@@ -172,7 +124,7 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
       html(reply, renderClientInstallPage(deps.identity, describeInstallState(state), REFRESH_SECONDS));
       return;
     }
-    const { mustSignIn, isReadOnly, options: started, network } = boot(request, reply);
+    const { mustSignIn, isReadOnly, context, network } = boot(request, reply);
     const path = pathOf(request);
     if (mustSignIn && !OPEN_PAGES.has(path)) {
       const query = request.url === '/' ? '' : `?redirect=${encodeURIComponent(request.url)}`;
@@ -180,9 +132,8 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
       return;
     }
     const title = `Galaxy | ${deps.options.brand || deps.identity.name}`;
-    const hasInteractiveTools = deps.options['interactive.enabled'];
-    const scripts = [...(isUseTracked(request.caller?.view) ? [EXPIRY_SCRIPT_PATH] : []), ...(options.scripts ?? [])];
-    const page = { title, options: started, scripts, bundle, network, hasInteractiveTools, isReadOnly };
+    const hasExpiry = isUseTracked(request.caller?.view);
+    const page = { title, csrfToken: context.session_csrf_token, bundle, network, hasExpiry, isReadOnly };
     reply.header(CSP_HEADER, buildWebClientCsp(Object.values(buildInlineScripts(page))));
     html(reply, renderClientPage(page));
   };
@@ -204,12 +155,16 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
         cacheControl: false,
       });
       const asFile = { config: { public: true } };
-      app.get('/static/dist/*', asFile, (request, reply) => {
+      app.get(`${CLIENT_FILES_PATH}/*`, asFile, (request, reply) => {
         const name = (request.params as { '*': string })['*'];
         if (installer.state.is !== 'ready') return reply.callNotFound();
-        reply.header('cache-control', getCacheControl(name, request)).header('vary', 'accept-encoding');
+        reply.header('cache-control', IMMUTABLE).header('vary', 'accept-encoding');
         return reply.sendFile(name, join(installer.state.folder, 'dist'));
       });
+      // Welcome pages that were written for Galaxy use its styles.
+      app.get('/static/dist/base.css', asFile, (_request, reply) =>
+        reply.redirect(`${CLIENT_FILES_PATH}/base.css`, 302),
+      );
       // Always revalidate by ETag, because visualisation scripts refer to each other without a version.
       app.get('/static/plugins/visualizations/:name/static/*', asFile, (request, reply) => {
         const { name, '*': file } = request.params as { name: string; '*': string };
@@ -238,8 +193,8 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
         );
       }
       // These files change with the node's version, so browsers always revalidate them by ETag.
-      for (const [path, name] of Object.entries(VERSIONED)) {
-        app.get(path, asFile, (_request, reply) =>
+      for (const name of OWN_FILES) {
+        app.get(`${OWN_FILES_PATH}/${basename(name)}`, asFile, (_request, reply) =>
           reply.header('cache-control', 'public, no-cache').sendFile(name, own),
         );
       }
@@ -286,6 +241,9 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
           return html(reply, renderWelcomePage(deps.identity, paragraphs, sitePage, home, viewer));
         });
       }
+      app.get('/context', asPage, async (request, reply) =>
+        reply.header('cache-control', 'no-store').send(boot(request, reply).context),
+      );
       app.get('/', asPage, async (request, reply) => {
         sendClient(request, reply, boot);
         return reply;
@@ -301,8 +259,7 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
 }
 
 function readScriptBundle(folder: string): ScriptBundle {
-  const read = (path: string) => readFileSync(join(folder, basename(path)), 'utf8');
-  return buildScriptBundle(new Map(PAGE_SCRIPT_PATHS.map((path) => [path, read(path)])));
+  return buildScriptBundle(new Map(PAGE_SCRIPT_NAMES.map((name) => [name, readFileSync(join(folder, name), 'utf8')])));
 }
 
 function html(reply: FastifyReply, body: string): FastifyReply {
@@ -311,16 +268,6 @@ function html(reply: FastifyReply, body: string): FastifyReply {
 
 function restrictFraming(reply: FastifyReply): void {
   reply.header('x-frame-options', 'SAMEORIGIN');
-}
-
-/**
- * Returns the Cache-Control header of a client file. Versioned and content-hashed files are immutable. Other chunks are
- * named only by number, so they are revalidated to avoid mixing versions.
- */
-function getCacheControl(name: string, request: FastifyRequest): string {
-  const versioned = (request.query as { v?: unknown }).v === WEB_CLIENT_PACKAGE.version;
-  if (versioned || NAMED_BY_CONTENT.test(name)) return IMMUTABLE;
-  return 'public, no-cache';
 }
 
 /** Whether the request accepts HTML. An API client that requests an unknown path must not receive the client's page. */

@@ -17,8 +17,8 @@ export interface ClientBootstrapData {
   mustSignIn: boolean;
   /** Whether the caller has no account, and gets the page only to read a shared item. */
   isReadOnly?: boolean;
-  /** The `options` of the client's `config.set`. */
-  options: object;
+  /** The answer to `GET /context`, from which the client starts. */
+  context: { config: object; user: object; session_csrf_token: string };
   /** Network details for follow.js, which moves open pages to the user's home. Absent on a standalone node. */
   network?: {
     url: string;
@@ -64,8 +64,7 @@ export function createClientBootstrap(
     return {
       mustSignIn: hasNoAccount(request),
       ...(url === undefined ? {} : { network: { url, ...page } }),
-      options: {
-        root: '/',
+      context: {
         user: serializeCurrentUser(view, deps.accounts),
         config: {
           ...buildClientConfiguration({ ...deps, server }, request, startedAt),
@@ -76,7 +75,6 @@ export function createClientBootstrap(
           tool_dynamic_configs: [],
           stored_workflow_menu_entries: [],
         },
-        params: request.query,
         session_csrf_token: getCsrfToken(request, reply, deps.random, deps.options.publicUrl),
       },
     };

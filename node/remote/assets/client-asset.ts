@@ -54,7 +54,7 @@ export const webClientInstallErrors = defineErrors('client', {
 
 export const WEB_CLIENT_PACKAGE = {
   name: '@galaxyproject/galaxy-client',
-  version: '25.1.2',
+  version: '26.1.2',
   integrity: 'sha512-CoBG0kPqtBZElIe4EWkpYef1TpTP8lCsP1CPw9hvuf6WsGPzOCcO5WHsjHYLHTVHeDeBGE2UJ9I+rMEHFKurAg==',
   bytes: 48_507_640,
 } as const;

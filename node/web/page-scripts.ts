@@ -1,0 +1,48 @@
+/** The node's own scripts in the web client's page. docs/develop/web-client.md says why each is needed. */
+
+export const OWN_FILES_PATH = '/static/galaxy-node';
+
+/** What decides which of the scripts a page runs. */
+export interface PageFacts {
+  /** Whether the page is for a visitor without an account, who may only read. */
+  isReadOnly?: boolean | undefined;
+  /** Whether the user's unused histories expire. */
+  hasExpiry?: boolean | undefined;
+  /** Settings for the scripts of a network's member. Undefined on a standalone node. */
+  network?: { url: string; account: string | null; signInSites?: unknown; institution?: unknown } | undefined;
+}
+
+const always = () => true;
+
+/** Each script's file in `static/`, with its condition. They run in this order. */
+const PAGE_SCRIPTS: Record<string, (page: PageFacts) => unknown> = {
+  'client-hook.js': always,
+  'changes.js': always,
+  'banner.js': (page) => page.network,
+  'follow.js': (page) => page.network,
+  'sanitize.js': always,
+  'html-pages.js': always,
+  'run-graph.js': always,
+  'visitor.js': (page) => page.isReadOnly,
+  'charts.js': always,
+  'uploads.js': always,
+  'signed-in.js': always,
+  'landing.js': always,
+  'api-keys.js': always,
+  'lists.js': always,
+  'shared-runs.js': always,
+  'sharing.js': always,
+  'absent-pages.js': always,
+  'manual-links.js': always,
+  'sign-in-sites.js': (page) => page.network?.signInSites,
+  // The next script removes the fragment that this one reads, and looks up the address that it fills in.
+  'sign-up-address.js': always,
+  'institutions.js': (page) => page.network?.institution,
+  'expiry.js': (page) => page.hasExpiry,
+};
+
+export const PAGE_SCRIPT_NAMES = Object.keys(PAGE_SCRIPTS);
+
+export function selectPageScripts(page: PageFacts): string[] {
+  return PAGE_SCRIPT_NAMES.filter((name) => PAGE_SCRIPTS[name]?.(page));
+}
