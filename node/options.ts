@@ -527,7 +527,7 @@ export const NODE_OPTIONS = withRetiredOptions(['api.strictGalaxy'], {
   'client.folder': defineOption(
     z.string().nullable(),
     null,
-    "The unpacked Galaxy web client: the folder that contains dist/. null: the node's own copy, fetched at installation or at the first start.",
+    'The wheel of the Galaxy web client, or a folder with it or its unpacked files, for a node that cannot download it. Only the version that this release pins is served. null: the copy that came with the installation, or else a download with pip.',
   ),
   'tours.folder': defineLiveOption(
     z.string().min(1).nullable(),

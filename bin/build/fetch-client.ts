@@ -10,7 +10,7 @@ import { createProgressBar } from '../cli/progress.js';
 import { downloadGeoIpDatabase, getGeoIpDatabaseFolder } from '../coordinator-commands/geo-asset.js';
 
 const STEP_LABELS = {
-  fetch: 'downloading the Galaxy web client from npm (13 MB)',
+  fetch: 'downloading the Galaxy web client with pip (10 MB)',
   check: 'verifying the checksum',
   unpack: 'unpacking the Galaxy web client',
 } as const;

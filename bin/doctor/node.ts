@@ -9,11 +9,9 @@ import type { ImportedServerState } from '../../node/import/state.js';
 import { readMachineSize } from '../../node/jobs/rules/machine-size.js';
 import type { PeerConnectionDiagnostics } from '../../node/network/network-snapshot.js';
 import type { NodeOptions } from '../../node/options.js';
-import { assertWebClientComplete, hasWebClient } from '../../node/remote/assets/client-asset.js';
 import { LDAP_PROBLEM_REMEDY } from '../../node/status/health.js';
 import type { NodeStatusReport } from '../../node/status/node-status.js';
 import { getJobSearchPath } from '../../node/toolbox/requirements/job-path.js';
-import { getWebClientFolders } from '../../node/web/client-installer.js';
 import { readBackupStatus } from '../../protocol/ops/backup/record.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import type { EffectiveConfig } from '../../protocol/runtime/config/live-options.js';
@@ -58,6 +56,7 @@ import { assessReuse } from './reuse.js';
 import { checkStorageFolders } from './storage.js';
 import { checkConda, checkProgramVersions } from './tool-programs.js';
 import { checkVersions } from './versions.js';
+import { checkWebClient } from './web-client.js';
 
 const FREE_SPACE_HINT =
   'Delete purged files now with `galaxy-node storage reclaim`, free other space, or add a disk with `galaxy-node storage add`. As a stopgap, lower storage.minFreeBytes.';
@@ -144,7 +143,7 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
     },
     Mercurial: checkMercurial,
     rclone: () => checkRclone(effective),
-    'web client': () => checkClient(options['client.folder'], folder.path),
+    'web client': () => checkWebClient({ source: effective['client.folder'], dataFolder: folder.path }, process.env),
     ...checklist,
   };
 }
@@ -204,16 +203,5 @@ async function checkMercurial(): Promise<DoctorCheckResult> {
   return createDoctorWarning(
     'hg is missing or does not work, so no tool can be installed from the main Tool Shed.',
     'Install it: apt install mercurial',
-  );
-}
-
-async function checkClient(configuredFolder: string | null, dataFolder: string): Promise<DoctorCheckResult> {
-  if (configuredFolder !== null) await assertWebClientComplete(configuredFolder);
-  for (const folder of configuredFolder === null ? getWebClientFolders(dataFolder) : [configuredFolder]) {
-    if (await hasWebClient(folder)) return createDoctorOkResult(`The web client is installed in ${folder}.`);
-  }
-  return createDoctorWarning(
-    "Galaxy's web client is not installed yet, so only the API works.",
-    'A running node downloads the client from the npm registry. Without registry access, unpack it yourself and set client.folder.',
   );
 }

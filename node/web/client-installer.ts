@@ -1,7 +1,7 @@
 /**
  * Finds the Galaxy web client, or downloads it in the background while the node already serves its API. The state goes
- * from `looking` to `ready`, through `fetching` if needed. After a failed download it is `waiting`, and retries with
- * backoff.
+ * from `looking` to `ready`, through `fetching` if needed. After a failed download, or if the operator's copy is
+ * rejected, it is `waiting`, and retries with backoff.
  */
 import { join } from 'node:path';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
@@ -12,7 +12,6 @@ import { ProgressRateMeter } from '../../protocol/runtime/rate-meter.js';
 import { formatBytes, formatDuration } from '../../protocol/runtime/text/amounts.js';
 import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
 import {
-  assertWebClientComplete,
   type FetchWebClientOptions,
   fetchWebClient,
   getWebClientFolder,
@@ -20,10 +19,12 @@ import {
   WEB_CLIENT_PACKAGE,
   type WebClientFetchProgress,
 } from '../remote/assets/client-asset.js';
+import type { WebClientPin } from '../remote/assets/client-files.js';
 
 export type WebClientInstallState =
   | { is: 'looking' }
   | ({ is: 'fetching' } & WebClientFetchProgress)
+  /** `problem` is fit for anonymous visitors. */
   | { is: 'waiting'; problem: string; nextTryMs: number }
   | { is: 'ready'; folder: string };
 
@@ -35,10 +36,17 @@ export interface WebClientInstallerDeps {
 }
 
 export interface WebClientInstallerOptions {
-  /** A client folder supplied by the operator. It is never modified. */
-  folder: string | null;
-  /** Candidate folders for the downloaded client, in order of preference. A download goes to the first writable one. */
-  own: readonly string[];
+  /** The wheel or folder that the operator supplies. It is never modified. */
+  source: string | null;
+  folders: WebClientFolders;
+  pin: WebClientPin;
+}
+
+export interface WebClientFolders {
+  /** The installation's copy, which all local nodes share. */
+  shared: string;
+  /** The copy in the data folder, for a read-only installation or the operator's client. */
+  own: string;
 }
 
 const RETRY = { firstMs: 15_000, mostMs: 10 * 60_000 };
@@ -61,64 +69,59 @@ export class WebClientInstaller implements LifecycleService {
     return this.current;
   }
 
-  /**
-   * Locates the web client, or starts downloading it without waiting.
-   * @throws `client/incomplete` if the operator's folder contains no client
-   */
+  /** Locates the web client or unpacks the operator's, but does not wait for a download. */
   async start(): Promise<void> {
-    const { folder, own } = this.options;
-    if (folder !== null) {
-      await assertWebClientComplete(folder);
-      this.setState({ is: 'ready', folder });
-      return;
-    }
-    for (const candidate of own) {
-      if (!(await hasWebClient(candidate))) continue;
-      this.setState({ is: 'ready', folder: candidate });
-      return;
-    }
-    this.background.run('fetch the Galaxy web client', (signal) => this.fetchWithRetry(signal));
+    const { source, folders, pin } = this.options;
+    const folder = source === null ? await findWebClient(folders, pin) : undefined;
+    if (folder !== undefined) return this.setState({ is: 'ready', folder });
+    const firstAttempt = Promise.withResolvers<void>();
+    this.background.run('install the Galaxy web client', (signal) =>
+      this.installWithRetry(signal, firstAttempt.resolve).finally(firstAttempt.resolve),
+    );
+    if (source !== null) await firstAttempt.promise;
   }
 
   async stop(): Promise<void> {
     await this.background.stop();
   }
 
-  private async fetchWithRetry(signal: AbortSignal): Promise<void> {
+  private async installWithRetry(signal: AbortSignal, onFailure: () => void): Promise<void> {
+    const { log, clock } = this.deps;
+    const facts = { version: this.options.pin.version, source: this.options.source ?? 'pip' };
     for (let failures = 0; ; failures++) {
       try {
-        this.deps.log.info({ version: WEB_CLIENT_PACKAGE.version }, 'fetching the Galaxy web client');
-        this.setState({ is: 'ready', folder: await this.fetchOnce(signal) });
-        this.deps.log.info({ version: WEB_CLIENT_PACKAGE.version }, 'the Galaxy web client is ready');
+        if (failures === 0) log.info(facts, 'installing the Galaxy web client');
+        this.setState({ is: 'ready', folder: await this.installOnce(signal) });
+        log.info(facts, 'the Galaxy web client is ready');
         return;
       } catch (error) {
         signal.throwIfAborted();
         const retryMs = getExponentialDelayMs(failures, RETRY);
-        const problem = describeError(error);
-        this.deps.log.warn({ reason: problem, retryMs }, 'failed to fetch the Galaxy web client');
-        this.setState({ is: 'waiting', problem, nextTryMs: retryMs });
-        await sleep(this.deps.clock, retryMs, signal);
+        log.warn({ ...facts, reason: describeError(error), retryMs }, 'failed to install the Galaxy web client');
+        this.setState({ is: 'waiting', problem: describeForVisitors(error), nextTryMs: retryMs });
+        onFailure();
+        await sleep(clock, retryMs, signal);
       }
     }
   }
 
-  private async fetchOnce(signal: AbortSignal): Promise<string> {
+  private async installOnce(signal: AbortSignal): Promise<string> {
+    const { source, folders, pin } = this.options;
     const fetch = this.deps.fetch ?? fetchWebClient;
-    let unwritable: unknown;
-    for (const folder of this.options.own) {
-      try {
-        await fetch({ folder, signal, onProgress: (progress) => this.onProgress(progress) });
-        return folder;
-      } catch (error) {
-        // If another user installed the package, its folder is read-only. Fall back to the data folder.
-        if (!isDomainError(error, 'client/unwritable')) throw error;
-        unwritable = error;
-      }
-    }
-    throw unwritable;
+    const onProgress = (progress: WebClientFetchProgress) => this.onProgress(progress);
+    const installInto = async (folder: string) => {
+      await fetch({ folder, source: source ?? undefined, pin, signal, onProgress });
+      return folder;
+    };
+    if (source !== null) return installInto(folders.own);
+    return installInto(folders.shared).catch((error: unknown) => {
+      // If another user installed the package, its folder is read-only.
+      if (!isDomainError(error, 'client/unwritable')) throw error;
+      return installInto(folders.own);
+    });
   }
 
-  /** Updates the state, and periodically logs the unpacking rate and time left. npm reports no download progress. */
+  /** Updates the state, and periodically logs the unpacking rate and time left. */
   private onProgress(progress: WebClientFetchProgress): void {
     const isNewStep = this.current.is !== 'fetching' || this.current.step !== progress.step;
     this.setState({ is: 'fetching', ...progress });
@@ -131,7 +134,7 @@ export class WebClientInstaller implements LifecycleService {
     const rate = this.pace.perSecond();
     this.deps.log.info(
       {
-        done: bytesTotal > 0 ? `${formatBytes(bytes)} of ${formatBytes(bytesTotal)}` : formatBytes(bytes),
+        done: `${formatBytes(bytes)} of ${formatBytes(bytesTotal)}`,
         ...(rate === undefined ? {} : { rate: `${formatBytes(rate)}/s` }),
         ...(rate === undefined || bytesTotal <= bytes
           ? {}
@@ -146,10 +149,18 @@ export class WebClientInstaller implements LifecycleService {
   }
 }
 
-/**
- * Returns the web client's candidate folders: the package's copy from `npm ci`, shared by all local nodes, then one in
- * the data folder.
- */
-export function getWebClientFolders(dataFolder: string): string[] {
-  return [getWebClientFolder(), join(dataFolder, 'galaxy-client', WEB_CLIENT_PACKAGE.version)];
+export function getWebClientFolders(dataFolder: string): WebClientFolders {
+  return { shared: getWebClientFolder(), own: join(dataFolder, 'galaxy-client', WEB_CLIENT_PACKAGE.version) };
+}
+
+/** Returns the first folder that has the web client. */
+export async function findWebClient({ shared, own }: WebClientFolders, pin: WebClientPin): Promise<string | undefined> {
+  for (const folder of [shared, own]) if (await hasWebClient(folder, pin)) return folder;
+  return undefined;
+}
+
+/** Describes a failure without the machine's paths or any text of another program. */
+function describeForVisitors(error: unknown): string {
+  const isPublic = isDomainError(error) && error.code.startsWith('client/') && error.code !== 'client/unwritable';
+  return isPublic ? describeError(error) : 'The Galaxy web client could not be stored. The node’s log has the reason.';
 }

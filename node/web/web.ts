@@ -18,10 +18,12 @@ import { formatBytes } from '../../protocol/runtime/text/amounts.js';
 import { isUseTracked } from '../accounts/cleanup/history-use.js';
 import { SITE_WELCOME } from '../data/site-welcome.js';
 import type { NodeOptions } from '../options.js';
+import { WEB_CLIENT_PACKAGE } from '../remote/assets/client-asset.js';
 import {
   getWebClientFolders,
   WebClientInstaller,
   type WebClientInstallerDeps,
+  type WebClientInstallerOptions,
   type WebClientInstallState,
 } from './client-installer.js';
 import { buildInlineScripts, CLIENT_FILES_PATH, renderClientPage } from './client-page.js';
@@ -58,8 +60,8 @@ export interface WebFrontendDeps {
 }
 
 export interface WebFrontendOptions {
-  /** Candidate folders of the web client. Defaults to the package's copy, then the data folder. */
-  clientFolders?: readonly string[];
+  /** Replaces the web client and its folders in tests. */
+  client?: Omit<WebClientInstallerOptions, 'source'>;
 }
 
 /** Returns the web client's startup configuration for a request. */
@@ -108,8 +110,10 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
   const installer = new WebClientInstaller(
     { clock, log, ...(deps.fetchClient ? { fetch: deps.fetchClient } : {}) },
     {
-      folder: deps.options['client.folder'],
-      own: options.clientFolders ?? getWebClientFolders(deps.options.dataFolder),
+      source: deps.options['client.folder'],
+      folders: getWebClientFolders(deps.options.dataFolder),
+      pin: WEB_CLIENT_PACKAGE,
+      ...options.client,
     },
   );
 
@@ -285,14 +289,12 @@ function describeInstallState(state: Exclude<WebClientInstallState, { is: 'ready
     case 'looking':
       return { what: 'Looking for the web client.' };
     case 'fetching': {
-      const all = state.bytesTotal > 0 ? ` of ${formatBytes(state.bytesTotal)}` : '';
-      const unpacking =
-        state.step === 'unpack' ? `Unpacking the web client (${formatBytes(state.bytes)}${all}).` : undefined;
-      return { what: unpacking ?? 'Downloading the web client with npm (13 MB).' };
+      if (state.step !== 'unpack') return { what: 'Downloading the web client with pip (10 MB).' };
+      return { what: `Unpacking the web client (${formatBytes(state.bytes)} of ${formatBytes(state.bytesTotal)}).` };
     }
     case 'waiting':
       return {
-        what: `The download will be retried within ${Math.ceil(state.nextTryMs / 1000)} s.`,
+        what: `The node tries again within ${Math.ceil(state.nextTryMs / 1000)} s.`,
         problem: state.problem,
       };
   }

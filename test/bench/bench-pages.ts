@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DEMO_COORDINATOR_ADDRESS, DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
 import { killAllPrograms } from '../../bin/demo/processes.js';
-import { getWebClientFolder } from '../../node/remote/assets/client-asset.js';
 import { CHEAP_HASHING_SETTING, eventually } from '../support/stand-alone.js';
 import { ensureReleaseBundled } from './bundled-release.js';
 import { measureCrowd } from './pages/crowd.js';
@@ -72,7 +71,7 @@ async function withNetwork<T>(
     logLevel: 'warn',
     port: 0,
     publicUrls: false,
-    nodeArguments: ['--set', CHEAP_HASHING_SETTING, '--set', `client.folder=${getWebClientFolder()}`],
+    nodeArguments: ['--set', CHEAP_HASHING_SETTING],
     packageOf: () => packageFolder,
   });
   try {

@@ -1,140 +1,99 @@
 /**
- * This folder downloads pinned npm packages that the node serves: the Galaxy web client and its visualisations.
+ * This folder downloads the pinned packages that the node serves: the Galaxy web client and its visualisations.
  *
- * This file fetches the web client once with `npm pack`, so that the user's registry, proxy and credentials apply. The
- * archive is checked against the pinned hash and unpacked without running any scripts. It is not a regular dependency,
- * because its own dependencies take 900 MB and are not needed.
+ * This file installs the web client, which Galaxy publishes only as a Python wheel. Whether it comes from pip or from
+ * the operator, the node serves a copy of its own, which it has verified and compressed.
  */
 import { join } from 'node:path';
-import { defineErrors } from '../../../protocol/runtime/errors.js';
+import type { EnvironmentVariables } from '../../../protocol/runtime/outgoing/proxy-settings.js';
 import { packageRoot } from '../../../protocol/runtime/package.js';
-import { downloadNpmPackageArchives } from './npm-pack.js';
+import { webClientInstallErrors } from './client-errors.js';
+import { readConfiguredFiles, readWheelFiles, WEB_CLIENT_ENTRY_FILE, type WebClientPin } from './client-files.js';
 import {
-  checkIntegrity,
   findPackageProblem,
-  installPackageArchive,
-  type NpmPackageLayout,
-  type PinnedNpmPackage,
+  installPackageFiles,
+  type PackageLayout,
   withDownloadDeadline,
   withTemporarySiblingFolder,
+  wrapWriteErrors,
 } from './pinned-package.js';
+import { downloadWheel } from './pip-download.js';
+import type { TarFileEntry } from './tar.js';
 
-export const webClientInstallErrors = defineErrors('client', {
-  'no-npm': {
-    kind: 'unavailable',
-    say: 'The Galaxy web client cannot be fetched: npm could not be run ({reason}).',
-    mend: 'Install npm, or unpack the client yourself and set the option client.folder to its folder.',
-  },
-  'not-fetched': {
-    kind: 'unavailable',
-    say: 'The Galaxy web client could not be fetched: {reason}.',
-    mend: '{remedy} The API works without the client, and `start` retries the download.',
-  },
-  'too-slow': {
-    kind: 'timeout',
-    say: 'The Galaxy web client was not fetched within {seconds} s.',
-    mend: 'Check the connection to the npm registry. The API works without the client, and `start` retries the download.',
-  },
-  'wrong-hash': {
-    kind: 'untrusted',
-    say: 'The downloaded package does not match the expected checksum of the Galaxy web client {version} (found: {found}).',
-    mend: 'The download was discarded. Check which registry npm uses: a mirror or proxy may be modifying packages.',
-  },
-  incomplete: {
-    kind: 'corrupt',
-    say: 'The folder {folder} does not contain a complete Galaxy web client: {reason}.',
-    mend: 'Set the option client.folder to the unpacked @galaxyproject/galaxy-client (the folder that contains dist/), or to null.',
-  },
-  unwritable: {
-    kind: 'unavailable',
-    say: 'The Galaxy web client could not be stored in {folder}: {reason}.',
-    mend: 'Check the folder’s permissions and the space on its disk, or set the option client.folder.',
-  },
-});
-
+/**
+ * To compute `integrity` for another release, run this in the wheel's dist/:
+ * `find . -type f -not -path './.*' -printf '%P\n' | LC_ALL=C sort | xargs sha256sum | sha256sum`
+ */
 export const WEB_CLIENT_PACKAGE = {
-  name: '@galaxyproject/galaxy-client',
+  name: 'galaxy-web-client',
   version: '26.1.2',
-  integrity: 'sha512-CoBG0kPqtBZElIe4EWkpYef1TpTP8lCsP1CPw9hvuf6WsGPzOCcO5WHsjHYLHTVHeDeBGE2UJ9I+rMEHFKurAg==',
-  bytes: 48_507_640,
-} as const;
-
-export interface WebClientPackagePin extends PinnedNpmPackage {
-  /** The package's unpacked size. Used only for progress reporting. */
-  bytes?: number;
-}
+  wheelSha256: '5c052bcc7b1ee4db8471e0c74866e24a6ab28e8faa7e16e1a591a10060d1995c',
+  integrity: 'sha256:75fcbf0bac8eccf87566ce3df3e03ba06955e779c643bf896cc9ce046ce179f9',
+  bytes: 34_397_698,
+} as const satisfies WebClientPin;
 
 export interface WebClientFetchProgress {
   step: 'fetch' | 'check' | 'unpack';
-  /** Bytes unpacked so far. Stays 0 during the download, because npm reports no progress. */
+  /** Bytes unpacked so far. Stays 0 during the download. */
   bytes: number;
-  /** Total number of bytes to unpack, or 0 if unknown. */
+  /** Total number of bytes to unpack. */
   bytesTotal: number;
 }
 
 export interface FetchWebClientOptions {
   folder: string;
+  /** The path in the option `client.folder`, which then replaces the download. */
+  source?: string | undefined;
   signal?: AbortSignal;
   /** Time limit for the download, excluding unpacking. */
   deadlineMs?: number;
   onProgress?: (progress: WebClientFetchProgress) => void;
-  /** Overrides the pinned package in tests. `pack` likewise replaces npm. */
-  pin?: WebClientPackagePin;
-  pack?: (pin: WebClientPackagePin, folder: string, signal: AbortSignal) => Promise<string>;
+  /** Overrides the pinned package in tests. `environment` likewise replaces that of the process. */
+  pin?: WebClientPin;
+  environment?: EnvironmentVariables;
 }
 
-const DEADLINE_MS = 60_000;
-const SHAPE: NpmPackageLayout = {
-  kept: 'dist',
-  // Files without which the client cannot load.
-  needed: ['libs.bundled.js', 'analysis.bundled.js', 'base.css'],
-  errors: webClientInstallErrors,
-};
+const DEADLINE_MS = 120_000;
+const LAYOUT: PackageLayout = { kept: 'dist', needed: [WEB_CLIENT_ENTRY_FILE], errors: webClientInstallErrors };
 
-/** Returns the folder in which this installation caches the web client. */
+/** Returns the folder in which this installation has the web client. `files` in package.json names it too. */
 export function getWebClientFolder(): string {
   return join(packageRoot(), '.cache', 'galaxy-client', WEB_CLIENT_PACKAGE.version);
 }
 
-/** Whether `folder` contains a complete web client. A downloaded one is also checked against its manifest. */
-export async function hasWebClient(folder: string): Promise<boolean> {
-  return (await findPackageProblem(folder, SHAPE)) === undefined;
+/** Whether `folder` has a complete copy of the web client that `fetchWebClient` made. */
+export async function hasWebClient(folder: string, pin: WebClientPin = WEB_CLIENT_PACKAGE): Promise<boolean> {
+  return (await findPackageProblem(folder, LAYOUT, pin)) === undefined;
 }
 
 /**
- * Checks a client folder that the operator configured, without modifying it.
- * @throws `client/incomplete`
- */
-export async function assertWebClientComplete(folder: string): Promise<void> {
-  const reason = await findPackageProblem(folder, SHAPE);
-  if (reason !== undefined) throw webClientInstallErrors('incomplete', { folder, reason });
-}
-
-/**
- * Downloads the web client into `folder` if it is missing. Safe to call from several processes concurrently.
- * @throws `client/no-npm`, `client/not-fetched`, `client/too-slow`, `client/wrong-hash`, `client/unwritable`,
- * `tar/unsafe`
+ * Installs the web client into `folder` if it is missing. A `source` is checked even if it is not. Safe to call from
+ * several processes concurrently.
+ * @throws `client/…`
  */
 export async function fetchWebClient(options: FetchWebClientOptions): Promise<{ version: string; fetched: boolean }> {
-  const pin = options.pin ?? WEB_CLIENT_PACKAGE;
-  const { folder, onProgress, signal } = options;
-  if ((await findPackageProblem(folder, SHAPE, pin)) === undefined) return { version: pin.version, fetched: false };
-  const bytesTotal = pin.bytes ?? 0;
+  const { folder, source, onProgress, signal, pin = WEB_CLIENT_PACKAGE } = options;
+  const supplied = source === undefined ? undefined : await readConfiguredFiles(source, pin);
+  if (await hasWebClient(folder, pin)) return { version: pin.version, fetched: false };
   await withTemporarySiblingFolder(folder, webClientInstallErrors, async (work) => {
-    onProgress?.({ step: 'fetch', bytes: 0, bytesTotal });
-    const limitMs = options.deadlineMs ?? DEADLINE_MS;
-    const archive = await withDownloadDeadline(limitMs, signal, webClientInstallErrors, (deadline) =>
-      (options.pack ?? packWithNpm)(pin, work, deadline),
-    );
-    onProgress?.({ step: 'check', bytes: 0, bytesTotal });
-    await checkIntegrity(archive, pin, webClientInstallErrors);
-    const onBytes = (bytes: number) => onProgress?.({ step: 'unpack', bytes, bytesTotal });
-    await installPackageArchive(archive, folder, work, pin, SHAPE, { signal, onBytes });
+    const files = supplied ?? (await downloadFiles(pin, work, options));
+    const onBytes = (bytes: number) => onProgress?.({ step: 'unpack', bytes, bytesTotal: pin.bytes });
+    await installPackageFiles(files, folder, work, pin, LAYOUT, { signal, onBytes });
   });
   return { version: pin.version, fetched: true };
 }
 
-async function packWithNpm(pin: WebClientPackagePin, folder: string, signal: AbortSignal): Promise<string> {
-  const [archive = ''] = await downloadNpmPackageArchives([pin], folder, signal, webClientInstallErrors);
-  return archive;
+async function downloadFiles(pin: WebClientPin, work: string, options: FetchWebClientOptions): Promise<TarFileEntry[]> {
+  const { onProgress, deadlineMs = DEADLINE_MS, environment = process.env } = options;
+  onProgress?.({ step: 'fetch', bytes: 0, bytesTotal: pin.bytes });
+  const wheel = await withDownloadDeadline(deadlineMs, options.signal, webClientInstallErrors, (signal) =>
+    wrapWriteErrors(work, webClientInstallErrors, () => downloadWheel(pin, { environment, signal, folder: work })),
+  );
+  onProgress?.({ step: 'check', bytes: 0, bytesTotal: pin.bytes });
+  const files = await readWheelFiles(wheel, pin).catch((cause: unknown) => {
+    const problem = { reason: 'pip reported success, but left no readable wheel', remedy: 'Check `pip config list`.' };
+    throw webClientInstallErrors('not-fetched', problem, { cause });
+  });
+  if (files === undefined) throw webClientInstallErrors('wrong-hash', { version: pin.version });
+  return files;
 }

@@ -7,18 +7,11 @@ import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join, resolve as resolvePath } from 'node:path';
 import { z } from 'zod';
-import type { DomainError, ErrorData } from '../../../protocol/runtime/errors.js';
 import { buildProxyVariables, redactUrlCredentials } from '../../../protocol/runtime/outgoing/child-environment.js';
 import { CONNECTION_ATTEMPT_MS } from '../../../protocol/runtime/outgoing/connection-attempts.js';
+import type { PackageErrorFactory } from './pinned-package.js';
 
-/** Error codes for pinned packages. Each kind of package defines its own messages for them. */
-export type NpmPackageErrorCode = 'no-npm' | 'not-fetched' | 'too-slow' | 'wrong-hash' | 'incomplete' | 'unwritable';
-
-export type NpmPackageErrorFactory = (
-  name: NpmPackageErrorCode,
-  data?: ErrorData,
-  options?: { cause?: unknown },
-) => DomainError;
+export type NpmPackageErrorFactory = PackageErrorFactory<'no-npm'>;
 
 export interface NpmPackageSpec {
   name: string;

@@ -1,5 +1,5 @@
 /**
- * Installs one folder of static files from an npm package with a pinned version and hash, without running its scripts.
+ * Installs one folder of static files from a package with a pinned version and hash, without running its scripts.
  *
  * Installation is atomic: the folder is built next to its target and renamed into place. Scripts and styles are also
  * stored gzipped, to speed up page loads.
@@ -12,29 +12,38 @@ import { promisify } from 'node:util';
 import { createGunzip, gzip as gzipCallback } from 'node:zlib';
 import { z } from 'zod';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { type DomainError, type ErrorData, isDomainError } from '../../../protocol/runtime/errors.js';
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
-import type { NpmPackageErrorFactory } from './npm-pack.js';
-import { readTar } from './tar.js';
+import { readTar, type TarFileEntry } from './tar.js';
 
-export interface PinnedNpmPackage {
+/** Error codes for pinned packages. Each kind of package defines its own messages for them. */
+export type PackageErrorFactory<OwnCode extends string = never> = (
+  name: 'not-fetched' | 'too-slow' | 'wrong-hash' | 'unwritable' | OwnCode,
+  data?: ErrorData,
+  options?: { cause?: unknown },
+) => DomainError;
+
+export interface PinnedPackage {
   name: string;
   version: string;
   integrity: string;
 }
 
 /** Which part of a package to install, and which files it must contain. */
-export interface NpmPackageLayout {
+export interface PackageLayout {
   /** The package's folder to install, under the same name. */
   kept: string;
+  needed: readonly string[];
+  errors: PackageErrorFactory<'incomplete'>;
+}
+
+export interface NpmPackageLayout extends PackageLayout {
   /** Whether to install the whole package, into the folder named by `kept`. */
   isWhole?: boolean;
   fileBytesMax?: number;
-  needed: readonly string[];
-  errors: NpmPackageErrorFactory;
 }
 
-export interface NpmPackageUnpackOptions {
+export interface PackageUnpackOptions {
   signal?: AbortSignal | undefined;
   /** Called with the number of bytes unpacked so far. */
   onBytes?: (bytes: number) => void;
@@ -58,7 +67,7 @@ const manifestSchema = z.object({ version: z.string(), integrity: z.string(), fi
  */
 export async function withTemporarySiblingFolder<T>(
   folder: string,
-  errors: NpmPackageErrorFactory,
+  errors: PackageErrorFactory,
   work: (place: string) => Promise<T>,
 ): Promise<T> {
   const place = await wrapWriteErrors(folder, errors, () => makeWorkFolder(dirname(folder)));
@@ -88,7 +97,7 @@ async function makeWorkFolder(parent: string): Promise<string> {
 export async function withDownloadDeadline<T>(
   limitMs: number,
   signal: AbortSignal | undefined,
-  errors: NpmPackageErrorFactory,
+  errors: PackageErrorFactory,
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
   const limit = startDeadline(systemClock, limitMs, signal);
@@ -108,11 +117,7 @@ export async function withDownloadDeadline<T>(
  * Verifies an archive against its pinned hash.
  * @throws `wrong-hash`, or `not-fetched` if the archive is missing
  */
-export async function checkIntegrity(
-  archive: string,
-  pin: PinnedNpmPackage,
-  errors: NpmPackageErrorFactory,
-): Promise<void> {
+export async function checkIntegrity(archive: string, pin: PinnedPackage, errors: PackageErrorFactory): Promise<void> {
   const { size } = await stat(archive).catch((cause: Error) => {
     throw errors('not-fetched', { reason: cause.message, remedy: 'Check what removed the archive.' }, { cause });
   });
@@ -126,41 +131,61 @@ export async function checkIntegrity(
 }
 
 /**
- * Unpacks a verified archive in `work` and moves it to `folder`.
+ * Unpacks a verified npm archive in `work` and moves it to `folder`.
  * @throws `incomplete`, `unwritable`, `tar/unsafe`
  */
 export async function installPackageArchive(
   archive: string,
   folder: string,
   work: string,
-  pin: PinnedNpmPackage,
+  pin: PinnedPackage,
   shape: NpmPackageLayout,
-  options: NpmPackageUnpackOptions = {},
+  options: PackageUnpackOptions = {},
+): Promise<void> {
+  await installPackageFiles(readNpmArchive(archive, shape), folder, work, pin, shape, options);
+}
+
+async function* readNpmArchive(archive: string, shape: NpmPackageLayout): AsyncGenerator<TarFileEntry> {
+  const prefix = shape.isWhole ? 'package/' : `package/${shape.kept}/`;
+  const source = createReadStream(archive).pipe(createGunzip());
+  for await (const file of readTar(source, { ...LIMITS, fileBytesMax: shape.fileBytesMax ?? LIMITS.fileBytesMax })) {
+    if (file.path.startsWith(prefix)) yield { ...file, path: file.path.slice(prefix.length) };
+  }
+}
+
+/**
+ * Writes a package's verified files in `work` and moves them to `folder`.
+ * @throws `incomplete`, `unwritable`
+ */
+export async function installPackageFiles(
+  content: AsyncIterable<TarFileEntry> | Iterable<TarFileEntry>,
+  folder: string,
+  work: string,
+  pin: PinnedPackage,
+  shape: PackageLayout,
+  options: PackageUnpackOptions,
 ): Promise<void> {
   const built = await mkdtemp(join(work, 'built-'));
   // `mkdtemp` creates a private folder, but the service's user must be able to read files that root downloaded.
   await wrapWriteErrors(folder, shape.errors, () => chmod(built, 0o755));
-  await wrapWriteErrors(folder, shape.errors, () => unpack(archive, built, pin, shape, options));
+  await wrapWriteErrors(folder, shape.errors, () => unpack(content, built, pin, shape, options));
   await wrapWriteErrors(folder, shape.errors, () => putInPlace(built, folder, work, pin, shape));
 }
 
 async function unpack(
-  archive: string,
+  content: AsyncIterable<TarFileEntry> | Iterable<TarFileEntry>,
   target: string,
-  pin: PinnedNpmPackage,
-  shape: NpmPackageLayout,
-  options: NpmPackageUnpackOptions,
+  pin: PinnedPackage,
+  shape: PackageLayout,
+  options: PackageUnpackOptions,
 ): Promise<void> {
   const contentFolder = join(target, shape.kept);
   await mkdir(contentFolder, { recursive: true });
-  const prefix = shape.isWhole ? 'package/' : `package/${shape.kept}/`;
   let files = 0;
   let bytes = 0;
-  const source = createReadStream(archive).pipe(createGunzip());
-  for await (const file of readTar(source, { ...LIMITS, fileBytesMax: shape.fileBytesMax ?? LIMITS.fileBytesMax })) {
+  for await (const file of content) {
     options.signal?.throwIfAborted();
-    if (!file.path.startsWith(prefix) || file.path === prefix) continue;
-    const place = join(contentFolder, file.path.slice(prefix.length));
+    const place = join(contentFolder, file.path);
     await mkdir(dirname(place), { recursive: true });
     await writeFile(place, file.bytes, { flag: 'wx' });
     files += 1;
@@ -186,8 +211,8 @@ async function putInPlace(
   built: string,
   folder: string,
   work: string,
-  pin: PinnedNpmPackage,
-  shape: NpmPackageLayout,
+  pin: PinnedPackage,
+  shape: PackageLayout,
 ): Promise<void> {
   for (let attempt = 1; ; attempt++) {
     try {
@@ -206,11 +231,11 @@ async function putInPlace(
   }
 }
 
-/** Describes why an installed package is incomplete, or returns undefined. Without a `pin`, any version is accepted. */
+/** Describes why an installed package is incomplete, or returns undefined. */
 export async function findPackageProblem(
   folder: string,
-  shape: Pick<NpmPackageLayout, 'kept' | 'needed'>,
-  pin?: PinnedNpmPackage,
+  shape: Pick<PackageLayout, 'kept' | 'needed'>,
+  pin: PinnedPackage,
 ): Promise<string | undefined> {
   const contentFolder = join(folder, shape.kept);
   for (const name of shape.needed) {
@@ -218,10 +243,10 @@ export async function findPackageProblem(
     if (!found?.isFile() || found.size === 0) return `${shape.kept}/${name} is missing`;
   }
   const text = await readFile(join(folder, MANIFEST), 'utf8').catch(() => undefined);
-  if (text === undefined) return pin === undefined ? undefined : `${MANIFEST} is missing`;
+  if (text === undefined) return `${MANIFEST} is missing`;
   const manifest = manifestSchema.safeParse(parseJson(text));
   if (!manifest.success) return `${MANIFEST} is damaged`;
-  if (pin && manifest.data.integrity !== pin.integrity) return `it is version ${manifest.data.version}`;
+  if (manifest.data.integrity !== pin.integrity) return `it is version ${manifest.data.version}`;
   const { files, bytes } = await measure(contentFolder);
   if (files !== manifest.data.files || bytes !== manifest.data.bytes) {
     return `its file count and size are ${files} and ${bytes} bytes, but should be ${manifest.data.files} and ${manifest.data.bytes} bytes`;
@@ -243,11 +268,16 @@ async function measure(contentFolder: string): Promise<{ files: number; bytes: n
   return { files, bytes };
 }
 
-async function wrapWriteErrors<T>(folder: string, errors: NpmPackageErrorFactory, work: () => Promise<T>): Promise<T> {
+/** Turns a file system's errors into `unwritable`. */
+export async function wrapWriteErrors<T>(
+  folder: string,
+  errors: PackageErrorFactory,
+  work: () => Promise<T>,
+): Promise<T> {
   try {
     return await work();
   } catch (cause) {
-    if (isDomainError(cause) || (cause as { code?: string }).code === undefined) throw cause;
+    if (isDomainError(cause) || (cause as NodeJS.ErrnoException).syscall === undefined) throw cause;
     throw errors('unwritable', { folder, reason: (cause as Error).message }, { cause });
   }
 }

@@ -11,7 +11,7 @@ import {
   checkIntegrity,
   findPackageProblem,
   installPackageArchive,
-  type PinnedNpmPackage,
+  type PinnedPackage,
   withDownloadDeadline,
   withTemporarySiblingFolder,
 } from './pinned-package.js';
@@ -49,7 +49,7 @@ export const visualizationDownloadErrors = defineErrors('visualizations', {
   },
 });
 
-export interface PinnedVisualizationPackage extends PinnedNpmPackage {
+export interface PinnedVisualizationPackage extends PinnedPackage {
   /** The visualisation's name in Galaxy, which is also the name of its XML file. */
   id: string;
 }

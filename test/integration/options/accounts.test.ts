@@ -6,7 +6,6 @@ import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
 import type { AuditLogQueryResult } from '../../../node/commands/audit.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../../node/options.js';
 import { sendControlCommand } from '../../../protocol/runtime/control.js';
-import { createFakeWebClient } from '../../fixtures/node/web/client-folder.js';
 import { waitForActivationLink } from '../../support/activation-link.js';
 import { OPENID_TEST_CLIENT, type OpenIdProviderServer, startOpenIdProvider } from '../../support/openid-provider.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../../support/processes.js';
@@ -65,8 +64,7 @@ async function signInWithProvider(claims: OpenIdProviderServer['user']) {
 
 beforeAll(async () => {
   [smtp, provider] = await Promise.all([openSmtpServer(), startOpenIdProvider()]);
-  const client = await createFakeWebClient(join(scratch.path, 'client'));
-  node = await startStandaloneTestNode({ folder, listen: '127.0.0.1', more: ['--set', `client.folder=${client}`] });
+  node = await startStandaloneTestNode({ folder, listen: '127.0.0.1' });
   const secretFile = join(scratch.path, 'secret');
   writeFileSync(secretFile, OPENID_TEST_CLIENT.secret);
   await setOption('openid.providers', [

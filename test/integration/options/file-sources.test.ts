@@ -7,7 +7,6 @@ import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
 import { compressBgzfBlock } from '../../../node/formats/datatypes/bgzf-reader.js';
 import type { NodeOptions } from '../../../node/options.js';
 import { sendControlCommand } from '../../../protocol/runtime/control.js';
-import { createFakeWebClient } from '../../fixtures/node/web/client-folder.js';
 import { PROCESS_HANG_MS } from '../../support/deadlines.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../../support/processes.js';
 import {
@@ -51,11 +50,9 @@ async function readNewest({ visitor, history }: User): Promise<string> {
 }
 
 beforeAll(async () => {
-  const client = await createFakeWebClient(at('client'));
   node = await startStandaloneTestNode({
     folder: at('node'),
     listen: '127.0.0.1',
-    more: ['--set', `client.folder=${client}`],
   });
   [ada, admin] = [await signUpTestUser(node.url, 'ada'), await signUpTestUser(node.url, 'root')];
   await command('user-promote', { login: 'root@example.org', admin: true });

@@ -22,7 +22,6 @@ import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { initFolder } from '../../../protocol/trust/init-folder.js';
-import { createFakeWebClient } from '../../fixtures/node/web/client-folder.js';
 import { HANG_MS } from '../../support/deadlines.js';
 import { startOpenIdProvider } from '../../support/openid-provider.js';
 import { scratchFolder } from '../../support/processes.js';
@@ -59,7 +58,7 @@ beforeAll(async () => {
   const dataFolder = join(scratch.path, 'node');
   const given = {
     ...{ dataFolder, listen: '127.0.0.1:0', requireLogin: true, 'storage.minFreeBytes': 0, 'jobs.slots': 1 },
-    ...{ 'tools.folders': [wrapper('idle')], 'client.folder': await createFakeWebClient(join(scratch.path, 'client')) },
+    'tools.folders': [wrapper('idle')],
     'metrics.token': 'the-first-token-of-metrics',
     passwordHashing: { memoryKiB: 8, iterations: 1, parallelism: 1 },
   };

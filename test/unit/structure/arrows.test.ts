@@ -105,7 +105,7 @@ const ADAPTERS = [
  * needs a type.
  */
 const BIN_TO_ADAPTER = [
-  'bin/doctor/node.ts → node/web/client-installer.ts',
+  'bin/doctor/web-client.ts → node/web/client-installer.ts',
   'bin/demo/corrupting-peer.ts → node/peers/join.ts',
 ];
 

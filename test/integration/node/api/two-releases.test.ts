@@ -2,7 +2,6 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { SimulatedUser } from '../../../../bin/demo/simulated-user.js';
-import { createFakeWebClient } from '../../../fixtures/node/web/client-folder.js';
 import { killAllPrograms, scratchFolder } from '../../../support/processes.js';
 import {
   eventually,
@@ -58,11 +57,9 @@ async function run(tool_id: string, inputs: object, more = {}) {
 }
 
 beforeAll(async () => {
-  const client = await createFakeWebClient(join(scratch.path, 'client'));
   node = await startStandaloneTestNode({
     folder: join(scratch.path, 'node'),
     listen: '127.0.0.1',
-    more: ['--set', `client.folder=${client}`],
   });
   ({ visitor: user, history } = await signUpTestUser(node.url, 'ana'));
   const { id } = await user.api<Item>('/api/users/current');

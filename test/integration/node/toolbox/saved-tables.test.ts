@@ -19,7 +19,6 @@ import {
   retitle,
   SAVED_TABLE_DIALECTS,
 } from '../../../fixtures/node/toolbox/saved-tables.js';
-import { createFakeWebClient } from '../../../fixtures/node/web/client-folder.js';
 import { PROCESS_HANG_MS } from '../../../support/deadlines.js';
 import { killAllPrograms, scratchFolder } from '../../../support/processes.js';
 import { itWithPrograms, programPath } from '../../../support/programs.js';
@@ -182,9 +181,7 @@ function mapValues<T, U>(record: Record<string, T>, change: (value: T, key: stri
 }
 
 beforeAll(async () => {
-  const client = await createFakeWebClient(join(scratch.path, 'client'));
-  const more = ['--set', `client.folder=${client}`];
-  const node = await startStandaloneTestNode({ folder: join(scratch.path, 'node'), listen: '127.0.0.1', more });
+  const node = await startStandaloneTestNode({ folder: join(scratch.path, 'node'), listen: '127.0.0.1' });
   ({ visitor: user, history } = await signUpTestUser(node.url, 'ana'));
   names = await upload('names', NAMES.join(''));
   clean = {

@@ -14,7 +14,6 @@ import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../../protocol/runtime/random.js';
 import { levelStoreFactory } from '../../../../protocol/runtime/store/store.js';
 import { initFolder } from '../../../../protocol/trust/init-folder.js';
-import { createFakeWebClient } from '../../../fixtures/node/web/client-folder.js';
 import {
   datasetCreated,
   historyCreated,
@@ -84,7 +83,6 @@ beforeAll(async () => {
   await initFolder('node', dataFolder, { name: 'node.yml', text: '' }, new Date(0));
   const flags = {
     ...{ dataFolder, listen: '127.0.0.1:0', 'storage.minFreeBytes': 0 },
-    'client.folder': await createFakeWebClient(join(scratch.path, 'client')),
     passwordHashing: { memoryKiB: 8, iterations: 1, parallelism: 1 },
   };
   const options = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: '-', flags });
