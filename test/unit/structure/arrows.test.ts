@@ -222,6 +222,7 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
       'node/toolbox/requirements/engine-images.ts',
       'node/toolbox/requirements/program-versions.ts',
       'node/remote/assets/npm-pack.ts',
+      'node/remote/assets/pip-download.ts',
       'protocol/ops/usage/engine.ts',
       'protocol/ops/backup/age.ts',
       'protocol/ops/backup/target-disk.ts',
