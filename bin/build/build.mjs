@@ -40,6 +40,7 @@ function build(...compilerFlags) {
     run('bin/build/unbundled.mjs') &&
     run('bin/build/dashboard.mjs') &&
     run('bin/build/manual.mjs') &&
+    run('bin/build/vega.mjs') &&
     run('bin/build/plotly.mjs');
   if (!isBuilt) return false;
   // The cache of the bundled wrappers only saves time, so its failure does not fail the build.

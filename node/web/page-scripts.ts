@@ -16,6 +16,8 @@ const always = () => true;
 
 /** Each script's file in `static/`, with its condition. They run in this order. */
 const PAGE_SCRIPTS: Record<string, (page: PageFacts) => unknown> = {
+  // First, because the page stops unless the next script has run.
+  'chart-guard.js': always,
   'client-hook.js': always,
   'changes.js': always,
   'banner.js': (page) => page.network,

@@ -97,6 +97,7 @@ const OWN_FILES = [
   'welcome.css',
   'example-workflow.yml',
   'again.js',
+  'visualization-page.js',
   'node/node.js',
   'node/admin.js',
   'node/parts.js',
@@ -181,6 +182,13 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
           .header('vary', 'accept-encoding')
           .sendFile(file, files);
       });
+      // The client resolves a visualisation's script and stylesheet against its `href`, some of them with `../../`.
+      app.get('/plugins/visualizations/:name/:folder/:file', asFile, (request, reply) => {
+        const { file } = request.params as { file: string };
+        reply.header('cache-control', 'public, no-cache');
+        if (file.endsWith('.js')) return reply.sendFile('visualization-entry.js', own);
+        return file.endsWith('.css') ? reply.type('text/css').send('') : reply.callNotFound();
+      });
       app.get(bundle.path, asFile, (_request, reply) =>
         reply.header('cache-control', IMMUTABLE).type('text/javascript; charset=utf-8').send(bundle.text),
       );
@@ -216,6 +224,9 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
           renderVegaChartFrame(script),
         );
       });
+      app.get(`${OWN_FILES_PATH}/vega.js`, asFile, (_request, reply) =>
+        reply.header('cache-control', 'public, no-cache').sendFile('vega.js', join(packageRoot(), 'dist', 'vega')),
+      );
       app.get('/node', asFile, (_request, reply) => {
         restrictFraming(reply);
         reply.header(CSP_HEADER, buildNodeStatusPageCsp(deps.networkUrl?.()));

@@ -17,7 +17,8 @@ import { sendVisualization, withHtmlErrorPage } from './visualization-page.js';
 
 const listQuery = z.object({ dataset_id: entityId.optional(), embeddable: booleanParam.default(false) });
 const oneQuery = z.object({ history_id: entityId.optional() });
-const showQuery = z.object({ dataset_id: entityId.optional() });
+/** A page's cell hands its configuration over in the browser. Only `genome_origin` of it matters to the node. */
+const showQuery = z.object({ dataset_id: entityId.optional(), genome_origin: z.string().max(255).optional() });
 
 /** Maximum number of a history's datasets, newest first, that are offered for a visualisation. */
 const DATASETS_MAX = 500;
@@ -60,9 +61,10 @@ export const visualizationPluginRoutes: ApiRouteRegistrar<Uses> = (parent, deps)
   app.get('/plugins/visualizations/:name/show', reads(), (request, reply) =>
     withHtmlErrorPage(reply, async () => {
       const plugin = serialize(pluginOf(deps, request));
-      const { dataset_id: id } = parseRequestInput(showQuery, request.query);
+      const { dataset_id: id, genome_origin: origin } = parseRequestInput(showQuery, request.query);
       if (id === undefined) {
-        return sendVisualization(reply, plugin, { id: null, title: plugin.html, config: {} });
+        const config = origin === undefined ? {} : { settings: { source: { origin } } };
+        return sendVisualization(reply, plugin, { id: null, title: plugin.html, config });
       }
       const { view, facts } = await datasetOf(deps, request, id);
       const mayRead = ({ record }: typeof facts) => histories.items.mayRead(request.caller, view, record);

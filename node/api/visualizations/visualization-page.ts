@@ -1,5 +1,5 @@
 /**
- * Renders the page that hosts a visualisation plugin, which Galaxy's client shows in a frame.
+ * Renders the page that hosts a visualisation plugin, which visualization-entry.js frames in Galaxy's client.
  * The displayed data is untrusted, so the page's policy allows only scripts from this server. HTML inside a dataset
  * therefore cannot run, however the plugin renders it.
  */
@@ -31,6 +31,7 @@ const DIRECTIVES = {
 };
 const OPEN = buildContentSecurityPolicy({ ...DIRECTIVES, 'connect-src': '* data: blob:' });
 const CLOSED = buildContentSecurityPolicy({ ...DIRECTIVES, 'connect-src': "'self' data: blob:" });
+const STARTER_PATH = '/static/galaxy-node/visualization-page.js';
 const SANITIZER = '<script src="/static/galaxy-node/sanitize.js"></script>';
 
 /** CSS selectors to hide, by plugin. The heatmap's "Cluster Data" button needs an R tool that is not bundled. */
@@ -56,7 +57,8 @@ export function sendVisualization(
     css === undefined ? '' : `<link rel="stylesheet" href="${fileOf(plugin.name, css)}">`,
     hidden === undefined ? '' : `<style>${hidden} { display: none }</style>`,
   ].join('');
-  const script = src === undefined ? '' : `<script type="module" src="${fileOf(plugin.name, src)}"></script>`;
+  const script =
+    src === undefined ? '' : `<script src="${STARTER_PATH}" data-module="${fileOf(plugin.name, src)}"></script>`;
   const data = escapeHtml(JSON.stringify(incoming));
   return send(
     reply,

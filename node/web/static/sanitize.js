@@ -21,6 +21,7 @@
   const PLACEHOLDER_URL = /^javascript:void\(0\);?$/;
   /** The one form that the client builds from text. Any other could send a request with the viewer's session. */
   const DOWNLOAD_ACTION = /^\/api\/libraries\/datasets\/download\/\w+$/;
+  const PARENT_SEGMENT = /[/\\](\.|%2e){2}[/\\]/i;
 
   const inertDocument = document.implementation.createHTMLDocument('');
   const parseInto = Object.getOwnPropertyDescriptor(Element.prototype, 'innerHTML').set;
@@ -130,8 +131,23 @@
   }
 
   /**
-   * Extends the sanitiser to blank iframes, which have their own DOM prototypes. The client runs visualisations in
-   * them.
+   * Rejects a request whose path has a `..` segment. The client puts ids and names from a page's cells into paths without
+   * encoding them, so an author could make it take a dataset for a plugin's description, which names the script to run.
+   */
+  function protectRequestPaths({ XMLHttpRequest: { prototype } }) {
+    const { open } = prototype;
+    prototype.open = function (method, url, ...rest) {
+      const [path] = String(url)
+        .replace(/[\t\n\r]/g, '')
+        .split(/[?#]/);
+      if (PARENT_SEGMENT.test(path)) throw new TypeError(`The address ${path} is not valid.`);
+      open.call(this, method, url, ...rest);
+    };
+  }
+
+  /**
+   * Extends the sanitiser to blank iframes, which have their own DOM prototypes. The client writes the name that a page's
+   * cell gives for a visualisation into one.
    */
   function protectBlankFrames({ HTMLIFrameElement: { prototype } }) {
     const { get } = Object.getOwnPropertyDescriptor(prototype, 'contentDocument');
@@ -149,6 +165,7 @@
     protectedRealms.add(realm.Element);
     protectHtml(realm);
     protectUrls(realm);
+    protectRequestPaths(realm);
     protectBlankFrames(realm);
   }
 

@@ -68,7 +68,7 @@ describe('the page of a visualisation', () => {
     const page = await ada.get(`/plugins/visualizations/texts/show?dataset_id=${table}`);
     expect(page.status).toBe(200);
     expect(page.headers['content-security-policy']).toMatch(/script-src 'self' 'unsafe-eval';/);
-    expect(page.text).toContain('<script type="module" src="/static/plugins/visualizations/lines/static/index.js">');
+    expect(page.text).toContain('data-module="/static/plugins/visualizations/lines/static/index.js"');
     expect(page.text).not.toContain('<script>alert');
     const data = /data-incoming="([^"]*)"/.exec(page.text)?.[1]?.replaceAll('&quot;', '"') ?? '';
     expect(JSON.parse(data)).toMatchObject({
