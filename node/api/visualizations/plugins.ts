@@ -1,6 +1,7 @@
 /** /api/plugins: the visualisations of this node, and the page in which one shows a dataset. */
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
 import {
   buildInitialVisualizationConfig,
@@ -63,7 +64,7 @@ export const visualizationPluginRoutes: ApiRouteRegistrar<Uses> = (parent, deps)
       const plugin = serialize(pluginOf(deps, request));
       const { dataset_id: id, genome_origin: origin } = parseRequestInput(showQuery, request.query);
       if (id === undefined) {
-        const config = origin === undefined ? {} : { settings: { source: { origin } } };
+        const config: JsonObject = origin === undefined ? {} : { settings: { source: { origin } } };
         return sendVisualization(reply, plugin, { id: null, title: plugin.html, config });
       }
       const { view, facts } = await datasetOf(deps, request, id);
