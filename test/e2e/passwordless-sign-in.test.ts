@@ -73,9 +73,11 @@ it('a user created by OpenID at the network’s address can sign in and reset th
   const nora = new SimulatedUser(network.networkUrl);
   await nora.open('/login/start');
   const query = new URL((await signInWithProvider(nora)).url).searchParams;
-  const create = `/authnz/institute/create_user?token=${query.get('provider_token')}`;
-  await nora.api(create, { method: 'POST', headers: { origin: new URL(nora.base).origin } });
-  await nora.open('/');
+  const { redirect_uri } = await nora.api<{ redirect_uri: string }>('/authnz/institute/create_user', {
+    json: { confirmation_id: query.get('confirmation_id') },
+    headers: { origin: new URL(nora.base).origin },
+  });
+  await nora.open(redirect_uri);
   expect([nora.base, await getUsername(nora)]).toEqual([network.networkUrl, 'nora']);
 
   const home = await homeOf(nora);

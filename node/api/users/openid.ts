@@ -9,7 +9,7 @@ import { accountErrors } from '../../accounts/errors.js';
 import { cookieOptions, isAnonymousCaller, requireSignedInUser } from '../http/auth.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { readForm, releaseUploadedFiles } from '../http/form-body.js';
-import { deferSignInHandOff, getVerifiedOwnUrl } from '../http/hand-off.js';
+import { getVerifiedOwnUrl } from '../http/hand-off.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { reads, rules, withRules } from '../http/route-rules.js';
 import { parseRequestInput } from '../http/validation.js';
@@ -20,6 +20,7 @@ import { parseLocalRedirectPath } from './user-legacy.js';
 const COOKIE = 'galaxyopenid';
 const COOKIE_SECONDS = 600;
 const loginForm = z.object({ next: z.string().max(2048).nullish() });
+const confirmationForm = z.object({ confirmation_id: z.string().max(64) });
 const loginQuery = z.object({ idphint: z.string().max(1024).optional() });
 
 export const openIdRoutes: ApiRouteModuleInstaller = (parent, context) => {
@@ -32,6 +33,13 @@ export const openIdRoutes: ApiRouteModuleInstaller = (parent, context) => {
 
   /** Returns the signed-in account to link an identity to. Anonymous accounts are excluded, because they expire. */
   const userOf = ({ caller }: FastifyRequest) => (isAnonymousCaller(caller) ? undefined : caller.account);
+
+  const readFields = async (request: FastifyRequest) => {
+    if (!request.body && !request.isMultipart()) return {};
+    const { fields, files } = await readForm(request, uploads);
+    await releaseUploadedFiles(files.values());
+    return fields;
+  };
 
   const finishSignIn = (request: FastifyRequest, reply: FastifyReply, signedIn: SignInResult, to: string) =>
     finishRedirectedSignIn(request, reply, context, signedIn, to);
@@ -48,9 +56,7 @@ export const openIdRoutes: ApiRouteModuleInstaller = (parent, context) => {
   app.get('/authnz/get_cilogon_idps', reads(), () => entrance.listInstitutions());
 
   app.post('/authnz/:provider/login', async (request, reply) => {
-    const { fields, files } = request.body || request.isMultipart() ? await readForm(request, uploads) : EMPTY_FORM;
-    await releaseUploadedFiles(files.values());
-    const to = parseLocalRedirectPath(parseRequestInput(loginForm, fields).next);
+    const to = parseLocalRedirectPath(parseRequestInput(loginForm, await readFields(request)).next);
     const provider = providerOf(request);
     const here = getVerifiedOwnUrl(request, server.networkUrl?.() ?? siteUrl(), options.publicUrl) ?? siteUrl();
     const redirectUri = `${here.replace(/\/$/, '')}/authnz/${provider}/callback`;
@@ -89,7 +95,7 @@ export const openIdRoutes: ApiRouteModuleInstaller = (parent, context) => {
         case 'new': {
           if (options.allowRegistration === false) throw accountErrors('no-registration');
           setStateCookie(request, reply, outcome.keep);
-          const search = new URLSearchParams({ confirm: 'true', provider, provider_token: outcome.token });
+          const search = new URLSearchParams({ confirm: 'true', provider, confirmation_id: outcome.token });
           return reply.redirect(`/login/start?${search}`, 303);
         }
       }
@@ -108,17 +114,19 @@ export const openIdRoutes: ApiRouteModuleInstaller = (parent, context) => {
 
   app.post('/authnz/:provider/create_user', async (request, reply) => {
     if (options.allowRegistration === false) throw accountErrors('no-registration');
-    const { token } = parseRequestInput(z.object({ token: z.string().max(64) }), request.query);
+    const { confirmation_id: token } = parseRequestInput(confirmationForm, await readFields(request));
     const { caller } = request;
     const visitor = caller.via === 'visitor' ? caller.account : undefined;
     const signedIn = await entrance.create(providerOf(request), request.cookies[COOKIE] ?? '', token, visitor);
     await sendSignUpVerification(context, request, signedIn.account);
     reply.clearCookie(COOKIE, cookie(request));
-    // The web client navigates without reloading, so defer the redirect that sets the network cookie until the next
-    // page load.
-    if ((await finishSignIn(request, reply, signedIn, '/')) !== '/')
-      deferSignInHandOff(request, reply, options.publicUrl);
-    return { redirect_uri: '/' };
+    return { redirect_uri: await finishSignIn(request, reply, signedIn, '/') };
+  });
+
+  // The cookie is all that the node keeps of an identity without an account.
+  app.post('/authnz/:provider/cancel_user_creation', async (request, reply) => {
+    reply.clearCookie(COOKIE, cookie(request));
+    return {};
   });
 
   for (const url of ['/authnz/:provider/disconnect', '/authnz/:provider/disconnect/:email']) {
@@ -142,4 +150,3 @@ export const openIdRoutes: ApiRouteModuleInstaller = (parent, context) => {
 
 const LINKED = 'You can now sign in to your account with this identity.';
 const MIGRATED = `${LINKED} Any earlier API keys were revoked, so create a new one for your scripts.`;
-const EMPTY_FORM = { fields: {}, files: new Map<string, never>() };

@@ -57,8 +57,8 @@ async function signInWithProvider(claims: OpenIdProviderServer['user']) {
   const user = anonymous();
   const begun = await user.api<{ redirect_uri: string }>('/authnz/uni/login', { method: 'POST' });
   const page = await user.open(begun.redirect_uri);
-  const token = new URL(page.url).searchParams.get('provider_token');
-  if (token !== null) await send(user, 'POST', `/authnz/uni/create_user?token=${token}`);
+  const id = new URL(page.url).searchParams.get('confirmation_id');
+  if (id !== null) await send(user, 'POST', '/authnz/uni/create_user', { confirmation_id: id });
   return { user, status: page.status };
 }
 

@@ -48,8 +48,9 @@ async function start(clientAuthMethods: ClientAuthMethod[] = [BASIC], secret = S
     const { redirect_uri } = (await browser.send({ method: 'POST', url: '/authnz/cilogon/login' })).json();
     const back = await browser.send({ url: await visitProvider(new URL(redirect_uri), claims === 'cancel') });
     if (back.statusCode !== 303) return back.body;
-    const token = new URL(back.headers.location ?? '', publicUrl).searchParams.get('provider_token');
-    if (token) await browser.send({ method: 'POST', url: `/authnz/cilogon/create_user?token=${token}` });
+    const id = new URL(back.headers.location ?? '', publicUrl).searchParams.get('confirmation_id');
+    if (id)
+      await browser.send({ method: 'POST', url: '/authnz/cilogon/create_user', payload: { confirmation_id: id } });
     return (await browser.send({ url: '/api/whoami' })).json();
   }
   return { provider, replaced, signIn, openBrowser, requests: site.requests };

@@ -50,7 +50,15 @@ function browser(session?: string, node = api) {
   };
   const signIn = async () => send('GET', await atProvider());
   const who = async () => (await send('GET', '/api/whoami')).json()?.username ?? null;
-  return { send, atProvider, signIn, who };
+  /** Answers the page that offers an account, with the form that Galaxy's client sends. */
+  const answer = (offer: URLSearchParams, action = 'create_user') =>
+    own.send({
+      method: 'POST',
+      url: `/authnz/institute/${action}`,
+      headers: { 'content-type': 'application/x-www-form-urlencoded;charset=utf-8' },
+      payload: `confirmation_id=${offer.get('confirmation_id')}&session_csrf_token=0`,
+    });
+  return { send, atProvider, signIn, who, answer };
 }
 const sessionOf = (account: string) => api.core.accounts.sessions.issue(account).token;
 
@@ -60,14 +68,21 @@ it('creates an account for a new identity after confirmation, and signs in to it
   const confirmation = new URL((await nora.signIn()).headers.location ?? '', 'http://here');
   expect([confirmation.pathname, confirmation.searchParams.get('confirm')]).toEqual(['/login/start', 'true']);
   expect(await nora.who()).toBe(null);
-  const create = `/authnz/institute/create_user?token=${confirmation.searchParams.get('provider_token')}`;
   // Another browser that obtains the URL has not authenticated with the provider.
-  expect((await browser().send('POST', create)).statusCode).toBe(401);
-  expect((await nora.send('POST', create)).json()).toEqual({ redirect_uri: '/' });
+  expect((await browser().answer(confirmation.searchParams)).statusCode).toBe(401);
+  expect((await nora.answer(confirmation.searchParams)).json()).toEqual({ redirect_uri: '/' });
   expect(await nora.who()).toBe('nora-b.');
   const again = browser();
   expect((await again.signIn()).headers.location).toBe('/');
   expect(await again.who()).toBe('nora-b.');
+});
+
+it('creates no account once the offer has been declined', async () => {
+  provider.user = { sub: 'q-1', email: 'quinn@example.org', preferred_username: 'quinn' };
+  const quinn = browser();
+  const offer = new URL((await quinn.signIn()).headers.location ?? '', 'http://here').searchParams;
+  expect((await quinn.answer(offer, 'cancel_user_creation')).json()).toEqual({});
+  expect([(await quinn.answer(offer)).statusCode, await quinn.who()]).toEqual([401, null]);
 });
 
 it('treats an anonymous user as signed out, and carries the history over to the new account', async () => {
@@ -77,7 +92,7 @@ it('treats an anonymous user as signed out, and carries the history over to the 
   const olga = browser();
   const historyId = await ownHistory(olga);
   const confirmation = new URL((await olga.signIn()).headers.location ?? '', 'http://here');
-  await olga.send('POST', `/authnz/institute/create_user?token=${confirmation.searchParams.get('provider_token')}`);
+  await olga.answer(confirmation.searchParams);
   expect([await olga.who(), await ownHistory(olga)]).toEqual(['olga', historyId]);
   const again = browser();
   await ownHistory(again);
@@ -128,7 +143,7 @@ it('creates a new account for an identity whose previous account was purged', as
   await api.core.accounts.purge(account);
   const pia = browser();
   const confirmation = new URL((await pia.signIn()).headers.location ?? '', 'http://here').searchParams;
-  await pia.send('POST', `/authnz/institute/create_user?token=${confirmation.get('provider_token')}`);
+  await pia.answer(confirmation);
   const again = browser();
   await again.signIn();
   expect(await again.who()).toBe('pia-2');

@@ -9,7 +9,6 @@ const SCRIPT = readFileSync(join(packageRoot(), 'node/web/static/signed-in.js'),
 
 it.each([
   ['/user/change_password', 200, ['/']],
-  ['/authnz/institute/create_user?token=1', 200, ['/']],
   ['/user/change_password', 400, []],
   ['/api/users/current', 200, []],
   ['https://other.example/user/change_password', 200, []],
