@@ -259,7 +259,7 @@ export class Workflows {
    */
   async readable(reader: UserRequestingDataAccess, named: string): Promise<ShareableItemWithOwner<'workflow'>> {
     const id = (await this.findByLinkedRun(reader, named)) ?? this.idOf(reader.view, named);
-    return this.shown.readable(reader, id);
+    return this.shown.readable(reader, id, (owner) => this.idOf(owner, id));
   }
 
   /** Returns the id of a shared run's workflow, if `named` is the version that ran or one of its subworkflows. */

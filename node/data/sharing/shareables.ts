@@ -87,13 +87,20 @@ export class ItemSharingService<K extends ShareableItemKind> {
   }
 
   /** Returns an item if the caller may read it: owned, shared or public, or any item for an administrator. */
-  async readable(reader: UserRequestingDataAccess, id: string): Promise<ShareableItemWithOwner<K>> {
+  async readable(
+    reader: UserRequestingDataAccess,
+    id: string,
+    /** Finds the item in its owner's account, if `id` may also name one of its parts. */
+    findItemId = (_owner: AccountView) => id,
+  ): Promise<ShareableItemWithOwner<K>> {
     const mine = reader.view?.get(this.kind, id);
     if (reader.view && mine) return { account: reader.view.account, view: reader.view, record: mine };
-    const found = await this.owners.find(this.kind, id, reader);
-    if (found === undefined) throw this.errors.notFound(id);
-    if (!mayReadShareable(reader, found.view, found.record, this.deps.community)) throw this.errors.notAccessible();
-    auditNonOwnerRead(this.deps.community, reader, found.view, this.kind, id);
+    const view = await this.owners.viewWith(id, reader);
+    const record = view?.get(this.kind, findItemId(view));
+    if (view === undefined || record === undefined) throw this.errors.notFound(id);
+    if (!mayReadShareable(reader, view, record, this.deps.community)) throw this.errors.notAccessible();
+    auditNonOwnerRead(this.deps.community, reader, view, this.kind, record.id);
+    const found = { account: view.account, view, record };
     return this.showTo(reader, found);
   }
 
