@@ -1,6 +1,5 @@
-/** Helpers for server-rendered form pages, which the web client shows in a frame. */
+/** Helpers for server-rendered form pages. */
 import type { FastifyReply } from 'fastify';
-import { z } from 'zod';
 import { buildContentSecurityPolicy, CSP_HEADER } from '../../../protocol/runtime/http/content-policy.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 
@@ -23,9 +22,4 @@ export function sendFormPage(reply: FastifyReply, page: string): FastifyReply {
     buildContentSecurityPolicy({ 'default-src': "'none'", 'script-src': "'none'", 'style-src': "'self'" }),
   );
   return reply.type('text/html; charset=utf-8').header('cache-control', 'no-store').send(page);
-}
-
-/** Builds an array schema for a repeatable form field, which arrives as a plain value if it occurs only once. */
-export function createRepeatedFormFieldSchema<S extends z.ZodType>(one: S, max: number) {
-  return z.preprocess((value) => (value === undefined ? [] : [value].flat()), z.array(one).max(max));
 }

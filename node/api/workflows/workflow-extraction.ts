@@ -1,7 +1,6 @@
-/** Routes that extract a workflow from a history: by item numbers, by ids, or through the "Extract Workflow" page. */
+/** Routes that extract a workflow from a history: by item numbers or by ids. */
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { AccountView } from '../../../protocol/account/records.js';
 import { getHistoryItemNumber } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { getProducingJobIds } from '../../data/collections/traversal.js';
@@ -17,19 +16,15 @@ import type { WorkflowWithVersions } from '../../workflows/workflows.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { createRepeatedFormFieldSchema, sendFormPage } from '../http/form-page.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { reads, rules } from '../http/route-rules.js';
 import { acceptJsonString, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { serializeExtractionJob } from '../serializers/extraction.js';
-import { renderWorkflowCreatedPage, renderWorkflowExtractionPage } from './extraction-page.js';
 
 type Uses = 'workflows' | 'histories' | 'datasets' | 'toolbox';
 
 /** Maximum number of steps in an extracted workflow. */
 const STEPS_MAX = 3000;
-/** Maximum number of jobs and inputs listed on the extraction page. */
-const SHOWN_MAX = 1000;
 
 const name = z.string().trim().min(1).max(1024);
 const names = acceptJsonString(z.array(z.string().max(1024)).max(STEPS_MAX).nullable()).optional();
@@ -53,16 +48,6 @@ const byIds = z.object({
   dataset_names: names,
   dataset_collection_names: names,
 });
-const form = z.looseObject({
-  history_id: entityId,
-  workflow_name: z.string().trim().max(1024).optional(),
-  /** Set by the buttons that check or uncheck everything, because the page runs no script. */
-  check: z.enum(['all', 'none']).optional(),
-  job_ids: createRepeatedFormFieldSchema(entityId, STEPS_MAX),
-  implicit_collection_jobs_ids: createRepeatedFormFieldSchema(entityId, STEPS_MAX),
-  hda_ids: createRepeatedFormFieldSchema(entityId, STEPS_MAX),
-  hdca_ids: createRepeatedFormFieldSchema(entityId, STEPS_MAX),
-});
 
 export const workflowExtractionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { histories } = deps;
@@ -70,9 +55,8 @@ export const workflowExtractionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => 
   app.get('/api/histories/:id/extraction_summary', reads(), async (request) => {
     const { view } = requireSignedInUser(request);
     const { id } = histories.own(view, entityIdParam(request.params));
-    const jobs = new LazyJsonList(await originsOf(deps, view, id), (origin) =>
-      serializeExtractionJob(origin, deps.toolbox),
-    );
+    const origins = findExtractionCandidates(view, await deps.datasets.allItems(view, id));
+    const jobs = new LazyJsonList(origins, (origin) => serializeExtractionJob(origin, deps.toolbox));
     return { history_id: id, jobs, warnings: [] };
   });
 
@@ -100,37 +84,6 @@ export const workflowExtractionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => 
       ],
     });
     return { id: record.id };
-  });
-
-  app.get('/workflow/build_from_current_history', reads(), async (request, reply) => {
-    const { view } = requireSignedInUser(request);
-    const { history_id: id } = parseRequestInput(z.object({ history_id: entityId.optional() }), request.query);
-    const history = id === undefined ? await histories.current(view.account) : histories.own(view, id);
-    return sendFormPage(reply, await renderPage(deps, view, history));
-  });
-
-  app.post('/workflow/build_from_current_history', async (request, reply) => {
-    const { view } = requireSignedInUser(request);
-    const selection = parseRequestInput(form, request.body);
-    const history = histories.own(view, selection.history_id);
-    const { job_ids: jobs, implicit_collection_jobs_ids: mapped } = selection;
-    if (selection.check) return sendFormPage(reply, await renderPage(deps, view, history, selection));
-    if (!selection.workflow_name)
-      return sendFormPage(reply, await renderPage(deps, view, history, selection, 'The workflow needs a name.'));
-    if (jobs.length + mapped.length === 0) {
-      return sendFormPage(reply, await renderPage(deps, view, history, selection, 'Choose at least one step.'));
-    }
-    const chosen = (id: string): WorkflowExtractionInput => {
-      const given = selection[`name|${id}`];
-      return { id, name: typeof given === 'string' ? given.trim().slice(0, 1024) : undefined };
-    };
-    const { record } = await extract(deps, request, {
-      name: selection.workflow_name,
-      jobs,
-      mapped,
-      inputs: [...selection.hda_ids, ...selection.hdca_ids].map(chosen),
-    });
-    return sendFormPage(reply, renderWorkflowCreatedPage(record));
   });
 };
 
@@ -192,26 +145,4 @@ function named(
   given: readonly string[] | null | undefined,
 ): WorkflowExtractionInput[] {
   return (ids ?? []).map((id, index) => ({ id, name: given?.[index] }));
-}
-
-async function originsOf({ datasets }: Pick<ApiDeps, Uses>, view: AccountView, history: string) {
-  return findExtractionCandidates(view, await datasets.allItems(view, history));
-}
-
-async function renderPage(
-  deps: Pick<ApiDeps, Uses>,
-  view: AccountView,
-  history: { id: string; name: string },
-  submitted?: z.output<typeof form>,
-  message?: string,
-): Promise<string> {
-  const origins = await originsOf(deps, view, history.id);
-  const jobs = origins.slice(0, SHOWN_MAX).map((origin) => serializeExtractionJob(origin, deps.toolbox));
-  return renderWorkflowExtractionPage({
-    history,
-    jobs: submitted?.check ? jobs.map((job) => ({ ...job, checked: submitted.check === 'all' })) : jobs,
-    ...(submitted && { form: submitted }),
-    isCut: origins.length > SHOWN_MAX,
-    ...(message ? { message } : {}),
-  });
 }

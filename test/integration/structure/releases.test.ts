@@ -12,6 +12,10 @@ import {
   readReleaseRecord,
 } from '../../support/releases/interface.js';
 
+/** Files and forms that only the pages of the last release's web client used. The upgrade guide names the forms. */
+const OF_FORMER_CLIENT =
+  /^galaxy-node \/(static\/(dist\/\*|galaxy-node\/[\w-]+\.js)|dataset\/copy_datasets|workflow\/build_from_current_history)$/;
+
 describe.each(Object.keys(PUBLIC_INTERFACE_READERS) as PublicInterfaceKind[])(
   'the built package has the %s',
   (aspect) => {
@@ -23,7 +27,7 @@ describe.each(Object.keys(PUBLIC_INTERFACE_READERS) as PublicInterfaceKind[])(
     it.each(RECORDED_RELEASES)('of version %s', (release) => {
       const recorded = readReleaseRecord(release, aspect);
       expect(Object.keys(recorded).length).toBeGreaterThan(10);
-      expect(findRemovedInterfaceNames(current, recorded)).toEqual([]);
+      expect(findRemovedInterfaceNames(current, recorded).filter((name) => !OF_FORMER_CLIENT.test(name))).toEqual([]);
     });
   },
 );

@@ -37,28 +37,3 @@ it('hides or deletes several items in one request and returns those that changed
   expect(changed.body).toMatchObject([{ id, visible: false, deleted: true }]);
   expect((await (await user('bob')).put(url, { items, deleted: false })).status).toBe(403);
 });
-
-it('the "Copy Datasets" page copies to selected or new histories, and escapes dataset names', async () => {
-  const { ana, user, history, id } = await setUp();
-  await ana.put(`/api/histories/${history}/contents/${id}`, { name: '<img src=x>' });
-  const page = await ana.get('/dataset/copy_datasets');
-  expect(page.headers['content-type']).toMatch(/html/);
-  expect(page.text).toContain('&lt;img src=x&gt;');
-  expect(page.text).not.toContain('<img');
-  const send = (sender: typeof ana, fields: Record<string, string>) =>
-    sender.request('POST', '/dataset/copy_datasets', Buffer.from(new URLSearchParams(fields).toString()), {
-      'content-type': 'application/x-www-form-urlencoded',
-    });
-  const wanted = { source_history: history, source_content_ids: `dataset|${id}`, new_history_name: 'two' };
-  expect((await send(ana, wanted)).text).toContain('Copied into: two.');
-  const [created] = (await ana.get('/api/histories?q=name&qv=two')).body;
-  expect((await ana.get(`/api/histories/${created?.id}/contents`)).body).toMatchObject([{ name: '<img src=x>' }]);
-  expect((await send(ana, { source_history: history, new_history_name: 'three' })).text).toContain(
-    'Select the datasets or collections to copy',
-  );
-  const bob = await user('bob');
-  expect((await send(bob, wanted)).status).toBe(404);
-  const own = (await bob.post('/api/histories', { name: 'his' })).body.id;
-  expect((await send(bob, { ...wanted, source_history: own })).text).toContain('Copying stopped after 0 items');
-  expect((await bob.get('/api/histories')).body).toHaveLength(1);
-});

@@ -211,14 +211,6 @@ it('shows the pair of a mapped job as an item, and extracts only the hidden item
     { outputs: [{ name: 'used' }] },
     { tool_id: 'double' },
   ]);
-  const form = new URLSearchParams({ history_id: history, workflow_name: 'Mine', check: 'none' }).toString();
-  const headers = { 'content-type': 'application/x-www-form-urlencoded' };
-  const { text } = await ana.request('POST', '/workflow/build_from_current_history', Buffer.from(form), headers);
-  expect([text.includes('value="Mine"'), text.includes('type="checkbox"'), text.includes(' checked')]).toEqual([
-    true,
-    true,
-    false,
-  ]);
 });
 
 it("a collection's zip has the BAM indexes, and names the deferred datasets that it lacks", async () => {

@@ -435,21 +435,4 @@ it('extracts a workflow from a history, with datasets as inputs and jobs as conn
   const { body: short } = await user.post('/api/workflows/extract', ids);
   expect(await types(short.id)).toEqual(['data_input', 'tool']);
   expect((await other.post('/api/workflows/extract', ids)).status).toBe(404);
-
-  const page = '/workflow/build_from_current_history';
-  await user.put(`/api/histories/${history.id}`, { name: '<b>Done</b>' });
-  const shown = await user.get(`${page}?history_id=${history.id}`);
-  expect(shown.text).toContain(`name="job_ids" value="${one.jobs[0].id}" checked`);
-  expect(shown.text).not.toContain('<b>');
-  const send = (sender: TestUser, fields: Record<string, string>) =>
-    sender.request('POST', page, Buffer.from(new URLSearchParams(fields).toString()), {
-      'content-type': 'application/x-www-form-urlencoded',
-    });
-  const input = dataset.id;
-  const payload = { history_id: history.id, workflow_name: 'By page', hda_ids: input, [`name|${input}`]: 'My reads' };
-  expect((await send(user, payload)).text).toContain('Choose at least one step');
-  const extracted = await send(user, { ...payload, job_ids: one.jobs[0].id });
-  const [, id = ''] = /workflows\/edit\?id=(\w+)/.exec(extracted.text) ?? [];
-  expect((await user.get(`/api/workflows/${id}`)).body).toMatchObject({ inputs: { '0': { label: 'My reads' } } });
-  expect((await send(other, { ...payload, job_ids: one.jobs[0].id })).status).toBeGreaterThanOrEqual(400);
 });
