@@ -70,10 +70,6 @@ export function createClientBootstrap(
           ...buildClientConfiguration({ ...deps, server }, request, startedAt),
           // Chooses the page for history exports: the wizard with its records, or the simpler one with a lasting link.
           enable_celery_tasks: !hasNoAccount(request) && deps.fileSourceCatalog.hasWritableFor(account),
-          active_view: 'analysis',
-          show_inactivity_warning: false,
-          tool_dynamic_configs: [],
-          stored_workflow_menu_entries: [],
         },
         session_csrf_token: getCsrfToken(request, reply, deps.random, deps.options.publicUrl),
       },

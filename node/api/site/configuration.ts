@@ -36,6 +36,14 @@ const THEMES = {
 };
 /** A 32-bit number, such as a database id of Galaxy, in the form of an id. */
 const ENCODED_NUMBER = /^0{8}/;
+/** The paper by which the Galaxy community asks to be cited. The client lists it first among a history's references. */
+const GALAXY_CITATION = `@article{Galaxy2024,
+  author = {{The Galaxy Community}},
+  title = {The {Galaxy} platform for accessible, reproducible, and collaborative data analyses: 2024 update},
+  journal = {Nucleic Acids Research},
+  year = {2024},
+  doi = {10.1093/nar/gkae410}
+}`;
 const SOURCE_URL = 'https://galaxyproject.org/';
 
 type ConfigurationUses = 'options' | 'identity' | 'accounts' | 'fileSourceCatalog';
@@ -141,7 +149,8 @@ export function buildClientConfiguration(
     oidc: Object.fromEntries(
       options['openid.providers'].map(({ id, label, icon }) => [id, { label: label ?? id, ...(icon ? { icon } : {}) }]),
     ),
-    prefer_custos_login: false,
+    prefer_oidc_login: false,
+    allowed_login_redirect_hosts: [],
     fixed_delegated_auth: false,
     use_remote_user: options['accounts.proxySignIn'] ? true : null,
     remote_user_logout_href: options['accounts.proxySignIn']?.logoutUrl ?? null,
@@ -172,6 +181,7 @@ export function buildClientConfiguration(
     help_forum_api_url: '',
     support_url: 'https://galaxyproject.org/support/',
     citation_url: 'https://galaxyproject.org/citing-galaxy',
+    citation_bibtex: GALAXY_CITATION,
     citations_export_message_html:
       'These are the references of the tools that this history used. Where a tool gives only a DOI, follow its link ' +
       'for the authors and title, or add the DOI to your reference manager.',
@@ -195,6 +205,7 @@ export function buildClientConfiguration(
       listUserSources(caller.view).some(({ purged }) => !purged),
 
     enable_quotas: true,
+    quota_source_labels: [],
     object_store_allows_id_selection: false,
     object_store_ids_allowing_selection: [],
     object_store_always_respect_user_selection: false,

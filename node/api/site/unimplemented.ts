@@ -6,7 +6,6 @@ import type { FastifyInstance } from 'fastify';
 import { reads } from '../http/route-rules.js';
 
 export const EMPTY_LIST_ENDPOINTS: readonly string[] = [
-  '/api/webhooks',
   '/api/object_stores',
   '/api/object_store_templates',
   '/api/object_store_instances',
@@ -14,9 +13,9 @@ export const EMPTY_LIST_ENDPOINTS: readonly string[] = [
   '/api/sanitize_allow',
 ];
 
-/** The top-level resource names in Galaxy 25.1's OpenAPI document. */
+/** The top-level resource names in Galaxy 26.1's OpenAPI document. */
 const RESOURCES = new Set(
-  `annotations authenticate chat cloud configuration container_resolvers dataset_collections datasets datatypes
+  `ai annotations authenticate chat cloud configuration container_resolvers dataset_collections datasets datatypes
   dependency_resolvers display_applications drs_download dynamic_tools entry_points events exports file_source_instances
   file_source_templates folders forms ftp_files genomes group_roles groups help histories interactivetools invocations
   item_tags job_files job_lock job_metrics jobs landings libraries licenses metrics my_tools notifications

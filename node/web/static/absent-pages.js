@@ -11,9 +11,14 @@
       link: ['Open My Repositories', '/file_source_instances/index'],
     },
     {
-      paths: /^\/wizard$/,
-      text: 'This node has no help wizard.',
+      paths: /^\/(wizard$|galaxyai\/)/,
+      text: 'This node has no AI assistant.',
       link: ['Open Help and Support', '/about'],
+    },
+    {
+      paths: /^\/histories\/:historyId\/storage\/runs/,
+      text: 'This node has one storage location, so there are no moves of datasets between locations.',
+      link: ['Open the Storage Dashboard', '/storage'],
     },
     {
       paths: /^\/admin\/(forms|form\/(create|edit)_form)$/,
@@ -61,7 +66,13 @@
     };
   }
 
-  window.galaxyClientRoot.then(({ $router }) => {
+  /** An export is built during its download, and need have no job. The page would ask for one at once. */
+  function omitExportJob() {
+    if (this.$props?.historyExport) this.$options.components.JobInformation = { render: (create) => create() };
+  }
+
+  window.galaxyClientRoot.then(({ $router, $options }) => {
+    $options._base.mixin({ created: omitExportJob });
     for (const route of $router.getRoutes()) {
       const notice = NOTICES.find(({ paths }) => paths.test(route.path));
       if (notice) replacePage(route, () => notice);

@@ -28,7 +28,7 @@
   function correctDeletionDialog() {
     const dialog = document.getElementById('modal-user-deletion');
     setText(dialog?.querySelector('.alert-warning b'), DELETION_TEXT);
-    setText(dialog?.querySelector('.modal-footer .btn-danger'), 'Delete Account');
+    setText(dialog?.querySelector('.g-modal-confirm-buttons .g-red'), 'Delete Account');
   }
 
   new MutationObserver(() => {

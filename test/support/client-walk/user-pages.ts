@@ -152,7 +152,7 @@ async function endTour(page: Page): Promise<void> {
 const HELP_PAGES: PageTable = {
   '/': ['a Galaxy node that is not part of a network'],
   '/root': ['a Galaxy node that is not part of a network'],
-  '/about': ['Help and Support', 'This Galaxy server version is 25.1'],
+  '/about': ['Help and Support', 'This Galaxy server version is 26.1'],
   '/help/terms/galaxy.jobs.states.ok': ['the job completed normally'],
   '/carbon_emissions_calculations': ['How we calculate carbon emissions'],
   '/tours': ['The parts of the page', 'A first analysis'],
@@ -169,7 +169,10 @@ const ABSENT_PAGES: PageTable = {
   '/object_store_instances/{fileSource}/upgrade': NO_OWN_STORAGE,
   '/object_store_templates/disk/new': { shows: NO_OWN_STORAGE, isLoaded: true },
   '/user/toolbox_filters': ['This node has no filters for the tool panel'],
-  '/wizard': ['This node has no help wizard'],
+  '/wizard': ['This node has no AI assistant'],
+  '/galaxyai': ['This node has no AI assistant'],
+  '/histories/{history}/storage/runs': ['This node has one storage location'],
+  '/histories/{history}/storage/runs/{job}': ['This node has one storage location'],
 };
 
 export const USER_PAGES: Record<string, PageTable> = {

@@ -112,7 +112,7 @@ describe('errors in Galaxy’s format', () => {
 describe('the client’s start-up requests', () => {
   it('return responses in the expected format', async () => {
     const json = async (url: string) => (await fixture.inject({ method: 'GET', url })).json();
-    expect(await json('/api/version')).toEqual({ version_major: '25.1', version_minor: '2', extra: {} });
+    expect(await json('/api/version')).toEqual({ version_major: '26.1', version_minor: '2', extra: {} });
     expect(await json('/api/configuration')).toMatchObject({ brand: 'Universität Uppsala', require_login: true });
     expect((await json('/api/genomes'))[0]).toEqual(['unspecified (?)', '?']);
     for (const path of [
@@ -197,6 +197,6 @@ describe('connections', () => {
     let text = '';
     for await (const chunk of ours) text += chunk;
     expect(text).toMatch(/^HTTP\/1\.1 200 /);
-    expect(text).toContain('"version_major":"25.1"');
+    expect(text).toContain('"version_major":"26.1"');
   });
 });
