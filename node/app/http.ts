@@ -73,7 +73,7 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
       options,
       visualizations,
       networkUrl,
-      welcome: ({ caller }) => userCopies?.welcome(caller.view),
+      describeData: async ({ caller }) => userCopies?.status(caller.view),
       mayRegister: (request) => isRegistrationOffered(core, request),
       adviseOnSetup: createSetupAdviser(deps),
       describeHome: async ({ caller, session, clientAddress }) => {

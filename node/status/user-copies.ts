@@ -27,30 +27,44 @@ export interface UserDataLocationDescriberDeps {
   status: Pick<NodeStatusReporter, 'datasets' | 'report'>;
 }
 
+/** Numbers of datasets. */
+export interface DatasetSafetyCounts {
+  safe: number;
+  atRisk: number;
+  lost: number;
+}
+
+export interface UserDataStatus {
+  /** Plain text. */
+  paragraphs: string[];
+  /** Undefined on a standalone node, and without stored datasets. */
+  counts?: DatasetSafetyCounts | undefined;
+}
+
 export class UserDataLocationDescriber {
   constructor(private readonly deps: UserDataLocationDescriberDeps) {}
 
-  /** Returns the home page's paragraphs as plain text. `view` is undefined for a caller without an account. */
-  async welcome(view: AccountView | undefined): Promise<string[]> {
+  /** Says where the user is, and how safe the user's data is. `view` is undefined for a caller without an account. */
+  async status(view: AccountView | undefined): Promise<UserDataStatus> {
     const { identity, networkName, status } = this.deps;
     const network = networkName();
     // The default name would only repeat the words that follow it.
     const node = identity.name === 'Galaxy node' ? 'a Galaxy node' : `${identity.name}, a Galaxy node`;
     if (network === undefined) {
-      return [
-        `You are at ${node} that is not part of a network.`,
-        'Your data has 1 copy, on this node. Ask its administrator whether there are backups.',
-      ];
+      const copies = 'Your data has 1 copy, on this node. Ask its administrator whether there are backups.';
+      return { paragraphs: [`You are at ${node} that is not part of a network.`, copies] };
     }
     const place = `You are at ${node} in the network "${network}".`;
-    if (view === undefined) return [place, 'Sign in to see how many copies your data has.'];
+    if (view === undefined) return { paragraphs: [place, 'Sign in to see how many copies your data has.'] };
     const { waitingElsewhere } = status.report({ admin: false, account: view.account });
-    return [
+    const { text, counts } = await this.summary(view);
+    const paragraphs = [
       place,
-      await this.summary(view),
+      text,
       ...this.limits(view.account),
       ...waitingElsewhere.map(({ name, what, until = `${name} is back` }) => `Unavailable until ${until}: ${what}.`),
     ];
+    return { paragraphs, counts };
   }
 
   /** Describes where a dataset of this account is stored. */
@@ -82,13 +96,13 @@ export class UserDataLocationDescriber {
     return [place, count, risk, ...this.limits(view.account)].join(' ');
   }
 
-  private async summary(view: AccountView): Promise<string> {
+  private async summary(view: AccountView): Promise<{ text: string; counts?: DatasetSafetyCounts }> {
     const all = allDatasets(view);
     const latest = async () =>
       (await this.deps.status.datasets(view)).items.flatMap(({ id }) => view.get('dataset', id) ?? []);
     const stored = (all ?? (await latest())).filter((dataset) => hasFiles(view, dataset));
-    const subject = all ? 'your data' : 'the latest data in your current history';
-    if (stored.length === 0) return 'The details of each dataset show how many copies it has, and where.';
+    const subject = all ? 'Your data has' : 'The latest data in your current history has';
+    if (stored.length === 0) return { text: 'The details of each dataset show how many copies it has, and where.' };
     const found = await Promise.all(stored.map((dataset) => this.copiesOf(view, dataset)));
     const counts = found.map(({ places }) => places.length);
     const [fewest, most] = [Math.min(...counts), Math.max(...counts)];
@@ -96,8 +110,9 @@ export class UserDataLocationDescriber {
     const atRisk = found.filter(({ isSafe }) => !isSafe).length - lost;
     const share = (label: string, count: number) =>
       count === 0 ? [] : [`${label}: ${count} of ${pluralise(stored.length, 'dataset')}.`];
-    const state = [...share('Lost', lost), ...share('At risk', atRisk)].join(' ') || 'All of it was safe.';
-    return `When this page was opened, ${subject} had ${fewest < most ? `${fewest} to ` : ''}${copiesText(most)}. ${state}`;
+    const state = [...share('Lost', lost), ...share('At risk', atRisk)].join(' ') || 'All of it is safe.';
+    const text = `${subject} ${fewest < most ? `${fewest} to ` : ''}${copiesText(most)}. ${state}`;
+    return { text, counts: { safe: stored.length - atRisk - lost, atRisk, lost } };
   }
 
   /** Explains why the account's new data is replicated only partly or not at all. */

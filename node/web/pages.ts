@@ -42,7 +42,7 @@ export function renderWelcomePage(
     sitePage === undefined
       ? ''
       : `<style>body{max-width:none;padding-top:0}</style><iframe src="${escapeHtml(sitePage)}" title="Welcome" style="width:100%;height:75vh;border:0"></iframe>\n`;
-  return plainPage(
+  return renderPlainPage(
     'Welcome',
     `<main>${frame}<h1>${escapeHtml(node.name)}</h1>
 ${renderFirstSteps(viewer)}
@@ -70,7 +70,7 @@ export function renderClientInstallPage(
   { what, problem }: WebClientInstallNotice,
   refreshSeconds: number,
 ): string {
-  return plainPage(
+  return renderPlainPage(
     'Galaxy is being set up',
     `<h1>${escapeHtml(node.name)}</h1>
 <p class="lead">The node is running; its web interface is not installed yet.</p>
@@ -81,7 +81,7 @@ ${problem === undefined ? '' : `<p><b>${escapeHtml(problem)}</b></p>`}
   );
 }
 
-function plainPage(title: string, body: string, head = ''): string {
+export function renderPlainPage(title: string, body: string, head = ''): string {
   return `<!DOCTYPE html>
 <html lang="en">
 <head><meta charset="utf-8"><title>${escapeHtml(title)}</title>

@@ -19,6 +19,7 @@ import { isUseTracked } from '../accounts/cleanup/history-use.js';
 import { SITE_WELCOME } from '../data/site-welcome.js';
 import type { NodeOptions } from '../options.js';
 import { WEB_CLIENT_PACKAGE } from '../remote/assets/client-asset.js';
+import type { UserDataStatus } from '../status/user-copies.js';
 import {
   getWebClientFolders,
   WebClientInstaller,
@@ -38,6 +39,7 @@ import {
 } from './pages.js';
 import { buildChartFrameCsp, buildNodeStatusPageCsp, buildSiteWelcomeCsp, buildWebClientCsp } from './policies.js';
 import { buildScriptBundle, type ScriptBundle } from './script-bundle.js';
+import { renderStatusPage, STATUS_PAGE_PATH, STATUS_PLUGIN, STATUS_WEBHOOK } from './status-page.js';
 
 export interface WebFrontendDeps {
   clock: Clock;
@@ -48,8 +50,8 @@ export interface WebFrontendDeps {
   visualizations?: { files(name: string): string | undefined };
   /** The network's address, which the /node page queries for the user's home node. */
   networkUrl?: () => string | undefined;
-  /** Returns the home page's paragraphs for the requesting user. */
-  welcome?: (request: FastifyRequest) => Promise<string[]> | undefined;
+  /** Says where the requesting user's data is. */
+  describeData?: (request: FastifyRequest) => Promise<UserDataStatus | undefined>;
   /** Returns a signed-in user's institution and choices of a home node. */
   describeHome: (request: FastifyRequest) => Promise<HomeSectionFacts | undefined>;
   mayRegister: (request: FastifyRequest) => boolean;
@@ -93,6 +95,8 @@ const DAY_MS = 24 * 3_600_000;
 const OWN_FILES = [
   ...PAGE_SCRIPT_NAMES,
   'home-move.js',
+  'status.js',
+  'status-frame.js',
   'welcome.js',
   'welcome.css',
   'example-workflow.yml',
@@ -247,15 +251,22 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
           restrictFraming(reply);
           const { path: base, page } = SITE_WELCOME;
           const sitePage = existsSync(join(welcomeFolder, page)) ? base + page : undefined;
-          const [paragraphs, home] = await Promise.all([deps.welcome?.(request), deps.describeHome(request)]);
+          const [data, home] = await Promise.all([deps.describeData?.(request), deps.describeHome(request)]);
           const viewer = {
             isSignedIn: request.caller?.via === 'session',
             mayRegister: deps.mayRegister(request),
             setupAdvice: deps.adviseOnSetup(request),
           };
-          return html(reply, renderWelcomePage(deps.identity, paragraphs, sitePage, home, viewer));
+          return html(reply, renderWelcomePage(deps.identity, data?.paragraphs, sitePage, home, viewer));
         });
       }
+      app.get('/api/webhooks', asPage, async () => [STATUS_WEBHOOK]);
+      app.get(`/api/plugins/${STATUS_PLUGIN.name}`, asPage, async () => STATUS_PLUGIN);
+      app.get(STATUS_PAGE_PATH, asPage, async (request, reply) => {
+        restrictFraming(reply);
+        const [data, home] = await Promise.all([deps.describeData?.(request), deps.describeHome(request)]);
+        return html(reply, renderStatusPage(deps.identity.name, data ?? { paragraphs: [] }, home));
+      });
       app.get('/context', asPage, async (request, reply) =>
         reply.header('cache-control', 'no-store').send(boot(request, reply).context),
       );

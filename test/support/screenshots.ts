@@ -89,9 +89,9 @@ async function photographGuide(scene: DemoContext, page: Page): Promise<void> {
 
   await scene.untilSafe('uppsala');
   await page.goto(visitor.base);
-  await waitForFramedText(page, 'All of it was safe');
+  await waitForFramedText(page, 'All of it is safe');
   await historyItem(page, 3).waitFor();
-  await findHomePage(page).getByText('All of it was safe').scrollIntoViewIfNeeded();
+  await findHomePage(page).getByText('All of it is safe').scrollIntoViewIfNeeded();
   await savePicture(page, 'guide-home');
   await visitor.api(`/history/set_as_current?id=${scene.history}`);
 }

@@ -22,7 +22,7 @@ it("the home page and a dataset's details count the copies that exist now", () =
       };
       await expectTexts(/at Uppsala.*in the network.*1 copy\. At risk.*paused/s, /1 copy, at Uppsala\..*at risk/);
       await pause(false);
-      await expectTexts(/3 copies\. All of it was safe/, /3 copies, at Uppsala, Freiburg and the main repository/);
+      await expectTexts(/3 copies\. All of it is safe/, /3 copies, at Uppsala, Freiburg and the main repository/);
       other.kill();
       await expectTexts(/2 copies\. At risk/, /2 copies, at Uppsala and the main repository\..*at risk/);
       await scene.restart(other);

@@ -5,13 +5,14 @@ import { parseScenario, type ReplayStep } from '../replay/steps.js';
 const UNRELATED_ROUTES: Record<string, RegExp> = {
   'they call an outside service': / \/(api\/(trs_|proxy$)|authnz|tool_runner(?!\/rerun))/,
   'they serve the node’s own catalogues':
-    / \/api\/(container_resolvers|datatypes|dynamic_tools|ftp_files|genomes|licenses|plugins|remote_files|tool_data|tool_panels|tool_shed_repositories|tours)\b/,
+    / \/api\/(container_resolvers|datatypes|dynamic_tools|ftp_files|genomes|licenses|plugins|remote_files|tool_data|tool_panels|tool_shed_repositories|tours|webhooks)\b/,
   'they only read the text that the caller sends':
     /^POST \/api\/(tools\/fetch\/workbook|sample_sheet_workbook|unprivileged_tools|workflows\/get_tool_predictions)/,
   'they create an item from the caller’s own input':
     /^(POST \/api\/((tool|data|file)_landings|file_source_instances(\/test)?|upload\/resumable_upload|workflows\/upload|histories\/from_store(_async)?)|PUT \/workflow\/create)$/,
   'they act on the caller’s own account':
     / \/(api\/(node\/preferred|notifications\/preferences|users\/(current\/)?recalculate_disk_usage)|history\/(resume_paused_jobs|wait_for_change))$/,
+  'they describe the caller': / \/(context|node\/mine)$/,
   'they serve files of the product': / \/static\//,
   'they report the node’s totals': / \/(healthz|readyz|metrics|api\/node\/status)$/,
   'they convert any id': / \/api\/configuration\/(en|de)code\//,

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { renderClientPage, serializeJsonForScriptTag } from '../../../../node/web/pages.js';
+import { serializeJsonForScriptTag } from '../../../../node/web/client-page.js';
 import { type AuthFixture, openAuthFixture } from '../../../fixtures/node/api/auth/auth-fixture.js';
 import { createFakeWebClient } from '../../../fixtures/node/web/client-folder.js';
 
@@ -44,15 +44,16 @@ describe('the client’s page', () => {
     for (const url of ['/', '/?tool_id=cat1', '/histories/list', '/workflows/list', '/user']) {
       const response = await browser.get(url);
       expect([url, response.statusCode]).toEqual([url, 200]);
-      expect(response.body).toContain('<script src="/static/dist/analysis.bundled.js?v=25.1.2">');
-      expect(response.body).toContain('"username":"ada"');
+      expect(response.body).toContain('<script type="module" src="/static/dist/26.1.2/analysis.bundled.js">');
       expect(response.headers['cache-control']).toBe('no-store');
       expect(response.headers['content-security-policy']).toContain("frame-ancestors 'self'");
-      expect(response.headers['content-security-policy']).toMatch(
-        /script-src 'self' 'unsafe-eval'( 'sha256-[^']+'){2};/,
-      );
+      expect(response.headers['content-security-policy']).toMatch(/script-src 'self' 'unsafe-eval' 'sha256-[^']+';/);
       expect(response.headers['x-content-type-options']).toBe('nosniff');
     }
+    const context = await browser.get('/context');
+    expect(context.headers['cache-control']).toBe('no-store');
+    expect(context.json()).toMatchObject({ user: { username: 'ada' }, config: { brand: NAME } });
+    expect((await browser.get('/')).body).toContain(`"session_csrf_token":"${context.json().session_csrf_token}"`);
   });
 
   it('loads the node’s scripts as one immutable file, which it pins by its hash', async () => {
@@ -68,7 +69,8 @@ describe('the client’s page', () => {
 
   it('is not compressed, because of its token, although JSON is', async () => {
     const asked = { 'accept-encoding': 'gzip, br' };
-    expect((await page('/login/start', asked)).headers['content-encoding']).toBeUndefined();
+    for (const url of ['/login/start', '/context'])
+      expect((await page(url, asked)).headers['content-encoding']).toBeUndefined();
     const [plain, packed] = [await page('/api/configuration'), await page('/api/configuration', asked)];
     expect(packed.headers).toMatchObject({ 'content-encoding': 'gzip', vary: 'accept-encoding' });
     expect(String(gunzipSync(packed.rawPayload))).toBe(plain.body);
@@ -79,19 +81,10 @@ describe('the client’s page', () => {
     expect([response.statusCode, response.json().err_code]).toEqual([404, 404001]);
   });
 
-  it('escapes the node name and configuration in its title and inline script', async () => {
+  it('escapes the node name in its title', async () => {
     const { body } = await page('/login/start');
     expect(body).not.toContain('<script>alert');
     expect(body).toContain('&lt;/title&gt;&lt;script&gt;');
-    const script = /<script>config\.set\((.*)\);<\/script>/.exec(body)?.[1] as string;
-    expect(script).not.toContain('\u2028');
-    expect(JSON.parse(script).options.config.brand).toBe(NAME);
-  });
-
-  it('loads additional scripts before Galaxy’s', () => {
-    const html = renderClientPage({ title: 'x', options: {}, scripts: ['/static/node/follow.js'] });
-    expect(html.indexOf('follow.js')).toBeGreaterThan(0);
-    expect(html.indexOf('follow.js')).toBeLessThan(html.indexOf('libs.bundled.js'));
   });
 
   it('embeds JSON in an escaped form that parses to the original value', () => {
@@ -119,35 +112,34 @@ describe('while the web client is not installed', () => {
     expect([response.statusCode, response.headers['retry-after']]).toEqual([503, '5']);
     expect(response.body).toContain('<meta http-equiv="refresh" content="5">');
     expect(response.body).toMatch(/web interface is not installed yet/);
-    expect((await without.inject({ method: 'GET', url: '/static/dist/base.css' })).json().err_code).toBe(404001);
+    expect((await without.inject({ method: 'GET', url: '/static/dist/26.1.2/base.css' })).json().err_code).toBe(404001);
     expect((await without.inject({ method: 'GET', url: '/api/version' })).statusCode).toBe(200);
     await without.close();
   });
 });
 
 describe('the client’s files', () => {
-  it('are cached as immutable if the URL has a hash or version, and otherwise revalidated by ETag', async () => {
-    const picture = await page('/static/dist/00950d3d0eabc9b79c13.png');
-    expect(picture.headers['cache-control']).toBe('public, max-age=31536000, immutable');
-    expect((await page('/static/dist/base.css?v=25.1.2')).headers['cache-control']).toMatch(/immutable/);
-    expect((await page('/static/dist/base.css?v=99')).headers['cache-control']).toBe('public, no-cache');
-    const chunk = await page('/static/dist/1079.bundled.js');
-    expect(chunk.headers['cache-control']).toBe('public, no-cache');
-    expect(chunk.headers['content-type']).toMatch(/javascript/);
-    const again = await page('/static/dist/1079.bundled.js', { 'if-none-match': chunk.headers.etag as string });
-    expect([again.statusCode, again.body]).toEqual([304, '']);
+  it('are immutable, and served only below their own version', async () => {
+    const { headers } = await page('/static/dist/26.1.2/analysis.bundled.js');
+    expect(headers['cache-control']).toBe('public, max-age=31536000, immutable');
+    expect(headers['content-type']).toMatch(/javascript/);
+    expect((await page('/static/dist/26.1.1/analysis.bundled.js')).statusCode).toBe(404);
+  });
+
+  it('include the style sheet at the address that imported welcome pages use', async () => {
+    expect((await page('/static/dist/base.css')).headers.location).toBe('/static/dist/26.1.2/base.css');
   });
 
   it.each([
-    '/static/dist/../secret.txt',
-    '/static/dist/%2e%2e/secret.txt',
-    '/static/dist/..%2fsecret.txt',
-    '/static/dist/..%5csecret.txt',
-    '/static/dist/x/%2e%2e/%2e%2e/secret.txt',
-    '/static/dist//etc/passwd',
-    '/static/dist/%00',
-    '/static/dist/',
-    '/static/dist/absent.js',
+    '/static/dist/26.1.2/../secret.txt',
+    '/static/dist/26.1.2/%2e%2e/secret.txt',
+    '/static/dist/26.1.2/..%2fsecret.txt',
+    '/static/dist/26.1.2/..%5csecret.txt',
+    '/static/dist/26.1.2/x/%2e%2e/%2e%2e/secret.txt',
+    '/static/dist/26.1.2//etc/passwd',
+    '/static/dist/26.1.2/%00',
+    '/static/dist/26.1.2/',
+    '/static/dist/26.1.2/absent.js',
     '/static/absent.js',
   ])('do not include %s', async (url) => {
     const response = await page(url);
