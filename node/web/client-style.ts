@@ -23,7 +23,7 @@ const SUSPECT_TAG_STYLE = `.tag[data-option="${SUSPECT_TAG}"]{--color-primary:#f
 /** CSS for pages in HTML, whose own styles the node removes. */
 const HTML_PAGE_STYLE =
   '.html-page :is(td,th){border:1px solid #dee2e6;padding:.3rem}.html-page img{max-width:100%}' +
-  `.html-page-editor :is([role=radiogroup],[role=radiogroup]~*,[data-description="page permissions button"],.unified-panel-body>.d-flex>:not(textarea)){display:none!important}`;
+  `.page-editor-view:has(.html-page-note) :is(.html-page-note+*,[data-description="page permissions button"],.unified-panel-body>.d-flex>:not(textarea)){display:none!important}`;
 /** CSS that hides the tools, the current history and the storage meter from a visitor, who has none of them. */
 const READ_ONLY_STYLE =
   '#columns>:not(#center):has(.activity-bar),#center:has(#galaxy_main)~*,.quota-meter{display:none!important}';

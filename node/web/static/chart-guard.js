@@ -5,7 +5,7 @@
  */
 (() => {
   /** The containers of the charts that the client builds itself: the use of storage, and a run's metrics. */
-  const OWN_CHARTS = '.chart-with-legend > div > div, .container > .row > .col > .heading + div > div';
+  const OWN_CHARTS = '.chart-with-legend > div > div, .container > .row > .col > .h3 + div > div';
   const createRejection = () => new Error('This chart cannot be shown safely. Please reload the page.');
   /** The client's own charts contain their data, and need `sanitize` only for their links. */
   const INERT_LOADER = { load: () => Promise.reject(createRejection()), sanitize: async (href) => ({ href }) };

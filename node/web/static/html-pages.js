@@ -4,7 +4,6 @@
  * The client's only editor is for Markdown, so for such a page it is reduced to its text field, and saves HTML.
  */
 (() => {
-  const EDITOR_CLASS = 'html-page-editor';
   /** The name and address of each class of item that a page can embed. */
   const EMBEDDED_ITEMS = new Map([
     ['History', ['history', '/published/history?id=ID']],
@@ -42,33 +41,34 @@
     this.processHtml(this.page.content);
   }
 
-  const isHtmlPage = (page) => page?.content_format === 'html';
-  const getEditedPage = (partOfEditor) => partOfEditor.$parent._setupProxy?.store?.currentPage;
+  /** The store of the client's page editor. It has no current page while the editor is closed. */
+  let editorStore;
+  const isEditingHtml = () => editorStore?.currentPage?.content_format === 'html';
 
-  function markEditor() {
-    if (this.$options.__name !== 'PageEditorView') return;
-    const { store } = this._setupProxy;
-    const isHtml = () => isHtmlPage(store.currentPage);
-    this.$watch(isHtml, (is) => this.$el.classList.toggle(EDITOR_CLASS, is), { immediate: true });
+  /** Whether `component` is the named part of the editor, and the page is in HTML. */
+  function isPartOfHtmlEditor(component, name) {
+    if (component.$options.__name !== name || component.$parent.$options.__name !== 'PageEditorView') return false;
+    editorStore = component.$parent._setupProxy.store;
+    return isEditingHtml();
   }
 
+  /** The style rules of client-style.ts hide the controls for Markdown in an editor that has this note. */
   function explainFormat() {
-    if (this.$options.__name !== 'MarkdownEditor' || !isHtmlPage(getEditedPage(this))) return;
-    const note = { className: 'my-1', textContent: 'This page is written in HTML. Markdown does not work in it.' };
-    this.$el
-      .querySelector('.unified-panel-header-inner > div')
-      .after(Object.assign(document.createElement('div'), note));
+    if (!isPartOfHtmlEditor(this, 'MarkdownEditor')) return;
+    const note = document.createElement('div');
+    note.className = 'html-page-note my-1';
+    note.textContent = 'This page is written in HTML. Markdown does not work in it.';
+    this.$el.querySelector('.unified-panel-header-inner > div').after(note);
   }
 
   /** The editor's preview would show HTML as Markdown, which is as its source text. */
   function replacePreview() {
-    const page = this.$options.__name === 'PageDisplayOnly' && getEditedPage(this);
-    if (!isHtmlPage(page)) return;
+    if (!isPartOfHtmlEditor(this, 'PageDisplayOnly')) return;
     this._setupProxy.Markdown = {
       inheritAttrs: false,
       render: (create) => create('div'),
       mounted() {
-        fill(this.$el, page.content);
+        fill(this.$el, editorStore.currentPage.content);
       },
     };
   }
@@ -79,13 +79,13 @@
     const isSaving =
       ['PUT', 'POST'].includes(input.method) &&
       /^\/api\/pages(\/\w+)?$/.test(new URL(input.url).pathname) &&
-      document.querySelector(`.${EDITOR_CLASS}`);
+      isEditingHtml();
     if (!isSaving) return fetch(input, init);
     const body = JSON.stringify({ ...(await input.clone().json()), content_format: 'html' });
     return fetch(new Request(input, { body }), init);
   };
 
   window.galaxyClientRoot.then((root) =>
-    root.$options._base.mixin({ created: replacePreview, mounted: [showContent, markEditor, explainFormat] }),
+    root.$options._base.mixin({ created: replacePreview, mounted: [showContent, explainFormat] }),
   );
 })();
