@@ -55,7 +55,7 @@ export const workflowExtractionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => 
   app.get('/api/histories/:id/extraction_summary', reads(), async (request) => {
     const { view } = requireSignedInUser(request);
     const { id } = histories.own(view, entityIdParam(request.params));
-    const origins = findExtractionCandidates(view, await deps.datasets.allItems(view, id));
+    const origins = await findExtractionCandidates(view, await deps.datasets.allItems(view, id));
     const jobs = new LazyJsonList(origins, (origin) => serializeExtractionJob(origin, deps.toolbox));
     return { history_id: id, jobs, warnings: [] };
   });
