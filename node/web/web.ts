@@ -11,6 +11,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { buildContentSecurityPolicy, CSP_HEADER } from '../../protocol/runtime/http/content-policy.js';
 import { createManualHandler, MANUAL_PATH } from '../../protocol/runtime/http/manual.js';
+import { UNCOMPRESSED } from '../../protocol/runtime/http/response-compression.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
@@ -267,7 +268,7 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
         const [data, home] = await Promise.all([deps.describeData?.(request), deps.describeHome(request)]);
         return html(reply, renderStatusPage(deps.identity.name, data ?? { paragraphs: [] }, home));
       });
-      app.get('/context', asPage, async (request, reply) =>
+      app.get('/context', { ...asPage, ...UNCOMPRESSED }, async (request, reply) =>
         reply.header('cache-control', 'no-store').send(boot(request, reply).context),
       );
       app.get('/', asPage, async (request, reply) => {
