@@ -9,6 +9,7 @@ import type { DatasetRecord } from '../../protocol/account/records.js';
 import type { SiteDatatypes } from '../formats/datatypes/site-datatypes.js';
 import type { PythonInterpreterStepBudget } from './cheetah/pattern.js';
 import type { DataTables } from './data-tables/data-tables.js';
+import type { ChoicePagesByPath } from './parameters/choice-pages.js';
 import type { ParameterDefinition } from './parameters/definition-types.js';
 import type { ToolLoadProblem } from './problem.js';
 import type { CredentialService } from './requirements/credentials.js';
@@ -260,7 +261,9 @@ export interface ToolParameterDataLookup {
   /** Looks up a collection by id, including nested collections. */
   collection(id: string): ToolInputCollection | undefined;
   /** The target history's datasets, visible and not deleted, newest first: choices for the form. */
-  choices(): ToolInputDataset[];
+  choices(search?: string): ToolInputDataset[];
+  /** The pages of choices that the form was asked for. Other parameters get their first. */
+  choicePages?: ChoicePagesByPath | undefined;
   /** Called when a form offers only some of its choices. */
   markIncomplete?: ((cause: 'limit') => void) | undefined;
   /** The target history's visible collections, offered as choices in the form. */

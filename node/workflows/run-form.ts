@@ -14,7 +14,7 @@ import { resolveStepTool, type WorkflowEditorStepModelDeps } from './step-model.
 import { buildToolStepForm } from './tool-form.js';
 
 interface RunFormInputDeps {
-  datatypes: Pick<Datatypes, 'accepts' | 'get'>;
+  datatypes: Pick<Datatypes, 'accepts' | 'get' | 'all'>;
   context: ToolParameterDataLookup;
   toolbox: Pick<Toolbox, 'converterFor'>;
 }
@@ -36,9 +36,25 @@ export function buildRunFormInput(
   );
   // The client applies the validators while the user types.
   if (Array.isArray(step.state.validators)) for (const input of inputs) input.validators = step.state.validators;
+  if (step.type !== 'parameter_input')
+    for (const input of inputs) input.acceptable_extensions = listAcceptableExtensions(datatypes, toolbox, formats);
   return step.type === 'data_collection_input'
     ? inputs.map((input) => ({ ...input, ...getCollectionStructure(step) }))
     : inputs;
+}
+
+/** The datatypes by which the client filters the history when the user searches an input. None stands for all. */
+function listAcceptableExtensions(
+  datatypes: RunFormInputDeps['datatypes'],
+  { converterFor }: RunFormInputDeps['toolbox'],
+  formats: readonly string[],
+): string[] {
+  if (formats.length === 0 || formats.includes('data')) return [];
+  return datatypes
+    .all()
+    .map(({ extension }) => extension)
+    .filter((extension) => datatypes.accepts(formats, extension) || converterFor?.(formats, extension))
+    .sort();
 }
 
 /** A connection, with the step that it leads to and that step's index. */

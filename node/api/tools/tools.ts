@@ -12,6 +12,7 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import type { ToolRunResult } from '../../jobs/submit/run-tool.js';
 import { createToolParameterDataLookup, preloadToolFormDataOptions } from '../../jobs/submit/tool-context.js';
 import { buildConverterState, CONVERTER_TOOL_IDS } from '../../toolbox/conversions.js';
+import { choicePagesSchema } from '../../toolbox/parameters/choice-pages.js';
 import { buildParameterSchema } from '../../toolbox/parameters/parameter-schema.js';
 import { getVersionlessToolId } from '../../toolbox/shed-tools.js';
 import type { Tool } from '../../toolbox/tool.js';
@@ -101,6 +102,7 @@ const buildBody = z.object({
   job_id: entityId.nullish(),
   /** UUID of a landing request whose values prefill the form. */
   landing_uuid: z.uuid().nullish(),
+  options_pagination: acceptJsonString(choicePagesSchema.nullable()).optional(),
 });
 
 const runBody = z.object({
@@ -379,8 +381,8 @@ async function buildForm(
   if (history) await preloadToolFormDataOptions(view, history, deps);
   await toolbox.loadChoices?.(tool);
   const state = parseRequestInput(inputsSchema, inputs);
-  const build = () =>
-    toolbox.form(tool, createToolParameterDataLookup(view, history?.id ?? '', deps, request.caller), state);
+  const lookUp = () => createToolParameterDataLookup(view, history?.id ?? '', deps, request.caller);
+  const build = () => toolbox.form(tool, { ...lookUp(), choicePages: body.options_pagination ?? undefined }, state);
   let form = build();
   if (await deps.datasets.refreshMetadata(view, form.inputs ?? null)) form = build();
   return tool.dataSource ? withAbsoluteReturnUrls(deps, request, tool, form) : form;

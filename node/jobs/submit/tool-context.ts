@@ -48,7 +48,7 @@ export interface ToolParameterDataLookupDeps {
   datasets?: { list(view: AccountView, history: string, query: HistoryContentsQuery): HistoryContentsPage };
 }
 
-/** Maximum number of datasets offered in a form. The client searches longer histories through the contents API. */
+/** Maximum number of datasets that a form looks at, unless it searches. */
 const CHOICES_MAX = 5_000;
 const CHOICES: HistoryContentsQuery = {
   types: ['dataset'],
@@ -80,6 +80,13 @@ export async function preloadToolFormDataOptions(
   for (const record of iterateHistoryRecords(view, history.id, 'collection')) {
     if (isOffered(record)) await preloadCollectionElements(view, record, slices);
   }
+}
+
+/** As in Galaxy, a search finds a part of a name, and a number also the dataset that has it. */
+function listChoiceQueries(search: string | undefined): HistoryContentsQuery[] {
+  if (search === undefined) return [CHOICES];
+  const filters = /^\d{1,9}$/.test(search) ? ['hid-eq', 'name-contains'] : ['name-contains'];
+  return filters.map((filter) => ({ ...CHOICES, q: [filter], qv: [search] }));
 }
 
 function isOffered({ deleted, visible }: CollectionRecord): boolean {
@@ -219,12 +226,16 @@ export function createToolParameterDataLookup(
       return found && elementAt(found.place, 0);
     },
     markIncomplete,
-    choices() {
-      const { items, total } =
-        deps.datasets?.list(view, historyId, CHOICES) ??
-        listHistoryItems(view, [historyId], CHOICES, NO_LIVE_JOB_STATES);
-      if (total > items.length) markIncomplete?.('limit');
-      return items.flatMap((item) => (item.kind === 'dataset' && !item.isClosed ? describe(item.record) : []));
+    choices(search) {
+      const items = listChoiceQueries(search).flatMap((query) => {
+        const { items, total } =
+          deps.datasets?.list(view, historyId, query) ?? listHistoryItems(view, [historyId], query, NO_LIVE_JOB_STATES);
+        if (total > items.length) markIncomplete?.('limit');
+        return items;
+      });
+      return [...new Map(items.map((item) => [item.id, item])).values()].flatMap((item) =>
+        item.kind === 'dataset' && !item.isClosed ? describe(item.record) : [],
+      );
     },
     collections() {
       const offered = view

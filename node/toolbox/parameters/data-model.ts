@@ -8,7 +8,6 @@ import type { LoadedToolParameter } from '../loaded.js';
 import type { ToolInputCollection, ToolInputDataset } from '../tool.js';
 import { getAcceptedCollectionTypes } from './collection-type.js';
 import { type DynamicOptionsContext, getDatasetAttributeValues, getSelectChoices } from './dynamic-options.js';
-import { FORM_DATASET_CHOICES_MAX, limitChoices } from './option-model.js';
 
 /** Dependencies for checking whether a parameter accepts a datatype, directly or after conversion. */
 export interface DatatypeMatchDeps {
@@ -31,30 +30,27 @@ export function toCollectionFormOption(
   return { id, hid, name, tags: [...(tags ?? [])], src, keep: false, map_over_type: mapOver };
 }
 
-export function listCompatibleDatasets(
+export function* iterateCompatibleDatasets(
   parameter: LoadedToolParameter,
   all: readonly ToolInputDataset[],
   { datatypes, converterFor }: DatatypeMatchDeps,
   source: DynamicOptionsContext,
-): JsonObject[] {
+): Generator<JsonObject> {
   const formats = parameter.formats ?? ['data'];
   const { dynamic } = parameter;
   const attribute = (dynamic?.datasetAttribute ?? 'ext').split('.');
   const values = dynamic && new Set(getSelectChoices(parameter, source).options.map(({ value }) => value));
-  const options: JsonObject[] = [];
   const converters = new Map<string, ReturnType<FindConverter>>();
   for (const dataset of all) {
-    if (options.length > FORM_DATASET_CHOICES_MAX) break;
     if (values && !getDatasetAttributeValues(dataset, attribute).some((text) => values.has(text))) continue;
     const extension = getEffectiveExtension(dataset);
-    if (datatypes.accepts(formats, extension)) options.push(toDatasetFormOption(dataset));
+    if (datatypes.accepts(formats, extension)) yield toDatasetFormOption(dataset);
     else {
       if (!converters.has(extension)) converters.set(extension, converterFor(formats, extension));
       const converter = converters.get(extension);
-      if (converter) options.push(toDatasetFormOption(dataset, converter.to));
+      if (converter) yield toDatasetFormOption(dataset, converter.to);
     }
   }
-  return limitChoices(options, FORM_DATASET_CHOICES_MAX, source);
 }
 
 /** Lists the collections that a parameter accepts, either whole or by mapping over them. */

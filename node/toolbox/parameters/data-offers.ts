@@ -5,20 +5,22 @@
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { LoadedToolParameter } from '../loaded.js';
 import type { ToolInputCollection, ToolInputDataset, ToolParameterDataLookup } from '../tool.js';
+import { type ChoicePages, FIRST_CHOICE_PAGE, matchesChoiceSearch, takeChoicePage } from './choice-pages.js';
 import {
   type DatatypeMatchDeps,
+  iterateCompatibleDatasets,
   listCompatibleCollections,
-  listCompatibleDatasets,
   toCollectionFormOption,
 } from './data-model.js';
 import type { DynamicOptionsContext } from './dynamic-options.js';
-import { FORM_DATASET_CHOICES_MAX, limitChoices } from './option-model.js';
 import { describeColumnMismatch } from './sheet-columns.js';
 
 export interface DataOffer {
   datasets: JsonObject[];
   collections: JsonObject[];
   ids: ReadonlySet<unknown>;
+  /** Says for each source which page this is, and whether more follow. */
+  meta: JsonObject;
 }
 
 /** Maximum number of lists kept for one history. A workflow's inputs can each ask for other datatypes. */
@@ -30,36 +32,54 @@ export class DataOfferFinder {
 
   constructor(private readonly context: ToolParameterDataLookup | undefined) {}
 
-  find(parameter: LoadedToolParameter, deps: DatatypeMatchDeps, source: DynamicOptionsContext): DataOffer {
+  find(
+    parameter: LoadedToolParameter,
+    deps: DatatypeMatchDeps,
+    source: DynamicOptionsContext,
+    pages?: ChoicePages,
+  ): DataOffer {
     const { type, formats, multiple, collectionTypes, sheetColumns, dynamic } = parameter;
     const known = this.offers.get(deps.converterFor) ?? new Map<string, DataOffer>();
     this.offers.set(deps.converterFor, known);
     // A dynamic filter depends on the values of other parameters.
-    if (dynamic !== undefined) return this.search(parameter, deps, source);
+    if (dynamic !== undefined || pages) return this.search(parameter, deps, source, pages);
     const key = JSON.stringify([type, formats, multiple, collectionTypes, sheetColumns]);
     const offer = known.get(key) ?? this.search(parameter, deps, source);
     if (known.size < OFFERS_MAX) known.set(key, offer);
     return offer;
   }
 
-  private search(parameter: LoadedToolParameter, deps: DatatypeMatchDeps, source: DynamicOptionsContext): DataOffer {
+  private search(
+    parameter: LoadedToolParameter,
+    deps: DatatypeMatchDeps,
+    source: DynamicOptionsContext,
+    { hda = FIRST_CHOICE_PAGE, hdca = FIRST_CHOICE_PAGE }: ChoicePages = {},
+  ): DataOffer {
     // List the history lazily, so that forms without data parameters do not read it.
-    this.history ??= {
-      datasets: (this.context?.choices() ?? []).filter(({ content }) => content?.state !== 'error'),
-      collections: this.context?.collections?.() ?? [],
-    };
-    const datasets =
-      parameter.type === 'data_collection'
-        ? []
-        : listCompatibleDatasets(parameter, this.history.datasets, deps, source);
-    const fitting = this.history.collections.filter(
-      ({ sheetType, sheet }) => !sheetType || !describeColumnMismatch(parameter.sheetColumns, sheet?.columns),
+    this.history ??= { datasets: this.listDatasets(), collections: this.context?.collections?.() ?? [] };
+    const candidates = hda.search ? this.listDatasets(hda.search) : this.history.datasets;
+    const datasets = takeChoicePage(
+      parameter.type === 'data_collection' ? [] : iterateCompatibleDatasets(parameter, candidates, deps, source),
+      hda,
     );
-    const compatible = listCompatibleCollections(parameter, fitting, deps);
-    const collections = limitChoices(compatible, FORM_DATASET_CHOICES_MAX, source).map(({ collection, mapOver }) =>
+    const fitting = this.history.collections
+      .filter((one) => !hdca.search || matchesChoiceSearch(one, hdca.search))
+      .filter(({ sheetType, sheet }) => !sheetType || !describeColumnMismatch(parameter.sheetColumns, sheet?.columns));
+    const compatible = takeChoicePage(listCompatibleCollections(parameter, fitting, deps), hdca);
+    const collections = compatible.choices.map(({ collection, mapOver }) =>
       toCollectionFormOption(collection, mapOver),
     );
-    return { datasets, collections, ids: new Set([...datasets, ...collections].map(({ id }) => id)) };
+    if (datasets.meta.has_more || compatible.meta.has_more) this.context?.markIncomplete?.('limit');
+    return {
+      datasets: datasets.choices,
+      collections,
+      ids: new Set([...datasets.choices, ...collections].map(({ id }) => id)),
+      meta: { hda: datasets.meta, hdca: compatible.meta },
+    };
+  }
+
+  private listDatasets(search?: string): ToolInputDataset[] {
+    return (this.context?.choices(search) ?? []).filter(({ content }) => content?.state !== 'error');
   }
 }
 

@@ -11,9 +11,6 @@ import { type DynamicOptionsContext, getSelectChoices } from './dynamic-options.
 import { OPTION_ROWS_MAX } from './option-filters.js';
 import { listGroupTagOptions } from './parameter-value.js';
 
-/** Maximum number of datasets or collections that the form offers for one parameter. */
-export const FORM_DATASET_CHOICES_MAX = 500;
-
 export function buildSelectBaseModel(parameter: LoadedToolParameter): JsonObject {
   return {
     multiple: parameter.multiple ?? false,
@@ -45,7 +42,7 @@ export function buildSelectOptionsModel(
 }
 
 /** Returns the choices that fit into a form, and marks the form if there are more. */
-export function limitChoices<T>(choices: readonly T[], max: number, { context }: DynamicOptionsContext): T[] {
+function limitChoices<T>(choices: readonly T[], max: number, { context }: DynamicOptionsContext): T[] {
   if (choices.length > max) context?.markIncomplete?.('limit');
   return choices.slice(0, max);
 }

@@ -252,8 +252,8 @@ export class ToolFormParameterModelBuilder {
   ): { state: JsonValue; model: JsonObject } {
     const formats = parameter.formats ?? ['data'];
     const isCollection = parameter.type === 'data_collection';
-    const { datatypes, converterFor = NO_CONVERTERS } = this.deps;
-    const offer = this.offers.find(parameter, { datatypes, converterFor }, source);
+    const { datatypes, converterFor = NO_CONVERTERS, context } = this.deps;
+    const offer = this.offers.find(parameter, { datatypes, converterFor }, source, context?.choicePages?.[path]);
     const { datasets, collections: offered } = offer;
     const [first] = isCollection ? [offered.find((one) => one.map_over_type === null) ?? offered[0]] : datasets;
     const values = this.chosen(parameter, submitted, path) ?? (parameter.optional || !first ? [] : [first]);
@@ -271,6 +271,7 @@ export class ToolFormParameterModelBuilder {
         multiple: parameter.multiple ?? false,
         tag: parameter.attributes.tag ?? null,
         options: groupDataOptions(offer, values),
+        options_meta: offer.meta,
         min: parameter.min ?? null,
         max: parameter.max ?? null,
         ...(isCollection ? { collection_types: parameter.collectionTypes ?? [] } : {}),

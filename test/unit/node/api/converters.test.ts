@@ -74,6 +74,10 @@ it("offers a CSV file in the run form of a workflow that reads a table, as the t
   const stored = (await ana.post('/api/workflows', { workflow })).body.id;
   const form = (await ana.get(`/api/workflows/${stored}/download?style=run&history_id=${history}`)).body;
   expect(form.steps[0]).toMatchObject({ inputs: [{ options: { hda: [{ id, name: `${name} (as tabular)` }] } }] });
+  // When the user types, the client searches the history for these datatypes.
+  const searching = (extensions: unknown) => ({ inputs: [{ acceptable_extensions: extensions }] });
+  expect(form.steps[0]).toMatchObject(searching(expect.arrayContaining(['tabular', 'bed', 'csv'])));
+  expect(form.steps[0]).toMatchObject(searching(expect.not.arrayContaining(['bam'])));
 });
 
 it("converts a dataset on its edit page like any job, for the dataset's owner", async () => {

@@ -80,6 +80,23 @@ it('a form is marked from its 501st choice on', async () => {
   expect(await markOf(ada, form)).toBe('limit');
 });
 
+it('a form offers the choices beyond its first 500 by page, by name and by number', async () => {
+  const { history, record, copy } = await createDataset();
+  await copy(501);
+  await ada.put(`/api/datasets/${record.id}`, { name: 'Oldest liver' });
+  const choose = async (hda: object) => {
+    const request = { history_id: history, inputs: {}, options_pagination: { input1: { hda } } };
+    const [{ options, options_meta: meta }] = JSON.parse(
+      (await ada.post('/api/tools/cat1/build', request)).text,
+    ).inputs;
+    return [options.hda.map(({ hid }: { hid: number }) => hid), meta.hda.has_more];
+  };
+  expect(await choose({ offset: 499, limit: 2 })).toEqual([[3, 2], true]);
+  expect(await choose({ offset: 500, limit: 500 })).toEqual([[2, 1], false]);
+  expect(await choose({ search: ' LIVER' })).toEqual([[1], false]);
+  expect(await choose({ search: '2' })).toEqual([[2], false]);
+});
+
 it('a library copy that a purge interrupts says how far it got', async () => {
   const { record, copy } = await createDataset();
   const stop = api.core.log.onApplied(() => void Object.assign(record, { purged: true }));
