@@ -169,6 +169,7 @@ async function createUncommonObjects(): Promise<void> {
     interactivetool: `ep/${ownerId('jobs')}/0/`,
     // test/e2e/sharing.test.ts checks the links for viewers with real tokens, and a test below those of reports.
     display_application: ownerId('datasets'),
+    display_applications: ownerId('datasets'),
     display_data: ada.account,
     // test/e2e/sharing.test.ts opens a run's link with its real secret.
     link: '0'.repeat(32),

@@ -191,9 +191,8 @@ itWithPrograms('samtools', 'bcftools')(
     await una.api(`/api/histories/${history}/unpublish`, { method: 'PUT', json: {} });
     await eventually('the link is rejected', async () => (await status(shared)) === 403);
 
-    const forged = await una.fetch(`/display_application/${bam}/unknown/main`, {
-      headers: { 'sec-fetch-site': 'cross-site' },
-    });
+    const forge = (path: string) => una.fetch(path, { headers: { 'sec-fetch-site': 'cross-site' } });
+    const forged = await forge(String((await forge(`/display_applications/${bam}/unknown/main`)).headers.location));
     expect(String(forged.body)).toContain('Another website');
     await una.api(`/api/datasets/${vcf}`, { method: 'DELETE' });
     expect(await status(calls)).toBe(403);

@@ -119,6 +119,13 @@ export const displayApplicationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => 
     },
   );
 
+  // The client's page at this address opens the viewer unasked, so a link from outside must pass the check above.
+  app.get(
+    '/display_applications/:dataset_id/:app_name/:link_name',
+    reads({ ids: { dataset_id: null, app_name: null, link_name: null } }),
+    (request, reply) => reply.redirect(request.url.replace(/^\/[^/]+/, '/display_application')),
+  );
+
   app.route({
     method: ['GET', 'HEAD', 'OPTIONS'],
     url: VIEWER_LINK_ROUTE,

@@ -108,7 +108,15 @@ export function serializeDisplayLinks(facts: ComputedDatasetState, datatype: Dat
   if (facts.state !== 'ok' || facts.deleted) return [];
   return findDisplayApplications(datatype, facts.genomeBuild).map((application) => ({
     label: application.viewer.label,
-    links: [{ target: '_blank', href: formatDisplayPath(facts.id, application), text: application.viewer.text }],
+    links: [
+      {
+        target: '_blank',
+        href: formatDisplayPath(facts.id, application),
+        text: application.viewer.text,
+        app_name: application.id,
+        link_name: application.viewer.link,
+      },
+    ],
   }));
 }
 

@@ -37,7 +37,7 @@ const PATH_VALUES: [before: RegExp, value: string][] = [
   [/\/folders\/$/, '@folder'],
   [/\/dataset_collections\/(@collection\/contents\/)?$/, '@collection'],
   [/\/dataset_collection_element\/$/, '@element'],
-  [/\/(datasets|contents|display_application)\/$/, '@dataset'],
+  [/\/(datasets|contents|display_applications?)\/$/, '@dataset'],
   [/\/(drs_download|objects)\/$/, 'hda-@dataset'],
   [/\/(jobs|tasks)\/$/, '@job'],
   [/\/tool_requests\/$/, '@request'],
@@ -68,7 +68,7 @@ const PATH_VALUES: [before: RegExp, value: string][] = [
   [/\/tags\/$/, '<aardvark|zyzzogeton>'],
   [/\/converted\/$/, 'csv'],
   [/\/(raw|display)\/$/, 'one.txt'],
-  [/\/display_application\/@dataset\/(igv\/)?$/, 'igv'],
+  [/\/display_applications?\/@dataset\/(igv\/)?$/, 'igv'],
   [/\/(access|usage|theme|favorites|favorites\/tools)\/$/, 'tools'],
 ];
 
