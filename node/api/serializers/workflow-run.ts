@@ -150,6 +150,8 @@ export function* generateWorkflowPreview(
   for (const [index, step] of steps.entries()) {
     const inner = step.subworkflow && (yield* generateWorkflowPreview(step.subworkflow, deps));
     shown.push({
+      // The client numbers the steps by this.
+      id: index,
       order_index: index,
       type: step.type,
       ...(step.annotation ? { annotation: escapeActiveMarkup(step.annotation) } : {}),

@@ -1,4 +1,4 @@
-/** Routes for /api/tool_panels. The only panel view is the default one, with the toolbox's sections. */
+/** Routes for /api/tool_panels. The default view has the toolbox's sections. */
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { reads, withRules } from '../http/route-rules.js';
@@ -14,6 +14,17 @@ const DEFAULT_VIEW = {
   searchable: true,
 };
 
+/** The client fills this view with the user's favourite and recent tools. */
+const OWN_VIEW = {
+  id: 'my_panel',
+  model_class: 'MyToolsToolPanelView',
+  name: 'My Tools',
+  description: 'Your favourite and recent tools, and a search of all tools.',
+  view_type: 'favorites',
+  searchable: true,
+};
+const OWN_SECTIONS = { favorites: { model_class: 'ToolSection', id: 'favorites', name: 'Favorites', tools: [] } };
+
 /** EDAM panel views, which the client always requests. They are empty, because this node lacks EDAM's term names. */
 const EMPTY_VIEWS = new Set(['ontology:edam_operations', 'ontology:edam_topics']);
 
@@ -21,11 +32,12 @@ export const toolPanelRoutes: ApiRouteRegistrar<'toolbox'> = (parent, { toolbox 
   const app = withRules(parent, { administration: true });
   app.get('/api/tool_panels', reads(), async () => ({
     default_panel_view: 'default',
-    views: { default: DEFAULT_VIEW },
+    views: { default: DEFAULT_VIEW, [OWN_VIEW.id]: OWN_VIEW },
   }));
   app.get('/api/tool_panels/:view', reads({ ids: { view: null } }), async (request) => {
     const { view } = request.params as { view: string };
     if (EMPTY_VIEWS.has(view)) return {};
+    if (view === OWN_VIEW.id) return OWN_SECTIONS;
     if (view !== 'default') throw apiErrors('not-found', { what: 'tool panel view', id: view });
     return serializeToolPanelView(toolbox, request.caller.admin, !isWebClient(request));
   });

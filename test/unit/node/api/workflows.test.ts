@@ -329,7 +329,7 @@ it('returns the run form with the workflow’s inputs and steps', async () => {
     step_version_changes: [expect.stringMatching(/version 1.1 is used/)],
   });
   expect((await user.get(`/api/workflows/${id}/download?style=preview`)).body).toMatchObject({
-    steps: [{}, { label: 'Join' }, {}],
+    steps: [{}, { id: 1, label: 'Join' }, {}],
   });
 });
 
