@@ -141,7 +141,7 @@ it.skipIf(lacksBrowser)(
     await locateItem(page, 'samples').waitFor();
     await browser.screenshot('deleted-collection');
     await applyToSelection(page, ['samples'], 'purge option');
-    await clickDialogButton(page, 'OK');
+    await clickDialogButton(page, 'Purge');
     await eventually('the element is purged', async () => {
       const [element] = await visitor.api<{ purged: boolean }[]>(`/api/histories/${id}/contents/datasets`);
       return element?.purged;

@@ -132,9 +132,9 @@ it('the owner changes the datatype of a selection and of a collection', async ()
   await page.locator('.content-item[data-hid="2"] .selector').click();
   await page.click('[data-description="selected content menu"]');
   await page.click('[data-description="change data type"]');
-  await choose('#change-datatype-of-selected-content', 'tsv');
+  await choose('dialog[open]', 'tsv');
   await browser.screenshot('selection-datatype');
-  await page.locator('#change-datatype-of-selected-content').getByRole('button', { name: 'OK' }).click();
+  await page.locator('dialog[open]').getByRole('button', { name: 'Ok' }).click();
   await hasType(ids.notes, 'tsv');
   expect(browser.unexpected(EXPECTED)).toEqual([]);
 });

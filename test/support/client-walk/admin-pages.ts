@@ -35,7 +35,7 @@ const PEOPLE_PAGES: PageTable = {
   '/admin/form/rename_role?id={role}': ['role of grace a role'],
   '/admin/form/manage_users_and_groups_for_role?id={role}': ['grace@example.org', 'group of grace'],
   '/admin/groups': ['group of grace role of grace'],
-  '/admin/form/create_group': ['Create Group', 'Create a new role of the same name'],
+  '/admin/form/create_group': ['Create a new Group', 'Create a new role with the same name'],
   '/admin/form/rename_group?id={group}': ['Group group of grace'],
   '/admin/form/manage_users_and_roles_for_group?id={group}': ['grace@example.org', 'role of grace'],
   '/admin/quotas': ['quota of grace a quota = 9.0 GB'],
@@ -43,7 +43,7 @@ const PEOPLE_PAGES: PageTable = {
   '/admin/form/rename_quota?id={quota}': ['quota of grace a quota'],
   '/admin/form/edit_quota?id={quota}': ['Size of the quota quota of grace', '9.0 GB'],
   '/admin/form/set_quota_default?id={quota}': ['Set the quota quota of grace as a default'],
-  '/admin/form/manage_users_and_groups_for_quota?id={quota}': ['Users and groups under the quota quota of grace'],
+  '/admin/form/manage_users_and_groups_for_quota?id={quota}': ["Quota 'quota of grace'", 'Groups', 'Users'],
 };
 
 const AS_ADMINISTRATOR = 'You are logged in as an administrator';

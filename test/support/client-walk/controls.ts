@@ -9,6 +9,7 @@ import {
   HISTORY_PANEL,
   locateItem,
   locatePanelPart,
+  OPEN_DIALOG,
   searchHistory,
 } from './history-panel.js';
 import { PLOT_IMAGE } from './published-items.js';
@@ -156,7 +157,7 @@ const SELECTIONS: ControlTable = {
   'Hide moves a dataset among the hidden ones': inPanel({
     async act(page) {
       await applyToSelection(page, ['to be hidden'], 'hide option');
-      await clickDialogButton(page, 'OK');
+      await clickDialogButton(page, 'Hide');
       await locateItem(page, 'to be hidden').waitFor({ state: 'detached' });
       await searchHistory(page, 'visible:false');
     },
@@ -166,7 +167,7 @@ const SELECTIONS: ControlTable = {
   'Delete (permanently) purges a dataset': inPanel({
     async act(page) {
       await applyToSelection(page, ['to be purged'], 'purge option');
-      await clickDialogButton(page, 'OK');
+      await clickDialogButton(page, 'Purge');
       await locateItem(page, 'to be purged').waitFor({ state: 'detached' });
       await searchHistory(page, 'deleted:true');
     },
@@ -175,13 +176,13 @@ const SELECTIONS: ControlTable = {
   'Add tags tags a dataset': inPanel({
     async act(page) {
       await applyToSelection(page, ['to be tagged'], 'add tags');
-      const dialog = page.locator('#add-tags-to-selected-content');
+      const dialog = page.locator(OPEN_DIALOG);
       await dialog.locator('.toggle-link, input').filter({ visible: true }).first().click();
       await dialog.locator('input').fill('fasting');
       await page.keyboard.press('Enter');
       // The list of suggestions covers the buttons until the field loses the focus.
       await dialog.getByText('Apply the following tags').click();
-      await clickDialogButton(page, 'OK');
+      await clickDialogButton(page, 'Ok');
     },
     shows: ['to be tagged fasting'],
   }),
@@ -210,15 +211,17 @@ const HISTORY_MENUS: ControlTable = {
     'History archives are removed at regular intervals',
   ),
   'Archive History': chooseOption('Archive History', 'Archiving a history will remove it'),
-  'Extract Workflow': chooseOption('Extract Workflow', 'Concatenate datasets', 'joined', 'Create the workflow'),
+  'Extract Workflow': chooseOption('Extract Workflow', 'Concatenate datasets', 'Create Workflow'),
   'Show Invocations': chooseOption('Show Invocations', 'Phage history', /no .*invocations/i),
   'Share & Manage Access': chooseOption('Share & Manage Access', '/u/ada/h/phage-history'),
-  'Copy Datasets': {
+  'Copy Datasets copies into a new history': {
     async act(page) {
-      await locatePanelPart(page, 'history action menu').click();
-      await locatePanelPart(page, 'copy datasets').click();
+      await chooseHistoryOption(page, 'Copy Datasets');
+      await page.locator('#center').getByText('2: plot.png').click();
+      await page.fill('[data-description="copy history name"]', 'Figures');
+      await clickButton(page, 'Copy Selected Items');
     },
-    shows: ['genes.csv', 'plot.png', /copy/i],
+    shows: ['1 item copied to: Figures'],
   },
   'the size leads to the storage overview': {
     act: (page) => locatePanelPart(page, 'storage dashboard button').click(),
@@ -233,9 +236,9 @@ const HISTORY_MENUS: ControlTable = {
     },
     shows: ['Isolated in May'],
   }),
-  'Copy this History switches to a copy': inPanel({
+  'Copy History switches to a copy': inPanel({
     async act(page) {
-      await chooseHistoryOption(page, 'Copy this History');
+      await chooseHistoryOption(page, 'Copy History');
       await clickDialogButton(page, 'Copy History');
     },
     shows: [/Copy of .?Phage history/, '2: plot.png'],
@@ -249,10 +252,26 @@ const HISTORY_MENUS: ControlTable = {
       await locatePanelPart(page, 'create new history').click();
       await page.getByText('This history is empty.').first().waitFor();
       await locatePanelPart(page, 'switch to another history').click();
-      await page.locator('.modal.show, dialog[open]').getByText('Phage history', { exact: true }).click();
+      await page.locator(OPEN_DIALOG).getByText('Phage history', { exact: true }).click();
     },
     shows: ['Phage history', '2: plot.png'],
   }),
+};
+
+const SURROUNDINGS: ControlTable = {
+  "the masthead's icon tells where the user's data is": {
+    act: (page) => page.click('#masthead #node-status'),
+    shows: ['Your home and your data', 'Your data has 1 copy, on this node.'],
+  },
+  'My Tools replaces the sections of the tool panel': {
+    async act(page) {
+      await page.click('#toolbox-panel .tool-panel-dropdown button');
+      await page.click('#toolbox-panel [data-panel-id="my_panel"]');
+    },
+    within: '#toolbox-panel',
+    shows: ['My Tools', /favorite/i],
+    lacks: ['Text Manipulation'],
+  },
 };
 
 export const CONTROLS: Record<string, ControlTable> = {
@@ -260,4 +279,5 @@ export const CONTROLS: Record<string, ControlTable> = {
   "the history's items": HISTORY_ITEMS,
   'a selection of items': SELECTIONS,
   "the history's menus": HISTORY_MENUS,
+  'the masthead and the tool panel': SURROUNDINGS,
 };

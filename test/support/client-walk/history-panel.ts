@@ -2,6 +2,7 @@
 import type { Locator, Page } from 'playwright-core';
 
 export const HISTORY_PANEL = '#current-history-panel';
+export const OPEN_DIALOG = ':is(.modal.show, dialog[open])';
 
 /** Locates a part of the panel by the description that the client gives it. */
 export function locatePanelPart(page: Page, description: string): Locator {
@@ -45,7 +46,7 @@ export async function chooseHistoryOption(page: Page, label: string): Promise<vo
 }
 
 export async function clickDialogButton(page: Page, label: string): Promise<void> {
-  await page.locator('.modal.show, dialog[open]').getByRole('button', { name: label }).last().click();
+  await page.locator(OPEN_DIALOG).getByRole('button', { name: label }).last().click();
 }
 
 /** Leaves an opened collection, and clears the search. */

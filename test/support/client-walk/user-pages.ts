@@ -13,6 +13,19 @@ const DATASET_PAGES: PageTable = {
   '/datasets/{failed}/error': ['An error occurred with this dataset.', 'The expression cannot be used'],
   '/datasets/{table}/show_params': ['Name table of ada', 'Dbkey hg38', 'Format bed'],
   '/datasets/{report}/report': ['Summary', 'All 12 samples passed.'],
+  '/datasets/copy': ['Copy Datasets and Collections', '1: genes.csv', 'history of ada'],
+  '/display_applications/{table}/igv_bed/local_default': {
+    from: '/datasets/{table}/visualize',
+    async act(page) {
+      // The viewer is a program on the user's own machine.
+      await page.evaluate('window.open = () => null');
+      await page.locator('#center li', { hasText: 'IGV' }).getByRole('link').first().click();
+    },
+    shows: ['Display application is ready'],
+  },
+  '/upload': ['Choose an Import Method', 'Upload from Computer'],
+  '/upload/progress': ['No uploads in progress'],
+  '/upload/paste-content': ['Paste File Content', 'Phage history'],
   '/datatypes': ['All Datatypes supported', 'fastqsanger.gz'],
   '/collection/new_list': {
     from: '/about',
@@ -45,6 +58,10 @@ const HISTORY_PAGES: PageTable = {
   '/histories/{history}/export': ['Phage history', 'RO-Crate', 'Compressed TGZ'],
   '/histories/{history}/archive': ['Phage history', 'Archiving a history will remove it from your active histories'],
   '/histories/{privateHistory}/invocations': [/workflow of ada .* scheduled/],
+  '/histories/{privateHistory}/extract_workflow': ['Concatenate datasets', '1: table of ada', 'Create Workflow'],
+  '/histories/{privateHistory}/graph': ['history of ada', 'table of ada', 'Concatenate datasets'],
+  '/histories/{history}/pages': ['New Notebook', 'Plaque counts'],
+  '/histories/{history}/pages/{notebook}': ['Plaque counts', 'Counted on **Monday**'],
   '/downloads': ['No recent exports or downloads found.'],
 };
 
@@ -76,8 +93,8 @@ const WORKFLOW_PAGES: PageTable = {
   '/workflows/edit?id={workflow}': ['Phage workflow', '1: table of genes', '2: Concatenate datasets'],
   '/workflows/export?id={workflow}': ['/u/ada/w/phage-workflow/json', 'Download Workflow'],
   '/workflows/sharing?id={workflow}': ['accessible via link and published', '/u/ada/w/phage-workflow'],
-  '/workflows/import': ['Archived Workflow URL', 'Archived Workflow File'],
-  '/workflows/trs_import': ['TRS Server: Dockstore', 'TRS ID'],
+  '/workflows/import': ['Upload file', 'Fetch URL', 'Dockstore'],
+  '/workflows/trs_import': ['Search workflow registries', 'TRS ID'],
   '/workflows/trs_search': ['TRS Server: Dockstore', 'Enter search query'],
   '/workflows/run?id={workflow}': ['Workflow: Phage workflow', 'table of genes', 'Run Workflow'],
   '/workflow_landings/{workflowLanding}': ['Workflow: workflow of ada', 'Run Workflow'],
@@ -89,7 +106,7 @@ const WORKFLOW_PAGES: PageTable = {
   [`${INVOCATION}/steps`]: ['Step 1: table', 'Step 2: Concatenate datasets'],
   [`${INVOCATION}/inputs`]: ['table 1: table of ada'],
   [`${INVOCATION}/outputs`]: ['No steps were checked to mark their outputs'],
-  [`${INVOCATION}/report`]: ['Workflow Execution Report: workflow of ada'],
+  [`${INVOCATION}/report`]: ['Workflow Execution Report: workflow of ada', 'Step 2: Concatenate datasets'],
   [`${INVOCATION}/export`]: ['Invocation Export Wizard', 'BioCompute'],
   [`${INVOCATION}/metrics`]: ['Aggregate Runtime Time (in Seconds)'],
   // This page switches the current history, so it comes after all others.
@@ -99,7 +116,7 @@ const WORKFLOW_PAGES: PageTable = {
 const DOCUMENT_PAGES: PageTable = {
   '/pages/list': ['Phage notes', 'page of ada'],
   '/pages/list_published': ['Phage notes', 'Phage methods'],
-  '/pages/create': ['Create a new Page', 'Identifier'],
+  '/pages/create': ['Create a new Report', 'Identifier'],
   '/pages/edit?id={page}': ['Phage notes', 'phage-notes'],
   '/pages/editor?id={page}': ['Phage notes', 'The genome has **two** genes of interest.'],
   '/pages/editor?id={htmlPage}': {
@@ -124,6 +141,7 @@ const ACCOUNT_PAGES: PageTable = {
   '/user/permissions': ['Make new datasets private'],
   '/user/api_key': ['Current API key', 'All your API keys'],
   '/user/credentials': ['No credentials have been defined'],
+  '/user/oidc-profile': ['Manage Information'],
   '/user/external_ids': ['Manage External Identities'],
   '/user/notifications': ['Maintenance on Friday'],
   '/user/notifications/preferences': [
@@ -133,7 +151,7 @@ const ACCOUNT_PAGES: PageTable = {
   '/custom_builds': ['Current Custom Builds', 'Add a Custom Build'],
   '/storage': ["You've got unlimited disk quota", /\d+ b used/],
   '/storage/unknown': ['Here you can see an overview of your disk usage'],
-  '/storage/management': ['This feature is currently in Beta', 'Deleted datasets', 'Deleted histories'],
+  '/storage/management': ['Deleted datasets', 'Deleted histories'],
   '/storage/histories': ['Histories Storage Overview', 'Phage history', 'history of ada'],
   '/storage/history/{history}': ['datasets in your history: Phage history', 'plot.png'],
   '/storage/objectstores': ['Storage overview by location', /\d+ b\b/],

@@ -8,6 +8,7 @@ import { eventually, getTestPassword, startStandaloneTestNode } from '../stand-a
 import { createPublishedItems, sendAs, type WalkItems } from './published-items.js';
 
 const REPORT = '# Summary\n\nAll **12** samples passed.\n';
+const NOTEBOOK = { title: 'Plaque counts', content_format: 'markdown', content: 'Counted on **Monday**' };
 
 /** Waits until the node has its web client and visualisations, which it downloads in a fresh checkout. */
 export async function waitForWebClient(url: string): Promise<void> {
@@ -73,6 +74,7 @@ export async function startWalkNode(scratch: string, listen: string): Promise<{ 
     failed: await createFailedDataset(ada, owned.histories as string, owned.datasets as string),
     sheet: await createSampleSheet(ada, owned.histories as string, owned.datasets as string),
     report: (await ada.paste(owned.histories as string, REPORT, { name: 'report', ext: 'tool_markdown' })).id,
+    notebook: (await sendAs(ada, 'POST', '/api/pages', { ...NOTEBOOK, history_id: history })).id,
     storage: storage?.object_store_id,
     fileSource: fileSource.uuid,
     customTool: await createCustomTool(ada),
