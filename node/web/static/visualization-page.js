@@ -12,13 +12,18 @@
     '/static/plugins/visualizations/.+',
   ].map((path) => new RegExp(`^${path}$`));
   const SAVING = new RegExp(`^(POST /api/visualizations|PUT /api/visualizations/${ID})$`);
+  let hasUserClicked = false;
+  const noteClick = ({ isTrusted }) => {
+    hasUserClicked ||= isTrusted;
+  };
+  addEventListener('click', noteClick, true);
 
   function checkRequest(method, address) {
     const { protocol, origin, pathname } = new URL(address, document.baseURI);
     if (origin !== location.origin || protocol === 'blob:') return;
     const isAllowed = ['GET', 'HEAD'].includes(method)
       ? READABLE.some((path) => path.test(pathname))
-      : SAVING.test(`${method} ${pathname}`) && navigator.userActivation.isActive;
+      : SAVING.test(`${method} ${pathname}`) && hasUserClicked;
     if (!isAllowed) throw new TypeError(`A visualisation may not request ${method} ${pathname}.`);
   }
 
