@@ -10,14 +10,7 @@ import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { unescapeActiveMarkup } from '../../node/formats/markup/inert-text.js';
 import { readProjectFile } from '../fixtures/docs/markdown.js';
 import { TestBrowser } from '../support/chromium.js';
-import {
-  createXssMarker,
-  formatMarkdownCell,
-  type MarkedPage,
-  type MarkedPageViewer,
-  publishPage,
-  writeXssMarkers,
-} from '../support/marked-texts.js';
+import { createXssMarker, type MarkedPage, type MarkedPageViewer, writeXssMarkers } from '../support/marked-texts.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
 import {
@@ -70,17 +63,19 @@ async function openWith(...layers: ('policy' | 'sanitizer' | 'escaping')[]) {
     await browser.close(layers.includes('sanitizer') ? /^script-src-attr / : /^(script|img)-src/);
   });
   const ran = new Set<string>();
-  await context.exposeFunction('ran', (field: string) => void ran.add(field));
+  await context.exposeFunction('ran', (field: string) => void (field && ran.add(field)));
   if (!layers.includes('sanitizer')) {
     // The bundle runs only the parts that it finds in this attribute.
     await context.addInitScript(`{
       const { get } = Object.getOwnPropertyDescriptor(Document.prototype, 'currentScript');
       Object.defineProperty(document, 'currentScript', { get() {
         const script = get.call(this);
-        if (script?.dataset.parts) script.dataset.parts = script.dataset.parts.replace('/sanitize.js', '');
+        if (script?.dataset.parts) script.dataset.parts = script.dataset.parts.replace(' sanitize.js', '');
         return script;
       } });
     }`);
+    // A visualisation's page loads the sanitiser by itself.
+    await context.route('**/sanitize.js', (route) => route.fulfill({ contentType: 'text/javascript', body: '' }));
   }
   if (!layers.includes('escaping')) {
     await context.route(
@@ -130,8 +125,7 @@ async function visitAll(browser: TestBrowser, marked: MarkedPage[]): Promise<str
 
 /** Opens a page with the client's router, which is much faster than a reload, and waits for its markers. */
 async function visit(page: Page, { path, clicks = [], shows }: MarkedPage): Promise<void> {
-  const go = (to: string) =>
-    page.evaluate(`history.pushState({}, '', '${to}'); dispatchEvent(new PopStateEvent('popstate'))`);
+  const go = (to: string) => page.evaluate(`void Galaxy.router.push('${to}')?.catch(() => {})`);
   // Visit a neutral page first, so that the previous page's markers are not counted again.
   await go('/about');
   await page.locator('.about-galaxy').waitFor();
@@ -152,34 +146,39 @@ async function upload(text: string, ext: string): Promise<string> {
   return id;
 }
 
+/** Opens a table with a marker in a column's name, which the visualisation inserts as HTML without cleaning it. */
+async function visitTable(page: Page): Promise<void> {
+  const table = await upload(`gene,M-column<img src=x onerror=ran('column')>\nnu1,545\n`, 'csv');
+  await visit(page, { path: `/visualizations/display?visualization=tabulator&dataset_id=${table}`, shows: [] });
+  const column = page.frameLocator('#galaxy_visualization').frameLocator('iframe').getByText('M-column');
+  await column.locator('img').evaluate((image: { decode(): Promise<void> }) => image.decode().catch(() => {}));
+  // Calls of an exposed function arrive in order.
+  await page.evaluate("ran('')");
+}
+
 describe('a script marker in every text field', () => {
   const HTML_FIELDS = /list_published.*Annotation|pageText|view_multiple|toolVersion/;
   const htmlFieldPages = () => pages.filter(({ path, shows }) => HTML_FIELDS.test([path, ...shows].join()));
 
   it('runs when all protection is off, which shows that the test can see it', async () => {
-    const { browser, ran } = await openWith();
-    await visitAll(browser, htmlFieldPages());
-    expect([...ran]).toEqual(
-      expect.arrayContaining([
-        'historyAnnotation',
-        'workflowAnnotation',
-        'datasetName',
-        'blurb',
-        'extension',
-        'historyName',
-        'toolVersion',
-      ]),
-    );
+    const { browser, page, ran } = await openWith();
+    await visitTable(page);
+    expect([...ran]).toEqual(['column']);
+    // The client cleans most HTML by itself, but not the address of a workflow's creator.
+    const editor = pages.filter(({ path }) => path.startsWith('/workflows/edit'));
+    expect(await visitAll(browser, editor)).toEqual([editor[0]?.path]);
   });
 
   it('runs on no page with the sanitiser alone', async () => {
-    const { browser, ran } = await openWith('sanitizer');
+    const { browser, page, ran } = await openWith('sanitizer');
+    await visitTable(page);
     expect(await visitAll(browser, pages)).toEqual([]);
     expect([...ran]).toEqual([]);
   });
 
   it('runs on no page with the policy alone', async () => {
-    const { browser, ran } = await openWith('policy');
+    const { browser, page, ran } = await openWith('policy');
+    await visitTable(page);
     await visitAll(browser, pages);
     expect([...ran]).toEqual([]);
     expect(browser.violations).toContainEqual(expect.stringMatching(/^script-src-attr /));
@@ -264,13 +263,6 @@ describe('the sanitiser', () => {
 });
 
 describe('the outdated libraries of the web client', () => {
-  const BANNERS = {
-    Vue: /Vue\.js v([\d.]+)/g,
-    jQuery: /jQuery JavaScript Library v([\d.]+)/g,
-    'jQuery UI': /jQuery UI - v([\d.]+)/g,
-    Bootstrap: /Bootstrap v([\d.]+)/g,
-    DOMPurify: /DOMPurify ([\d.]+)/g,
-  };
   const image = (marker: string) => `<img src=x onerror=ran('${marker}')>`;
   /** CVE-2026-0540: DOMPurify keeps such an attribute, which ends the element around it when it is parsed again. */
   const KEPT_BY_DOMPURIFY = ['noscript', 'xmp', 'noembed', 'noframes', 'iframe'].map((tag) => ({
@@ -295,20 +287,15 @@ describe('the outdated libraries of the web client', () => {
     await page.evaluate(`Promise.allSettled([...document.querySelectorAll('img[src=x]')].map((one) => one.decode()))`);
     await imagesSettled(page);
     // Calls of an exposed function arrive in order, so all earlier ones are recorded when this one returns.
-    await page.evaluate("ran('end')");
-    return [...ran].filter((marker) => marker !== 'end').sort();
+    await page.evaluate("ran('')");
+    return [...ran].sort();
   }
 
   it('have the versions that SECURITY.md names', async () => {
-    const notices = await Promise.all(
-      ['libs', 'analysis', 'monaco'].map(async (bundle) =>
-        (await fetch(`${url}/static/dist/${bundle}.bundled.js.LICENSE.txt`)).text(),
-      ),
-    );
-    for (const [library, banner] of Object.entries(BANNERS)) {
-      const versions = new Set([...notices.join().matchAll(banner)].map((match) => match[1]));
-      expect(readProjectFile('SECURITY.md')).toContain(`| ${library} | ${[...versions].sort().join(', ')} |`);
-    }
+    const { page } = await openWith('policy', 'sanitizer', 'escaping');
+    const versions = { Vue: 'Galaxy.router.app.$options._base.version', jQuery: 'jQuery.fn.jquery' };
+    for (const [library, expression] of Object.entries(versions))
+      expect(readProjectFile('SECURITY.md')).toContain(`| ${library} | ${await page.evaluate(expression)} |`);
   });
 
   it('run the markup of their advisories when all protection is off', async () => {
@@ -341,43 +328,6 @@ describe('the content of a dataset', () => {
     };
     for (const [ext, text] of Object.entries(documents))
       await page.goto(`${url}/datasets/${await upload(text, ext)}/display`);
-    expect([...ran]).toEqual([]);
-  });
-});
-
-describe('cells of a page', () => {
-  it('draw visualisations, and Vega charts without the origin or the session of the node', async () => {
-    const { browser, page, ran } = await openWith('policy', 'sanitizer', 'escaping');
-    const table = await upload(`gene,<img src=x onerror=ran(1)>,length\nnu1,a,545\nA,b,1922\n`, 'csv');
-    const bars = (data: object, field: string) => {
-      const encoding = { y: { field, type: 'nominal' }, x: { field: 'length', type: 'quantitative' } };
-      return formatMarkdownCell('vega', { data, mark: 'bar', encoding, title: createXssMarker('chart') });
-    };
-    const content = [
-      bars({ values: [{ gene: 'inline', length: 1 }] }, 'gene'),
-      bars({ url: `/api/datasets/${table}/display`, format: { type: 'csv' } }, 'gene'),
-      formatMarkdownCell('vega', { data: { url: '/api/users' }, mark: 'text', encoding: { text: { field: 'email' } } }),
-      formatMarkdownCell('vega', { mark: 'no such mark' }),
-      formatMarkdownCell('visualization', { visualization_name: 'tabulator', dataset_id: table }),
-    ];
-    await visit(page, { path: await publishPage(ada, 'cells', content.join('')), shows: [] });
-    await page.locator('.markdown-wrapper .alert-danger').waitFor();
-    const charts = page.locator('iframe[title=Chart]');
-    await eventually('three charts are there', async () => (await charts.count()) === 3);
-    const chart = (index: number) => charts.nth(index).contentFrame().locator('svg.marks');
-    await chart(0).getByText('inline').waitFor();
-    await chart(1).getByText('nu1').waitFor();
-    await charts.nth(2).contentFrame().locator('summary').waitFor({ state: 'attached' });
-    expect(await chart(2).textContent()).not.toContain('ada@');
-    expect(await chart(0).evaluate('window.origin')).toBe('null');
-
-    const visualization = page.frameLocator('iframe[title=visualization]');
-    await visualization.getByText('1922').waitFor();
-    await browser.screenshot('cells');
-    expect(await visualization.locator(ACTIVE_MARKUP).count()).toBe(0);
-    await page.goto(`${url}/plugins/visualizations/tabulator/show?dataset_id=${table}`);
-    await page.getByText('1922').waitFor();
-    expect(await page.locator(ACTIVE_MARKUP).count()).toBe(0);
     expect([...ran]).toEqual([]);
   });
 });

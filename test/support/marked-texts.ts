@@ -248,8 +248,10 @@ async function markOthers(user: SimulatedUser): Promise<MarkedPage[]> {
   });
   return [
     { path: '/visualizations/list_published', shows: ['chartTitle'] },
-    // This version of the client shows only the title of a page in HTML format.
-    { path: await publishPage(user, 'html', `<p>${createXssMarker('pageHtml')}</p>`, 'html'), shows: ['pageTitle'] },
+    {
+      path: await publishPage(user, 'html', `<p>${createXssMarker('pageHtml')}</p>`, 'html'),
+      shows: ['pageTitle', 'pageHtml'],
+    },
     { path: '/pages/list_published', shows: ['pageTitle'] },
     { path: `/?tool_uuid=${tool.uuid}`, shows: ['toolName', 'fieldHelp', 'toolHelp'], viewer: 'author' },
   ];

@@ -71,6 +71,7 @@ export const NODE_E2E_FILES = [
   'tool-sets',
   'upgrade-privacy',
   'user-service',
+  'page-cells',
   'users-text',
   'visualize',
   'volunteers',
