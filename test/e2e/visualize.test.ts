@@ -65,7 +65,8 @@ const DRAWINGS: Record<string, [dataset: string, selector: string]> = {
   openseadragon: ['image', '.openseadragon-canvas canvas'],
   vitessce: ['dashboard', 'text=No cells yet'],
 };
-const SAVE_BUTTON = '[data-description="sidebutton save"] button, button[data-description="sidebutton save"]';
+const SAVE_BUTTON = '[data-description="sidebutton save"]';
+const EXPAND_BUTTON = '[data-description="sidebutton expand"]';
 const it = itWithPrograms('chromium');
 const scratch = scratchFolder();
 const data = join(packageRoot(), 'node/toolbox/tools/test-data');
@@ -176,6 +177,7 @@ describe('"Visualize"', () => {
     await go('/visualizations/list');
     await browser.page.locator('#center td', { hasText: 'matrix' }).first().waitFor();
     await go(`/visualizations/display?visualization=plotly&visualization_id=${id}`);
+    await getFrame().locator(EXPAND_BUTTON).click();
     expect((await browser.answerTo(new RegExp(`^/api/visualizations/${id}$`), 'PUT', save)).status()).toBe(200);
   });
 
@@ -201,7 +203,7 @@ describe('"Visualize"', () => {
       },
     );
     const frame = await display('igv');
-    await frame.locator('[data-description="sidebutton expand"]').click();
+    await frame.locator(EXPAND_BUTTON).click();
     const saved = await browser.answerTo(/^\/api\/visualizations$/, 'POST', () =>
       frame.locator(SAVE_BUTTON).first().click(),
     );

@@ -111,6 +111,20 @@ describe('the page of a visualisation', () => {
     expect([own.text.includes('secret'), other.text.includes('secret')]).toEqual([true, false]);
   });
 
+  it('closes the genome browser of a page’s cell to other servers if its genome is from a history', async () => {
+    const { user } = await openTestApi(
+      {},
+      undefined,
+      undefined,
+      [plugin('igv', 'txt')].flatMap((one) => one ?? []),
+    );
+    const ana = await user('ana');
+    const getPolicy = async (origin: string) =>
+      (await ana.get(`/plugins/visualizations/igv/show?genome_origin=${origin}`)).headers['content-security-policy'];
+    expect(await getPolicy('history')).toContain("connect-src 'self' ");
+    expect(await getPolicy('igv')).toContain('connect-src * ');
+  });
+
   it('shows errors as an HTML page with escaped input', async () => {
     for (const [user, url, status] of [
       [bob, `/plugins/visualizations/texts/show?dataset_id=${table}`, 403],
