@@ -4,7 +4,7 @@
  */
 
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
-import { getChangeWaitLimit } from '../../protocol/runtime/http/change-waits.js';
+import { CHANGE_WAITS_PER_ADDRESS_MAX, ChangeWaitPlaces } from '../../protocol/runtime/http/change-waits.js';
 import {
   getSubmissionSlots,
   SUBMISSION_SLOT_WAIT_MS,
@@ -18,8 +18,7 @@ export const GATEWAY_REQUEST_QUEUE_TIMEOUT_MS = 30_000;
 const SUBMISSION_PACE = { groupMs: 8, idleShare: 0.3, pauseMsMax: 30 };
 /** Number of queued and running submissions from which the nodes are asked to pace them. */
 const BURST_SUBMISSIONS_MIN = 64;
-/** A whole campus may share one address. */
-const WAITS_PER_CLIENT_MAX = 1024;
+const WAITS_MAX = 4096;
 
 interface Client {
   underWay: number;
@@ -32,9 +31,7 @@ export class PerClientConcurrencyLimiter {
   private readonly clients = new Map<string, Client>();
   private readonly submissions: SubmissionQueue;
   private openSubmissions = 0;
-  /** The number of pages that wait for a change, by client address. */
-  private readonly waits = new Map<string, number>();
-  private waitsLeft = getChangeWaitLimit();
+  private readonly waits = new ChangeWaitPlaces(WAITS_MAX);
 
   constructor(
     private readonly deps: { clock: Clock },
@@ -80,16 +77,7 @@ export class PerClientConcurrencyLimiter {
 
   /** Takes a place for a page's wait for a change, apart from the slots. Returns undefined if none is free. */
   takeForWait(address: string): (() => void) | undefined {
-    if (this.waitsLeft === 0 || (this.waits.get(address) ?? 0) >= WAITS_PER_CLIENT_MAX) return undefined;
-    this.countWait(address, 1);
-    return () => this.countWait(address, -1);
-  }
-
-  private countWait(address: string, change: 1 | -1): void {
-    this.waitsLeft -= change;
-    const count = (this.waits.get(address) ?? 0) + change;
-    if (count === 0) this.waits.delete(address);
-    else this.waits.set(address, count);
+    return this.waits.take(address, CHANGE_WAITS_PER_ADDRESS_MAX);
   }
 
   private takeSlot(address: string, signal?: AbortSignal): Promise<() => void> {

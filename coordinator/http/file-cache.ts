@@ -10,7 +10,8 @@ import type { PeerRecord } from '../members/peer.js';
 
 const MiB = 2 ** 20;
 /** These files need no sign-in, and do not change while a node runs. */
-const CACHED_URLS = /^\/static\/(dist\/[\w.-]{1,100}(\?v=[\w.-]{1,40})?|galaxy-node\/page\.[0-9a-f]{20}\.js)$/;
+const CACHED_URLS =
+  /^\/static\/(dist\/(\d[\d.]{0,20}\/)?[\w.-]{1,100}(\?v=[\w.-]{1,40})?|galaxy-node\/page\.[0-9a-f]{20}\.js)$/;
 const FILE_BYTES_MAX = 16 * MiB;
 const CACHE_BYTES_MAX = 64 * MiB;
 const ENTRIES_MAX = 20_000;

@@ -10,7 +10,6 @@ import type { AccountProxyNodePolicy } from '../../protocol/placement/proxies.js
 import { type Cidr, resolveClientAddress } from '../../protocol/runtime/addresses.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
-import { isChangeWait } from '../../protocol/runtime/http/change-waits.js';
 import { isJobSubmission } from '../../protocol/runtime/http/submission-queue.js';
 import {
   type BrowserToNodeLatencies,
@@ -22,7 +21,7 @@ import {
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { SIGN_IN_RETURN_TO_NODE_PATH, verifyReturnUrlToken } from '../../protocol/trust/return-url.js';
-import { getTunnelPeer, type HttpProxyDeps } from '../../protocol/wire/http-proxy.js';
+import { getTunnelPeer, type HttpProxyDeps, mayHoldRequest } from '../../protocol/wire/http-proxy.js';
 import {
   addImportedServerToLink,
   isLinkWithoutServer,
@@ -147,9 +146,7 @@ export class CoordinatorHttpGateway {
     let release: (() => void) | undefined;
     const gone = getClientDisconnectSignal(request.raw.socket);
     try {
-      // A wait that a node has relayed would hold one of that node's ordinary slots.
-      if (isChangeWait(facts) && getTunnelPeer(request.raw) === undefined)
-        release = this.clientLimiter.takeForWait(client);
+      if (mayHoldRequest(request.raw)) release = this.clientLimiter.takeForWait(client);
       const mayWait = release !== undefined;
       release ??= await (isJobSubmission(request.raw)
         ? this.clientLimiter.takeForSubmission(client, gone)

@@ -16,8 +16,8 @@ import { permissionFormRoutes } from './datasets/permission-forms.js';
 import { reportFileRoutes } from './datasets/report-files.js';
 import { asyncTaskStatusRoutes } from './datasets/tasks.js';
 import { toolReportRoutes } from './datasets/tool-report.js';
+import { eventRoutes } from './events/routes.js';
 import { zipDownloadRoutes } from './histories/archives.js';
-import { changeWaitRoute } from './histories/change-wait.js';
 import { historyItemImportExportRoutes } from './histories/content-stores.js';
 import { historyContentsRoutes } from './histories/contents.js';
 import { copyDatasetsRoutes } from './histories/copy-datasets.js';
@@ -131,7 +131,7 @@ export const API_ROUTE_MODULES: readonly ApiRouteModuleInstaller[] = [
   historyJobSummaryAndCitationRoutes,
   historyGraphRoutes,
   historyLegacyRoutes,
-  changeWaitRoute,
+  eventRoutes,
   sharingRoutes,
   sharedLinkRoutes,
   historyContentsRoutes,

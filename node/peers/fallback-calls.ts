@@ -9,6 +9,7 @@ import {
   askPeerToLocateAccountCall,
 } from '../../protocol/calls/fallback-routing.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
+import { CHANGE_WAITS_PER_NODE_MAX, ChangeWaitPlaces } from '../../protocol/runtime/http/change-waits.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
@@ -24,7 +25,7 @@ const REQUESTS_WAITING_MAX = 1024;
 const HINTS_MAX = 4;
 
 export class FallbackUserRoutingRpcEndpoint implements LifecycleService {
-  readonly tunnel: HttpProxyDeps;
+  readonly tunnel: HttpProxyDeps & { waits: ChangeWaitPlaces };
 
   constructor(
     private readonly deps: {
@@ -38,7 +39,8 @@ export class FallbackUserRoutingRpcEndpoint implements LifecycleService {
     },
   ) {
     this.tunnel = {
-      agent: new TunnelAgent(deps, { streamsPerPeerMax: CONCURRENT_REQUESTS_MAX }),
+      agent: new TunnelAgent(deps, { streamsPerPeerMax: CONCURRENT_REQUESTS_MAX + CHANGE_WAITS_PER_NODE_MAX }),
+      waits: new ChangeWaitPlaces(CHANGE_WAITS_PER_NODE_MAX),
       places: new KeyedSemaphore({ placesMax: CONCURRENT_REQUESTS_MAX, waitingMax: REQUESTS_WAITING_MAX }),
       clock: deps.clock,
     };

@@ -19,7 +19,7 @@ const PAGE_SCRIPTS: Record<string, (page: PageFacts) => unknown> = {
   // First, because the page stops unless the next script has run.
   'chart-guard.js': always,
   'client-hook.js': always,
-  'changes.js': always,
+  'events.js': always,
   'banner.js': (page) => page.network,
   'follow.js': (page) => page.network,
   'sanitize.js': always,

@@ -95,6 +95,7 @@ const DAY_MS = 24 * 3_600_000;
 /** The node's own files below `OWN_FILES_PATH`, by their paths in `static/`. */
 const OWN_FILES = [
   ...PAGE_SCRIPT_NAMES,
+  'events-worker.js',
   'home-move.js',
   'status.js',
   'status-frame.js',
@@ -261,6 +262,11 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
           return html(reply, renderWelcomePage(deps.identity, data?.paragraphs, sitePage, home, viewer));
         });
       }
+      // Not public, so that a node which proxies for a home of 0.6.0 passes the request on.
+      const asPart = { config: { changesState: false, ids: { part: null } } };
+      app.get('/static/dist/:part(^\\w+).bundled.js', asPart, (_request, reply) =>
+        reply.header('cache-control', 'no-store').sendFile('previous-client.js', own),
+      );
       app.get('/api/webhooks', asPage, async () => [STATUS_WEBHOOK]);
       app.get(`/api/plugins/${STATUS_PLUGIN.name}`, asPage, async () => STATUS_PLUGIN);
       app.get(STATUS_PAGE_PATH, asPage, async (request, reply) => {

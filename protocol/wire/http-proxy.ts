@@ -11,7 +11,7 @@ import http, { type IncomingMessage, type ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
 import type { Clock } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
-import { MAY_WAIT_HEADER } from '../runtime/http/change-waits.js';
+import { isChangeWait, MAY_WAIT_HEADER } from '../runtime/http/change-waits.js';
 import { REQUEST_ID_HEADER } from '../runtime/http/request-id.js';
 import { isJobSubmission, SUBMISSION_BURST_HEADER, SUBMISSION_SLOT_WAIT_MS } from '../runtime/http/submission-queue.js';
 import { runWithTimeout } from '../runtime/waiting/deadline.js';
@@ -42,7 +42,7 @@ export interface ForwardedRequestOrigin {
   entrance?: string | undefined;
   /** Whether a burst of submissions competes with other requests at the gateway. */
   isInBurst?: boolean;
-  /** Whether the request is a page's wait for a change, for which the gateway has reserved a place of its own. */
+  /** Whether the request is a page's wait for a change, for which the proxy has reserved a place of its own. */
   mayWait?: boolean;
 }
 
@@ -148,7 +148,7 @@ function send(
       path: request.url,
       headers,
       setHost: false,
-      // This is an idle timeout for both directions. A page's wait for a change is shorter.
+      // This is an idle timeout for both directions. A waiting page gets a sign of life sooner.
       timeout: LIBP2P_PROTOCOL_LIMITS.http.deadlineMs * 2,
     });
     const abandon = () => response.writableFinished || upstream.destroy(new Error('the client disconnected'));
@@ -336,6 +336,11 @@ export function stripNetworkCookies(header: string | undefined): string | undefi
 /** Returns the authenticated PeerId of the peer that tunnelled a request, if any. */
 export function getTunnelPeer({ socket }: IncomingMessage): string | undefined {
   return (socket as { remotePeer?: string }).remotePeer;
+}
+
+/** Whether a request waits for changes, and may stay open because it holds no ordinary slot of a proxying peer. */
+export function mayHoldRequest(request: IncomingMessage): boolean {
+  return isChangeWait(request) && (getTunnelPeer(request) === undefined || MAY_WAIT_HEADER in request.headers);
 }
 
 /**

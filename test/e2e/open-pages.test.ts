@@ -1,6 +1,6 @@
-/** Open pages wait for changes instead of polling, in Chromium at the network's address over HTTP/1.1. */
+/** Open pages learn of changes from one event stream, in Chromium at the network's address over HTTP/1.1. */
 
-import type { Page, Request } from 'playwright-core';
+import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect } from 'vitest';
 import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
@@ -15,19 +15,14 @@ import {
   signUpTestUser,
 } from '../support/stand-alone.js';
 
-const WAIT_PATH = '/history/wait_for_change';
-const POLL_PATH = '/history/current_history_json';
 const it = itWithPrograms('chromium');
 const scratch = scratchFolder('galaxy-open-pages-');
 let network: DemoNetwork;
 let browser: TestBrowser;
 let ada: { visitor: SimulatedUser; history: string };
-/** The browser's unanswered waits. */
-const waits = new Set<Request>();
-let polls = 0;
+let bob: typeof ada;
 
-const pathOf = (request: Request) => new URL(request.url()).pathname;
-const untilWaiting = (count = 1) => eventually(`${count} pages wait`, () => waits.size === count, 120_000);
+const untilConnected = (page = browser.page) => page.waitForFunction('window.__galaxy_sse_connected');
 
 async function expectShown(name: string, pages: Page[] = [browser.page]): Promise<void> {
   await ada.visitor.paste(ada.history, `${name}\n`, { name });
@@ -42,15 +37,11 @@ beforeAll(async () => {
     await network.startNode(id, DEMO_INSTITUTIONS[id]);
     await network.join(id);
     await eventually('it serves', async () => (await network.peers()).every(({ state }) => state === 'serving'));
-    if (id === 'uppsala') ada = await signUpTestUser(network.networkUrl, 'ada');
+    if (id !== 'uppsala') continue;
+    ada = await signUpTestUser(network.networkUrl, 'ada');
+    bob = await signUpTestUser(network.networkUrl, 'bob');
   }
   browser = await TestBrowser.open('open-pages');
-  browser.context.on('request', (request) => {
-    if (pathOf(request) === WAIT_PATH) waits.add(request);
-    if (pathOf(request) === POLL_PATH) polls += 1;
-  });
-  browser.context.on('requestfinished', (request) => waits.delete(request));
-  browser.context.on('requestfailed', (request) => waits.delete(request));
   await browser.signIn(network.networkUrl, 'ada', getTestPassword('ada'));
 });
 
@@ -60,35 +51,16 @@ afterAll(async () => {
   scratch.remove();
 });
 
-it('an idle page sends no polls, unless its user asks, and shows a change', async () => {
-  const { page } = browser;
-  await untilWaiting();
-  const before = polls;
-  const lastChecked = "galaxyClientRoot.then((root) => +root.$pinia._s.get('historyItemsStore').lastCheckedTime)";
-  const seen = new Set<unknown>();
-  await eventually('the client has polled twice', async () => seen.add(await page.evaluate(lastChecked)).size > 2);
-  expect([polls, waits.size]).toEqual([before, 1]);
-  await browser.answerTo(new RegExp(POLL_PATH), 'GET', () => page.click('.history-refresh-button'));
+it('a page shows a change that an event has announced', async () => {
+  await untilConnected();
   await expectShown('first');
+  expect(await browser.page.evaluate('window.__galaxy_sse_last_event_ts')).toBeGreaterThan(0);
   expect(browser.unexpected()).toEqual([]);
 });
 
-it('an idle page does not poll for notifications, and shows a new one', async () => {
+it('a page shows a new notification, and that it was read elsewhere', async () => {
   const { page } = browser;
   const store = "galaxyClientRoot.then((root) => root.$pinia._s.get('notificationsStore'))";
-  let asked = 0;
-  page.on('request', (request) => {
-    if (pathOf(request) === '/api/notifications/status') asked += 1;
-  });
-  const isAnsweredByPage = async () => {
-    const before = asked;
-    await page.evaluate(`${store}.then((store) => store.startWatchingNotifications())`);
-    // Any request that the poll sends precedes this one.
-    await page.evaluate("fetch('/api/version').then(() => {})");
-    return asked === before;
-  };
-  await eventually('the page has asked the node', async () => !(await isAnsweredByPage()) || asked > 0);
-  await eventually('the page answers the poll', isAnsweredByPage);
   await promoteTestUser(network.folderOf('uppsala'), 'ada');
   const content = { category: 'message', subject: 'Maintenance', message: 'Tonight' };
   const notification = { source: 'admin', category: 'message', variant: 'info', content };
@@ -98,10 +70,13 @@ it('an idle page does not poll for notifications, and shows a new one', async ()
   });
   const counts = `${store}.then((store) => [store.totalUnreadCount, store.notifications.length].join())`;
   await eventually('the page has the notification', async () => (await page.evaluate(counts)) === '1,1');
+  const [{ id }] = await ada.visitor.api<[{ id: string }]>('/api/notifications');
+  await ada.visitor.fetch(`/api/notifications/${id}`, { method: 'PUT', json: { seen: true } });
+  await eventually('none is unread', async () => (await page.evaluate(counts)) === '0,1');
 });
 
 it('a waiting page neither delays a move of its account nor misses it', async () => {
-  await untilWaiting();
+  await untilConnected();
   const to = DEMO_INSTITUTIONS.freiburg.name;
   await runJsonCommand('galaxy-coordinator', ['rehome', 'ada', '--to', to, '--data', network.folderOf('coordinator')]);
   await eventually('the account has moved', async () => {
@@ -111,8 +86,29 @@ it('a waiting page neither delays a move of its account nor misses it', async ()
   await expectShown('after the move');
 });
 
+it('the view of several histories follows one that a user of another node has shared', async () => {
+  const { id } = await ada.visitor.whoAmI();
+  await bob.visitor.api(`/api/histories/${bob.history}/share_with_users`, { method: 'PUT', json: { user_ids: [id] } });
+  await eventually('it is shared', () => ada.visitor.api(`/api/histories/${bob.history}`));
+  const page = await browser.context.newPage();
+  await page.goto(`${network.networkUrl}/histories/view_multiple`);
+  await untilConnected(page);
+  const subscribed = page.waitForResponse(/history-subscriptions/);
+  await page.evaluate(`galaxyClientRoot.then(async (root) => {
+    const store = root.$pinia._s.get('historyStore');
+    await store.loadHistoryById('${bob.history}');
+    store.pinHistory('${bob.history}');
+  })`);
+  expect((await subscribed).status()).toBe(204);
+  for (const name of ['from bob', 'more from bob']) {
+    await bob.visitor.paste(bob.history, `${name}\n`, { name });
+    await page.locator('.content-item[data-state="ok"]', { hasText: name }).waitFor();
+  }
+  await page.close();
+});
+
 it('a waiting page survives a stop of its node', async () => {
-  await untilWaiting();
+  await untilConnected();
   const node = network.node('freiburg');
   await node.command('stop');
   expect(await node.program.exited).toEqual({ code: 0, signal: null });
@@ -129,8 +125,9 @@ it('ten visible tabs leave connections free, and all show a change', async () =>
     await page.locator('.content-item').first().waitFor();
     pages.push(page);
   }
-  await untilWaiting(2);
   await expectShown('in every tab', pages);
+  for (const page of pages.splice(0, 9)) await page.close();
+  await expectShown('in the last tab', pages);
 }, 600_000);
 
 it('a page whose own script is missing does not start the client', async () => {
@@ -138,5 +135,5 @@ it('a page whose own script is missing does not start the client', async () => {
   await page.route('**/static/galaxy-node/page.*.js', (route) => route.fulfill({ status: 404 }));
   await page.goto(network.networkUrl, { waitUntil: 'commit' });
   await page.getByText('A part of this page did not load.').waitFor();
-  expect(await page.evaluate('typeof config')).toBe('undefined');
+  expect(await page.evaluate('typeof Galaxy')).toBe('undefined');
 });

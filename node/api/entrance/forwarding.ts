@@ -9,7 +9,13 @@ import type { AccountIdOrLogin } from '../../../protocol/calls/fallback-routing.
 import { proxyPermissionErrors } from '../../../protocol/placement/proxies.js';
 import { sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { type HttpProxyOutcome, mayResendRequest, proxyRequestToNode } from '../../../protocol/wire/http-proxy.js';
+import { CHANGE_WAITS_PER_ADDRESS_MAX } from '../../../protocol/runtime/http/change-waits.js';
+import {
+  type HttpProxyOutcome,
+  mayHoldRequest,
+  mayResendRequest,
+  proxyRequestToNode,
+} from '../../../protocol/wire/http-proxy.js';
 import {
   DEFAULT_REPLAYABLE_BODY_BYTE_LIMITS,
   type ReplayableRequestBody,
@@ -104,11 +110,17 @@ export async function proxyToPeer(exchange: RequestToForwardToPeer, peerId: stri
   const isRelay = peerId === detour.routes?.coordinator;
   const target = { peerId, name: isRelay ? 'coordinator' : detour.nameOf(peerId) };
   const proto = isHttpsRequest(request, context.options.publicUrl) ? 'https' : 'http';
-  const forwarded = { client: request.clientAddress, proto, host: getRequestHost(request) };
+  const client = request.clientAddress;
+  const release = mayHoldRequest(request.raw)
+    ? detour.tunnel.waits.take(client, CHANGE_WAITS_PER_ADDRESS_MAX)
+    : undefined;
+  const forwarded = { client, proto, host: getRequestHost(request), mayWait: release !== undefined };
   // When relaying through the coordinator's gateway, do not retry an "account moved" response: the gateway has already
   // waited for the move.
   const options = { holdMoved: !isRelay, isRelay, body };
-  const outcome = await proxyRequestToNode(detour.tunnel, request.raw, reply.raw, target, forwarded, options);
+  const outcome = await proxyRequestToNode(detour.tunnel, request.raw, reply.raw, target, forwarded, options).finally(
+    release,
+  );
   if (outcome.kind === 'answered' || reply.raw.destroyed) {
     reply.hijack();
     return 'answered';

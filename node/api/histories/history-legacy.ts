@@ -1,6 +1,6 @@
 /**
- * Legacy /history/… routes that Galaxy's client still uses. Each open page polls `current_history_json?since=T` every
- * three seconds, unless it waits (change-wait.ts), and gets 200 with JSON `null` if nothing has changed.
+ * Legacy /history/… routes that Galaxy's client still uses. An open page asks for `current_history_json?since=T` after
+ * each `history_update` event, and gets 200 with JSON `null` if nothing has changed.
  */
 import { z } from 'zod';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';

@@ -212,7 +212,7 @@ export function buildClientConfiguration(
     // In the client's start-up data, false selects the history export page whose link another Galaxy can import.
     enable_celery_tasks: false,
     enable_notification_system: true,
-    enable_sse_updates: false,
+    enable_sse_updates: true,
     enable_tool_recommendations: false,
     enable_tool_requests: false,
     enable_tool_generated_tours: false,

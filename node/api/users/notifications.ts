@@ -5,6 +5,7 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { NotificationRecord } from '../../../protocol/account/kinds/notification.js';
+import type { AccountView } from '../../../protocol/account/records.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { runAdminActionOnUser } from '../../accounts/administration/user-actions.js';
 import type { BroadcastNotification } from '../../accounts/notifications/broadcasts.js';
@@ -72,15 +73,9 @@ const SHOWN_MAX = 1000;
 type Uses = 'accounts' | 'notifications' | 'broadcasts' | 'mail' | 'clock' | 'shareGrants';
 
 export const notificationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
-  const { accounts, notifications, broadcasts, mail, clock, shareGrants } = deps;
+  const { accounts, notifications, broadcasts, mail, clock } = deps;
 
-  const listOwn = async ({ caller: { view } }: FastifyRequest) => {
-    if (view === undefined) return [];
-    await shareGrants.reviewLinks(view);
-    return notifications.shown(view);
-  };
-  const serialize = async ({ caller: { view } }: FastifyRequest, record: NotificationRecord) =>
-    serializeNotification(view ? await shareGrants.describe(view, record) : record);
+  const serialize = ({ caller }: FastifyRequest, record: NotificationRecord) => serializeOwn(deps, caller.view, record);
 
   /** Seeing a notice of expiry starts its period, so an administrator cannot do that for the user. */
   const change = (request: FastifyRequest, named: readonly string[], fields: z.output<typeof changes>) => {
@@ -95,7 +90,7 @@ export const notificationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     async (request): Promise<Schemas['UserNotificationListResponse']> => {
       const { offset = 0, limit } = parseRequestInput(listQuery, request.query);
       // The client also polls this route before sign-in.
-      const rest = (await listOwn(request)).slice(offset);
+      const rest = (await listOwn(deps, request.caller.view)).slice(offset);
       const page = limit === undefined ? limitList(request.caller, rest, SHOWN_MAX) : rest.slice(0, limit);
       return Promise.all(page.map((one) => serialize(request, one)));
     },
@@ -103,18 +98,7 @@ export const notificationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 
   app.get('/api/notifications/status', reads(), async (request): Promise<Schemas['NotificationStatusSummary']> => {
     const { since } = parseRequestInput(z.object({ since: time.optional() }), request.query);
-    const isNew = (changedAt: number) => since === undefined || changedAt >= since;
-    const mine = await listOwn(request);
-    // A notification also counts as new if it was published since the last poll, however early it was created.
-    const news = mine.filter((one) => isNew(Math.max(one.applied, one.publishedAt)));
-    return {
-      total_unread_count: mine.filter(({ seenAt }) => seenAt == null).length,
-      notifications: await Promise.all(news.map((one) => serialize(request, one))),
-      broadcasts: broadcasts
-        .list({ waiting: false })
-        .filter((one) => isNew(Math.max(one.updatedAt, one.publishedAt)))
-        .map(serializeBroadcast),
-    };
+    return readNotificationStatus(deps, request.caller.view, (_id, time) => since === undefined || time >= since);
   });
 
   app.post(
@@ -248,6 +232,37 @@ export const notificationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return reply.code(204).send();
   });
 };
+
+type NoticeSources = Pick<ApiDeps, 'notifications' | 'broadcasts' | 'shareGrants'>;
+
+/** Returns the number of unread notifications, with the notifications and broadcasts for which `isNew` holds. */
+export async function readNotificationStatus(
+  deps: NoticeSources,
+  view: AccountView | undefined,
+  isNew: (id: string, changedAt: number) => boolean,
+): Promise<Schemas['NotificationStatusSummary']> {
+  const mine = await listOwn(deps, view);
+  // A notification also counts as changed when it is published, however early it was created.
+  const news = mine.filter((one) => isNew(one.id, Math.max(one.applied, one.publishedAt)));
+  return {
+    total_unread_count: mine.filter(({ seenAt }) => seenAt == null).length,
+    notifications: await Promise.all(news.map((one) => serializeOwn(deps, view, one))),
+    broadcasts: deps.broadcasts
+      .list({ waiting: false })
+      .filter((one) => isNew(one.id, Math.max(one.updatedAt, one.publishedAt)))
+      .map(serializeBroadcast),
+  };
+}
+
+async function listOwn({ notifications, shareGrants }: NoticeSources, view: AccountView | undefined) {
+  if (view === undefined) return [];
+  await shareGrants.reviewLinks(view);
+  return notifications.shown(view);
+}
+
+async function serializeOwn({ shareGrants }: NoticeSources, view: AccountView | undefined, record: NotificationRecord) {
+  return serializeNotification(view ? await shareGrants.describe(view, record) : record);
+}
 
 function recipientsOf(
   { roles }: ApiDeps['accounts'],

@@ -17,6 +17,8 @@ import { getReaderRows, prepareReaderRows } from './reader-index.js';
 const SUMMARIES_PER_TURN = 4096;
 
 export class AccountHistoryIndexes implements LiveJobStateListener {
+  /** How often a job has changed its state on this node, which the account's log does not show. */
+  jobMoveCount = 0;
   private readonly indexes = new Map<string, HistoryIndex>();
   /**
    * Time of the last local job state change in each history and collection. Tracked even for unindexed histories,
@@ -49,6 +51,7 @@ export class AccountHistoryIndexes implements LiveJobStateListener {
   }
 
   jobMoved(job: string): void {
+    this.jobMoveCount += 1;
     const at = this.deps.activity.touchedAt(job);
     for (const { kind, id, history } of this.deps.changes.itemsBehind(job)) {
       this.indexes.get(history)?.changed[kind].add(id);

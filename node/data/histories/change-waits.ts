@@ -1,12 +1,9 @@
-/**
- * Lets open pages wait until their current history changes (docs/design/decisions/147-pages-wait.md). The waits repeat
- * the test of the client's poll, on one shared timer, so that no kind of change can be missed.
- */
+/** Lets a request wait until the current history changes, by repeating the test of `current_history_json`. */
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
-import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import type { PageWatches } from './page-watches.js';
 
-const CHECK_MS = 200;
-/** How often the current history is chosen again, which can mean reading all histories. The client polls as often. */
+/** How often the current history is chosen again, which can mean reading all histories. */
 const PICK_MS = 3000;
 /** A browser has six connections to a server over HTTP/1.1, which all its tabs share. */
 const WAITS_PER_SESSION_MAX = 2;
@@ -28,6 +25,7 @@ export interface ChangeWaitRequest {
 
 export interface HistoryChangeWaitsDeps {
   clock: Clock;
+  watches: PageWatches;
   view(account: string): Promise<AccountView>;
   isHome(account: string): boolean;
   histories: {
@@ -37,38 +35,19 @@ export interface HistoryChangeWaitsDeps {
 }
 
 export class HistoryChangeWaits {
-  private readonly sessions = new Map<string, number>();
-  private count = 0;
-  private isStopping = false;
-  private nextCheck: Promise<void> | undefined;
-
-  constructor(
-    private readonly deps: HistoryChangeWaitsDeps,
-    private readonly waitsMax: number,
-  ) {}
+  constructor(private readonly deps: HistoryChangeWaitsDeps) {}
 
   async wait(request: ChangeWaitRequest): Promise<ChangeWaitOutcome> {
-    const { session } = request;
-    if (this.count >= this.waitsMax || (this.sessions.get(session) ?? 0) >= WAITS_PER_SESSION_MAX) return 'declined';
-    this.countWait(session, 1);
-    try {
-      return await this.watch(request);
-    } finally {
-      this.countWait(session, -1);
-    }
-  }
-
-  /** Ends all waits at their next check. */
-  stop(): void {
-    this.isStopping = true;
+    const release = this.deps.watches.places.take(request.session, WAITS_PER_SESSION_MAX);
+    return release ? this.watch(request).finally(release) : 'declined';
   }
 
   private async watch(request: ChangeWaitRequest): Promise<ChangeWaitOutcome> {
     const { account, since, waitMs, isAbandoned, hasOtherNews } = request;
-    const { clock, histories } = this.deps;
+    const { clock, histories, watches } = this.deps;
     const until = clock.monotonic() + waitMs;
     let current = { id: '', at: Number.NEGATIVE_INFINITY };
-    while (!this.isStopping && !isAbandoned()) {
+    while (!watches.isStopping && !isAbandoned()) {
       // The page's next poll finds the new home.
       if (!this.deps.isHome(account)) return 'changed';
       const view = await this.deps.view(account);
@@ -80,22 +59,8 @@ export class HistoryChangeWaits {
       // A page that deletes its history chooses the next one itself. An immediate poll could create another.
       if (!record.deleted && histories.changedAt(view, record) > since) return 'changed';
       if (now >= until || (isDue && hasOtherNews(view))) return 'unchanged';
-      await this.untilNextCheck();
+      await watches.untilNextTick();
     }
     return 'declined';
-  }
-
-  private untilNextCheck(): Promise<void> {
-    this.nextCheck ??= sleep(this.deps.clock, CHECK_MS).then(() => {
-      this.nextCheck = undefined;
-    });
-    return this.nextCheck;
-  }
-
-  private countWait(session: string, change: 1 | -1): void {
-    this.count += change;
-    const left = (this.sessions.get(session) ?? 0) + change;
-    if (left === 0) this.sessions.delete(session);
-    else this.sessions.set(session, left);
   }
 }

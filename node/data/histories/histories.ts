@@ -25,6 +25,7 @@ import { HistorySharingService } from '../sharing/sharing.js';
 import { buildShareableUpdate } from '../sharing/sharing-start.js';
 import { refreshHistoryIndexes } from './account-indexes.js';
 import { listAllHistories } from './all-histories.js';
+import { HistoryChangeTimeReader } from './change-times.js';
 import { withConversionPurges } from './conversion-purge.js';
 import { historyErrors } from './errors.js';
 import { generateHistoryItemCopySteps } from './item-copies.js';
@@ -69,6 +70,7 @@ export class Histories {
   readonly imports: HistoryImports;
   readonly exports: HistoryExportJobRecorder;
   readonly polls: HistoryPanelPolls;
+  readonly changeTimes: HistoryChangeTimeReader;
   private readonly shareables: ItemSharingService<'history'>;
   private readonly community: UserDataAccessSettings;
 
@@ -76,6 +78,7 @@ export class Histories {
     this.community = deps.community;
     this.items = new AccessCheckedItemLookup(new SharedItemOwnerLookup(deps), this.community);
     this.polls = new HistoryPanelPolls(deps);
+    this.changeTimes = new HistoryChangeTimeReader(deps);
     this.imports = new HistoryImports(deps);
     this.exports = new HistoryExportJobRecorder(deps);
     this.shareables = new ItemSharingService({ ...deps, community: this.community }, 'history', {
@@ -424,6 +427,12 @@ export class Histories {
   /** Returns the time of the last change to the history or any of its items, in milliseconds. */
   changedAt(view: AccountView, record: HistoryRecord): number {
     return getHistoryUpdateTime(view, record, this.deps.activity);
+  }
+
+  /** Like `changedAt`, for any user's history. Undefined if the reader may not read it. */
+  async readChangeTime(reader: UserRequestingDataAccess, id: string): Promise<number | undefined> {
+    const found = await this.shareables.peek(reader, id);
+    return found && this.changedAt(found.view, found.record);
   }
 
   /** Whether a poll's timestamp is later than every change time on this node, which implies a wrong clock. */

@@ -74,6 +74,8 @@ type ShareableWithId = SharingFields & { id: string };
 
 /** Maximum number of individual users with whom one item can be shared. */
 const SHARED_WITH_MAX = 500;
+/** How old the local copy of another home's account may be, for a page that follows one of its items. */
+const PEEK_FRESH_MS = 400;
 
 export class ItemSharingService<K extends ShareableItemKind> {
   private readonly owners: SharedItemOwnerLookup;
@@ -102,6 +104,17 @@ export class ItemSharingService<K extends ShareableItemKind> {
     auditNonOwnerRead(this.deps.community, reader, view, this.kind, record.id);
     const found = { account: view.account, view, record };
     return this.showTo(reader, found);
+  }
+
+  /**
+   * Like `readable`, for a page that follows an item: it neither audits a read nor counts as a use, so the result must
+   * not be shown. Undefined if the reader may not read the item.
+   */
+  async peek(reader: UserRequestingDataAccess, id: string): Promise<ShareableItemWithOwner<K> | undefined> {
+    const owner = await this.deps.log.ownerOf(id);
+    if (owner !== undefined) await this.deps.otherHomes?.().refresh(owner, PEEK_FRESH_MS);
+    const found = await this.owners.find(this.kind, id, reader);
+    return found && mayReadShareable(reader, found.view, found.record, this.deps.community) ? found : undefined;
   }
 
   /** Returns an item for modification. Throws unless the reader owns it. */

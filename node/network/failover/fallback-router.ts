@@ -10,6 +10,7 @@
 import type { AccountIdOrLogin, AccountLocationResponse } from '../../../protocol/calls/fallback-routing.js';
 import { sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, throwIfUnexpected } from '../../../protocol/runtime/errors.js';
+import type { ChangeWaitPlaces } from '../../../protocol/runtime/http/change-waits.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { raceWithAbortSignal, runWithTimeout, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
@@ -43,7 +44,7 @@ export interface NodeToNodeHttpProxyServices {
   guide: CoordinatorOutageHomeFinder;
   /** Chooses proxy routes in normal operation. If absent, requests are proxied only while the coordinator is down. */
   routes?: AccountProxyTargetSelector;
-  tunnel: HttpProxyDeps;
+  tunnel: HttpProxyDeps & { waits: ChangeWaitPlaces };
   nameOf(peer: string): string;
   /**
    * Returns public URLs of other nodes, which an open page can use if both this node and the network's address are

@@ -4,7 +4,7 @@
  */
 
 import type { Frame, Page, Request } from 'playwright-core';
-import { CHANGE_WAIT_PATH } from '../../../protocol/runtime/http/change-waits.js';
+import { EVENT_STREAM_PATH } from '../../../protocol/runtime/http/change-waits.js';
 import { type ExpectedPageProblem, PAGE_WAIT_MS, TestBrowser } from '../chromium.js';
 import { HANG_MS } from '../deadlines.js';
 import { eventually, getTestPassword } from '../stand-alone.js';
@@ -95,7 +95,7 @@ export class ClientWalker {
     page.setDefaultNavigationTimeout(PAGE_WAIT_MS);
     page.on('request', (request) => {
       // An idle page always waits for a change.
-      if (new URL(request.url()).pathname === CHANGE_WAIT_PATH) return;
+      if (new URL(request.url()).pathname === EVENT_STREAM_PATH) return;
       // The end of a worker's script is not always reported.
       if (['fetch', 'xhr'].includes(request.resourceType())) this.pendingRequests.add(request);
     });

@@ -1,6 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { type ChangeWaitRequest, HistoryChangeWaits } from '../../../../../node/data/histories/change-waits.js';
+import { PageWatches } from '../../../../../node/data/histories/page-watches.js';
 import type { AccountView, HistoryRecord } from '../../../../../protocol/account/records.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
@@ -8,18 +9,17 @@ function createScene(waitsMax = 10) {
   const clock = new ManualClock();
   const state = { isHome: true, changedAt: 100, current: { id: 'h', deleted: false } as HistoryRecord };
   const view = { get: () => state.current } as unknown as AccountView;
-  const waits = new HistoryChangeWaits(
-    {
-      clock,
-      view: async () => view,
-      isHome: () => state.isHome,
-      histories: {
-        pickCurrent: () => (state.current.deleted ? undefined : state.current),
-        changedAt: () => state.changedAt,
-      },
+  const watches = new PageWatches({ clock }, waitsMax);
+  const waits = new HistoryChangeWaits({
+    clock,
+    watches,
+    view: async () => view,
+    isHome: () => state.isHome,
+    histories: {
+      pickCurrent: () => (state.current.deleted ? undefined : state.current),
+      changedAt: () => state.changedAt,
     },
-    waitsMax,
-  );
+  });
   /** Starts a wait. Its `outcome` is set when it ends. */
   const begin = (request: Partial<ChangeWaitRequest> = {}) => {
     const wait: { outcome?: string } = {};
@@ -43,7 +43,7 @@ function createScene(waitsMax = 10) {
     }
     await setImmediate();
   };
-  return { advance, state, waits, begin };
+  return { advance, state, watches, begin };
 }
 
 it('lasts until the history changes, or until its time is over', async () => {
@@ -57,14 +57,14 @@ it('lasts until the history changes, or until its time is over', async () => {
 });
 
 it('ends when the account moves, and when the node stops', async () => {
-  const { advance, state, waits, begin } = createScene();
+  const { advance, state, watches, begin } = createScene();
   const moved = begin();
   await advance(1000);
   state.isHome = false;
   await advance(200);
   state.isHome = true;
   const stopped = begin();
-  waits.stop();
+  watches.stop();
   await advance(200);
   expect([moved, stopped]).toEqual([{ outcome: 'changed' }, { outcome: 'declined' }]);
 });

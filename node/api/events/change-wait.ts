@@ -1,17 +1,14 @@
-/** The route with which node/web/static/changes.js waits for a change, in place of the client's polls. */
+/** The route with which scripts, and the pages that a node of 0.6.0 has served, wait for one change. */
 import { hash } from 'node:crypto';
+import type { FastifyInstance } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
-import {
-  CHANGE_WAIT_PATH,
-  CHANGE_WAITS_PER_NODE_MAX,
-  getChangeWaitLimit,
-  MAY_WAIT_HEADER,
-} from '../../../protocol/runtime/http/change-waits.js';
-import { getTunnelPeer } from '../../../protocol/wire/http-proxy.js';
+import { CHANGE_WAIT_PATH } from '../../../protocol/runtime/http/change-waits.js';
+import { mayHoldRequest } from '../../../protocol/wire/http-proxy.js';
 import { type ChangeWaitOutcome, HistoryChangeWaits } from '../../data/histories/change-waits.js';
+import type { PageWatches } from '../../data/histories/page-watches.js';
 import { parseTimestampToMs } from '../../data/histories/query.js';
-import type { ApiRouteRegistrar } from '../http/context.js';
+import type { ApiDeps } from '../http/context.js';
 import { reads } from '../http/route-rules.js';
 import { parseRequestInput } from '../http/validation.js';
 
@@ -27,13 +24,15 @@ const waitQuery = z.object({
 
 type Uses = 'histories' | 'accounts' | 'notifications' | 'broadcasts' | 'clock';
 
-export const changeWaitRoute: ApiRouteRegistrar<Uses> = (app, deps) => {
+export function registerChangeWaitRoute(app: FastifyInstance, deps: Pick<ApiDeps, Uses>, watches: PageWatches): void {
   const { histories, accounts, notifications, broadcasts, clock } = deps;
-  const waits = new HistoryChangeWaits(
-    { clock, histories, view: (account) => histories.viewOf(account), isHome: (account) => accounts.isHome(account) },
-    Math.min(CHANGE_WAITS_PER_NODE_MAX, getChangeWaitLimit()),
-  );
-  app.addHook('preClose', async () => waits.stop());
+  const waits = new HistoryChangeWaits({
+    clock,
+    watches,
+    histories,
+    view: (account) => histories.viewOf(account),
+    isHome: (account) => accounts.isHome(account),
+  });
   const digestNotices = (view: AccountView) => {
     const own = notifications.shown(view).map(({ id, applied }) => `${id} ${applied}`);
     const common = broadcasts.list({ waiting: false }).map(({ id, updatedAt }) => `${id} ${updatedAt}`);
@@ -49,8 +48,8 @@ export const changeWaitRoute: ApiRouteRegistrar<Uses> = (app, deps) => {
       const since = parseTimestampToMs(query.since);
       const { caller, session } = request;
       reply.header('cache-control', 'no-store');
-      const hasRoom = getTunnelPeer(request.raw) === undefined || MAY_WAIT_HEADER in request.headers;
-      if (!hasRoom || caller.account === undefined || session === undefined) return { outcome: 'declined' };
+      if (!mayHoldRequest(request.raw) || caller.account === undefined || session === undefined)
+        return { outcome: 'declined' };
       if (since === undefined || histories.isFutureTime(since)) return { outcome: 'declined' };
       let { notices } = query;
       const outcome = await waits.wait({
@@ -67,4 +66,4 @@ export const changeWaitRoute: ApiRouteRegistrar<Uses> = (app, deps) => {
       return notices === undefined ? { outcome } : { outcome, notices };
     },
   );
-};
+}

@@ -1,0 +1,77 @@
+/**
+ * This folder tells open pages of changes (docs/design/decisions/147-pages-wait.md). This file writes one response of
+ * server-sent events. A stream that has a place stays open. Any other ends after its first events, and asks its reader
+ * to come back soon, so that the same route also serves as a poll.
+ */
+import type { Writable } from 'node:stream';
+import type { AccountView } from '../../../protocol/account/records.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import type { PageWatches } from '../../data/histories/page-watches.js';
+import { formatGalaxyTime } from '../serializers/time.js';
+import type { PageEvent, PageNews } from './page-news.js';
+
+const POLL_MS = 3000;
+/** A session can also end without an entry in its account's log, for example with its administrator's rights. */
+const VERIFY_MS = 3000;
+/** The next request passes all checks again, and renews the session's cookie. */
+const LIFETIME_MS = 15 * 60_000;
+
+export interface EventStreamDeps {
+  clock: Clock;
+  watches: Pick<PageWatches, 'isStopping' | 'untilNextTick'>;
+  news: Pick<PageNews, 'collect' | 'completeUntil'>;
+  /** Returns the caller's present view, which is undefined without an account. */
+  readView(): Promise<AccountView | undefined>;
+  /** Whether this node is still the caller's home. */
+  isHome(): boolean;
+  /** Whether the caller's session or key is still valid. */
+  isAuthentic(): Promise<boolean>;
+}
+
+export class EventStream {
+  constructor(
+    private readonly deps: EventStreamDeps,
+    private readonly body: Writable,
+  ) {}
+
+  /** Writes what the reader has missed, and when to ask again. */
+  async answerOnce(): Promise<void> {
+    await this.begin();
+    this.body.write(`retry: ${POLL_MS}\n\n`);
+  }
+
+  /** Writes events until the stream must end. */
+  async follow(keepAliveMs: number): Promise<void> {
+    const { clock, watches, news } = this.deps;
+    const { body } = this;
+    await this.begin();
+    const startedAt = clock.monotonic();
+    let writtenAt = startedAt;
+    let verifiedAt = startedAt;
+    for (;;) {
+      await watches.untilNextTick();
+      const now = clock.monotonic();
+      if (watches.isStopping || body.destroyed || now - startedAt >= LIFETIME_MS || !this.deps.isHome()) return;
+      // A slow reader gets the sum of the changes once it has caught up.
+      const events = body.writableNeedDrain ? [] : await news.collect(await this.deps.readView());
+      if (events.length > 0 || now - verifiedAt >= VERIFY_MS) {
+        if (!(await this.deps.isAuthentic())) return;
+        verifiedAt = now;
+      }
+      if (events.length === 0 && (now - writtenAt < keepAliveMs || body.writableNeedDrain)) continue;
+      body.write(events.length > 0 ? this.format(events) : ': keepalive\n\n');
+      writtenAt = now;
+    }
+  }
+
+  private async begin(): Promise<void> {
+    const events = await this.deps.news.collect(await this.deps.readView());
+    this.body.write(`event: ready\ndata: \n\n${this.format(events)}`);
+  }
+
+  /** Only the last event has the id, so that a reader who loses the connection in between gets them all again. */
+  private format(events: readonly PageEvent[]): string {
+    const frames = events.map(({ event, data }) => `event: ${event}\ndata: ${JSON.stringify(data)}\n`);
+    return `${frames.join('\n')}id: ${formatGalaxyTime(this.deps.news.completeUntil)}\n\n`;
+  }
+}
