@@ -3,6 +3,8 @@ import { isChangeWait } from '../../../protocol/runtime/http/change-waits.js';
 import type { ApiRouteModuleInstaller } from './route-file.js';
 import { addCallerHook } from './run-as.js';
 
+const OPEN_PAGE_NOTE_MS = 45_000;
+
 export interface ActiveRequestInfo {
   account: string | undefined;
   /** Whether the request comes from a browser session rather than a script. */
@@ -15,15 +17,18 @@ export interface ActiveRequestInfo {
 export type RequestStartListener = (info: ActiveRequestInfo) => () => void;
 
 export function trackActiveRequests(onRequest: RequestStartListener): ApiRouteModuleInstaller {
-  return (app) => {
+  return (app, { clock }) => {
     addCallerHook(app, ({ caller, method, url }, { raw }, done) => {
       // If the client disconnected during authentication, no `close` event will follow.
       if (caller === undefined || raw.destroyed) return done();
       const isPage = caller.via === 'session';
-      const end = onRequest({ account: caller.account, isPage, isWork: !isPage || method !== 'GET' });
-      // A waiting page must not keep its account from moving.
-      if (isChangeWait({ method, url })) end();
-      else raw.once('close', end);
+      const { account } = caller;
+      if (isChangeWait({ method, url })) {
+        // A waiting page must not keep its account from moving, but shows that its user is still there.
+        const note = () => onRequest({ account, isPage, isWork: false })();
+        note();
+        raw.once('close', clock.every(OPEN_PAGE_NOTE_MS, note));
+      } else raw.once('close', onRequest({ account, isPage, isWork: !isPage || method !== 'GET' }));
       done();
     });
   };
