@@ -3,9 +3,11 @@
  * restores the copy from before it.
  */
 
+import { rm } from 'node:fs/promises';
 import { type Command, Option } from 'commander';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { DataFolder, type DataFolderKind, UNGATED_FORMAT_VERSION } from '../../protocol/runtime/data-folder.js';
+import { packageVersion } from '../../protocol/runtime/package.js';
 import { randomHex, systemRandom } from '../../protocol/runtime/random.js';
 import { dataFolderUpgradeErrors } from '../../protocol/runtime/store/migrations/errors.js';
 import type { DataFolderMigration } from '../../protocol/runtime/store/migrations/migration.js';
@@ -19,6 +21,7 @@ import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult 
 import { describeOutdatedMachines, selectOutdatedMachines } from '../cli/outdated-machines.js';
 import { createProgressBar, type ProgressBar } from '../cli/progress.js';
 import { runCommandAndExit } from '../cli/run.js';
+import { queryRunningVersion } from './version-command.js';
 
 interface UpgradeFlags extends CommonCliFlags {
   check?: boolean;
@@ -58,7 +61,10 @@ export function addDataFolderUpgradeCommand<T>(
     )
     .addOption(new Option('--undo', 'return to the previous format; needs --from-copy').conflicts('clean'))
     .option('--from-copy', 'with --undo: restore the copy of the store from before the upgrade')
-    .option('--clean', 'delete the copies of the store saved by earlier upgrades')
+    .option(
+      '--clean',
+      `delete the copies of the store saved by earlier upgrades${kind === 'node' ? ', and old web clients' : ''}`,
+    )
     .addHelpText(
       'after',
       `\nExample:\n  $ galaxy-${kind} upgrade --check\n  $ galaxy-${kind} upgrade --undo --from-copy\n`,
@@ -129,7 +135,20 @@ async function clean(folder: DataFolder): Promise<CommandOutput> {
   const removed = listRollbackCopies(folder);
   removeRollbackCopies(folder);
   const lines = removed.map(({ path, bytes }) => `Deleted ${path} (${formatBytes(bytes)}).`);
-  return { result: { removed }, lines: lines.length > 0 ? lines : ['There are no copies of the store to delete.'] };
+  if (lines.length === 0) lines.push('There are no copies of the store to delete.');
+  const removedClients = await removeOldWebClients(folder, isRunning);
+  lines.push(...removedClients.map((path) => `Deleted the web client of an earlier release, ${path}.`));
+  return { result: { removed, removedClients }, lines };
+}
+
+async function removeOldWebClients({ path, info }: DataFolder, isRunning: boolean): Promise<string[]> {
+  const { listOldWebClients } = await import('../../node/remote/assets/old-clients.js');
+  const clients = await listOldWebClients(path);
+  if (clients.length === 0) return [];
+  // A node that has not been restarted since the installation still serves its old client.
+  if (isRunning && (await queryRunningVersion(info.kind, path)).version !== packageVersion()) return [];
+  for (const client of clients) await rm(client, { recursive: true });
+  return clients;
 }
 
 async function change(

@@ -107,7 +107,7 @@ async function versions(kind: DataFolderKind, folder: string): Promise<{ result:
   return { result, lines };
 }
 
-function queryRunningVersion(kind: DataFolderKind, folder: string): Promise<RunningVersion> {
+export function queryRunningVersion(kind: DataFolderKind, folder: string): Promise<RunningVersion> {
   return runWithTimeout(systemClock, RESPONSE_TIMEOUT_MS, undefined, async (limit) => {
     const timeoutError = () => new Error(`The running ${kind} did not respond within ${RESPONSE_TIMEOUT_MS / 1000} s.`);
     const call = (command: string) => raceWithAbortSignal(sendControlCommand(folder, command, {}), limit, timeoutError);

@@ -12,6 +12,7 @@ import { ProgressRateMeter } from '../../protocol/runtime/rate-meter.js';
 import { formatBytes, formatDuration } from '../../protocol/runtime/text/amounts.js';
 import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
 import {
+  CLIENTS_FOLDER_NAME,
   type FetchWebClientOptions,
   fetchWebClient,
   getWebClientFolder,
@@ -150,7 +151,7 @@ export class WebClientInstaller implements LifecycleService {
 }
 
 export function getWebClientFolders(dataFolder: string): WebClientFolders {
-  return { shared: getWebClientFolder(), own: join(dataFolder, 'galaxy-client', WEB_CLIENT_PACKAGE.version) };
+  return { shared: getWebClientFolder(), own: join(dataFolder, CLIENTS_FOLDER_NAME, WEB_CLIENT_PACKAGE.version) };
 }
 
 /** Returns the first folder that has the web client. */

@@ -53,12 +53,14 @@ export interface FetchWebClientOptions {
   environment?: EnvironmentVariables;
 }
 
+/** The folder, in the installation's .cache/ and in a data folder, that has a subfolder for each version. */
+export const CLIENTS_FOLDER_NAME = 'galaxy-client';
 const DEADLINE_MS = 120_000;
 const LAYOUT: PackageLayout = { kept: 'dist', needed: [WEB_CLIENT_ENTRY_FILE], errors: webClientInstallErrors };
 
 /** Returns the folder in which this installation has the web client. `files` in package.json names it too. */
 export function getWebClientFolder(): string {
-  return join(packageRoot(), '.cache', 'galaxy-client', WEB_CLIENT_PACKAGE.version);
+  return join(packageRoot(), '.cache', CLIENTS_FOLDER_NAME, WEB_CLIENT_PACKAGE.version);
 }
 
 /** Whether `folder` has a complete copy of the web client that `fetchWebClient` made. */

@@ -56,7 +56,7 @@ const ABANDONED_AFTER_MS = 3_600_000;
 /** Maximum number of attempts to replace a damaged copy, which other processes may be replacing concurrently. */
 const REPLACE_ATTEMPTS_MAX = 10;
 const PARTIAL_PREFIX = '.partial-';
-const MANIFEST = 'asset.json';
+export const MANIFEST = 'asset.json';
 
 const gzip = promisify(gzipCallback);
 const manifestSchema = z.object({ version: z.string(), integrity: z.string(), files: z.number(), bytes: z.number() });
