@@ -4,6 +4,8 @@ ARG BUILDER=node:26-bookworm
 ARG BASE=debian:bookworm-slim
 
 FROM ${BUILDER} AS build
+# pip downloads Galaxy's web client.
+RUN apt-get update && apt-get install -y --no-install-recommends python3-pip
 WORKDIR /source
 COPY . .
 RUN npm ci && npm run package:deb -- --fast --output /package

@@ -100,8 +100,8 @@ async function build(flags: Flags): Promise<string> {
   const stage = mkdtempSync(join(tmpdir(), 'galaxy-deb-'));
   try {
     if (!flags.systemNode) addNode(stage);
-    addProgram(stage);
-    await addClient(stage);
+    await addProgram(stage);
+    await addDownloads(stage);
     await fitSbom(stage, flags);
     addServices(stage, flags);
     addControl(stage, { ...flags, architecture, version });
@@ -138,7 +138,8 @@ function addNode(stage: string): void {
 }
 
 /** Stages the files that `npm pack` would include, and the production dependencies from the lockfile. */
-function addProgram(stage: string): void {
+async function addProgram(stage: string): Promise<void> {
+  await fetchWebClient({ folder: getWebClientFolder() });
   const packed = z.object({ files: z.array(z.object({ path: z.string() })) });
   const packOutput: unknown = JSON.parse(
     runSystemCommand(['npm', 'pack', '--dry-run', '--json', '--ignore-scripts'], { cwd: source, timeout: BUILD_MS }),
@@ -158,17 +159,18 @@ function addProgram(stage: string): void {
     copy(join(source, path), join(stage, DEB_INSTALL_FOLDER, path));
   }
   link(stage, `${DOCUMENTS}/docs`, `${DEB_INSTALL_FOLDER}/docs`);
-  const terms = ['LICENSE', 'NOTICE'].map((name) => readFileSync(join(source, name), 'utf8'));
+  const terms = ['LICENSE', 'NOTICE', 'node/web/client-licenses.txt'].map((name) =>
+    readFileSync(join(source, name), 'utf8'),
+  );
   writeServiceFile(stage, { path: `${DOCUMENTS}/copyright`, text: terms.join('\n\n'), mode: 0o644 });
 }
 
-/** Stages the web client and other downloaded assets, because the target machine may lack npm or internet access. */
-async function addClient(stage: string): Promise<void> {
-  await fetchWebClient({ folder: getWebClientFolder() });
+/** Stages the downloads that `npm pack` leaves out, because the target machine may lack npm or internet access. */
+async function addDownloads(stage: string): Promise<void> {
   await fetchVisualizations({ folder: getVisualizationsCacheFolder() });
   await downloadGeoIpDatabase(getGeoIpDatabaseFolder());
   const visualizations = VISUALIZATION_ASSETS.map((pin) => folderOfVisualization(getVisualizationsCacheFolder(), pin));
-  for (const folder of [getWebClientFolder(), getGeoIpDatabaseFolder(), ...visualizations]) {
+  for (const folder of [getGeoIpDatabaseFolder(), ...visualizations]) {
     if (existsSync(folder)) copy(folder, join(stage, DEB_INSTALL_FOLDER, relative(source, folder)));
   }
 }

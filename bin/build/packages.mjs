@@ -11,18 +11,34 @@ import { updateSbom } from './sbom.mjs';
 export const EXTERNAL_PACKAGES =
   /^(@duckdb\/node-bindings|@napi-rs|@node-rs|@jitl|level|classic-level|libsql|pino|quickjs-emscripten-core|s3mini|write-excel-file)(\/|$)/;
 
+/** The licences of the libraries in Galaxy's web client, which client-licenses.mjs writes. */
+export const WEB_CLIENT_LICENSES = new URL('../../node/web/client-licenses.txt', import.meta.url);
+const LICENSE_SEPARATOR = `\n\n${'-'.repeat(80)}\n\n`;
+
 /** Returns the licence texts of all packages in the chunks, which must be distributed with the bundle. */
 export function collectLicenses(chunks) {
-  return listPackageFolders(chunks)
-    .map((path) => {
-      const { name, version, license } = readManifest(path);
-      const texts = readdirSync(path, { withFileTypes: true }).filter(
-        (entry) => entry.isFile() && /^(licen[cs]e|notice|copying)/i.test(entry.name),
-      );
-      const contents = texts.map((entry) => readFileSync(join(path, entry.name), 'utf8').trim());
-      return [`${name} ${version} (${license})`, ...contents].join('\n\n');
-    })
-    .join(`\n\n${'-'.repeat(80)}\n\n`);
+  return formatLicenses(listPackageFolders(chunks));
+}
+
+export function formatLicenses(folders, ...preface) {
+  const entries = folders.map((path) => {
+    const { name, version, license, author } = readManifest(path);
+    const texts = readdirSync(path, { withFileTypes: true }).filter(
+      (entry) => entry.isFile() && /^(licen[cs]e|notice|copying|third-?party-?notice)/i.test(entry.name),
+    );
+    const contents = texts.map((entry) => readFileSync(join(path, entry.name), 'utf8').trim());
+    if (contents.length === 0 && author) contents.push(`By ${author.name ?? author}`);
+    return [`${name} ${version} (${license ?? 'Not declared'})`, ...contents].join('\n\n');
+  });
+  return [...preface, ...entries].join(LICENSE_SEPARATOR);
+}
+
+/** Returns the packages in a result of `formatLicenses`. */
+export function parseLicenses(text) {
+  return text.split(LICENSE_SEPARATOR).flatMap((entry) => {
+    const [, name, version, license] = /^(\S+) (\d+\.\d+\.\S+) \((.+)\)(?:\n|$)/.exec(entry) ?? [];
+    return name === undefined ? [] : [{ name, version, license }];
+  });
 }
 
 /** Adds all packages in the chunks to the bill of materials. `location` is the bundle's path in the package. */
@@ -45,6 +61,6 @@ function listPackageFolders(chunks) {
   return [...folders].sort();
 }
 
-function readManifest(folder) {
+export function readManifest(folder) {
   return JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
 }

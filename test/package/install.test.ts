@@ -15,13 +15,14 @@ import {
   readFileSync,
   realpathSync,
   renameSync,
+  rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs';
-import { basename, join } from 'node:path';
+import { basename, join, relative } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { WEB_CLIENT_PACKAGE } from '../../node/remote/assets/client-asset.js';
+import { getWebClientFolder, hasWebClient, WEB_CLIENT_PACKAGE } from '../../node/remote/assets/client-asset.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { findLockFileDifferences, getPackageNameFromPath, LOCKED_RUNTIME_PACKAGES } from '../support/install/lock.js';
@@ -43,6 +44,8 @@ const INSTALLER = { uid: 54_321, gid: 54_321 };
 const EMBEDDER = { uid: 54_322, gid: 54_322 };
 const PACKED_FROM =
   /^(bin|coordinator|dist|docs|node|protocol|package(-lock)?\.json|\.(gitignore|npmrc)|[A-Z]+(\.md)?)$/;
+
+const CLIENT_FOLDER = relative(packageRoot(), getWebClientFolder());
 
 const WRAPPER = `<tool id="shout" name="Shout" version="1" profile="24.0">
   <command>tr a-z A-Z &lt; '$text' &gt; '$loud'; grep -E '^(Uid|CapEff)' /proc/self/status &gt;&gt; '$loud'</command>
@@ -111,15 +114,9 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     const modules = [realpathSync(join(packageRoot(), 'node_modules')), at('clone/node_modules')];
     if ((await run('cp', ['-alT', ...modules])).code !== 0) await output(run('cp', ['-aT', ...modules]));
     await output(run(process.execPath, [at('clone/bin/build/libraries.mjs')]));
-    const pack = async (...what: string[]) => {
-      const args = ['pack', ...what, '--offline', '--ignore-scripts', '--silent', '--pack-destination', scratch.path];
-      return at((await output(run('npm', args, { cwd: at('clone'), env: process.env }))).trim());
-    };
-    // Packing the web client works offline, because `npm ci` has put it in npm's cache.
-    const [archive, client] = await Promise.all([
-      pack(),
-      pack(`${WEB_CLIENT_PACKAGE.name}@${WEB_CLIENT_PACKAGE.version}`),
-    ]);
+    cpSync(getWebClientFolder(), at('clone', CLIENT_FOLDER), { recursive: true });
+    const packing = ['pack', '--offline', '--ignore-scripts', '--silent', '--pack-destination', scratch.path];
+    const archive = at((await output(run('npm', packing, { cwd: at('clone'), env: process.env }))).trim());
     const native = LOCKED_RUNTIME_PACKAGES.filter(([, { inBundle }]) => !inBundle).map(([path]) =>
       join(packageRoot(), path),
     );
@@ -130,10 +127,6 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     registry = await startRegistry([
       ...native.filter((path) => existsSync(path)).map(packInstalledPackage),
       packInstalledPackage(at('later')),
-      {
-        manifest: { name: WEB_CLIENT_PACKAGE.name, version: WEB_CLIENT_PACKAGE.version },
-        archive: readFileSync(client),
-      },
     ]);
     const env = { ...spawnOptions().env, HOME: at('prefix') };
     const args = [
@@ -162,7 +155,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
 
   it('has no tests and no sources, and its programs import only what is installed with it', () => {
     const files = readdirSync(installed(), { recursive: true, encoding: 'utf8' }).filter(
-      (path) => !path.startsWith('node_modules'),
+      (path) => !path.startsWith('node_modules') && !path.startsWith(CLIENT_FOLDER) && !CLIENT_FOLDER.startsWith(path),
     );
     expect(files.filter((path) => /^(dist\/)?test\b|^\.|\.(ts|js\.map|log|tgz|deb)$/.test(path))).toEqual([]);
     expect(files).toContain('dist/dashboard/index.html');
@@ -178,6 +171,25 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     const there = new Set(LOCKED_RUNTIME_PACKAGES.map(([path]) => getPackageNameFromPath(path)));
     const { builtinModules } = process.getBuiltinModule('node:module');
     expect([...names].filter((name) => !there.has(name) && !builtinModules.includes(name))).toEqual([]);
+  });
+
+  it('contains the web client and the licences of its libraries', async () => {
+    expect(await hasWebClient(installed(CLIENT_FOLDER))).toBe(true);
+    expect(readFileSync(installed('node/web/client-licenses.txt'), 'utf8')).toMatch(/^vue 2\.\S+ \(MIT\)$/m);
+  });
+
+  it('is not packed without the web client, while a clone is installed without it', async () => {
+    rmSync(at('clone/.cache'), { recursive: true });
+    // Without the compiler, the script uses the existing build.
+    rmSync(at('clone/node_modules/typescript-native'), { recursive: true });
+    const env = { PATH: at('no-programs') };
+    const script = (path: string, ...args: string[]) => [at('clone', path), ...args];
+    const packing = await run(process.execPath, script('bin/build/prepare.mjs'), {
+      env: { ...env, npm_command: 'pack' },
+    });
+    expect(packing).toMatchObject({ code: 1, stderr: expect.stringMatching(/python3-pip.*none was made/s) });
+    const installing = await run(process.execPath, script('dist/bin/build/fetch-client.js', '--client-only'), { env });
+    expect(installing).toMatchObject({ code: 0, stderr: expect.stringContaining('python3-pip') });
   });
 
   it('has a valid bill of materials, which also names the libraries for embedding', () => {
@@ -203,7 +215,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     const [, example = ''] =
       /```js\n(.*?)```/s.exec(readFileSync(installed('docs/reference/embedding.md'), 'utf8')) ?? [];
     writeFileSync(at('prefix/lib/example.mjs'), example);
-    // Run as a user who cannot write to the package folder, because a later test expects no web client there.
+    // Run as a user who cannot write to the package folder.
     mkdirSync(at('embedder'));
     chownSync(at('embedder'), EMBEDDER.uid, EMBEDDER.gid);
     const printed = await output(
@@ -263,7 +275,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     });
   });
 
-  it('started by root, runs as the service user and downloads the web client into the data folder', async () => {
+  it('started by root, runs as the service user and serves the package’s web client', async () => {
     const child = spawn(at('prefix/bin/galaxy-node'), ['start', '--json', '--data', folder()], {
       ...spawnOptions(),
       stdio: ['ignore', 'pipe', 'ignore'],
@@ -285,9 +297,12 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     );
 
     expect((await fetch(`${url}/galaxy-node/help/diagrams/drain.svg`)).status).toBe(200);
-    const isServed = async () => (await fetch(`${url}/static/dist/base.css`, { method: 'HEAD' })).ok;
-    await eventually('the client is served', isServed);
-    expect(existsSync(folder('galaxy-client', WEB_CLIENT_PACKAGE.version, 'asset.json'))).toBe(true);
+    const script = await fetch(`${url}/static/dist/${WEB_CLIENT_PACKAGE.version}/analysis.bundled.js`, {
+      method: 'HEAD',
+      headers: { 'accept-encoding': 'gzip, deflate, br, zstd' },
+    });
+    expect(script.headers.get('content-encoding')).toBe('gzip');
+    expect(existsSync(folder('galaxy-client'))).toBe(false);
     expect(await output(run(at('prefix/bin/galaxy-node'), ['query', '--csv', 'SELECT tool FROM jobs']))).toMatch(
       /shout/,
     );

@@ -17,7 +17,7 @@ import { scratchFolder } from '../../support/processes.js';
 const sbom = readSbom(packageRoot());
 const readSbomText = (folder: string) => readFileSync(join(folder, 'dist/sbom.cdx.json'), 'utf8');
 const listDependencies = (purl: string) => sbom.dependencies.find(({ ref }) => ref === purl)?.dependsOn ?? [];
-const clientPurl = `pkg:npm/%40galaxyproject/galaxy-client@${WEB_CLIENT_PACKAGE.version}`;
+const clientPurl = `pkg:pypi/galaxy-web-client@${WEB_CLIENT_PACKAGE.version}`;
 
 function copySbom(): string {
   const scratch = scratchFolder();
@@ -35,7 +35,8 @@ it('is valid CycloneDX, and the check rejects an unknown licence', () => {
 it('gives each component a version, a package URL and a licence, and relates it to the product', () => {
   expect(sbom.metadata.component.purl).toBe(`pkg:npm/distributed-galaxy@${packageVersion()}`);
   for (const { group, name, version, purl, licenses } of sbom.components) {
-    expect(purl).toBe(`pkg:npm/${group ? `%40${group.slice(1)}/` : ''}${name}@${version}`);
+    const type = name === WEB_CLIENT_PACKAGE.name ? 'pypi' : 'npm';
+    expect(purl).toBe(`pkg:${type}/${group ? `%40${group.slice(1)}/` : ''}${name}@${version}`);
     expect(version).toMatch(/^\d+\.\d+\.\d+/);
     expect(licenses).toHaveLength(1);
   }
@@ -59,7 +60,7 @@ it('the comparison misses no component that is omitted, apart from the downloads
   expect(undeclared).toContainEqual(expect.stringMatching('^dist/plotly/plotly-basic.min.js is neither'));
 });
 
-it("names the web client's libraries of SECURITY.md, and only versions that the client has", () => {
+it("names the web client's libraries of SECURITY.md, in the versions that the client has", () => {
   const libraries = listDependencies(clientPurl);
   const [, table = ''] = /^\| Library \| Version .*\n.*\n((?:\|.*\n)+)/m.exec(readProjectFile('SECURITY.md')) ?? [];
   const warnedOf = Array.from(table.matchAll(/^\| (.+?) \| (.+?) \|/gm)).flatMap(([, name = '', versions = '']) =>
@@ -69,11 +70,21 @@ it("names the web client's libraries of SECURITY.md, and only versions that the 
   expect(libraries).toEqual(expect.arrayContaining(warnedOf));
 
   const folder = join(getWebClientFolder(), 'dist');
-  const notices = readdirSync(folder)
-    .filter((name) => name.endsWith('.LICENSE.txt'))
+  const code = readdirSync(folder)
+    .filter((name) => /\.(js|css)$/.test(name))
     .map((name) => readFileSync(join(folder, name), 'utf8'))
     .join('');
-  expect(libraries.filter((purl) => !notices.includes(purl.replace(/.*@/, '')))).toEqual([]);
+  // The bundler has removed most versions, but these libraries report theirs at run time.
+  const checked = libraries.filter((purl) => /^pkg:npm\/(dompurify|jquery|katex|vega|vue|vue-router)@/.test(purl));
+  expect(checked).toHaveLength(7);
+  expect(checked.filter((purl) => !code.includes(purl.replace(/.*@/, '')))).toEqual([]);
+});
+
+it('has the notices of the pinned web client, and packs that client', () => {
+  const { name, version } = WEB_CLIENT_PACKAGE;
+  expect(readProjectFile('node/web/client-licenses.txt').split('\n')[0]).toContain(`${name} ${version}`);
+  expect(readProjectFile('NOTICE')).toContain(`${name}, version ${version}`);
+  expect(JSON.parse(readProjectFile('package.json')).files).toContain(`.cache/galaxy-client/${version}`);
 });
 
 it('has no address, time or path of the machine that built it', () => {

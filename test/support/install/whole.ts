@@ -8,7 +8,8 @@ import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
+import { getWebClientFolder, hasWebClient } from '../../../node/remote/assets/client-asset.js';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import { scratchFolder } from '../processes.js';
 import { eventually } from '../stand-alone.js';
@@ -54,6 +55,10 @@ async function expectWebClient([program = '', ...args]: string[], cwd: string): 
   }
 }
 
+async function expectPackagedClient(folder: string): Promise<void> {
+  assert.ok(await hasWebClient(join(folder, relative(packageRoot(), getWebClientFolder()))), 'it has the web client');
+}
+
 function expectCompleteSbom(folder: string): void {
   assert.deepEqual(findSchemaViolations(readSbom(folder)), []);
   assert.deepEqual(findUndeclaredContents(folder), []);
@@ -65,6 +70,7 @@ async function installPackage(prefix: string, ...what: string[]): Promise<void> 
   const installed = at(prefix, 'lib/node_modules/distributed-galaxy');
   assert.deepEqual(findLockFileDifferences(installed), []);
   expectCompleteSbom(installed);
+  await expectPackagedClient(installed);
   const builtIn = readFileSync(join(installed, 'dist/bundled/program/LICENSES.txt'), 'utf8');
   for (const name of ['libp2p', 'fastify', 'p-retry']) {
     const [, locked] = Object.entries(LOCKED_PACKAGES).find(([path]) => path.endsWith(`node_modules/${name}`)) ?? [];
@@ -86,7 +92,7 @@ function installTarball(): Promise<void> {
   return installPackage('from-tarball', at('clone', name));
 }
 
-function debianPackage(): void {
+async function debianPackage(): Promise<void> {
   installClone();
   const build = (...flags: string[]) => {
     const { stdout } = run(['npm', 'run', '--silent', 'package:deb', '--', '--fast', '--json', ...flags], at('clone'));
@@ -103,6 +109,7 @@ function debianPackage(): void {
   run(['dpkg-deb', '--extract', first, at('unpacked')]);
   const unpacked = at('unpacked/usr/lib/distributed-galaxy');
   expectCompleteSbom(unpacked);
+  await expectPackagedClient(unpacked);
   assert.ok(listDeclaredPackages(readSbom(unpacked)).includes(`node ${process.versions.node} in runtime/node`));
   mkdirSync(at('overlay'));
   const script = join(packageRoot(), 'test/support/install/deb-in-overlay.sh');

@@ -30,6 +30,7 @@ const UNUSED_PACKAGES = new Set([
 const COMPILER = 'node_modules/typescript-native/bin/tsc';
 /** Writes the re-exports of moved modules, in the releases that have any. */
 const FORWARD_SCRIPT = 'bin/build/forward.mjs';
+const FETCH_SCRIPT = 'dist/bin/build/fetch-client.js';
 /** Downloads in .cache. Their subfolders are named by version, so releases that pin the same version share one copy. */
 const SHARED_DOWNLOADS = ['galaxy-client', 'geo', 'visualizations'];
 
@@ -89,6 +90,16 @@ async function buildRelease(release: EarlierReleaseVersion): Promise<void> {
   process.stdout.write(`Built version ${release} in ${Math.round((performance.now() - started) / 1000)} s.\n`);
 }
 
+/**
+ * Downloads what a release pins and this one does not, such as its web client, so that its nodes serve their page as
+ * soon as they start. Releases take turns, because most need the same files.
+ */
+async function fetchDownloads(folder: string): Promise<void> {
+  const cache = join(realpathSync(folder), '../..');
+  for (const name of SHARED_DOWNLOADS) mkdirSync(join(cache, name), { recursive: true });
+  await withLock(join(folder, '../downloads.lock'), () => run(folder, process.execPath, FETCH_SCRIPT));
+}
+
 const builds = new Map<EarlierReleaseVersion, Promise<void>>();
 
 /** Builds a release, or waits for the process that is building it. Returns its folder. */
@@ -113,3 +124,4 @@ const releases = (requested.length > 0 ? requested : Object.keys(RELEASE_COMMITS
 // Let every build end before reporting a failure, so that none continues without its lock.
 const results = await Promise.allSettled(releases.map(buildOnce));
 for (const result of results) if (result.status === 'rejected') throw result.reason;
+for (const release of releases) await fetchDownloads(getReleaseFolder(release));
