@@ -13,8 +13,9 @@ const ABSENT_ADMIN_PAGES = ['data_manager', 'forms', 'reset_metadata', 'sanitize
 const ABSENT_PARTS = [
   // The job link of a history export. There is no job, because the archive is built during the download.
   'i:has(>.show-job-link)',
-  // The tool editor ignores `llm_api_configured`.
-  '[data-description="Generate via AI"]',
+  // The editors of tools and of workflows' reports ignore `llm_api_configured`.
+  '[data-title="Generate via AI"]',
+  '[data-title^="Generate AI"]',
 ];
 /** CSS that stops the history panel from following a row that new items push beyond those that lists.js renders. */
 const NO_SCROLL_ANCHOR = '.listing-layout{overflow-anchor:none}';

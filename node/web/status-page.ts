@@ -1,7 +1,4 @@
-/**
- * The page that tells a user where her home is and whether her data is safe. It enters Galaxy's client through two
- * extension points: a webhook puts an icon into the masthead, and an unlisted visualisation gives the page an address.
- */
+/** The page that tells a user where her home is and whether her data is safe. */
 import { MANUAL_PATH } from '../../protocol/runtime/http/manual.js';
 import { escapeHtml } from '../../protocol/runtime/text/text.js';
 import type { DatasetSafetyCounts, UserDataStatus } from '../status/user-copies.js';
@@ -11,29 +8,7 @@ import { renderPlainPage } from './pages.js';
 import { renderParagraphs } from './welcome-sections.js';
 
 export const STATUS_PAGE_PATH = '/node/mine';
-const TITLE = 'Your home and your data';
-
-export const STATUS_PLUGIN = {
-  name: 'node-status',
-  html: TITLE,
-  href: OWN_FILES_PATH,
-  entry_point: { type: 'script', attr: { src: 'status-frame.js' } },
-};
-
-export const STATUS_WEBHOOK = {
-  id: STATUS_PLUGIN.name,
-  type: ['masthead'],
-  activate: true,
-  weight: 1,
-  script: '',
-  styles: '',
-  config: {
-    icon: 'fa-server',
-    tooltip: TITLE,
-    // With `url` instead, the client would reload, which ends its uploads.
-    function: `Galaxy.router.push('/visualizations/display?visualization=${STATUS_PLUGIN.name}');`,
-  },
-};
+export const STATUS_PAGE_TITLE = 'Your home and your data';
 
 const SHARES = { safe: 'Safe', atRisk: 'At risk', lost: 'Lost' } satisfies Record<keyof DatasetSafetyCounts, string>;
 
@@ -43,8 +18,8 @@ export function renderStatusPage(
   home?: HomeSectionFacts,
 ): string {
   return renderPlainPage(
-    TITLE,
-    `<main><h1>${TITLE}</h1>
+    STATUS_PAGE_TITLE,
+    `<main><h1>${STATUS_PAGE_TITLE}</h1>
 <section id="copies" aria-live="polite">${renderParagraphs(paragraphs)}${counts ? renderCounts(counts) : ''}</section>
 <p id="outdated" role="status"></p>
 ${home ? renderHomeSection(name, home) : ''}

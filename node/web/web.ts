@@ -21,6 +21,7 @@ import { SITE_WELCOME } from '../data/site-welcome.js';
 import type { NodeOptions } from '../options.js';
 import { WEB_CLIENT_PACKAGE } from '../remote/assets/client-asset.js';
 import type { UserDataStatus } from '../status/user-copies.js';
+import { STATUS_PLUGIN, WEBHOOKS } from './client-extensions.js';
 import {
   getWebClientFolders,
   WebClientInstaller,
@@ -40,7 +41,7 @@ import {
 } from './pages.js';
 import { buildChartFrameCsp, buildNodeStatusPageCsp, buildSiteWelcomeCsp, buildWebClientCsp } from './policies.js';
 import { buildScriptBundle, type ScriptBundle } from './script-bundle.js';
-import { renderStatusPage, STATUS_PAGE_PATH, STATUS_PLUGIN, STATUS_WEBHOOK } from './status-page.js';
+import { renderStatusPage, STATUS_PAGE_PATH } from './status-page.js';
 
 export interface WebFrontendDeps {
   clock: Clock;
@@ -267,7 +268,7 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
       app.get('/static/dist/:part(^\\w+).bundled.js', asPart, (_request, reply) =>
         reply.header('cache-control', 'no-store').sendFile('previous-client.js', own),
       );
-      app.get('/api/webhooks', asPage, async () => [STATUS_WEBHOOK]);
+      app.get('/api/webhooks', asPage, async () => WEBHOOKS);
       app.get(`/api/plugins/${STATUS_PLUGIN.name}`, asPage, async () => STATUS_PLUGIN);
       app.get(STATUS_PAGE_PATH, asPage, async (request, reply) => {
         restrictFraming(reply);

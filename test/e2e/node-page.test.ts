@@ -197,7 +197,9 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
     const getAddress = (name: string) => page.getByRole('link', { name, exact: true }).getAttribute('href');
     expect(await getAddress('Manual')).toBe('/galaxy-node/help/operate/node-page.html');
     await page.goto(`${url}/about`);
-    expect(await getAddress('Manual')).toBe('/galaxy-node/help/');
+    const [manual] = await Promise.all([page.waitForEvent('popup'), page.click('#masthead #node-manual')]);
+    await manual.waitForURL(`${url}/galaxy-node/help/`);
+    await manual.close();
     expect(await getAddress('user guide')).toBe('/galaxy-node/help/users/guide.html');
 
     const json = { err_msg: 'Ask the administrator (docs/tools/interactive.md).', err_code: 400008 };

@@ -1,5 +1,5 @@
 /**
- * Links the manual from Galaxy's pages and the node's page: in the masthead, on the help page, and after each message that
+ * Links the manual from Galaxy's pages and the node's page: on the help page, and after each message that
  * cites one of its pages or needs an explanation. It only adds elements, because Vue goes on using the client's own.
  */
 (() => {
@@ -31,8 +31,6 @@
 
   /** Each function adds to the element of Galaxy's client that its selector finds. */
   const PLACES = {
-    '#masthead li#help': (help) =>
-      help.before(create('li', { className: 'nav-item' }, createLink(MANUAL, 'Manual', 'nav-link'))),
     '.about-galaxy > .p-2': (page) =>
       page.prepend(
         create(

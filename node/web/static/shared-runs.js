@@ -10,6 +10,7 @@
     '[data-button-rerun]',
     '[data-description="header cancel invocation button"]',
     '.markdown-edit',
+    '[data-title^="Click to view existing"]',
     '.content-item :is(.edit-btn,.delete-btn,.undelete-btn,.unhide-btn)',
     'div:has(>div>#email-report-form)',
     'div:has(>h4+.alert a[href$="/login/start"])',

@@ -65,13 +65,20 @@ const HISTORY_PAGES: PageTable = {
   '/downloads': ['No recent exports or downloads found.'],
 };
 
+/** The editors have a button for an AI assistant, whatever the configuration says. */
+async function requireHiddenAssistant(page: Page): Promise<void> {
+  const button = page.locator('#center [data-title^="Generate"][data-title*="AI"]');
+  await button.waitFor({ state: 'attached' });
+  await button.waitFor({ state: 'hidden' });
+}
+
 const TOOL_PAGES: PageTable = {
   '/?tool_id=cat1': ['Concatenate datasets', 'What it does', 'Run Tool'],
   '/tools/list': ['Discover Tools in this Galaxy', 'bedtools BAM to BED'],
   '/tools/list/ontologies': ['EDAM Ontologies', 'No ontologies found'],
   // The page has only a description of the tools for search engines.
   '/tools/json': { shows: ['"SoftwareApplication"', 'Concatenate datasets'], within: '#schema-json' },
-  '/tools/editor': ['Tool Editor', 'class: GalaxyUserTool'],
+  '/tools/editor': { shows: ['Tool Editor', 'class: GalaxyUserTool'], act: requireHiddenAssistant },
   '/tools/editor/{customTool}': ['name: Greeting', 'echo hello'],
   '/tool_landings/{toolLanding}': { shows: ['Concatenate datasets', 'Run Tool'], isLoaded: true },
   '/jobs/{job}/view': ['Galaxy Tool ID cat1', 'Job State ok', 'table of ada'],
@@ -91,6 +98,13 @@ const WORKFLOW_PAGES: PageTable = {
   '/workflows/list_published': ['Phage workflow ada'],
   '/workflows/create': ['Create workflow', 'Workflow annotation'],
   '/workflows/edit?id={workflow}': ['Phage workflow', '1: table of genes', '2: Concatenate datasets'],
+  '/workflows/edit?id={ranWorkflow}': {
+    async act(page) {
+      await page.click('#activity-workflow-editor-report');
+      await requireHiddenAssistant(page);
+    },
+    shows: ['Workflow Execution Report'],
+  },
   '/workflows/export?id={workflow}': ['/u/ada/w/phage-workflow/json', 'Download Workflow'],
   '/workflows/sharing?id={workflow}': ['accessible via link and published', '/u/ada/w/phage-workflow'],
   '/workflows/import': ['Upload file', 'Fetch URL', 'Dockstore'],
@@ -107,6 +121,7 @@ const WORKFLOW_PAGES: PageTable = {
   [`${INVOCATION}/inputs`]: ['table 1: table of ada'],
   [`${INVOCATION}/outputs`]: ['No steps were checked to mark their outputs'],
   [`${INVOCATION}/report`]: ['Workflow Execution Report: workflow of ada', 'Step 2: Concatenate datasets'],
+  [`${INVOCATION}/reports`]: ['Back to Runtime Report'],
   [`${INVOCATION}/export`]: ['Invocation Export Wizard', 'BioCompute'],
   [`${INVOCATION}/metrics`]: ['Aggregate Runtime Time (in Seconds)'],
   // This page switches the current history, so it comes after all others.
