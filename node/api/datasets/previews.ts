@@ -40,10 +40,11 @@ export async function sendTextPreview(
   const table =
     isBrowserNavigation(request) && cut !== 'damage' && renderTablePreview(text, cut === 'limit', open.facts);
   if (table) return sendPage(reply, open, table.isWhole ? '' : describeCut(open, { text, cut: 'limit' }), table.html);
-  // The web client ignores the header, so the page itself says that it is incomplete.
+  // The web client shows the header's limit above its frame. Anywhere else, the page says that it is incomplete.
+  const isExplained = cut === 'limit' && request.headers['sec-fetch-dest'] === 'iframe';
   if (cut === undefined || !isBrowserNavigation(request)) return reply.type(PLAIN_TEXT).send(text);
   // A parser drops the first line feed in `<pre>`.
-  return sendPage(reply, open, describeCut(open, preview), `<pre>\n${escapeHtml(text)}</pre>`);
+  return sendPage(reply, open, isExplained ? '' : describeCut(open, preview), `<pre>\n${escapeHtml(text)}</pre>`);
 }
 
 /** Sends a page that shows a TIFF image, or says why it cannot. The caller sets the sandbox headers. */

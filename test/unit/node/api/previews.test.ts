@@ -41,10 +41,10 @@ async function store(extension: string, bytes: string | Buffer): Promise<string>
   return submitted?.outputs.out ?? '';
 }
 
-function openInBrowser(path: string, { account } = ana) {
+function openInBrowser(path: string, { account } = ana, headers = IN_FRAME) {
   const browser = api.browser();
   browser.cookies.set('galaxysession', api.core.accounts.sessions.issue(account).token);
-  return browser.get(path, IN_FRAME);
+  return browser.get(path, headers);
 }
 
 async function eye(extension: string, bytes: string | Buffer) {
@@ -89,12 +89,18 @@ it.each([
   ['fasta.gz', repeat(gzipSync(Buffer.alloc(2_000_000, 'a')), 1000)],
   ['fasta.bz2', BZIP2_BOMB],
 ])('shows the first megabyte of a large %s file, and says so', async (extension, bytes) => {
-  const { text } = await eye(extension, bytes);
-  expect([text.includes('only its start is shown'), /<pre>\n(a*)<\/pre>/.exec(text)?.[1]?.length]).toEqual([true, 1e6]);
+  const { text, headers } = await eye(extension, bytes);
+  expect([headers['x-content-truncated'], /<pre>\n(a*)<\/pre>/.exec(text)?.[1]?.length]).toEqual(['1000000', 1e6]);
+  expect(text).not.toContain('only its start is shown');
+});
+
+it('says in the page itself that it shows only the start, if it is outside the client', async () => {
+  const path = `/datasets/${await store('txt', Buffer.alloc(1_000_001, 'a'))}/display/?preview=True`;
+  expect((await openInBrowser(path, ana, { 'sec-fetch-dest': 'document' })).text).toContain('only its start is shown');
 });
 
 it('stops at a long series of empty bzip2 streams', async () => {
-  expect((await eye('fasta.bz2', repeat(BZIP2_EMPTY, 100_000))).text).toContain('only its start is shown');
+  expect((await eye('fasta.bz2', repeat(BZIP2_EMPTY, 100_000))).headers).toHaveProperty('x-content-truncated');
 });
 
 it('says what cannot be shown, and keeps markup as text', async () => {
