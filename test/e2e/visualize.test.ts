@@ -134,9 +134,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  // IGV requests genomes from its own servers, which the Content Security Policy blocks when the history has the
-  // sequence.
-  await browser?.close(/^connect-src https:.* in .*\/igv\/(show|saved)/);
+  await browser?.close();
   await killAllPrograms();
   scratch.remove();
 });
@@ -161,6 +159,19 @@ describe('"Visualize"', () => {
       expect(browser.unexpected().filter((problem) => /may not request|failed response/.test(problem))).toEqual([]);
     });
   }
+
+  it('shows a sequence with one of NCBI’s older names in IGV, without an error', async () => {
+    const name = 'gi|9626243|ref|NC_001416.1|';
+    const { id } = await ada.paste(history, `>${name}\n${'ACGT'.repeat(50)}\n`, { name: 'old', ext: 'fasta' });
+    await ada.waitForDataset(id);
+    browser.problems.length = 0;
+    await go(`/visualizations/display?visualization=igv&dataset_id=${id}`);
+    await getFrame()
+      .locator('.igv-chromosome-select-widget-container option', { hasText: name })
+      .waitFor({ state: 'attached' });
+    await ada.api(`/api/datasets/${id}`, { method: 'DELETE' });
+    expect(browser.unexpected()).toEqual([]);
+  });
 
   it('lays out a network without positions, and offers no clustering of a heatmap', async () => {
     await display('cytoscape');

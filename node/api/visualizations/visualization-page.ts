@@ -33,6 +33,7 @@ const OPEN = buildContentSecurityPolicy({ ...DIRECTIVES, 'connect-src': '* data:
 const CLOSED = buildContentSecurityPolicy({ ...DIRECTIVES, 'connect-src': "'self' data: blob:" });
 const STARTER_PATH = '/static/galaxy-node/visualization-page.js';
 const SANITIZER = '<script src="/static/galaxy-node/sanitize.js"></script>';
+const GENOME_BROWSER_FIXES = '<script src="/static/galaxy-node/genome-browser.js"></script>';
 
 /** CSS selectors to hide, by plugin. The heatmap's "Cluster Data" button needs an R tool that is not bundled. */
 const HIDDEN: Readonly<Record<string, string>> = { heatmap: '#app .h-screen > button.absolute' };
@@ -63,7 +64,7 @@ export function sendVisualization(
   return send(
     reply,
     { title: shown.title, isClosed },
-    SANITIZER + style,
+    SANITIZER + (isClosed ? GENOME_BROWSER_FIXES : '') + style,
     `<div id="app" data-incoming="${data}"></div>${script}`,
   );
 }
