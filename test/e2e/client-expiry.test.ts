@@ -59,16 +59,12 @@ it.skipIf(lacksBrowser)('one click keeps a history, and one restores it after a 
   await page.goto(`${url}/user/notifications`);
   await page.getByText(`${NAME}: Restore`).waitFor();
   await browser.screenshot('notification');
-  const [opened] = await Promise.all([
-    browser.context.waitForEvent('page'),
-    page.getByRole('link', { name: 'Restore' }).click(),
-  ]);
-  await opened.getByRole('heading', { name: 'Your history is kept' }).waitFor();
-  await browser.screenshot('restored', opened);
+  await page.getByRole('link', { name: 'Restore' }).click();
+  await page.getByRole('heading', { name: 'Your history is kept' }).waitFor();
+  await browser.screenshot('restored');
   expect(await isListed()).toBe(true);
 
   // The link of an e-mail leads through the sign-in page.
-  await opened.close();
   await page.goto('about:blank');
   await browser.context.clearCookies();
   await page.goto(`${url}/cleanup/keep/${id}`);

@@ -191,9 +191,9 @@ itWithPrograms('samtools', 'bcftools')(
     await una.api(`/api/histories/${history}/unpublish`, { method: 'PUT', json: {} });
     await eventually('the link is rejected', async () => (await status(shared)) === 403);
 
-    const forge = (path: string) => una.fetch(path, { headers: { 'sec-fetch-site': 'cross-site' } });
-    const forged = await forge(String((await forge(`/display_applications/${bam}/unknown/main`)).headers.location));
-    expect(String(forged.body)).toContain('Another website');
+    const headers = { 'sec-fetch-site': 'cross-site' };
+    for (const prefix of ['/display_application', '/display_applications'])
+      expect(String((await una.fetch(`${prefix}/${bam}/unknown/main`, { headers })).body)).toContain('Another website');
     await una.api(`/api/datasets/${vcf}`, { method: 'DELETE' });
     expect(await status(calls)).toBe(403);
   },

@@ -4,7 +4,7 @@
  */
 
 import type { components } from '@galaxyproject/galaxy-api-client';
-import type { FastifyRequest } from 'fastify';
+import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
@@ -83,48 +83,39 @@ export const displayApplicationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => 
     },
   );
 
-  app.get(
-    '/display_application/:dataset_id/:app_name/:link_name',
-    reads({ ...UNCOMPRESSED, ids: { app_name: null, link_name: null } }),
-    async (request, reply) => {
-      reply.header('cache-control', 'no-store');
-      const link = { url: toSafeRedirectPath(request.url), text: 'Open the viewer' };
-      const show = (page: InterstitialPage) =>
-        reply
-          .type('text/html; charset=utf-8')
-          .header('x-frame-options', 'SAMEORIGIN')
-          .send(renderInterstitialPage(page));
-      // Another website must not be able to send the user's data to a viewer by linking to this page.
-      if (['cross-site', 'same-site'].includes(String(request.headers['sec-fetch-site']))) {
-        return show({
-          title: 'Send a dataset to a viewer?',
-          text: ['Another website has asked to open one of your datasets in an external viewer.'],
-          link,
-        });
-      }
-      try {
-        const url = await createLink(deps, request, request.params);
-        return url
-          ? reply.redirect(url)
-          : show({ title: 'Preparing the dataset', text: [PREPARING], link, retrySeconds: POLL_SECONDS });
-      } catch (error) {
-        if (!isPageLoad(request) || !isDomainError(error) || error.kind === 'moved') throw error;
-        reply.code(toGalaxyErrorResponse(error).status);
-        return show({
-          title: 'The viewer cannot be opened',
-          text: [describeError(error)],
-          link: { url: '/', text: 'Back to Galaxy' },
-        });
-      }
-    },
-  );
-
-  // The client's page at this address opens the viewer unasked, so a link from outside must pass the check above.
-  app.get(
-    '/display_applications/:dataset_id/:app_name/:link_name',
-    reads({ ids: { dataset_id: null, app_name: null, link_name: null } }),
-    (request, reply) => reply.redirect(request.url.replace(/^\/[^/]+/, '/display_application')),
-  );
+  const openViewer = async (request: FastifyRequest, reply: FastifyReply) => {
+    reply.header('cache-control', 'no-store');
+    const link = { url: toSafeRedirectPath(request.url), text: 'Open the viewer' };
+    const show = (page: InterstitialPage) =>
+      reply.type('text/html; charset=utf-8').header('x-frame-options', 'SAMEORIGIN').send(renderInterstitialPage(page));
+    // Another website must not be able to send the user's data to a viewer by linking to this page.
+    if (['cross-site', 'same-site'].includes(String(request.headers['sec-fetch-site']))) {
+      return show({
+        title: 'Send a dataset to a viewer?',
+        text: ['Another website has asked to open one of your datasets in an external viewer.'],
+        link,
+      });
+    }
+    try {
+      const url = await createLink(deps, request, request.params);
+      return url
+        ? reply.redirect(url)
+        : show({ title: 'Preparing the dataset', text: [PREPARING], link, retrySeconds: POLL_SECONDS });
+    } catch (error) {
+      if (!isPageLoad(request) || !isDomainError(error) || error.kind === 'moved') throw error;
+      reply.code(toGalaxyErrorResponse(error).status);
+      return show({
+        title: 'The viewer cannot be opened',
+        text: [describeError(error)],
+        link: { url: '/', text: 'Back to Galaxy' },
+      });
+    }
+  };
+  // The second is the address of the client's own page, which would open the viewer for any site that links to it.
+  for (const prefix of ['/display_application', '/display_applications']) {
+    const rules = reads({ ...UNCOMPRESSED, ids: { app_name: null, link_name: null } });
+    app.get(`${prefix}/:dataset_id/:app_name/:link_name`, rules, openViewer);
+  }
 
   app.route({
     method: ['GET', 'HEAD', 'OPTIONS'],

@@ -154,6 +154,8 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
         wanted,
         (isNamed && !isScript) || needsDetailsForClient(item, recent),
       );
+      // The client offers to purge or restore a selection only if one of its items says that it is not purged.
+      if (page !== undefined && item.kind === 'collection') return { purged: false, ...response };
       // A summary erases the client's other fields. When `file_ext` returns, the dataset's open form is reset.
       if (page !== undefined && item.kind === 'dataset')
         return { file_ext: escapeActiveMarkup(item.extension), ...response };

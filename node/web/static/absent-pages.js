@@ -66,6 +66,12 @@
     };
   }
 
+  /** The client gives its router every link of a notification, also one to a page that only the node knows. */
+  function askNode(to, _from, next) {
+    if (to.path === location.pathname) next();
+    else location.assign(to.fullPath);
+  }
+
   /** An export is built during its download, and need have no job. The page would ask for one at once. */
   function omitExportJob() {
     if (this.$props?.historyExport) this.$options.components.JobInformation = { render: (create) => create() };
@@ -83,6 +89,7 @@
     }
     // The first page has been rendered already.
     for (const { instances } of $router.currentRoute.matched) instances.default?.$forceUpdate();
-    $router.addRoute({ path: '*', component: { render: (create) => renderNotice(create, UNKNOWN_ADDRESS) } });
+    const component = { render: (create) => renderNotice(create, UNKNOWN_ADDRESS) };
+    $router.addRoute({ path: '*', component, beforeEnter: askNode });
   });
 })();
