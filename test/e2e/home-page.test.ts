@@ -154,7 +154,7 @@ it('the workflow opens in the editor without a complaint, and runs again from it
   await page.getByText('Read counts').first().waitFor();
   await browser.screenshot('form');
   await page.click('#run-workflow');
-  await page.getByRole('link', { name: 'Report' }).click();
+  await page.getByRole('link', { name: 'Report', exact: true }).click();
   await expectRightChart();
 });
 

@@ -255,7 +255,7 @@ itWithPrograms('chromium')(
     const imported = page.waitForResponse(
       (one) => one.url().endsWith('/api/workflows') && one.request().method() === 'POST',
     );
-    await page.locator('.workflow-import').click();
+    await page.locator('.go-next-btn', { hasText: 'Import' }).click();
     expect(await (await imported).json()).toMatchObject({ status: 'success' });
 
     const site = await startTestWebServer(

@@ -81,7 +81,7 @@ describe('a node without the tools of the tutorials', () => {
     const { id } = await ada.visitor.importWorkflow({ name: 'Lesson', steps });
     const both = /devteam\/fastqc\. The bundled tool "FastQC".*bgruening\/text_processing\. The bundled tool "Sort"/s;
     expect(await readAdvice(`/workflows/run?id=${id}`, 'run')).toMatch(both);
-    expect(await readAdvice(`/workflows/edit?id=${id}`, 'editor', '.state-upgrade-modal')).toMatch(both);
+    expect(await readAdvice(`/workflows/edit?id=${id}`, 'editor', 'dialog[open]')).toMatch(both);
   });
 
   it('names the repository of a short id, and keeps the status and code for scripts', async () => {

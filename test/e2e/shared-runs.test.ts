@@ -32,7 +32,6 @@ const WORKFLOW = {
   },
   report: { markdown: '# Copies\n```galaxy\njob_parameters(step="copy")\n```\n```galaxy\ninvocation_outputs()\n```\n' },
 };
-const EXPECTED = [{ matches: /ERR_NAME_NOT_RESOLVED/, because: 'the export wizard shows logos from other hosts' }];
 /** A text that each tab shows once it has loaded. */
 const TABS = {
   Steps: 'Step 4',
@@ -80,7 +79,7 @@ afterAll(async () => {
 /** Goes through the wizard of the open Export tab, and returns the downloaded file. */
 async function exportRun(type: string): Promise<Buffer> {
   const { page } = browser;
-  await page.click(`[data-invocation-export-type="${type}"]`);
+  await page.click(`[data-export-format="${type}"]`);
   for (const _ of ['format', 'destination']) await page.getByRole('button', { name: 'Next' }).click();
   const [download] = await Promise.all([
     page.waitForEvent('download'),
@@ -95,13 +94,15 @@ async function openTab(title: string): Promise<void> {
 
 it('the owner downloads a run in each format', async () => {
   await browser.page.goto(`${url}/workflows/invocations/${ids.run}/export`);
-  const crate = await readZipTexts(await exportRun('ro-crate'));
+  const crate = await readZipTexts(await exportRun('rocrate.zip'));
   await browser.screenshot('export');
   expect(Object.keys(crate)).toEqual(expect.arrayContaining(['ro-crate-metadata.json', 'workflows/Copy samples.ga']));
   expect(Object.values(crate)).toContain('liver\t1\n');
-  expect(JSON.parse(String(await exportRun('bco')))).toMatchObject({ description_domain: { platform: ['Galaxy'] } });
-  expect(String(gunzipSync(await exportRun('default-file')))).toContain('invocation_attrs.txt');
-  expect(browser.unexpected(EXPECTED)).toEqual([]);
+  expect(JSON.parse(String(await exportRun('bco.json')))).toMatchObject({
+    description_domain: { platform: ['Galaxy'] },
+  });
+  expect(String(gunzipSync(await exportRun('tgz')))).toContain('invocation_attrs.txt');
+  expect(browser.unexpected()).toEqual([]);
 });
 
 it('the owner changes the datatype of a selection and of a collection', async () => {
@@ -136,7 +137,7 @@ it('the owner changes the datatype of a selection and of a collection', async ()
   await browser.screenshot('selection-datatype');
   await page.locator('dialog[open]').getByRole('button', { name: 'Ok' }).click();
   await hasType(ids.notes, 'tsv');
-  expect(browser.unexpected(EXPECTED)).toEqual([]);
+  expect(browser.unexpected()).toEqual([]);
 });
 
 it('a visitor and a colleague read every tab of a shared run, but not its restricted datasets', async () => {
@@ -163,11 +164,11 @@ it('a visitor and a colleague read every tab of a shared run, but not its restri
       await browser.screenshot(`${reader}-${tab.toLowerCase()}`);
     }
     await openTab('Export');
-    expect(Object.values(await readZipTexts(await exportRun('ro-crate')))).toContain('liver\t1\n');
+    expect(Object.values(await readZipTexts(await exportRun('rocrate.zip')))).toContain('liver\t1\n');
     const { steps } = await ada.api<{ steps: { subworkflow_invocation_id: string }[] }>(`/api/invocations/${ids.run}`);
     await page.goto(`${url}/workflows/invocations/${steps.at(-1)?.subworkflow_invocation_id}`);
     await page.locator('.workflow-node', { hasText: 'join' }).getByText('1 job successful').waitFor();
     expect((await context.request.get(`${url}/api/datasets/${ids.patients}/display`)).status()).toBe(403);
-    expect(browser.unexpected(EXPECTED)).toEqual([]);
+    expect(browser.unexpected()).toEqual([]);
   }
 });

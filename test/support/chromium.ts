@@ -39,6 +39,11 @@ export interface ExpectedPageProblem {
   because: string;
 }
 
+const EXTERNAL_IMAGES: ExpectedPageProblem = {
+  matches: /ERR_NAME_NOT_RESOLVED GET https:\/\/(secure\.gravatar\.com|www\.(research|biocompute)object\.org)\//,
+  because: 'the client shows portraits and logos from other servers, which the browser cannot reach',
+};
+
 export class TestBrowser {
   readonly problems: PageProblem[] = [];
   /** Descriptions of the resources that the Content-Security-Policy blocked. */
@@ -118,7 +123,7 @@ export class TestBrowser {
   unexpected(expected: readonly ExpectedPageProblem[] = []): string[] {
     return this.problems
       .map(({ kind, what }) => `${kind}: ${what}`)
-      .filter((line) => !expected.some(({ matches }) => matches.test(line)));
+      .filter((line) => ![EXTERNAL_IMAGES, ...expected].some(({ matches }) => matches.test(line)));
   }
 
   /** Runs `act`, and resolves with the page's next response that matches the path and method. */

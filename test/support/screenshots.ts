@@ -16,7 +16,6 @@ import { eventually } from '../../bin/demo/waits.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { PAGE_WAIT_MS, TestBrowser } from './chromium.js';
-import { findHomePage } from './home-page.js';
 import { killAllPrograms, scratchFolder } from './processes.js';
 
 const ADMIN = { email: 'grace@example.org', username: 'grace', password: DEMO_ACCOUNT.password, admin: true };
@@ -88,10 +87,9 @@ async function photographGuide(scene: DemoContext, page: Page): Promise<void> {
   await savePicture(page, 'guide-result');
 
   await scene.untilSafe('uppsala');
-  await page.goto(visitor.base);
+  await page.click('#masthead #node-status');
   await waitForFramedText(page, 'All of it is safe');
   await historyItem(page, 3).waitFor();
-  await findHomePage(page).getByText('All of it is safe').scrollIntoViewIfNeeded();
   await savePicture(page, 'guide-home');
   await visitor.api(`/history/set_as_current?id=${scene.history}`);
 }

@@ -151,6 +151,12 @@ const DOCUMENT_PAGES: PageTable = {
 
 const ACCOUNT_PAGES: PageTable = {
   '/user': ['ada@example.org', 'Manage Information', 'Change Password'],
+  '/user?deletion': {
+    act: (page) => page.locator('#center').getByText('Delete Account').first().click(),
+    within: '#modal-user-deletion',
+    shows: ['until then an administrator can restore the account'],
+    lacks: [/permanently/i],
+  },
   '/user/information': ['ada@example.org', 'Public name'],
   '/user/password': ['Current password', 'New password'],
   '/user/permissions': ['Make new datasets private'],

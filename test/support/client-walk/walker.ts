@@ -5,7 +5,7 @@
 
 import type { Frame, Page, Request } from 'playwright-core';
 import { EVENT_STREAM_PATH } from '../../../protocol/runtime/http/change-waits.js';
-import { type ExpectedPageProblem, PAGE_WAIT_MS, TestBrowser } from '../chromium.js';
+import { PAGE_WAIT_MS, TestBrowser } from '../chromium.js';
 import { HANG_MS } from '../deadlines.js';
 import { eventually, getTestPassword } from '../stand-alone.js';
 import type { ClientRoute } from './coverage.js';
@@ -45,10 +45,6 @@ const STOP_ANIMATIONS = `{
 const SPINNERS = '.loading-span, .fa-spin, .spinner-border';
 /** Texts that reveal a value that the client did not expect. */
 const RAW_VALUES = /\[object Object\]|\bundefined\b|\bNaN\b|Invalid Date|Request failed with status/;
-const EXTERNAL_IMAGES: ExpectedPageProblem = {
-  matches: /ERR_NAME_NOT_RESOLVED GET https:\/\/(secure\.gravatar\.com|www\.(research|biocompute)object\.org)\//,
-  because: 'the client shows portraits and logos from other servers, which the browser cannot reach',
-};
 /** The time after which missing content counts as a failure. Shorten it while you write expectations. */
 const CONTENT_WAIT_MS = Number(process.env.GALAXY_TEST_CONTENT_MS ?? HANG_MS);
 
@@ -134,7 +130,7 @@ export class ClientWalker {
       else await this.navigate(path);
       await act?.(this.page);
       await this.waitForContent(expectation);
-      const problems = this.browser.unexpected([EXTERNAL_IMAGES]);
+      const problems = this.browser.unexpected();
       if (problems.length > 0) throw new Error(`${path} has problems:\n${[...new Set(problems)].join('\n')}`);
     } catch (error) {
       await this.saveScreenshot(name).catch(() => {});
