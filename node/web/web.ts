@@ -264,10 +264,13 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
           return html(reply, renderWelcomePage(deps.identity, data?.paragraphs, sitePage, home, viewer));
         });
       }
-      // Not public, so that a node which proxies for a home of 0.6.0 passes the request on.
+      // The parts that a page of 0.6.0 loads on demand. Not public, so that a proxying node passes the request on.
       const asPart = { config: { changesState: false, ids: { part: null } } };
       app.get('/static/dist/:part(^\\w+).bundled.js', asPart, (_request, reply) =>
         reply.header('cache-control', 'no-store').sendFile('previous-client.js', own),
+      );
+      app.get('/static/dist/monaco.css', asPage, (_request, reply) =>
+        reply.header('cache-control', 'no-store').type('text/css').send(''),
       );
       app.get('/api/webhooks', asPage, async () => WEBHOOKS);
       app.get(`/api/plugins/${STATUS_PLUGIN.name}`, asPage, async () => STATUS_PLUGIN);

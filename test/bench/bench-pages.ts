@@ -1,4 +1,4 @@
-/** Compares the cost and speed of the web client's pages through the coordinator with those of 0.5.0. */
+/** Compares the cost and speed of the web client's pages through the coordinator with those of 0.6.0. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ import { measureBrowser } from './pages/visits.js';
 import { type BenchResultRow, BenchResults } from './rows.js';
 
 export const PAGES_BENCH_PARTS = ['browser', 'crowd'] as const;
-const RELEASE = '0.5.0';
+const RELEASE = '0.6.0';
 const CURRENT = 'this version';
 
 export interface PagesBenchOptions {
@@ -33,7 +33,7 @@ export async function benchPages(options: PagesBenchOptions): Promise<BenchResul
       const rows = await (part === 'browser'
         ? measureBehindLink(packageFolder, options)
         : withNetwork(packageFolder, [], (network) =>
-            measureCrowd(network, { ...options, waits: version === CURRENT }),
+            measureCrowd(network, { ...options, hasStream: version === CURRENT }),
           ));
       for (const row of rows) results.add({ ...row, case: version });
     }

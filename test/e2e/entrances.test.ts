@@ -191,6 +191,20 @@ itWithPrograms('curl')('redirects curl only on request, and never with a key in 
   }),
 );
 
+it('keeps an event stream open through each machine, and passes its events on at once', async () => {
+  await atEachMachine(async () => {
+    const response = await fetch(`${name.url}/api/events/stream`, { headers: { 'x-api-key': key } });
+    let text = '';
+    let added: string | undefined;
+    for await (const part of response.body!.pipeThrough(new TextDecoderStream())) {
+      text += part;
+      added ??= (await ada.api<{ id: string }>('/api/histories', { method: 'POST', json: { name: 'new' } })).id;
+      if (text.includes(added)) break;
+    }
+    expect(text).toContain(added);
+  });
+});
+
 it('accepts the chunks of one resumable upload at different machines', async () => {
   const headers = { 'x-api-key': key, 'tus-resumable': '1.0.0' };
   const created = await fetch(`${name.url}/api/upload/resumable_upload`, {

@@ -87,9 +87,9 @@ it('a waiting page neither delays a move of its account nor misses it', async ()
 });
 
 it('the view of several histories follows one that a user of another node has shared', async () => {
-  const { id } = await ada.visitor.whoAmI();
-  await bob.visitor.api(`/api/histories/${bob.history}/share_with_users`, { method: 'PUT', json: { user_ids: [id] } });
-  await eventually('it is shared', () => ada.visitor.api(`/api/histories/${bob.history}`));
+  const json = { user_ids: ['ada@example.org'], share_option: 'make_accessible_to_shared' };
+  const shared = await bob.visitor.api(`/api/histories/${bob.history}/share_with_users`, { method: 'PUT', json });
+  expect(shared).toMatchObject({ errors: [], users_shared_with: [{}] });
   const page = await browser.context.newPage();
   await page.goto(`${network.networkUrl}/histories/view_multiple`);
   await untilConnected(page);

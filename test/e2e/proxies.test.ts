@@ -107,7 +107,7 @@ itWithEachProxy('%s in front of a %s forwards headers and streams', async (proxy
   const outgoing = request({
     ...front,
     method: 'PATCH',
-    headers: { host: domain, 'x-forwarded-host': 'other.example' },
+    headers: { host: domain, 'x-forwarded-host': 'other.example', 'accept-encoding': 'gzip' },
   });
   outgoing.write('first');
   const [received, reply] = (await next(backend, 'request')) as [IncomingMessage, ServerResponse];
@@ -124,7 +124,7 @@ itWithEachProxy('%s in front of a %s forwards headers and streams', async (proxy
   expect(String(await next(received, 'data'))).toBe('first');
   outgoing.end();
   await next(received, 'end');
-  reply.write('early');
+  reply.setHeader('content-type', 'text/event-stream').write('early');
   const [response] = (await next(outgoing, 'response')) as [IncomingMessage];
   expect(String(await next(response, 'data'))).toBe('early');
   reply.end();

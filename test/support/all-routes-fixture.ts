@@ -95,7 +95,9 @@ export interface AllRoutesFixture extends StandaloneTestNode {
 
 export async function startAllRoutesFixture(options: StandaloneTestNodeOptions): Promise<AllRoutesFixture> {
   const node = await startStandaloneTestNode(options);
-  const served = [...listServedEndpoints(), ...NODE_ONLY_PATHS.map((path) => ({ method: 'GET', path }))];
+  // The event stream's response does not end. events.test.ts checks it.
+  const finite = listServedEndpoints().filter(({ path }) => path !== '/api/events/stream');
+  const served = [...finite, ...NODE_ONLY_PATHS.map((path) => ({ method: 'GET', path }))];
   const newPerson: AllRoutesFixture['newPerson'] = (name, rights) =>
     createApiFixtureUser({ ...options, url: node.url }, name, rights);
   return { ...node, served, newPerson };

@@ -162,7 +162,7 @@ export function addGrowthBenchmarks(program: Command): void {
     });
 
   addBenchmark(program, 'pages')
-    .description("Compare a second visit, a job's display and many open pages at the network's address with 0.5.0.")
+    .description("Compare visits, a job's display and many open pages at the network's address with 0.6.0.")
     .addOption(new Option('--only <parts...>', 'run only these parts').choices(PAGES_BENCH_PARTS))
     .option('--pages <count>', 'open pages in the crowd', parseCountUpTo(2000), 1000)
     .addHelpText('after', '\nExample:\n  npm run bench -- pages --only crowd --pages 200')

@@ -1,19 +1,18 @@
-/** Measures the coordinator's main thread while many users have a page open at the network's address. */
+/** Measures the main threads of the coordinator and the node while many users have a page open at the network's address. */
 import { setMaxListeners } from 'node:events';
 import { Agent } from 'node:http';
 import type { DemoNetwork } from '../../../bin/demo/network.js';
-import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { getThreadCpuMs } from '../process-tree.js';
 import type { BenchResultRow } from '../rows.js';
 import { sum } from '../thousand/summary.js';
-import { OpenPage } from './open-page.js';
+import { OpenPage, PageUser } from './open-page.js';
 
 export interface CrowdOptions {
   pages: number;
   runs: number;
-  /** Whether the pages wait for changes, instead of polling. */
-  waits: boolean;
+  /** Whether the pages read the event stream. */
+  hasStream: boolean;
   say: (line: string) => void;
   signal: AbortSignal;
 }
@@ -34,10 +33,11 @@ export async function measureCrowd(
   const closing = new AbortController();
   const signal = AbortSignal.any([options.signal, closing.signal]);
   setMaxListeners(0, signal);
-  const pid = network.coordinatorReady.pid;
+  const readCpuMs = ({ pid }: { pid: number }) => getThreadCpuMs(pid).get(pid) ?? Number.NaN;
   const measure = async (pages: OpenPage[]) => {
     const read = () => ({
-      cpu: getThreadCpuMs(pid).get(pid) ?? Number.NaN,
+      coordinator: readCpuMs(network.coordinatorReady),
+      node: readCpuMs(network.node('uppsala').ready),
       requests: sum(pages.map(({ requests }) => requests)),
       changes: sum(pages.map(({ changes }) => changes)),
     });
@@ -49,7 +49,8 @@ export async function measureCrowd(
       await sleep(systemClock, RUN_SECONDS * 1000, signal);
       const rate = (name: keyof typeof before) => (read()[name] - before[name]) / RUN_SECONDS;
       rows.push(
-        { metric: 'coordinator_main_thread', value: rate('cpu'), unit: 'ms/s' },
+        { metric: 'coordinator_main_thread', value: rate('coordinator'), unit: 'ms/s' },
+        { metric: 'node_main_thread', value: rate('node'), unit: 'ms/s' },
         { metric: 'page_requests', value: rate('requests'), unit: '/s' },
         { metric: 'changes_fetched', value: rate('changes'), unit: '/s' },
       );
@@ -58,7 +59,7 @@ export async function measureCrowd(
   };
   try {
     say(`signing up ${agents.length} users`);
-    const pages = (await signUpUsers(network.networkUrl, agents)).map((user) => new OpenPage(user, options.waits));
+    const pages = (await signUpUsers(network.networkUrl, agents)).map((user) => new OpenPage(user, options.hasStream));
     const changing = pages.slice(0, Math.ceil(pages.length * CHANGING_SHARE));
     const load = Promise.all([
       ...pages.map((page, index) => page.run(index / pages.length, signal)),
@@ -72,10 +73,10 @@ export async function measureCrowd(
   }
 }
 
-async function signUpUsers(url: string, agents: readonly Agent[]): Promise<SimulatedUser[]> {
+async function signUpUsers(url: string, agents: readonly Agent[]): Promise<PageUser[]> {
   // Sign-ups are limited for each address.
   const users = agents.map(
-    (agent, index) => new SimulatedUser(url, { agent, from: `127.6.${index >> 7}.${(index & 127) + 1}` }),
+    (agent, index) => new PageUser(url, { agent, from: `127.6.${index >> 7}.${(index & 127) + 1}` }),
   );
   const queue = users.entries();
   const signUp = async () => {

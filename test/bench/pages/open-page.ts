@@ -1,10 +1,21 @@
 /** Sends the requests of an open page, as the part `browser` of the benchmark sees Chromium send them. */
-import type { SimulatedUser } from '../../../bin/demo/simulated-user.js';
+import { createInterface } from 'node:readline';
+import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 
-const POLL_MS = 3000;
-const NOTIFICATIONS_MS = 30_000;
 const WAIT_SECONDS = 45;
+const STREAM_MS_MAX = 3_600_000;
+const FROM_PAGE = { 'sec-fetch-site': 'same-origin' };
+
+export class PageUser extends SimulatedUser {
+  /** Returns the lines of one event stream. */
+  async readEvents(): Promise<AsyncIterable<string>> {
+    const url = new URL('/api/events/stream', this.base);
+    const lines = createInterface(await this.stream(url, 'GET', FROM_PAGE, undefined, STREAM_MS_MAX));
+    // The iterator keeps the lines that arrive before the caller reads them.
+    return lines[Symbol.asyncIterator]();
+  }
+}
 
 export class OpenPage {
   /** Number of changes that the page has fetched. */
@@ -15,27 +26,27 @@ export class OpenPage {
   private notices = '';
 
   constructor(
-    readonly user: SimulatedUser,
-    /** Whether the page has changes.js, which releases up to 0.5.0 lack. */
-    private readonly waits: boolean,
+    readonly user: PageUser,
+    /** Whether the page reads the event stream. A page of 0.6.0 waits for one change at a time. */
+    private readonly hasStream: boolean,
   ) {}
 
   /** Runs until the signal aborts. `phase`, from 0 to 1, spreads the pages' requests over time. */
   async run(phase: number, signal: AbortSignal): Promise<void> {
     try {
-      await Promise.all([this.watchHistory(phase, signal), this.waits || this.watchNotifications(phase, signal)]);
+      await sleep(systemClock, phase * WAIT_SECONDS * 1000, signal);
+      await this.poll();
+      while (!signal.aborted) await (this.hasStream ? this.followStream() : this.waitForChange());
     } catch (error) {
       if (!signal.aborted) throw error;
     }
   }
 
-  private async watchHistory(phase: number, signal: AbortSignal): Promise<void> {
-    await sleep(systemClock, phase * WAIT_SECONDS * 1000, signal);
-    await this.poll();
-    while (!signal.aborted) {
-      if (this.waits) await this.waitForChange();
-      else await sleep(systemClock, POLL_MS, signal);
-      await this.poll();
+  private async followStream(): Promise<void> {
+    this.requests += 1;
+    for await (const line of await this.user.readEvents()) {
+      if (line.startsWith('retry:')) throw new Error("a page's stream got no place");
+      if (line === 'event: history_update') await this.poll();
     }
   }
 
@@ -44,7 +55,7 @@ export class OpenPage {
       const path = `/history/wait_for_change?since=${this.since}&seconds=${WAIT_SECONDS}&notices=${this.notices}`;
       const { outcome, notices } = await this.get<{ outcome: string; notices: string }>(path);
       this.notices = notices;
-      if (outcome === 'changed') return;
+      if (outcome === 'changed') return this.poll();
       if (outcome !== 'unchanged') throw new Error(`a page's wait was ${outcome}`);
     }
   }
@@ -61,15 +72,8 @@ export class OpenPage {
     this.changes += 1;
   }
 
-  private async watchNotifications(phase: number, signal: AbortSignal): Promise<void> {
-    for (let pauseMs = phase * NOTIFICATIONS_MS; ; pauseMs = NOTIFICATIONS_MS) {
-      await sleep(systemClock, pauseMs, signal);
-      await this.get(`/api/notifications/status?since=${new Date().toISOString()}`);
-    }
-  }
-
   private get<T>(path: string): Promise<T> {
     this.requests += 1;
-    return this.user.api<T>(path, { headers: { referer: `${this.user.base}/`, 'sec-fetch-site': 'same-origin' } });
+    return this.user.api<T>(path, { headers: { referer: `${this.user.base}/`, ...FROM_PAGE } });
   }
 }

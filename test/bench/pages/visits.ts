@@ -1,4 +1,4 @@
-/** Measures in Chromium what a returning user's page costs, and how soon an open page shows a job's end. */
+/** Measures in Chromium what a first and a second visit cost, and how soon an open page shows a job's end. */
 import type { Page, Request } from 'playwright-core';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { TestBrowser } from '../../support/chromium.js';
@@ -15,6 +15,7 @@ const JOBS_PER_RUN = 7;
 /** The pause between jobs varies, so that they end at all phases of the client's polls. */
 const JOB_PAUSES_MS = { min: 7000, step: 430 };
 const IDLE_MS = 60_000;
+const SETTLE_MS = 5000;
 const ITEM = '#current-history-panel .content-item';
 
 export async function measureBrowser(
@@ -37,9 +38,12 @@ export async function measureBrowser(
   const browser = await TestBrowser.open('bench-pages');
   try {
     const { page } = browser;
+    link.bytes = 0;
     await browser.signIn(url, 'ada', getTestPassword('ada'));
     await page.locator(ITEM).first().waitFor();
-    const rows: Row[] = [];
+    // The client goes on loading after it has shown the history.
+    await sleep(systemClock, SETTLE_MS);
+    const rows: Row[] = [{ metric: 'first_visit_bytes', value: link.bytes / 1000, unit: 'kB' }];
     for (let run = 1; run <= runs; run++) {
       say(`run ${run}`);
       rows.push(...(await measureVisit(page, url, link)));

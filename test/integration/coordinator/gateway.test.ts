@@ -623,7 +623,7 @@ describe("the gateway at the network's address", () => {
   });
 
   it("caches the client's files, but never gives one node's to the users of another", async () => {
-    const path = '/static/dist/libs.bundled.js?v=1';
+    const path = '/static/dist/26.1.2/libs.bundled.js';
     for (const node of [near, far]) {
       node.onRequest = ({ url }, response) => {
         const cache = url?.includes('private') ? 'no-store' : 'public, max-age=60';
@@ -656,8 +656,8 @@ describe("the gateway at the network's address", () => {
     near.onRequest = ({ headers }, response) => 'x-galaxy-may-wait' in headers && held.push(response) > 0;
     onTestFinished(() => void delete near.onRequest);
     const headers = from('192.0.2.77');
-    const waits = Array.from({ length: 600 }, () =>
-      sendRequest(`${base}/history/wait_for_change?since=1`, { headers }),
+    const waits = Array.from({ length: 600 }, (_, index) =>
+      sendRequest(base + (index % 2 ? '/history/wait_for_change?since=1' : '/api/events/stream'), { headers }),
     );
     await eventually(() => held.length === waits.length);
     // Only the gateway can set the mark.

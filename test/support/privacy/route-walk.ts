@@ -13,6 +13,7 @@ const UNRELATED_ROUTES: Record<string, RegExp> = {
   'they act on the caller’s own account':
     / \/(api\/(node\/preferred|notifications\/preferences|users\/(current\/)?recalculate_disk_usage)|history\/(resume_paused_jobs|wait_for_change))$/,
   'they describe the caller': / \/(context|node\/mine)$/,
+  'they send no content, and the stream does not end; events.test.ts checks them': / \/api\/events\//,
   'they serve files of the product': / \/(static\/|plugins\/visualizations\/:name\/:folder\/)/,
   'they report the node’s totals': / \/(healthz|readyz|metrics|api\/node\/status)$/,
   'they convert any id': / \/api\/configuration\/(en|de)code\//,

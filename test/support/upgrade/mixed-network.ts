@@ -23,6 +23,8 @@ export interface MixedNetworkOptions {
   releases?: Record<string, Release>;
   /** The ids of the nodes that `found` starts. By default `uppsala` and `freiburg`. */
   nodes?: readonly string[];
+  /** Whether browsers are sent to the nodes' own addresses, which is the default. */
+  publicUrls?: boolean;
   /** Returns the options of a process, by name, as for `--set`. */
   settingsOf?(id: string): Record<string, unknown>;
 }
@@ -46,6 +48,7 @@ export class MixedNetwork {
       folder: options.folder,
       logLevel: 'info',
       port: 0,
+      publicUrls: options.publicUrls ?? true,
       nodeArguments: ['--set', CHEAP_HASHING_SETTING],
       packageOf: (id) => this.getPackageFolder(id),
     });
