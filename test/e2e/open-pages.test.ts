@@ -87,6 +87,7 @@ it('a waiting page neither delays a move of its account nor misses it', async ()
 });
 
 it('the view of several histories follows one that a user of another node has shared', async () => {
+  await bob.visitor.waitForDataset((await bob.visitor.paste(bob.history, 'an empty history cannot be shared\n')).id);
   const json = { user_ids: ['ada@example.org'], share_option: 'make_accessible_to_shared' };
   const shared = await bob.visitor.api(`/api/histories/${bob.history}/share_with_users`, { method: 'PUT', json });
   expect(shared).toMatchObject({ errors: [], users_shared_with: [{}] });

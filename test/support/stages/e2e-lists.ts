@@ -138,6 +138,7 @@ export const NETWORK_E2E_FILES = [
   'upgrade-features-040',
   'upgrade-features-050',
   'upgrade-large-account',
+  'upgrade-open-page',
   'upgrade-rights',
   'upgrade-rolling',
   'upgrade-rolling-coordinator-last',

@@ -410,6 +410,7 @@ const FOREGROUND_LOOPS = [
 const UNSUPERVISED_TIMERS = [
   'coordinator/dashboard/app/requests.ts',
   'coordinator/repository/forwarding.ts',
+  'node/api/http/active-requests.ts',
   'node/jobs/handler/handler.ts',
   'node/jobs/interactive/interactive-tools.ts',
   'node/network/homes/log-collector.ts',

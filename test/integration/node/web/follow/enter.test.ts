@@ -226,7 +226,7 @@ describe('the client page', () => {
     const { body } = await browser.get('/');
     const node = `"node":"${fixture.node.peerId}"`;
     expect(body).toContain(`window.galaxyNetwork={"url":"${FAKE_NETWORK_URL}","account":"${account}",${node}}`);
-    expect(body).toMatch(/data-parts="[^"]*\/follow\.js.*libs\.bundled\.js/);
+    expect(body).toMatch(/data-parts="[^"]* follow\.js.*libs\.bundled\.js/s);
     expect((await fixture.inject({ method: 'GET', url: '/static/galaxy-node/follow.js' })).body).toContain(
       'galaxyNetwork',
     );
