@@ -23,7 +23,7 @@ export const toText = (value: unknown): string => (typeof value === 'object' ? '
 /** The kind of an id in a path, by the segment before it. */
 const BY_SEGMENT: Kinds = {
   ...named('history', 'histories history'),
-  ...named(HDA, 'datasets dataset contents display_application'),
+  ...named(HDA, 'datasets dataset contents display_application display_applications'),
   ...named(HDCA, 'dataset_collections collection'),
   ...named('dataset_collection_element', 'dataset_collection_element'),
   ...named('job', 'jobs'),

@@ -7,6 +7,7 @@ const ITEM = '#current-history-panel .content-item[data-hid="{hid}"]';
 const PARAMETER = '[id="form-element-{parameter}"]';
 const UPLOAD_ROW = '#upload-row-{n}';
 const TOOL_SEARCH = '#toolbox-panel .search-query';
+const getDatasetTab = (tab: string) => `.dataset-view a.nav-link[href$="/${tab}"]`;
 
 /** The selector of each component. `{name}` stands for an argument. */
 const SELECTORS: ReadonlyMap<string, string> = new Map(
@@ -16,6 +17,9 @@ const SELECTORS: ReadonlyMap<string, string> = new Map(
     dataset_details: '#dataset-details',
     'dataset_details.deferred_source_uri': '.deferred-dataset-source-uri',
     'dataset_details.tool_parameters': '#tool-parameters',
+    'dataset_view.details_tab': getDatasetTab('details'),
+    'dataset_view.edit_tab': getDatasetTab('edit'),
+    'dataset_view.visualize_tab': getDatasetTab('visualize'),
     history_panel: '#current-history-panel',
     'history_panel.item': ITEM,
     'history_panel.item.datatype': `${ITEM} .datatype`,
@@ -55,6 +59,7 @@ const SELECTORS: ReadonlyMap<string, string> = new Map(
     'upload.start_button': '#regular #btn-start',
     'upload.title': `${UPLOAD_ROW} .upload-title`,
     'visualization.activity': '#activity-visualizations',
+    'visualization.matched_plugin': '#center [data-plugin-name="{id}"]',
     'workflows.activity': '#activity-workflows',
   }),
 );
