@@ -16,8 +16,8 @@ export interface ImportedServerAddresses {
 
 /** The first segments of the paths of a node, its web client and the coordinator. Any member can record a prefix. */
 const OWN_SEGMENTS = new Set(
-  `about admin api async authnz carbon_emissions_calculations collection custom_builds dataset datasets display_application
-  file_source_instances file_source_templates ga4gh galaxy-node healthz help histories history import interactivetool
+  `about admin api async authnz carbon_emissions_calculations collection context custom_builds dataset datasets display_application
+  display_applications file_source_instances file_source_templates ga4gh galaxy-node healthz help histories history import interactivetool
   interactivetool_entry_points jobs join libraries library login metrics network node object_store_instances operator page
   pages plugins published readyz register root rules static storage tool_landings tool_runner tools tours u upload user
   visualization visualizations welcome workflow workflow_landings workflows`.split(/\s+/),
