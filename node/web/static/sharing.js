@@ -1,6 +1,6 @@
 /**
- * Corrects two pages of Galaxy's client. A sharing link gets the network's address, which outlives this node, and the
- * dialog that deletes an account says what happens here.
+ * Corrects three pages of Galaxy's client. A sharing link gets the network's address, which outlives this node. The
+ * dialog that deletes an account says what happens here. An external viewer gets a dataset only after a click.
  */
 (() => {
   const DELETION_TEXT =
@@ -35,6 +35,13 @@
     correctLink();
     correctDeletionDialog();
   }).observe(document.body, { childList: true, characterData: true, subtree: true });
+
+  // Another site can lead to the viewer's page through the client's own redirects. The page also shows the link.
+  const { open } = window;
+  window.open = (...args) => {
+    const isUnasked = /^\/display_applications\//i.test(location.pathname) && !navigator.userActivation?.hasBeenActive;
+    return isUnasked ? null : open.apply(window, args);
+  };
 
   // Without HTTPS there is no clipboard, and the client shows the link in a prompt.
   const { prompt } = window;
