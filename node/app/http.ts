@@ -73,7 +73,7 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
       options,
       visualizations,
       networkUrl,
-      describeData: async ({ caller }) => userCopies?.status(caller.view),
+      describeData: async ({ caller }, page) => userCopies?.status(caller.view, page),
       mayRegister: (request) => isRegistrationOffered(core, request),
       adviseOnSetup: createSetupAdviser(deps),
       describeHome: async ({ caller, session, clientAddress }) => {

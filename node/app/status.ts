@@ -41,6 +41,7 @@ export function createStatusReports(
     drain: () => drain.status(),
   });
   const userCopies = new UserDataLocationDescriber({
+    clock: core.runtime.clock,
     identity,
     networkName: () => membership.record?.network,
     isHome: (account) => core.guests.current(account) !== undefined,

@@ -1,5 +1,13 @@
 /** Describes which node serves a user and where the user's data is stored, for the home page and dataset details. */
-import { type AccountView, type DatasetRecord, getDatasetContent } from '../../protocol/account/records.js';
+import {
+  type AccountView,
+  type DatasetRecord,
+  getDatasetContent,
+  listUnpurged,
+} from '../../protocol/account/records.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { EventLoopYielder } from '../../protocol/runtime/event-loop-yielder.js';
+import { LruCache } from '../../protocol/runtime/lru-cache.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { findHolder, type ReplicaHolderList } from '../network/replication/holders.js';
 import type { ReplicationDurabilityTracker } from '../network/replication/replication.js';
@@ -8,12 +16,16 @@ import type { NodeStatusReporter } from './node-status.js';
 
 /**
  * Maximum number of datasets that the home page counts. For larger accounts it covers only the current history's
- * latest.
+ * latest. The status page counts all.
  */
 const DATASETS_MAX = 500;
+/** A count of all datasets is reused for this many times its duration, so that an open page costs little. */
+const REUSE_FACTOR = 20;
+const REUSED_ACCOUNTS_MAX = 256;
 const LIST = new Intl.ListFormat('en-GB');
 
 export interface UserDataLocationDescriberDeps {
+  clock: Clock;
   identity: { name: string };
   /** Returns the network's name, or undefined on a standalone node. */
   networkName: () => string | undefined;
@@ -41,11 +53,21 @@ export interface UserDataStatus {
   counts?: DatasetSafetyCounts | undefined;
 }
 
+interface CopyTally extends DatasetSafetyCounts {
+  fewest: number;
+  most: number;
+}
+
 export class UserDataLocationDescriber {
+  private readonly tallies = new LruCache<string, { tally: Promise<CopyTally>; until: number }>(REUSED_ACCOUNTS_MAX);
+
   constructor(private readonly deps: UserDataLocationDescriberDeps) {}
 
-  /** Says where the user is, and how safe the user's data is. `view` is undefined for a caller without an account. */
-  async status(view: AccountView | undefined): Promise<UserDataStatus> {
+  /**
+   * Says where the user is, and how safe the user's data is. `view` is undefined for a caller without an account. The
+   * home page is opened often, and does not refresh itself.
+   */
+  async status(view: AccountView | undefined, page: 'home' | 'status'): Promise<UserDataStatus> {
     const { identity, networkName, status } = this.deps;
     const network = networkName();
     // The default name would only repeat the words that follow it.
@@ -57,7 +79,7 @@ export class UserDataLocationDescriber {
     const place = `You are at ${node} in the network "${network}".`;
     if (view === undefined) return { paragraphs: [place, 'Sign in to see how many copies your data has.'] };
     const { waitingElsewhere } = status.report({ admin: false, account: view.account });
-    const { text, counts } = await this.summary(view);
+    const { text, counts } = await (page === 'home' ? this.summariseSome(view) : this.summariseAll(view));
     const paragraphs = [
       place,
       text,
@@ -96,23 +118,46 @@ export class UserDataLocationDescriber {
     return [place, count, risk, ...this.limits(view.account)].join(' ');
   }
 
-  private async summary(view: AccountView): Promise<{ text: string; counts?: DatasetSafetyCounts }> {
-    const all = allDatasets(view);
+  private async summariseSome(view: AccountView): Promise<{ text: string; counts?: DatasetSafetyCounts }> {
+    const first = Iterator.from(listUnpurged(view, 'dataset'))
+      .take(DATASETS_MAX + 1)
+      .toArray();
+    const isAll = first.length <= DATASETS_MAX;
     const latest = async () =>
       (await this.deps.status.datasets(view)).items.flatMap(({ id }) => view.get('dataset', id) ?? []);
-    const stored = (all ?? (await latest())).filter((dataset) => hasFiles(view, dataset));
-    const subject = all ? 'Your data has' : 'The latest data in your current history has';
-    if (stored.length === 0) return { text: 'The details of each dataset show how many copies it has, and where.' };
-    const found = await Promise.all(stored.map((dataset) => this.copiesOf(view, dataset)));
-    const counts = found.map(({ places }) => places.length);
-    const [fewest, most] = [Math.min(...counts), Math.max(...counts)];
-    const lost = found.filter(({ isLost }) => isLost).length;
-    const atRisk = found.filter(({ isSafe }) => !isSafe).length - lost;
-    const share = (label: string, count: number) =>
-      count === 0 ? [] : [`${label}: ${count} of ${pluralise(stored.length, 'dataset')}.`];
-    const state = [...share('Lost', lost), ...share('At risk', atRisk)].join(' ') || 'All of it is safe.';
-    const text = `${subject} ${fewest < most ? `${fewest} to ` : ''}${copiesText(most)}. ${state}`;
-    return { text, counts: { safe: stored.length - atRisk - lost, atRisk, lost } };
+    const subject = isAll ? 'your data' : 'the latest data in your current history';
+    const tally = await this.tally(view, isAll ? first : await latest());
+    return describeTally(tally, `When this page was opened, ${subject} had`, 'All of it was safe.');
+  }
+
+  private async summariseAll(view: AccountView): Promise<{ text: string; counts?: DatasetSafetyCounts }> {
+    const { clock } = this.deps;
+    const startedAt = clock.monotonic();
+    let known = this.tallies.get(view.account);
+    if (known === undefined || known.until <= startedAt) {
+      const tally = this.tally(view, listUnpurged(view, 'dataset')).finally(() => {
+        entry.until = startedAt + (clock.monotonic() - startedAt) * REUSE_FACTOR;
+      });
+      const entry = { tally, until: Number.POSITIVE_INFINITY };
+      this.tallies.set(view.account, entry);
+      known = entry;
+    }
+    return describeTally(await known.tally, 'Your data has', 'All of it is safe.');
+  }
+
+  private async tally(view: AccountView, datasets: Iterable<DatasetRecord>): Promise<CopyTally> {
+    const tally = { safe: 0, atRisk: 0, lost: 0, fewest: Number.POSITIVE_INFINITY, most: 0 };
+    const stored: DatasetRecord[] = [];
+    await new EventLoopYielder('counting copies').each(datasets, (one) => hasFiles(view, one) && stored.push(one));
+    for (let start = 0; start < stored.length; start += DATASETS_MAX) {
+      const batch = stored.slice(start, start + DATASETS_MAX);
+      for (const { places, isSafe, isLost } of await Promise.all(batch.map((one) => this.copiesOf(view, one)))) {
+        tally[isLost ? 'lost' : isSafe ? 'safe' : 'atRisk'] += 1;
+        tally.fewest = Math.min(tally.fewest, places.length);
+        tally.most = Math.max(tally.most, places.length);
+      }
+    }
+    return tally;
   }
 
   /** Explains why the account's new data is replicated only partly or not at all. */
@@ -144,11 +189,13 @@ export class UserDataLocationDescriber {
   }
 }
 
-/** Returns all datasets of the account, or undefined if there are more than `DATASETS_MAX`. */
-function allDatasets(view: AccountView): DatasetRecord[] | undefined {
-  const all: DatasetRecord[] = [];
-  for (const dataset of view.list('dataset')) if (all.push(dataset) > DATASETS_MAX) return undefined;
-  return all;
+function describeTally({ fewest, most, ...counts }: CopyTally, opening: string, allSafe: string) {
+  const total = counts.safe + counts.atRisk + counts.lost;
+  if (total === 0) return { text: 'The details of each dataset show how many copies it has, and where.' };
+  const share = (label: string, count: number) =>
+    count === 0 ? [] : [`${label}: ${count} of ${pluralise(total, 'dataset')}.`];
+  const state = [...share('Lost', counts.lost), ...share('At risk', counts.atRisk)].join(' ') || allSafe;
+  return { text: `${opening} ${fewest < most ? `${fewest} to ` : ''}${copiesText(most)}. ${state}`, counts };
 }
 
 function hasFiles(view: AccountView, dataset: DatasetRecord): boolean {

@@ -53,7 +53,7 @@ export interface WebFrontendDeps {
   /** The network's address, which the /node page queries for the user's home node. */
   networkUrl?: () => string | undefined;
   /** Says where the requesting user's data is. */
-  describeData: (request: FastifyRequest) => Promise<UserDataStatus | undefined>;
+  describeData: (request: FastifyRequest, page: 'home' | 'status') => Promise<UserDataStatus | undefined>;
   /** Returns a signed-in user's institution and choices of a home node. */
   describeHome: (request: FastifyRequest) => Promise<HomeSectionFacts | undefined>;
   mayRegister: (request: FastifyRequest) => boolean;
@@ -255,7 +255,7 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
           restrictFraming(reply);
           const { path: base, page } = SITE_WELCOME;
           const sitePage = existsSync(join(welcomeFolder, page)) ? base + page : undefined;
-          const [data, home] = await Promise.all([deps.describeData(request), deps.describeHome(request)]);
+          const [data, home] = await Promise.all([deps.describeData(request, 'home'), deps.describeHome(request)]);
           const viewer = {
             isSignedIn: request.caller?.via === 'session',
             mayRegister: deps.mayRegister(request),
@@ -276,7 +276,7 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
       app.get(`/api/plugins/${STATUS_PLUGIN.name}`, asPage, async () => STATUS_PLUGIN);
       app.get(STATUS_PAGE_PATH, asPage, async (request, reply) => {
         restrictFraming(reply);
-        const [data, home] = await Promise.all([deps.describeData(request), deps.describeHome(request)]);
+        const [data, home] = await Promise.all([deps.describeData(request, 'status'), deps.describeHome(request)]);
         return html(reply, renderStatusPage(deps.identity.name, data ?? { paragraphs: [] }, home));
       });
       app.get('/context', { ...asPage, ...UNCOMPRESSED }, async (request, reply) =>

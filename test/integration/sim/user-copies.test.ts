@@ -17,12 +17,12 @@ it("the home page and a dataset's details count the copies that exist now", () =
       const [dataset] = anna.memory.uploads.keys();
       const expectTexts = async (page: RegExp, details: RegExp) => {
         await world.pass(60_000);
-        expect((await api(home, 'GET', '/welcome')).body).toMatch(page);
+        for (const path of ['/welcome', '/node/mine']) expect((await api(home, 'GET', path)).body).toMatch(page);
         expect((await api(home, 'GET', `/api/datasets/${dataset}/storage`)).body.description).toMatch(details);
       };
       await expectTexts(/at Uppsala.*in the network.*1 copy\. At risk.*paused/s, /1 copy, at Uppsala\..*at risk/);
       await pause(false);
-      await expectTexts(/3 copies\. All of it is safe/, /3 copies, at Uppsala, Freiburg and the main repository/);
+      await expectTexts(/3 copies\. All of it (was|is) safe/, /3 copies, at Uppsala, Freiburg and the main repository/);
       other.kill();
       await expectTexts(/2 copies\. At risk/, /2 copies, at Uppsala and the main repository\..*at risk/);
       await scene.restart(other);
