@@ -58,6 +58,20 @@ it('a page shows a change that an event has announced', async () => {
   expect(browser.unexpected()).toEqual([]);
 });
 
+it('a page shows a change although its first request for it failed', async () => {
+  const { page } = browser;
+  let isFailing = true;
+  await page.route(/update_time-ge/, (route) => (isFailing ? route.fulfill({ status: 502 }) : route.continue()));
+  const failed = page.waitForResponse((response) => response.status() === 502);
+  await ada.visitor.waitForDataset((await ada.visitor.paste(ada.history, 'late\n', { name: 'late' })).id);
+  await failed;
+  // The history no longer changes, so the last of these is a repetition.
+  for (const _ of [1, 2, 3]) await page.waitForResponse((response) => response.status() === 502);
+  isFailing = false;
+  await page.locator('.content-item[data-state="ok"]', { hasText: 'late' }).waitFor();
+  await page.unrouteAll();
+});
+
 it('a page shows a new notification, and that it was read elsewhere', async () => {
   const { page } = browser;
   const store = "galaxyClientRoot.then((root) => root.$pinia._s.get('notificationsStore'))";

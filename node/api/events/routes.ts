@@ -13,7 +13,7 @@ import { HistorySubscriptions, SUBSCRIPTIONS_PER_VIEWER_MAX } from '../../data/h
 import { getRequestApiKey, recheckCredentials } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { reads, rules } from '../http/route-rules.js';
-import { entityId, parseRequestInput } from '../http/validation.js';
+import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { registerChangeWaitRoute } from './change-wait.js';
 import { PageNews, type PageNewsDeps } from './page-news.js';
 import { EventStream } from './stream.js';
@@ -25,8 +25,15 @@ const EVENT_ID_MARGIN_MS = 2000;
 /** A page loads its data while it opens its first stream. */
 const FIRST_LOOK_BACK_MS = 10_000;
 
-/** The default is well below the minute after which common reverse proxies give up. */
-const streamQuery = z.object({ keepalive: z.coerce.number().min(5).max(50).default(30) });
+/** The pause of a reader whose stream has no place. Without a session, a page can get only broadcasts. */
+const POLL_MS = { usual: 3000, withoutSession: 45_000 };
+
+const streamQuery = z.object({
+  /** The default is well below the minute after which common reverse proxies give up. */
+  keepalive: z.coerce.number().min(5).max(50).default(30),
+  /** Whether to begin with the latest changes, as a first stream does, even if the last event's id is newer. */
+  recent: booleanParam.default(false),
+});
 const subscriptionsBody = z.object({ history_ids: z.array(entityId).max(SUBSCRIPTIONS_PER_VIEWER_MAX) });
 
 type Uses = Exclude<keyof PageNewsDeps, 'subscriptions'> | 'log';
@@ -45,7 +52,7 @@ export const eventRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const administration = (request: FastifyRequest) => getRequestApiKey(request) === undefined;
 
   app.get(EVENT_STREAM_PATH, reads({ ...UNCOMPRESSED, administration }), async (request, reply) => {
-    const { keepalive } = parseRequestInput(streamQuery, request.query);
+    const { keepalive, recent } = parseRequestInput(streamQuery, request.query);
     const { caller } = request;
     const { account, isAway } = caller;
     const viewer = getViewerKey(request);
@@ -54,14 +61,19 @@ export const eventRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const mayHold = mayHoldRequest(request.raw) && !isAway && !awaitsAccount;
     const release = mayHold ? watches.places.take(viewer, STREAMS_PER_VIEWER_MAX) : undefined;
     const known = readLastEventTime(request, clock.now());
+    const isFirst = known === undefined || recent;
+    const since = Math.min(
+      (known ?? Infinity) - EVENT_ID_MARGIN_MS,
+      isFirst ? clock.now() - FIRST_LOOK_BACK_MS : Infinity,
+    );
     const news = new PageNews(
       { ...deps, subscriptions },
       {
         caller,
         viewer,
-        since: known === undefined ? clock.now() - FIRST_LOOK_BACK_MS : known - EVENT_ID_MARGIN_MS,
+        since,
         // At another node than its home, each refresh updates the account's copy, or finds that the page must move.
-        isInDoubt: known === undefined || release !== undefined || isAway === true,
+        isInDoubt: isFirst || release !== undefined || isAway === true,
       },
     );
     const body = new PassThrough();
@@ -76,7 +88,8 @@ export const eventRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       },
       body,
     );
-    void (release ? stream.follow(keepalive * 1000) : stream.answerOnce())
+    const pollMs = account === undefined && !awaitsAccount ? POLL_MS.withoutSession : POLL_MS.usual;
+    void (release ? stream.follow(keepalive * 1000) : stream.answerOnce(pollMs))
       .catch((err: unknown) => log.warn({ request: request.id, err }, 'an event stream failed'))
       .finally(() => {
         release?.();

@@ -10,7 +10,6 @@ import type { PageWatches } from '../../data/histories/page-watches.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 import type { PageEvent, PageNews } from './page-news.js';
 
-const POLL_MS = 3000;
 /** A session can also end without an entry in its account's log, for example with its administrator's rights. */
 const VERIFY_MS = 3000;
 /** The next request passes all checks again, and renews the session's cookie. */
@@ -35,9 +34,9 @@ export class EventStream {
   ) {}
 
   /** Writes what the reader has missed, and when to ask again. */
-  async answerOnce(): Promise<void> {
+  async answerOnce(pollMs: number): Promise<void> {
     await this.begin();
-    this.body.write(`retry: ${POLL_MS}\n\n`);
+    this.body.write(`retry: ${pollMs}\n\n`);
   }
 
   /** Writes events until the stream must end. */

@@ -13,6 +13,8 @@ const PAUSE_MS = { min: 400, perHistory: 100 };
 const RETRY_MS = 10_000;
 /** Closed pages do not unsubscribe. The client subscribes again whenever its stream opens. */
 const UNUSED_MS_MAX = 60_000;
+/** Another tab may keep the stream open. This is longer than a stream's life. */
+const UNRENEWED_MS_MAX = 20 * 60_000;
 
 export interface HistorySubscriptionsDeps {
   clock: Clock;
@@ -21,7 +23,7 @@ export interface HistorySubscriptionsDeps {
 }
 
 interface Viewer {
-  histories: Map<string, { changedAt?: number; nextAt: number }>;
+  histories: Map<string, { changedAt?: number; nextAt: number; addedAt: number }>;
   /** When this node noticed each history's last change. Replaced, never changed. */
   noticed: ReadonlyMap<string, number>;
   usedAt: number;
@@ -41,7 +43,7 @@ export class HistorySubscriptions {
     for (const id of ids) {
       const known = viewer.histories.get(id);
       viewer.histories.delete(id);
-      viewer.histories.set(id, known ?? { nextAt: 0 });
+      viewer.histories.set(id, Object.assign(known ?? { nextAt: 0 }, { addedAt: viewer.usedAt }));
     }
     this.remove(key, [...viewer.histories.keys()].slice(0, -SUBSCRIPTIONS_PER_VIEWER_MAX));
   }
@@ -60,8 +62,10 @@ export class HistorySubscriptions {
   read(key: string, getReader: () => UserRequestingDataAccess): ReadonlyMap<string, number> {
     const viewer = this.use(key);
     if (viewer === undefined) return NONE;
-    for (const [id, { nextAt }] of viewer.histories)
-      if (nextAt <= viewer.usedAt) void this.look(key, viewer, id, getReader());
+    for (const [id, { nextAt, addedAt }] of viewer.histories) {
+      if (viewer.usedAt - addedAt > UNRENEWED_MS_MAX) this.remove(key, [id]);
+      else if (nextAt <= viewer.usedAt) void this.look(key, viewer, id, getReader());
+    }
     return viewer.noticed;
   }
 

@@ -5,8 +5,12 @@
  */
 const LATE_MS = 5000;
 const RETRY_MS = { min: 500, max: 10_000 };
+/** The node drops a subscription that is not renewed, because a closed tab does not end its own. */
+const RESUBSCRIBE_MS = 10 * 60_000;
 const ports = new Set();
 let lastId;
+/** Whether a tab has joined since the last stream began. It needs the latest changes, even if others have them. */
+let hasNewTab = false;
 /** The node whose answers arrive, or undefined after a failure. */
 let node;
 let running = new AbortController();
@@ -15,10 +19,14 @@ function tell(type, data) {
   for (const port of ports) port.postMessage({ type, data });
 }
 
+/** Galaxy's client posts its subscriptions whenever its stream opens. */
+const resubscribe = () => node !== undefined && tell('open', node);
+
 /** Reads one response. Returns the pause that the node asks for if it does not keep the stream open. */
 async function readStream(signal, onAlive) {
   const headers = { accept: 'text/event-stream', ...(lastId && { 'last-event-id': lastId }) };
-  const response = await fetch(`/api/events/stream?keepalive=${self.name}`, { headers, cache: 'no-store', signal });
+  const url = `/api/events/stream?keepalive=${self.name}&recent=${hasNewTab}`;
+  const response = await fetch(url, { headers, cache: 'no-store', signal });
   if (!response.headers.get('content-type')?.startsWith('text/event-stream')) throw new Error('not a stream');
   const sender = response.headers.get('x-galaxy-node');
   if (sender !== node) tell('open', sender);
@@ -33,7 +41,7 @@ async function readStream(signal, onAlive) {
     for (const frame of frames) {
       const { event, data, id, retry } = Object.fromEntries(frame.split('\n').map((line) => line.split(/: (.*)/s)));
       if (event) tell(event, data);
-      lastId = id ?? lastId;
+      if (id) [lastId, hasNewTab] = [id, false];
       pauseMs = retry ?? pauseMs;
     }
   }
@@ -66,18 +74,21 @@ async function keepReading(signal) {
 }
 
 function serve(port) {
-  port.onmessage = ({ data: isListening }) => {
-    if (isListening) ports.add(port);
+  port.onmessage = ({ data: request }) => {
+    if (request === 'resubscribe') return resubscribe();
+    const isJoining = request === 'join';
+    if (isJoining) ports.add(port);
     else ports.delete(port);
-    if (!isListening && ports.size > 0) return;
+    if (!isJoining && ports.size > 0) return;
+    // A new tab may have signed in, so it gets a new stream.
     running.abort();
     running = new AbortController();
-    // A new tab may have signed in, so it gets a new stream. Without an id, that begins with the latest changes.
-    if (node !== undefined) lastId = undefined;
     node = undefined;
-    if (isListening) void keepReading(running.signal);
+    hasNewTab = isJoining;
+    if (isJoining) void keepReading(running.signal);
   };
 }
 
+setInterval(resubscribe, RESUBSCRIBE_MS);
 if ('onconnect' in self) self.onconnect = ({ ports: [port] }) => serve(port);
 else serve(self);

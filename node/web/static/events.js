@@ -5,11 +5,15 @@
 (() => {
   const STREAM_PATH = '/api/events/stream';
   const REFRESH_REQUEST = /\/history\/current_history_json|[?&]q=update_time-ge/;
+  const HISTORY_PATH = '/history/current_history_json';
+  const SUBSCRIPTIONS_PATH = '/api/events/history-subscriptions';
   const RETRY_MS = 3000;
   const clientFile = document.querySelector('link[href$="/base.css"]').href;
   /** At a member's own address, only silence shows that its machine is gone. */
   const isAtMember = window.galaxyNetwork && new URL(window.galaxyNetwork.url).origin !== location.origin;
   const changed = new Set();
+  /** By path: the time after which the latest refresh asked for changes, and that of a failed one. */
+  const cursors = { sent: new Map(), failed: new Map() };
   let emitted = [];
   let port;
   let source;
@@ -65,28 +69,51 @@
       if (args[0] !== STREAM_PATH) return new Native(...args);
       const close = () => {
         source = undefined;
-        port?.postMessage(false);
+        port?.postMessage('leave');
       };
       source = Object.assign(new EventTarget(), { close });
       port ??= startWorker();
-      port.postMessage(true);
+      port.postMessage('join');
       return source;
     },
   });
 
+  // The tabs share their session's subscriptions, so those that still show a history must subscribe again.
+  const { fetch } = window;
+  window.fetch = async (input, init) => {
+    const response = await fetch.call(window, input, init);
+    if (input === SUBSCRIPTIONS_PATH && init?.method === 'DELETE') port?.postMessage('resubscribe');
+    return response;
+  };
+
+  /** The client advances its cursors before it has the answer, so it would never ask for a failed refresh's changes. */
+  function rewindCursor(url) {
+    const { pathname: path, searchParams } = url;
+    const name = path === HISTORY_PATH ? 'since' : 'qv';
+    const failed = cursors.failed.get(path);
+    if (failed === null) searchParams.delete(name);
+    else if (failed !== undefined) searchParams.set(name, failed);
+    cursors.sent.set(path, searchParams.get(name));
+  }
+
+  function onRefreshEnd(path, status) {
+    refreshes -= 1;
+    const hasFailed = status === 0 || status === 429 || status >= 500;
+    if (hasFailed) {
+      for (const one of [path, HISTORY_PATH]) cursors.failed.set(one, cursors.sent.get(one));
+      for (const id of emitted) changed.add(id);
+    } else cursors.failed.delete(path);
+    // The client sends the second request of a refresh as soon as it has the answer to the first.
+    setTimeout(emitChanged, hasFailed ? RETRY_MS : 0);
+  }
+
   const { open } = XMLHttpRequest.prototype;
   XMLHttpRequest.prototype.open = function (method, address, ...rest) {
-    if (REFRESH_REQUEST.test(address)) {
-      this.addEventListener('loadstart', () => (refreshes += 1));
-      // The client sends the second request of a refresh as soon as it has the answer to the first.
-      this.addEventListener('loadend', () => {
-        refreshes -= 1;
-        // Nothing else would make the client repeat a refresh that has failed.
-        const hasFailed = this.status === 0 || this.status === 429 || this.status >= 500;
-        if (hasFailed) for (const id of emitted) changed.add(id);
-        setTimeout(emitChanged, hasFailed ? RETRY_MS : 0);
-      });
-    }
-    return open.call(this, method, address, ...rest);
+    if (!REFRESH_REQUEST.test(address)) return open.call(this, method, address, ...rest);
+    const url = new URL(address, location.href);
+    rewindCursor(url);
+    this.addEventListener('loadstart', () => (refreshes += 1));
+    this.addEventListener('loadend', () => onRefreshEnd(url.pathname, this.status));
+    return open.call(this, method, url, ...rest);
   };
 })();
