@@ -247,7 +247,8 @@ itWithPrograms('chromium')(
     const { page } = browser;
     await browser.signIn(url, 'ada', getTestPassword('ada'));
 
-    await page.goto(`${url}/workflows/trs_search`);
+    await page.goto(`${url}/workflows/trs_import`);
+    await page.getByText('Search workflow registries').click();
     await page.getByText('Shelf').first().waitFor();
     await page.fill('#trs-search-query', 'short');
     await page.getByText('read-qc/main').click();

@@ -256,7 +256,7 @@ describe('the sanitiser', () => {
   it('keeps the form that the client uses for library downloads', async () => {
     const { page } = await openWith('policy', 'sanitizer', 'escaping');
     await visit(page, pages.find(({ shows }) => shows.includes('folderText')) as MarkedPage);
-    await page.locator('th .select-checkbox').click();
+    await page.locator('th [id^=g-table-select-all]').check({ force: true });
     const [download] = await Promise.all([page.waitForEvent('download'), page.locator('#download--btn').click()]);
     expect(await download.failure()).toBeNull();
   });

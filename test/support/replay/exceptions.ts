@@ -156,6 +156,22 @@ const TABLE_DIALECTS = [
   },
 ];
 
+const WEB_CLIENT = [
+  {
+    request: /./,
+    changes: [/\S*\.((galaxy|generate)_version|version_major|version) was "25\.1(\.2)?" and is "26\.1(\.2)?"/],
+    note: 'The node reports the version of its web client.',
+  },
+  {
+    request: /^GET \/api\/configuration/,
+    changes: ['.prefer_custos_login is missing'],
+    note: 'Galaxy has renamed it.',
+  },
+  { request: /^GET \/api\/webhooks$/, changes: [/the body also has "node-\w+"/], note: 'The masthead has our icons.' },
+  { request: /^GET \/static\/dist\/base\.css$/, changes: ['status 200 became 302'], note: 'Its path has the version.' },
+  { request: /\/pick-value\.js$/, changes: ['status 200 became 404'], note: 'The client needs no such script.' },
+];
+
 const CORRECTIONS = [
   {
     toolCase: /^CONVERTER_fasta_to_len /,
@@ -181,6 +197,9 @@ const CORRECTIONS = [
 ];
 
 export const REPLAY_EXCEPTIONS: ReplayException[] = [
-  ...[...ONE_BEHAVIOUR, ...SAFE_DEFAULTS, ...TABLE_DIALECTS].map((selector) => ({ ...selector, ...LISTED })),
+  ...[...ONE_BEHAVIOUR, ...SAFE_DEFAULTS, ...TABLE_DIALECTS, ...WEB_CLIENT].map((selector) => ({
+    ...selector,
+    ...LISTED,
+  })),
   ...CORRECTIONS.map((selector) => ({ ...selector, ...LISTED, reason: 'the old result was wrong' as const })),
 ];
