@@ -93,8 +93,9 @@ export const workflowUpdateRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (parent,
 
   app.put('/api/workflows/:id/refactor', async (request) => {
     requireSignedInUser(request);
-    const { actions, dry_run: isDryRun, style, version: number } = parseRequestInput(refactorBody, request.body);
+    const { version: number } = parseRequestInput(refactorBody.pick({ version: true }), request.body);
     const { view, found } = await loadOwnWorkflow(deps, request, number ?? undefined);
+    const { actions, dry_run: isDryRun, style } = parseRequestInput(refactorBody, request.body);
     const before = found.definition;
     // One action may upgrade every step, so charge each upgrade against the workflow size limit as it happens.
     const budget = createWorkflowSizeBudget();
