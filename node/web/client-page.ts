@@ -25,7 +25,7 @@ const BUNDLE_GUARD =
   "if(!window.galaxyClientRoot){document.body.textContent='A part of this page did not load. Please reload it.';stop()}";
 
 /** Returns the page's inline scripts, which its Content Security Policy allows by hash. */
-export function buildInlineScripts({ network }: PageFacts) {
+export function buildInlineScripts({ network }: Pick<PageFacts, 'network'>) {
   const settings = network && { network: `window.galaxyNetwork=${serializeJsonForScriptTag(network)};` };
   return { guard: BUNDLE_GUARD, ...settings };
 }

@@ -16,6 +16,15 @@ const ABSENT_PARTS = [
   // The editors of tools and of workflows' reports ignore `llm_api_configured`.
   '[data-title="Generate via AI"]',
   '[data-title^="Generate AI"]',
+  // So does the list of further activities, whose entries differ only in their icons.
+  '.activity-settings-item:has([data-icon=comments])',
+  // The node lacks EDAM's names of terms.
+  '.g-button[href$="/tools/list/ontologies"]',
+];
+/** The client offers Custom Tools to everybody whose request for them does not fail. */
+const CUSTOM_TOOLS = [
+  'li:has(>#activity-user-defined-tools)',
+  '.activity-settings-item:has([data-icon=wrench]):has([data-title$="Activity Bar"])',
 ];
 /** CSS that stops the history panel from following a row that new items push beyond those that lists.js renders. */
 const NO_SCROLL_ANCHOR = '.listing-layout{overflow-anchor:none}';
@@ -28,16 +37,10 @@ const HTML_PAGE_STYLE =
 /** CSS that hides the tools, the current history and the storage meter from a visitor, who has none of them. */
 const READ_ONLY_STYLE =
   '#columns>:not(#center):has(.activity-bar),#center:has(#galaxy_main)~*,.quota-meter{display:none!important}';
-const hidden = [
-  ...ABSENT_PARTS,
-  ...ABSENT_ADMIN_PAGES.flatMap((page) => [
-    `.toolTitle:has(a[href$="/admin/${page}"])`,
-    `li:has(a[href$="/admin/${page}"])`,
-  ]),
-]
-  .map((part) => `${part}{display:none}`)
-  .join('');
+const ABSENT_ADMIN_LINKS = ABSENT_ADMIN_PAGES.map((page) => `:is(.toolTitle,li):has(a[href$="/admin/${page}"])`);
 
-export function buildClientStyle({ isReadOnly }: PageFacts): string {
+export function buildClientStyle({ isReadOnly, hasCustomTools }: PageFacts): string {
+  const absent = [...ABSENT_PARTS, ...ABSENT_ADMIN_LINKS, ...(hasCustomTools ? [] : CUSTOM_TOOLS)];
+  const hidden = absent.map((part) => `${part}{display:none!important}`).join('');
   return `${hidden}${NO_SCROLL_ANCHOR}${SUSPECT_TAG_STYLE}${HTML_PAGE_STYLE}${isReadOnly ? READ_ONLY_STYLE : ''}`;
 }

@@ -2,10 +2,12 @@
 
 export const OWN_FILES_PATH = '/static/galaxy-node';
 
-/** What decides which of the scripts a page runs. */
+/** What decides which scripts and style rules a page has. */
 export interface PageFacts {
   /** Whether the page is for a visitor without an account, who may only read. */
   isReadOnly?: boolean | undefined;
+  /** Whether the user may add tools of her own. */
+  hasCustomTools: boolean;
   /** Whether the user's unused histories expire. */
   hasExpiry?: boolean | undefined;
   /** Settings for the scripts of a network's member. Undefined on a standalone node. */

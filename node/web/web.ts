@@ -1,20 +1,17 @@
 /**
- * This folder serves the unmodified Galaxy web client and the node's own pages. This file registers their routes and
- * static files. A caller who needs an account for a page is redirected to the client's sign-in page.
+ * This folder serves the unmodified Galaxy web client and the node's own pages. This file registers the routes of the
+ * pages. A caller who needs an account for a page is redirected to the client's sign-in page.
  */
 
 import { existsSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { basename, join, resolve } from 'node:path';
-import fastifyStatic from '@fastify/static';
+import { join, resolve } from 'node:path';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { buildContentSecurityPolicy, CSP_HEADER } from '../../protocol/runtime/http/content-policy.js';
-import { createManualHandler, MANUAL_PATH } from '../../protocol/runtime/http/manual.js';
+import { CSP_HEADER } from '../../protocol/runtime/http/content-policy.js';
 import { UNCOMPRESSED } from '../../protocol/runtime/http/response-compression.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { packageRoot } from '../../protocol/runtime/package.js';
 import { formatBytes } from '../../protocol/runtime/text/amounts.js';
 import { isUseTracked } from '../accounts/cleanup/history-use.js';
 import { SITE_WELCOME } from '../data/site-welcome.js';
@@ -29,18 +26,18 @@ import {
   type WebClientInstallerOptions,
   type WebClientInstallState,
 } from './client-installer.js';
-import { buildInlineScripts, CLIENT_FILES_PATH, renderClientPage } from './client-page.js';
-import { simulateExampleCounts } from './example-data.js';
+import { buildInlineScripts, renderClientPage } from './client-page.js';
 import type { HomeSectionFacts } from './home-section.js';
-import { OWN_FILES_PATH, PAGE_SCRIPT_NAMES } from './page-scripts.js';
+import { PAGE_SCRIPT_NAMES } from './page-scripts.js';
 import {
   renderClientInstallPage,
   renderVegaChartFrame,
   renderWelcomePage,
   type WebClientInstallNotice,
 } from './pages.js';
-import { buildChartFrameCsp, buildNodeStatusPageCsp, buildSiteWelcomeCsp, buildWebClientCsp } from './policies.js';
+import { buildChartFrameCsp, buildNodeStatusPageCsp, buildWebClientCsp } from './policies.js';
 import { buildScriptBundle, type ScriptBundle } from './script-bundle.js';
+import { getOwnFilesFolder, registerStaticFiles } from './static-files.js';
 import { renderStatusPage, STATUS_PAGE_PATH } from './status-page.js';
 
 export interface WebFrontendDeps {
@@ -75,6 +72,7 @@ export type ClientBootConfigProvider = (
 ) => {
   mustSignIn: boolean;
   isReadOnly?: boolean;
+  hasCustomTools: boolean;
   context: { session_csrf_token: string };
   network?: { url: string; account: string | null };
 };
@@ -90,29 +88,6 @@ export interface WebFrontend extends LifecycleService {
 /** Client routes that are available without signing in. */
 const OPEN_PAGES = new Set(['/login/start', '/register/start', '/login', '/register']);
 const REFRESH_SECONDS = 5;
-const YEAR_MS = 365 * 24 * 3_600_000;
-const IMMUTABLE = `public, max-age=${YEAR_MS / 1000}, immutable`;
-const DAY_MS = 24 * 3_600_000;
-/** The node's own files below `OWN_FILES_PATH`, by their paths in `static/`. */
-const OWN_FILES = [
-  ...PAGE_SCRIPT_NAMES,
-  'events-worker.js',
-  'home-move.js',
-  'genome-browser.js',
-  'status.js',
-  'status-frame.js',
-  'welcome.js',
-  'welcome.css',
-  'example-workflow.yml',
-  'again.js',
-  'visualization-page.js',
-  'node/node.js',
-  'node/admin.js',
-  'node/parts.js',
-  'node/node.css',
-  'node/course.js',
-  'node/course.css',
-];
 
 export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOptions = {}): WebFrontend {
   const { clock, log } = deps;
@@ -126,7 +101,7 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
     },
   );
 
-  const own = join(packageRoot(), 'node', 'web', 'static');
+  const own = getOwnFilesFolder();
   const bundle = readScriptBundle(own);
 
   const sendClient = (request: FastifyRequest, reply: FastifyReply, boot: ClientBootConfigProvider): void => {
@@ -137,7 +112,7 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
       html(reply, renderClientInstallPage(deps.identity, describeInstallState(state), REFRESH_SECONDS));
       return;
     }
-    const { mustSignIn, isReadOnly, context, network } = boot(request, reply);
+    const { mustSignIn, context, ...facts } = boot(request, reply);
     const path = pathOf(request);
     if (mustSignIn && !OPEN_PAGES.has(path)) {
       const query = request.url === '/' ? '' : `?redirect=${encodeURIComponent(request.url)}`;
@@ -146,7 +121,7 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
     }
     const title = `Galaxy | ${deps.options.brand || deps.identity.name}`;
     const hasExpiry = isUseTracked(request.caller?.view);
-    const page = { title, csrfToken: context.session_csrf_token, bundle, network, hasExpiry, isReadOnly };
+    const page = { title, csrfToken: context.session_csrf_token, bundle, hasExpiry, ...facts };
     reply.header(CSP_HEADER, buildWebClientCsp(Object.values(buildInlineScripts(page))));
     html(reply, renderClientPage(page));
   };
@@ -159,71 +134,14 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
     },
 
     async register(app, boot) {
-      await app.register(fastifyStatic, {
-        serve: false,
-        preCompressed: true,
-        dotfiles: 'ignore',
-        index: false,
-        // Cache-Control is set per route below.
-        cacheControl: false,
+      const welcomeFolder = resolve(deps.options.dataFolder, SITE_WELCOME.folder);
+      await registerStaticFiles(app, {
+        bundle,
+        welcomeFolder,
+        findClientFolder: () => (installer.state.is === 'ready' ? installer.state.folder : undefined),
+        findVisualizationFolder: (name) => deps.visualizations?.files(name),
       });
       const asFile = { config: { public: true } };
-      app.get(`${CLIENT_FILES_PATH}/*`, asFile, (request, reply) => {
-        const name = (request.params as { '*': string })['*'];
-        if (installer.state.is !== 'ready') return reply.callNotFound();
-        reply.header('cache-control', IMMUTABLE).header('vary', 'accept-encoding');
-        return reply.sendFile(name, join(installer.state.folder, 'dist'));
-      });
-      // Welcome pages that were written for Galaxy use its styles.
-      app.get('/static/dist/base.css', asFile, (_request, reply) =>
-        reply.redirect(`${CLIENT_FILES_PATH}/base.css`, 302),
-      );
-      // Always revalidate by ETag, because visualisation scripts refer to each other without a version.
-      app.get('/static/plugins/visualizations/:name/static/*', asFile, (request, reply) => {
-        const { name, '*': file } = request.params as { name: string; '*': string };
-        const files = deps.visualizations?.files(name);
-        if (files === undefined) return reply.callNotFound();
-        // Block scripts in all but .js files: the packages' demo pages would show a dataset unsanitised.
-        if (!file.endsWith('.js')) reply.header(CSP_HEADER, buildContentSecurityPolicy({ 'script-src': "'none'" }));
-        return reply
-          .header('cache-control', 'public, no-cache')
-          .header('vary', 'accept-encoding')
-          .sendFile(file, files);
-      });
-      // The client resolves a visualisation's script and stylesheet against its `href`, some of them with `../../`.
-      app.get('/plugins/visualizations/:name/:folder/:file', asFile, (request, reply) => {
-        const { file } = request.params as { file: string };
-        reply.header('cache-control', 'public, no-cache');
-        if (file.endsWith('.js')) return reply.sendFile('visualization-entry.js', own);
-        return file.endsWith('.css') ? reply.type('text/css').send('') : reply.callNotFound();
-      });
-      app.get(bundle.path, asFile, (_request, reply) =>
-        reply.header('cache-control', IMMUTABLE).type('text/javascript; charset=utf-8').send(bundle.text),
-      );
-      const files = {
-        '/static/favicon.svg': 'favicon.svg',
-        '/static/favicon.ico': 'favicon.svg',
-        '/favicon.ico': 'favicon.svg',
-        '/static/pages.css': 'pages.css',
-        '/robots.txt': 'robots.txt',
-      };
-      for (const [path, name] of Object.entries(files)) {
-        app.get(path, asFile, (_request, reply) =>
-          reply.header('cache-control', `public, max-age=${DAY_MS / 1000}`).sendFile(name, own),
-        );
-      }
-      // These files change with the node's version, so browsers always revalidate them by ETag.
-      for (const name of OWN_FILES) {
-        app.get(`${OWN_FILES_PATH}/${basename(name)}`, asFile, (_request, reply) =>
-          reply.header('cache-control', 'public, no-cache').sendFile(name, own),
-        );
-      }
-      app.get('/static/galaxy-node/example-counts.tsv', asFile, (_request, reply) =>
-        reply
-          .header('cache-control', 'public, no-cache')
-          .type('text/plain; charset=utf-8')
-          .send(simulateExampleCounts()),
-      );
       app.get('/static/galaxy-node/chart', asFile, async (request, reply) => {
         const script = await readFile(join(own, 'chart-frame.js'), 'utf8');
         const { online } = request.query as { online?: unknown };
@@ -232,22 +150,10 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
           renderVegaChartFrame(script),
         );
       });
-      app.get(`${OWN_FILES_PATH}/vega.js`, asFile, (_request, reply) =>
-        reply.header('cache-control', 'public, no-cache').sendFile('vega.js', join(packageRoot(), 'dist', 'vega')),
-      );
       app.get('/node', asFile, (_request, reply) => {
         restrictFraming(reply);
         reply.header(CSP_HEADER, buildNodeStatusPageCsp(deps.networkUrl?.()));
         return reply.header('cache-control', 'no-store').sendFile('node/index.html', own);
-      });
-      for (const path of [MANUAL_PATH, `${MANUAL_PATH}/*`]) app.get(path, asFile, createManualHandler());
-      const welcomeFolder = resolve(deps.options.dataFolder, SITE_WELCOME.folder);
-      app.get(`${SITE_WELCOME.path}*`, asFile, (request, reply) => {
-        const name = (request.params as { '*': string })['*'];
-        // As a script, a file would have the rights of any page that loads it.
-        if (/\.[cm]?js$/i.test(name) || !existsSync(welcomeFolder)) return reply.callNotFound();
-        reply.header(CSP_HEADER, buildSiteWelcomeCsp()).header('cache-control', 'public, no-cache');
-        return reply.sendFile(name, welcomeFolder);
       });
       const asPage = { config: { changesState: false } };
       for (const path of ['/welcome', '/static/welcome.html']) {
@@ -264,14 +170,6 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
           return html(reply, renderWelcomePage(deps.identity, data?.paragraphs, sitePage, home, viewer));
         });
       }
-      // The parts that a page of 0.6.0 loads on demand. Not public, so that a proxying node passes the request on.
-      const asPart = { config: { changesState: false, ids: { part: null } } };
-      app.get('/static/dist/:part(^\\w+).bundled.js', asPart, (_request, reply) =>
-        reply.header('cache-control', 'no-store').sendFile('previous-client.js', own),
-      );
-      app.get('/static/dist/monaco.css', asPage, (_request, reply) =>
-        reply.header('cache-control', 'no-store').type('text/css').send(''),
-      );
       app.get('/api/webhooks', asPage, async () => WEBHOOKS);
       app.get(`/api/plugins/${STATUS_PLUGIN.name}`, asPage, async () => STATUS_PLUGIN);
       app.get(STATUS_PAGE_PATH, asPage, async (request, reply) => {

@@ -22,6 +22,7 @@ export const unusedServiceStubs = {
   tours: {},
   sheds: {},
   dynamicTools: {},
+  userTools: { mayUse: () => false },
   workflows: {},
   fileSourceCatalog: new FileSourceCatalog(
     {

@@ -17,6 +17,8 @@ export interface ClientBootstrapData {
   mustSignIn: boolean;
   /** Whether the caller has no account, and gets the page only to read a shared item. */
   isReadOnly?: boolean;
+  /** Whether the caller may add tools of her own. */
+  hasCustomTools: boolean;
   /** The answer to `GET /context`, from which the client starts. */
   context: { config: object; user: object; session_csrf_token: string };
   /** Network details for follow.js, which moves open pages to the user's home. Absent on a standalone node. */
@@ -39,7 +41,7 @@ export interface ClientBootstrapData {
 export type ClientBootstrapProvider = (request: FastifyRequest, reply: FastifyReply) => ClientBootstrapData;
 
 export function createClientBootstrap(
-  deps: Pick<ApiDeps, 'options' | 'identity' | 'accounts' | 'clock' | 'random' | 'fileSourceCatalog'>,
+  deps: Pick<ApiDeps, 'options' | 'identity' | 'accounts' | 'clock' | 'random' | 'fileSourceCatalog' | 'userTools'>,
   server: Pick<ApiServerOptions, 'networkUrl' | 'detour'> = {},
 ): ClientBootstrapProvider {
   const startedAt = deps.clock.now();
@@ -63,6 +65,7 @@ export function createClientBootstrap(
     };
     return {
       mustSignIn: hasNoAccount(request),
+      hasCustomTools: deps.userTools.mayUse(request.caller),
       ...(url === undefined ? {} : { network: { url, ...page } }),
       context: {
         user: serializeCurrentUser(view, deps.accounts),

@@ -128,7 +128,7 @@ export function buildClientConfiguration(
     brand: options.brand || identity.name,
     version_major: GALAXY_VERSION.major,
     version_minor: GALAXY_VERSION.minor,
-    version_extra: {},
+    version_extra: null,
     // Scripts read this flag to learn whether the server has the routes that Galaxy added with its ASGI server.
     asgi_enabled: true,
     is_admin_user: caller.admin,

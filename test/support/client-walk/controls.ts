@@ -78,7 +78,13 @@ const showTab = (tab: string, ...shows: PageContent[]): PageExpectation => ({
 const DATASET_TABS: ControlTable = {
   'the eye shows a plot': SHOW_PLOT,
   'Visualize offers what suits the datatype': { ...showTab('Visualize', 'Box Plot'), lacks: ['NGL Viewer'] },
-  'Details describes the dataset and its job': showTab('Details', 'Name genes.csv', 'Filesize 33 b', 'Job State ok'),
+  'Details describes the dataset and its job': showTab(
+    'Details',
+    'Name genes.csv',
+    'Filesize 33 b',
+    'Job State ok',
+    'has 1 copy',
+  ),
   'Edit shows the attributes': showTab('Edit', 'Edit Dataset Attributes', 'Database/Build'),
   'Convert creates a dataset of another datatype': CONVERT_TABLE,
   'Attributes renames the dataset': {
@@ -263,8 +269,15 @@ const SURROUNDINGS: ControlTable = {
     act: (page) => page.click('#masthead #node-status'),
     shows: ['Your home and your data', 'Your data has 1 copy, on this node.'],
   },
+  'More offers no assistant, and no custom tools to a user who may add none': {
+    act: (page) => page.click('#activity-settings'),
+    within: '#columns',
+    shows: ['Beta Upload'],
+    lacks: ['GalaxyAI', 'Custom Tools'],
+  },
   'My Tools replaces the sections of the tool panel': {
     async act(page) {
+      await page.click('#activity-tools');
       await page.click('#toolbox-panel .tool-panel-dropdown button');
       await page.click('#toolbox-panel [data-panel-id="my_panel"]');
     },

@@ -74,7 +74,7 @@ async function requireHiddenAssistant(page: Page): Promise<void> {
 
 const TOOL_PAGES: PageTable = {
   '/?tool_id=cat1': ['Concatenate datasets', 'What it does', 'Run Tool'],
-  '/tools/list': ['Discover Tools in this Galaxy', 'bedtools BAM to BED'],
+  '/tools/list': { shows: ['Discover Tools in this Galaxy', 'bedtools BAM to BED'], lacks: ['Ontologies'] },
   '/tools/list/ontologies': ['EDAM Ontologies', 'No ontologies found'],
   // The page has only a description of the tools for search engines.
   '/tools/json': { shows: ['"SoftwareApplication"', 'Concatenate datasets'], within: '#schema-json' },

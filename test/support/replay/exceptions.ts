@@ -158,6 +158,11 @@ const TABLE_DIALECTS = [
 
 const WEB_CLIENT = [
   {
+    request: /^GET \/api\/configuration/,
+    changes: [/\.version_extra was .*/],
+    note: 'The client announces an empty list.',
+  },
+  {
     request: /./,
     changes: [/\S*\.((galaxy|generate)_version|version_major|version) was "25\.1(\.2)?" and is "26\.1(\.2)?"/],
     note: 'The node reports the version of its web client.',
