@@ -166,9 +166,8 @@ describe('"Visualize"', () => {
     await ada.waitForDataset(id);
     browser.problems.length = 0;
     await go(`/visualizations/display?visualization=igv&dataset_id=${id}`);
-    await getFrame()
-      .locator('.igv-chromosome-select-widget-container option', { hasText: name })
-      .waitFor({ state: 'attached' });
+    const locus = getFrame().locator('input.igv-search-input');
+    await eventually('IGV shows the sequence', async () => (await locus.inputValue()).startsWith(name));
     await ada.api(`/api/datasets/${id}`, { method: 'DELETE' });
     expect(browser.unexpected()).toEqual([]);
   });

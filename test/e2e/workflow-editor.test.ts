@@ -126,15 +126,15 @@ describe('the workflow editor', () => {
       inputs: { reads: { default: { class: 'File', format: 'txt', location: `base64://${btoa('a\n')}` } } },
       outputs: { picked: 'best/output' },
       steps: {
-        best: { type: 'pick_value', in: { input_0: 'reads', input_3: 'reads' }, position: { left: 280, top: 100 } },
+        best: { type: 'pick_value', in: { input_0: 'reads', input_1: 'reads' }, position: { left: 280, top: 100 } },
       },
     };
     const stored = await ada.api<{ id: string }>('/api/workflows', { method: 'POST', json: { workflow } });
     await page.goto(`${url}/workflows/edit?id=${stored.id}`);
     await page.click('[node-label="best"] .node-title');
     await page.click('#form-element-mode .multiselect');
-    await page.getByRole('option', { name: /as collection/ }).click();
-    await page.locator('[node-label="best"]').getByText('Picked values').waitFor();
+    await browser.answerTo(/build_module$/, 'POST', () => page.getByRole('option', { name: /as collection/ }).click());
+    await page.getByText('unsaved changes').first().waitFor();
     await browser.answerTo(/workflows\//, 'PUT', () => page.click('#workflow-save-button'));
     await page.click('#activity-workflow-run');
     const response = await browser.answerTo(/\/invocations$/, 'POST', () => page.click('#run-workflow'));

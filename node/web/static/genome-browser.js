@@ -1,11 +1,16 @@
 /** Runs before IGV, if its genome is a dataset. */
 (() => {
-  const GENOME_LIST_URL = 'https://igv.org/genomes/genomes3.json';
+  /** IGV always asks its own server for genomes and loci. The page's policy would block that, and report errors. */
+  function answerLocally(url) {
+    if (!String(url).startsWith('https://igv.org/')) return undefined;
+    return String(url).endsWith('.json') ? 'data:application/json,[]' : 'data:,';
+  }
 
-  // IGV always asks for the list of its own genomes. The page's policy would block that, and its second attempt too.
+  const { fetch } = window;
+  window.fetch = (input, init) => fetch(answerLocally(input.url ?? input) ?? input, init);
   const { open } = XMLHttpRequest.prototype;
   XMLHttpRequest.prototype.open = function (method, url, ...rest) {
-    open.call(this, method, url === GENOME_LIST_URL ? 'data:application/json,[]' : url, ...rest);
+    open.call(this, method, answerLocally(url) ?? url, ...rest);
   };
 
   // IGV throws while it derives aliases for a sequence with one of NCBI's older names, such as gi|9626243|ref|NC_001416.1|.
