@@ -236,8 +236,12 @@ export class ToolFormParameterModelBuilder {
         return buildDrillDownModel(parameter);
       case 'data_column':
         return buildColumnSelectModel(parameter, value, source);
-      case 'rules':
-        return { target: parameter.attributes.data_ref ?? null };
+      case 'rules': {
+        // The client's rule builder previews the rules on this collection. A workflow's editor has none.
+        const chosen = source.scope.find(parameter.attributes.data_ref ?? '');
+        const [first] = isObject(chosen) && Array.isArray(chosen.values) ? chosen.values : [];
+        return { target: isObject(first) && first.src === 'hdca' ? { src: 'hdca', id: first.id ?? null } : null };
+      }
       default:
         return {};
     }
