@@ -66,13 +66,15 @@ function definitionField(state: JsonObject): JsonObject {
 }
 
 function fieldsOf(type: WorkflowParameterType, state: JsonObject): JsonObject[] {
-  const [range] = validatorsIn(state, 'in_range');
-  const fields: JsonObject[] = [];
+  const { range, regexes, others } = sortValidators(type, state);
+  // The editor rebuilds the step from its fields, so it would lose the validators that have none.
+  const kept = { ...text('other_validators', '', others), type: 'hidden', hidden: true };
+  const fields: JsonObject[] = others.length > 0 ? [kept] : [];
   if (type === 'text') {
     const help = 'Applies only if this input is connected to a parameter that accepts multiple values.';
     fields.push({ ...yesOrNo('multiple', 'Allow multiple selection', state.multiple === true), help });
   }
-  if (type === 'text' || type === 'directory_uri') fields.push(patterns(validatorsIn(state, 'regex')));
+  if (type === 'text' || type === 'directory_uri') fields.push(patterns(regexes));
   fields.push(optionalField(type, state));
   if (type === 'text') fields.push(restrictions(state));
   if (type === 'integer' || type === 'float') {
@@ -143,9 +145,13 @@ function patterns(known: readonly JsonObject[]): JsonObject {
   };
 }
 
-function validatorsIn({ validators }: JsonObject, type: string): JsonObject[] {
+/** Separates the validators that the form's fields can express from the others. */
+function sortValidators(type: WorkflowParameterType, { validators }: JsonObject) {
   const all = Array.isArray(validators) ? (validators as JsonObject[]) : [];
-  return all.filter((one) => one?.type === type);
+  const plain = all.filter((one) => one && !one.negate && !one.exclude_min && !one.exclude_max);
+  const range = type === 'integer' || type === 'float' ? plain.find((one) => one.type === 'in_range') : undefined;
+  const regexes = type === 'text' || type === 'directory_uri' ? plain.filter((one) => one.type === 'regex') : [];
+  return { range, regexes, others: all.filter((one) => one !== range && !regexes.includes(one)) };
 }
 
 const COMMON = {

@@ -33,7 +33,8 @@ function parameterState(state: JsonObject): JsonObject {
   const { optional, specify_default: chosen } = objectOf(given.optional) ?? {};
   const { specify_default: hasDefault, default: value = null } = objectOf(chosen) ?? {};
   const { how, restrictions, suggestions } = objectOf(given.restrictions) ?? {};
-  const validators = [...rangeIn(given), ...patternsIn(given)];
+  const others = Array.isArray(given.other_validators) ? given.other_validators : [];
+  const validators = [...others, ...rangeIn(given), ...patternsIn(given)];
   return {
     ...(isTrue(hasDefault) ? { default: typed(type, value) } : {}),
     ...(given.multiple === undefined ? {} : { multiple: isTrue(given.multiple) }),

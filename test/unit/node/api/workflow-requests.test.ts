@@ -186,6 +186,32 @@ it('tells the editor the collection type that rules produce', async () => {
   });
 });
 
+it('gives the rule builder the chosen collection, and none in the editor', async () => {
+  const history = (await anna.post('/api/histories', {})).body.id;
+  const element = { name: 'a', src: 'hda', id: (await anna.paste(history, 'a\n')).body.outputs[0].id };
+  const list = { history_id: history, name: 'l', collection_type: 'list', element_identifiers: [element] };
+  const { id } = (await anna.post('/api/dataset_collections', list)).body;
+  expect(await get(`/api/tools/__APPLY_RULES__/build?history_id=${history}`)).toMatchObject({
+    inputs: [{}, { target: { src: 'hdca', id } }],
+  });
+  expect((await anna.post('/api/workflows/build_module', { content_id: '__APPLY_RULES__' })).body).toMatchObject({
+    config_form: { inputs: [{}, { target: null }] },
+  });
+});
+
+it('keeps the validators that the editor has no field for', async () => {
+  const others = [
+    { type: 'length', min: 2, negate: false },
+    { type: 'regex', expression: '^bad', negate: true },
+  ];
+  const build = async (step: object) =>
+    JSON.parse((await anna.post('/api/workflows/build_module', { type: 'parameter_input', ...step })).text);
+  const { config_form: form } = await build({ tool_state: { parameter_type: 'text', validators: others } });
+  const [{ name, value }] = form.inputs[0].cases[0].inputs;
+  const inputs = { [`parameter_definition|${name}`]: value, 'parameter_definition|validators_0|regex_match': '^good' };
+  expect((await build({ inputs })).tool_state.validators).toMatchObject([...others, { expression: '^good' }]);
+});
+
 it('adds embedded tools only for administrators, and never under the id of an installed tool', async () => {
   const tool = {
     class: 'GalaxyTool',
