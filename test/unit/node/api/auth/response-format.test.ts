@@ -115,14 +115,13 @@ describe('the client’s start-up requests', () => {
     expect(await json('/api/version')).toEqual({ version_major: '26.1', version_minor: '2', extra: {} });
     expect(await json('/api/configuration')).toMatchObject({ brand: 'Universität Uppsala', require_login: true });
     expect((await json('/api/genomes'))[0]).toEqual(['unspecified (?)', '?']);
-    for (const path of [
-      'webhooks',
-      'unprivileged_tools',
-      'object_stores?selectable=true',
-      'entry_points?running=true',
-    ]) {
+    for (const path of ['unprivileged_tools', 'object_stores?selectable=true', 'entry_points?running=true']) {
       expect([path, await json(`/api/${path}`)]).toEqual([path, []]);
     }
+    expect(await json('/api/webhooks')).toMatchObject([
+      { id: 'node-status', type: ['masthead'] },
+      { id: 'node-manual' },
+    ]);
     expect(await json('/api/notifications/status')).toEqual({
       total_unread_count: 0,
       notifications: [],
