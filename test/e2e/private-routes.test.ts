@@ -37,6 +37,8 @@ const NO_USER_IDS: Record<string, string[]> = {
 };
 /** These routes call outside registries, which a test must not reach. */
 const OUTSIDE = /^\/api\/(trs_|tool_shed$)/;
+/** This response never ends, so it cannot be searched. events.test.ts checks whose changes it names. */
+const EVENT_STREAM = '/api/events/stream';
 /**
  * Matches the marker text in all of Ada's private objects. Excludes the broadcast ("news") and the role name, which are
  * public.
@@ -83,7 +85,7 @@ beforeAll(async () => {
   otherNode = await createApiFixtureUser(nodeOf('south'), 'cleo');
   for (const [subject, methods] of Object.entries(await describeRoutes(packageRoot()))) {
     const [program, path = ''] = subject.split(' ');
-    if (program !== 'galaxy-node' || OUTSIDE.test(path)) continue;
+    if (program !== 'galaxy-node' || OUTSIDE.test(path) || path === EVENT_STREAM) continue;
     for (const method of methods.filter((one) => one !== 'OPTIONS')) {
       const route = { method, path };
       const { path: filled = path.replace(/:id|\*/g, 'x'), ids = [] } = (await fillPathParameters(ada, route)) ?? {};
