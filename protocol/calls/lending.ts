@@ -52,7 +52,7 @@ const otherVersions = z
 
 /** The only account data that a lender receives. Inputs include their current content; outputs have none. */
 export const lentJobAccountDataSchema = z.object({
-  job: logEntrySchemas['job.submitted'].omit({ copiedFrom: true, standIn: true, useCached: true }),
+  job: logEntrySchemas['job.submitted'].omit({ copiedFrom: true, standIn: true, useCached: true, galaxyVersion: true }),
   /** The job's owner. Absent for an anonymous user. */
   user: z.object({ email: z.string().max(255), username: z.string().max(255) }).optional(),
   datasets: z

@@ -120,6 +120,11 @@ describeWithRelease('0.6.0')('a network of version 0.6.0', () => {
     expect(await cutWithCache()).toBe('\tfold\ng1\t2.5\ng2\t0.1\n');
   });
 
+  it('a new job names the present version of Galaxy', async () => {
+    const { jobs } = await cleo.script.runTool(history, 'cat1', { input1: hda(tableFromR) });
+    expect(await cleo.script.api(`/api/jobs/${jobs[0]?.id}`)).toMatchObject({ galaxy_version: '26.1' });
+  });
+
   it('a paused workflow continues', () => resumeWorkflow());
 
   it('a controlled copy closes with its library', async () => {

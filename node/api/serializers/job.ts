@@ -19,7 +19,7 @@ import { describeVolunteerCheck, type JobPlaceDescription } from '../../jobs/rul
 import { parseReuseReason } from '../../jobs/rules/reuse-reasons.js';
 import { describeUnpinnedPrograms, IMAGE_PROGRAMS } from '../../toolbox/requirements/pinned-versions.js';
 import type { Tool, Toolbox, ToolParameter } from '../../toolbox/tool.js';
-import { GALAXY_VERSION } from '../../version.js';
+import { getGalaxyVersionOfJob } from '../../version.js';
 import { formatGalaxyTime } from './time.js';
 
 export type JobSummary = components['schemas']['JobSummary'];
@@ -59,7 +59,7 @@ export function serializeJobSummary(facts: JobWithAccountAndLiveState): JobSumma
     create_time: formatGalaxyTime(getCreationTime(record)),
     update_time: formatGalaxyTime(getLastChangeTime(record)),
     history_id: record.history,
-    galaxy_version: GALAXY_VERSION.major,
+    galaxy_version: getGalaxyVersionOfJob(record),
     external_id: null,
   };
 }

@@ -10,7 +10,7 @@ import {
   getLastChangeTime,
   type JobRecord,
 } from '../../../protocol/account/records.js';
-import { GALAXY_VERSION } from '../../version.js';
+import { getGalaxyVersionOfJob } from '../../version.js';
 import { iterateJobProducedParts, iterateNestedCollections } from '../collections/traversal.js';
 import { redactNodePaths } from '../datasets/command-line.js';
 import { isUploadJob } from '../datasets/job-state.js';
@@ -155,7 +155,7 @@ export class ExportArchiveJobSerializer {
       encoded_id: job.id,
       tool_id: job.tool,
       tool_version: job.toolVersion,
-      galaxy_version: GALAXY_VERSION.major,
+      galaxy_version: getGalaxyVersionOfJob(job),
       state: outcome?.state ?? 'new',
       info: outcome?.message ?? null,
       traceback: null,

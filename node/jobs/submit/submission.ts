@@ -17,6 +17,7 @@ import { isUploadJob } from '../../data/datasets/job-state.js';
 import { getJsonByteLength, JOB_OUTCOME_BYTES_MAX } from '../../data/datasets/outcome-size.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
 import { DISCOVERED_DATASETS_MAX } from '../../toolbox/outputs/discovery-limit.js';
+import { GALAXY_VERSION } from '../../version.js';
 import { jobErrors } from '../errors.js';
 import type {
   ImplicitCollection,
@@ -356,7 +357,9 @@ function plan(
     const payload = { id, history, hid: hid + index, uuid: deriveDatasetUuid(id), createdAt: now, job: identity.job };
     drafts.push({ type: 'dataset.created', payload: Object.assign(payload, fields) });
   }
-  const payload = Object.assign({ id: identity.job, history, outputs, createdAt: now }, job);
+  const payload = Object.assign({ id: identity.job, history, outputs, createdAt: now }, job, {
+    galaxyVersion: GALAXY_VERSION.major,
+  });
   drafts.unshift({ type: 'job.submitted', payload });
   return { submitted: { job: identity.job, outputs: { ...outputs } }, drafts, hids: datasets.length };
 }
