@@ -140,6 +140,7 @@ export function buildImportedJob(
     id,
     tool: one.tool_id ?? '',
     toolVersion: one.tool_version ?? '',
+    ...(one.galaxy_version ? { galaxyVersion: one.galaxy_version } : {}),
     history: context.history,
     outputs,
     ...(Object.keys(outputCollections).length > 0 ? { outputCollections } : {}),

@@ -92,8 +92,8 @@ const submitted = z.object({
   isDirect: z.literal(true).optional(),
   /** The update time of a job from a Galaxy server, which never changes afterwards. Absent up to 0.3.0. */
   finalUpdateTime: timestampSchema.optional(),
-  /** The Galaxy version that the node reported at submission. Absent up to 0.6.0, and for imported jobs. */
-  galaxyVersion: z.string().max(20).optional(),
+  /** The Galaxy version at submission. Absent up to 0.6.0, and after a server's import. */
+  galaxyVersion: z.string().max(255).optional(),
 });
 type Submitted = Omit<z.output<typeof submitted>, 'id'>;
 
