@@ -171,7 +171,7 @@ export const modelStoreJobSchema = z.looseObject({
   /** Galaxy 19.01 writes `input_mapping` and `output_datasets` instead of the newer mappings. */
   input_mapping: z.record(z.string(), key.nullable()).nullish(),
   output_datasets: keys,
-  galaxy_version: text,
+  galaxy_version: z.string().max(255).nullish(),
   info: text,
   create_time: time,
   update_time: time,
