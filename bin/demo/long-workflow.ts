@@ -77,7 +77,7 @@ export async function resumeDemoWorkflow({ visitor, invocation }: DemoContext): 
 export async function assertDemoWorkflowResult(scene: DemoContext): Promise<void> {
   const { visitor, history, invocation } = scene;
   const { state, steps } = await visitor.invocation(invocation);
-  assertEqual(state, 'scheduled', 'the state of the workflow');
+  assertEqual(state, 'completed', 'the state of the workflow');
   const counts = steps.map(({ order_index, jobs }) => `${order_index}:${jobs.map((job) => job.state)}`);
   const wanted = steps.map(({ order_index }) => `${order_index}:${[0, PAUSE_STEP].includes(order_index) ? '' : 'ok'}`);
   assertEqual(counts.join(' '), wanted.join(' '), 'the jobs of the workflow steps');

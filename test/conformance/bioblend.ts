@@ -198,6 +198,7 @@ async function runTests(
   const report = join(scratch, 'report.xml');
   const args = ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-o', 'python_files=Test*.py', '-o', 'addopts='];
   args.push(`--timeout=${options.secondsMax}`, '--tb=no', '--no-header', `--junitxml=${report}`);
+  args.push('-p', 'completed_invocations');
   args.push('-k', EXTERNAL_NETWORK_TESTS.map((name) => `not ${name}`).join(' and '));
   args.push(...options.modules.map((module) => join(bioblend.tests, module)));
   const { stderr } = await run(PYTHON, args, {
@@ -207,6 +208,7 @@ async function runTests(
       BIOBLEND_GALAXY_API_KEY: target.key,
       BIOBLEND_TEST_JOB_TIMEOUT: String(JOB_SECONDS_MAX),
       PYTHONDONTWRITEBYTECODE: '1',
+      PYTHONPATH: join(packageRoot(), 'test/conformance'),
       TMPDIR: createFilesFolder(scratch),
     },
   });

@@ -134,7 +134,7 @@ describe.each(['node', 'network'] as const)("at the %s's address", (address) => 
     const planemo = connect('user');
     const concatenate = { tool_id: 'cat1', in: { input1: 'table', 'queries_0|input2': 'table' } };
     const { history, run } = await invoke(planemo, nest(nest(wrapInWorkflow(concatenate, 'out_file1'))));
-    const { outputs } = await planemo.waitFor<Invocation>(`invocations/${run}`, 'scheduled');
+    const { outputs } = await planemo.waitFor<Invocation>(`invocations/${run}`, 'completed');
     await planemo.waitFor(`histories/${history}/contents/${outputs.result?.id}`, 'ok');
     expect(await planemo.json(`invocations/${run}/jobs_summary`)).toMatchObject({ states: { ok: 1 } });
 
@@ -172,7 +172,7 @@ describe.each(['node', 'network'] as const)("at the %s's address", (address) => 
     expect(await owner.json(`workflows/${second.stored}/usage/${second.run}/steps/${id}`)).toMatchObject({ id });
     const answer = await owner.json(`invocations/${first.run}/steps/${id}`, { action: true }, 'PUT');
     expect(answer).toMatchObject({ id, action: true });
-    await owner.waitFor(`invocations/${first.run}`, 'scheduled');
+    await owner.waitFor(`invocations/${first.run}`, 'completed');
   });
 
   it('an item is served below another history, but only to those who may read the item', async () => {

@@ -231,7 +231,7 @@ it('a workflow from a colleague’s copy repeats the result after the original i
     inputs_by: 'name',
     inputs: { a: hda(a), b: hda(b), samples: hdca(samples) },
   });
-  await eventually('the run', async () => (await get(bob, `invocations/${id}`)).state === 'scheduled');
+  await eventually('the run', async () => (await get(bob, `invocations/${id}`)).state === 'completed');
   const [job] = await get<[Json]>(bob, `jobs?history_id=${target.history}&tool_id=addValue`);
   const result = await bob.waitForDataset(
     (await get<[{ dataset: Json }]>(bob, `jobs/${job.id}/outputs`))[0].dataset.id,

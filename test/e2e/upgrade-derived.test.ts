@@ -126,7 +126,7 @@ describeWithRelease('0.3.0')('a network of version 0.3.0', () => {
   it('accepts a fixed id only in the user’s own workflow', async () => {
     await expect(invoke(imported)).rejects.toThrow('names data that you did not choose');
     const { id } = await invoke(own);
-    await eventually('the step is scheduled', async () => (await ada.script.invocation(id)).state === 'scheduled');
+    await eventually('the run is completed', async () => (await ada.script.invocation(id)).state === 'completed');
   });
 
   it('runs a tool on a dataset and a collection from another node, and restricts the results', async () => {

@@ -86,7 +86,7 @@ describe.concurrent('a training-style workflow produces the expected outputs', (
     itWithPrograms(...programs)(name.replaceAll('_', ' '), async (test) => {
       const output = join(scratch.path, name);
       const { ok, state, problems } = await run(name, given, output);
-      test.expect({ ok, state, problems }).toEqual({ ok: true, state: 'scheduled', problems: [] });
+      test.expect({ ok, state, problems }).toEqual({ ok: true, state: 'completed', problems: [] });
       test.expect(textsIn(output)).toEqual(textsIn(join(WORKFLOWS, 'expected', name)));
     });
   }

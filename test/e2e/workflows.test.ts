@@ -78,7 +78,7 @@ it('a workflow completes after its node is killed midway, with exactly one job p
   const { steps, state } = await anna.api<{ steps: Step[]; state: string }>(
     `/api/invocations/${invoked.id}?step_details=true`,
   );
-  expect(state).toBe('scheduled');
+  expect(state).toBe('completed');
   expect(steps.map(({ jobs }) => jobs.length)).toEqual([0, ...Array.from({ length: STEPS }, () => 1)]);
   const last = steps.at(-1)?.outputs.out_file1?.id ?? '';
   const { body } = await anna.fetch(`/api/datasets/${last}/display?to_ext=data`);

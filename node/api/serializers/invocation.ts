@@ -17,6 +17,7 @@ import type { JobService } from '../../jobs/job.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { isInputStepType } from '../../workflows/check.js';
 import type { WorkflowStep } from '../../workflows/definition.js';
+import { createInvocationStateReader, type InvocationStateReader } from '../../workflows/invocations/completion.js';
 import { applyDefaultInputData } from '../../workflows/invocations/default-data.js';
 import { getInputConstraints } from '../../workflows/invocations/input-rules.js';
 import {
@@ -51,16 +52,19 @@ export interface StepJobsSummary {
 
 type Jobs = Pick<JobService, 'local'>;
 
-/** Returns an invocation's API state. `isNew` means that scheduling has not started. */
-export function getInvocationApiState({ ended }: InvocationRecord, isNew = false): InvocationSummary['state'] {
-  return ended?.state ?? (isNew ? 'new' : 'ready');
+interface SummaryOptions {
+  /** Whether scheduling has not started. */
+  isNew?: boolean;
+  /** For a list: the latest version of each workflow. */
+  newest?: ReadonlyMap<string, string>;
+  /** For a list: the reader that all its items share. */
+  readState?: InvocationStateReader;
 }
 
-/** Serialises an invocation summary. For a list, pass `newest`, the latest version of each workflow. */
 export function serializeInvocationSummary(
-  view: AccountView,
-  record: InvocationRecord,
-  { isNew = false, newest }: { isNew?: boolean; newest?: ReadonlyMap<string, string> } = {},
+  { view, record }: Pick<ResolvedWorkflowInvocation, 'view' | 'record'>,
+  jobs: Jobs,
+  { isNew = false, newest, readState = createInvocationStateReader(jobs) }: SummaryOptions = {},
 ): InvocationSummary {
   const actions = [...(record.told ? [{ send_notification: {} }] : []), ...serializeCompletionExports(view, record.id)];
   return {
@@ -69,7 +73,7 @@ export function serializeInvocationSummary(
     workflow_id: getInvokedWorkflowId(view, record, newest),
     history_id: record.history,
     uuid: record.uuid ?? deriveDatasetUuid(record.id),
-    state: getInvocationApiState(record, isNew),
+    state: isNew ? 'new' : readState(view, record),
     create_time: formatGalaxyTime(getCreationTime(record)),
     update_time: formatGalaxyTime(getLastChangeTime(record)),
     landing_uuid: null,
@@ -80,7 +84,7 @@ export function serializeInvocationSummary(
 export function serializeInvocationDetails(
   invocation: ResolvedWorkflowInvocation,
   jobs: Jobs,
-  options: { isNew?: boolean; withJobs?: boolean; newest?: ReadonlyMap<string, string> } = {},
+  options: SummaryOptions & { withJobs?: boolean } = {},
 ): InvocationDetails {
   const { record, definition } = invocation;
   const inputs: InvocationDetails['inputs'] = {};
@@ -102,7 +106,7 @@ export function serializeInvocationDetails(
     }
   }
   return {
-    ...serializeInvocationSummary(invocation.view, record, options),
+    ...serializeInvocationSummary(invocation, jobs, options),
     steps: options.isNew ? [] : serializeInvocationSteps(invocation, jobs, options.withJobs ?? false),
     inputs,
     input_step_parameters: parameters,

@@ -96,7 +96,7 @@ export const invocationArchiveRoutes: ApiRouteRegistrar<
       const invocation = invocations.get(caller.view, id);
       return input.view === 'element' || input.step_details
         ? serializeInvocationDetails(invocation, deps.jobs, { withJobs: input.step_details ?? false })
-        : serializeInvocationSummary(invocation.view, invocation.record);
+        : serializeInvocationSummary(invocation, deps.jobs);
     });
   });
 

@@ -6,12 +6,12 @@ import { type AccountView, getLastChangeTime, type InvocationRecord } from '../.
 import type { AccountScanFilter } from '../../accounts/homed-accounts.js';
 import { PageCollector } from '../../data/histories/page-collector.js';
 import { GALAXY_VERSION } from '../../version.js';
+import { createInvocationStateReader } from '../../workflows/invocations/completion.js';
 import { invocationErrors } from '../../workflows/invocations/errors.js';
 import {
   flattenInvocations,
   getAllInvocationJobs,
   getExistingStepJobs,
-  getUnfinishedInvocationJobs,
   type ResolvedWorkflowInvocation,
 } from '../../workflows/invocations/progress.js';
 import { buildInvocationReport, type MappedJobsNaming } from '../../workflows/invocations/report.js';
@@ -153,8 +153,7 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   app.get('/api/invocations/:invocation/completion', reads({ historyUse: 'progress' }), async (request) => {
     const invocation = await found(request);
     const { ended } = invocation.record;
-    const all = flattenInvocations(invocation);
-    if (!ended || all.some((one) => getUnfinishedInvocationJobs(one).length > 0)) return null;
+    if (!ended || createInvocationStateReader(jobs)(invocation.view, invocation.record) !== 'completed') return null;
     const ends = getAllInvocationJobs(invocation).map((id) => invocation.view.get('job', id)?.outcome?.endedAt ?? 0);
     return {
       completion_time: formatGalaxyTime(ends.reduce((last, end) => Math.max(last, end), ended.endedAt)),
@@ -182,7 +181,7 @@ function show(
   invocation: ResolvedWorkflowInvocation,
   query: z.output<typeof showQuery>,
 ) {
-  if (query.view === 'collection') return serializeInvocationSummary(invocation.view, invocation.record);
+  if (query.view === 'collection') return serializeInvocationSummary(invocation, deps.jobs);
   const withJobs = query.step_details ?? false;
   const isShared = invocation.view.unfiltered !== undefined;
   // The reason why a step waits can name an input and quote its error.
@@ -249,11 +248,12 @@ async function list(deps: Pick<ApiDeps, 'invocations' | 'jobs' | 'accounts'>, ca
   const newestIn = new Map(
     [...new Set(shown.map(({ view }) => view))].map((view) => [view, getLatestWorkflowVersionIds(view)]),
   );
+  const readState = createInvocationStateReader(jobs);
   const answers = shown.map(({ view, record }) => {
-    const options = { withJobs: query.step_details ?? false, newest: newestIn.get(view) ?? new Map() };
+    const options = { withJobs: query.step_details ?? false, newest: newestIn.get(view) ?? new Map(), readState };
     return query.view === 'element' || query.step_details
       ? serializeInvocationDetails(invocations.get(view, record.id), jobs, options)
-      : serializeInvocationSummary(view, record, options);
+      : serializeInvocationSummary({ view, record }, jobs, options);
   });
   return { total, answers };
 }

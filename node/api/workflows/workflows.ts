@@ -5,6 +5,7 @@
  */
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import { createInvocationStateReader } from '../../workflows/invocations/completion.js';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { createToolParameterDataLookup, preloadToolFormDataOptions } from '../../jobs/submit/tool-context.js';
@@ -32,7 +33,6 @@ import { reads, withRules } from '../http/route-rules.js';
 import { buildMissingToolAdvice, failBackIfToolsMissing, listWorkflowToolRefs } from '../http/seek-tools.js';
 import { booleanParam, entityId, integerParam, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
-import { getInvocationApiState } from '../serializers/invocation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 import { generateWorkflowForEditor, serializeWorkflowDetails, withImportSource } from '../serializers/workflow.js';
 import { generateWorkflowPreview, generateWorkflowRunForm } from '../serializers/workflow-run.js';
@@ -83,7 +83,7 @@ export function parseWorkflowIdParam(request: FastifyRequest): string {
   return parseRequestInput(idParam, request.params).id;
 }
 
-export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (parent, deps) => {
+export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys | 'jobs'> = (parent, deps) => {
   const app = withRules(parent, { readsTables: true });
   const { workflows } = deps;
 
@@ -103,9 +103,10 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (parent, deps)
     const { view } = request.caller;
     const counts: { [state: string]: number } = {};
     if (view === undefined) return counts;
+    const readState = createInvocationStateReader(deps.jobs);
     for (const one of deps.invocations.list(view)) {
       if (one.workflow !== record.id) continue;
-      const state = getInvocationApiState(one);
+      const state = readState(view, one);
       counts[state] = (counts[state] ?? 0) + 1;
     }
     return counts;

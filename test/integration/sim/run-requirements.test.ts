@@ -166,7 +166,7 @@ it.each(['this release', 'an earlier release'])(
         await scene.world.until(freiburg.command('reload-tools'));
         await scene.world.pass(10_000);
         expect(await read()).toMatchObject({
-          state: 'scheduled',
+          state: isOld ? 'completed' : 'scheduled',
           ...(!isOld && { waiting: [{ reason: expect.stringContaining('differs') }] }),
         });
         freiburg.addGenome('hg38', 'ACGT');

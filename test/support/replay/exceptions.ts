@@ -3,6 +3,7 @@
  * fails its replay if one of its changes does not occur.
  */
 import type { ChangeSelector } from './changes.js';
+import type { ReplayStep } from './steps.js';
 
 export type ReplayException = ChangeSelector & {
   reason: 'a leak was closed' | 'the old result was wrong' | 'the changelog lists it with its upgrade step';
@@ -201,8 +202,30 @@ const CORRECTIONS = [
   },
 ];
 
+const COMPLETED_INVOCATIONS = [
+  {
+    request: /^GET \/api\/(workflows\/\$workflow\/)?(invocations|usage)/,
+    changes: [/(\[\w*\])?\.state was "scheduled" and is "completed"/],
+    note: 'An invocation whose jobs have ended is completed.',
+  },
+  {
+    request: /^GET \/api\/workflows\/\$workflow\/counts$/,
+    changes: ['.scheduled is missing'],
+    note: 'Such invocations are counted as `completed`.',
+  },
+];
+
+/** Follows the changelog's upgrade step for a script that waits for a `scheduled` invocation. */
+export function upgradeInvocationWait(step: ReplayStep): ReplayStep {
+  const until = step.until.map(([field, value]): [string, string] => [
+    field,
+    step.path.startsWith('/api/invocations/') && field === 'state' && value === 'scheduled' ? 'completed' : value,
+  ]);
+  return { ...step, until };
+}
+
 export const REPLAY_EXCEPTIONS: ReplayException[] = [
-  ...[...ONE_BEHAVIOUR, ...SAFE_DEFAULTS, ...TABLE_DIALECTS, ...WEB_CLIENT].map((selector) => ({
+  ...[...ONE_BEHAVIOUR, ...SAFE_DEFAULTS, ...TABLE_DIALECTS, ...WEB_CLIENT, ...COMPLETED_INVOCATIONS].map((selector) => ({
     ...selector,
     ...LISTED,
   })),

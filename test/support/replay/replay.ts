@@ -1,6 +1,7 @@
 /** Compares a release's records with what this version does. */
 import { isDeepStrictEqual } from 'node:util';
 import type { ReplayChange } from './changes.js';
+import { upgradeInvocationWait } from './exceptions.js';
 import { ResponseNormaliser } from './normaliser.js';
 import { findBreakingChanges } from './outcomes.js';
 import type { JsonObject, JsonValue } from './paths.js';
@@ -23,7 +24,7 @@ export async function replayRequests(
   for (const { step, outcomes } of exchanges) {
     const request = describeRequest(step);
     const missing = player.missingVariables(step);
-    const responses = missing.length === 0 ? await player.play(step) : undefined;
+    const responses = missing.length === 0 ? await player.play(upgradeInvocationWait(step)) : undefined;
     for (const [caller, recorded] of outcomes) {
       const found = responses
         ? findBreakingChanges(recorded, normaliser.summarise(responses.get(caller) as ReplayedResponse, step), {
