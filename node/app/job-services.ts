@@ -90,6 +90,7 @@ export async function createJobManager(
         dataManagers,
         toolCredentials: accounts.toolCredentials,
         secrets: core.secrets,
+        releaseGate: core.releaseGate,
         executor: pool,
         ...rules,
         belongsTo: (account, use) => accounts.membershipsOf(account, use),

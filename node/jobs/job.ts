@@ -244,6 +244,8 @@ export interface UploadCollectionSpec {
   collectionType: string;
   tags: string[];
   sheet?: SampleSheet;
+  /** The inner lists that get no item. `before` is the index of the upload's next item. */
+  emptyLists?: MapOverEmptyListPosition[];
 }
 
 export interface UploadJobSubmission {

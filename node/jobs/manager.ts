@@ -63,11 +63,12 @@ import type { JobRoutingResult } from './routing/routing.js';
 import { getJobRunFolderPaths, type JobExecutor, type ResourceLimitBackend } from './run-spec.js';
 import { findRequestedDownloads } from './submit/conversions.js';
 import { listUploadSourcePaths, PastedTextSpool } from './submit/spool.js';
-import { JobSubmitter } from './submit/submitter.js';
+import { JobSubmitter, type JobSubmitterDeps } from './submit/submitter.js';
 
 export interface JobManagerDeps
   extends Omit<JobRouterDeps, 'executor'>,
     Pick<CollectionOperationRunnerDeps, 'datatypes'>,
+    Pick<JobSubmitterDeps, 'releaseGate'>,
     Pick<JobTrackerDeps, 'confinement' | 'refresher' | 'exportTransfers'> {
   log: AccountLog;
   store: KeyValueStore;

@@ -107,7 +107,7 @@ export interface UploadJobFileSpec {
   genomeBuild?: string;
 }
 
-export type UploadCollectionNameAndType = Pick<UploadCollectionSpec, 'name' | 'collectionType'>;
+export type UploadCollectionNameAndType = Pick<UploadCollectionSpec, 'name' | 'collectionType' | 'emptyLists'>;
 
 export type JobRunWorkload =
   | {

@@ -284,6 +284,8 @@ export interface ToolParameterDataLookup {
   pausesOnFailedInputs?: boolean;
   /** Set in workflows, where Galaxy's output filters see an empty number as None, and a list may serve as a pair. */
   isWorkflowStep?: boolean;
+  /** Set in a workflow's run form, whose datasets are chosen later: a filter by their metadata keeps every option. */
+  awaitsDatasets?: boolean;
   /** The outputs of a job that is about to run. Its filters were applied at submission, and are not evaluated again. */
   recordedOutputs?: ReadonlySet<string>;
   /** Returns the history and tool that a dataset came from, according to the user's own records. */

@@ -253,6 +253,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
           effort,
           keepsInvalid,
           firstJob,
+          isWorkflowStep,
         },
       );
       if (isWorkflowStep) return expansion;

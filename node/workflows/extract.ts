@@ -113,7 +113,7 @@ function countEmptyDataInputs(inputs: readonly ToolParameter[], params: JsonObje
 
 function inputStep(item: HistoryItemRecord): object {
   if (!('elements' in item)) return { type: 'data_input', tool_state: {} };
-  const columns = item.sheet && { column_definitions: item.sheet.columns };
+  const columns = item.sheet?.columns.length ? { column_definitions: item.sheet.columns } : {};
   return { type: 'data_collection_input', tool_state: { collection_type: item.collectionType, ...columns } };
 }
 

@@ -86,7 +86,7 @@ export class ConnectedFieldReader {
 
   constructor(private readonly deps: WorkflowEditorStepModelDeps) {
     // No input has been chosen yet, so choices must not come from a dataset that happens to be in the history.
-    this.context = { ...deps.context, choices: () => [], collections: () => [] };
+    this.context = { ...deps.context, choices: () => [], collections: () => [], awaitsDatasets: true };
   }
 
   /**

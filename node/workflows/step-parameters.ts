@@ -2,7 +2,8 @@
 
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import { isObject } from '../toolbox/parameters/data-reference.js';
-import { decodeJsonParameterGroup, type ParameterFinder } from '../toolbox/parameters/finder.js';
+import type { ParameterFinder } from '../toolbox/parameters/finder.js';
+import { decodeJsonParameterGroup } from '../toolbox/parameters/group-values.js';
 import { ORDER_ONLY_CONNECTION, type WorkflowStep } from './definition.js';
 
 /** Matches the bookkeeping keys that Galaxy stores among a step's parameters. */

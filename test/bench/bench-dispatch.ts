@@ -33,7 +33,7 @@ import { issueLease } from '../../protocol/trust/lease.js';
 import { deriveEntityId } from '../../protocol/wire/ids.js';
 import { NO_JOB_GUARDS } from '../fixtures/node/no-guards.js';
 import { createFileSourceGuards } from '../fixtures/node/standalone-guards.js';
-import { isNeverErased } from '../support/open-guards.js';
+import { createUnstoredGate, isNeverErased } from '../support/open-guards.js';
 import { createDefaultIsolation } from './default-isolation.js';
 import { type MetricTimings, measureDispatchBaseline, timeStoreCommit, WARM_UP_JOBS } from './floor.js';
 import { JobEventTimes, listenOnNamedPipe } from './job-event-times.js';
@@ -273,6 +273,7 @@ async function withJobs<T>(
   const jobs = new JobManager(
     {
       ...NO_JOB_GUARDS,
+      releaseGate: createUnstoredGate(),
       ...createFileSourceGuards(key.peerId),
       log: accountLog,
       store,

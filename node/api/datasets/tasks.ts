@@ -32,6 +32,8 @@ export const asyncTaskStatusRoutes: ApiRouteRegistrar<'histories' | 'checksums' 
     }
     const exported = view.get('export', id);
     if (exported) return describeExportTask(deps, exported);
+    // A tool request is stored once its jobs exist, which is all that its task does in Galaxy.
+    if (view.get('toolRequest', id)) return { state: 'SUCCESS', result: '' };
     const job = view.get('job', id);
     if (job?.outcome === undefined) return { state: 'PENDING', result: '' };
     return { state: job.outcome.state === 'ok' ? 'SUCCESS' : 'FAILURE', result: getJobOutcomeMessage(job) };

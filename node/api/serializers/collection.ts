@@ -95,7 +95,9 @@ export function serializeCollectionDetailed(
     state: facts.state,
     populated: facts.population.is === 'ok',
     implicit_collection_jobs_id: facts.record.implicit ? facts.id : null,
-    column_definitions: (facts.record.sheet?.columns ?? null) as HDCADetailed['column_definitions'],
+    column_definitions: (facts.record.sheet?.columns.length
+      ? facts.record.sheet.columns
+      : null) as HDCADetailed['column_definitions'],
     elements: elements.map((element) => serializeCollectionElement(element, facts.id, facts.record.sheet)),
   };
 }

@@ -12,12 +12,14 @@ import { validateSampleSheet } from '../../data/collections/sample-sheet.js';
 import { sampleSheetColumnsSchema } from '../../data/collections/sample-sheet-columns.js';
 import { uploadErrors } from '../../data/datasets/errors.js';
 import { getUrlIfSafeToStore, INLINE_BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
+import { getJsonByteLength } from '../../data/datasets/outcome-size.js';
 import type {
   FileHash,
   UploadArchiveExtractionOptions,
   UploadCollectionSpec,
   UploadExtraFile,
 } from '../../jobs/job.js';
+import { UPLOAD_EMPTY_LISTS_BYTES_MAX } from '../../jobs/rules/empty-lists.js';
 import { UPLOAD_ITEMS_MAX } from '../../jobs/submit/submission.js';
 import { compositeBaseNameSchema, planCompositeUpload } from '../../jobs/upload/composite-upload.js';
 import type { PlannedUploadItem, PlannedUploadSource, PlannedUploadTarget } from '../../jobs/upload/planned-item.js';
@@ -166,6 +168,7 @@ class Planner {
   readonly collections: UploadCollectionSpec[] = [];
   library: DataLibraryUploadDestination | undefined;
   private files = 0;
+  private emptyListBytes = 0;
 
   constructor(private readonly request: z.output<typeof fetchBody>) {}
 
@@ -225,8 +228,22 @@ class Planner {
       }
       // Outside a collection or library, nested elements are flattened into separate history datasets.
       const around = place && [...place.around, requireName(one)];
+      if (inner.length === 0 && around) this.addEmptyList(place?.collection, around);
       this.walk(inner, { ...above, ...explicitOptions(one) }, place && { ...place, around: around ?? [] }, depth + 1);
     }
+  }
+
+  private addEmptyList(name: string | undefined, identifiers: string[]): void {
+    const collection = this.collections.find((one) => one.name === name);
+    if (collection === undefined) return;
+    const list = { identifiers, before: this.items.length };
+    this.emptyListBytes += getJsonByteLength(list);
+    if (this.emptyListBytes > UPLOAD_EMPTY_LISTS_BYTES_MAX) {
+      throw uploadErrors('bad-request', {
+        reason: `its empty lists take more than ${UPLOAD_EMPTY_LISTS_BYTES_MAX} bytes; build such a collection with POST /api/dataset_collections`,
+      });
+    }
+    collection.emptyLists = [...(collection.emptyLists ?? []), list];
   }
 
   private add(one: Element, above: UploadOptions, place: PlannedUploadTarget | undefined): void {

@@ -90,7 +90,7 @@ export const uploadRoutes: ApiRouteRegistrar<UploadDepKeys | 'accounts' | 'libra
       const targets = await expandServerFileTargets(deps, caller, parseJsonField(fields.targets, 'targets'));
       const { items: planned, collections, library } = planFetchTargets({ ...fields, targets });
       const items = await resolveUploadItems(deps, caller, planned, fields, files);
-      for (const { name, collectionType } of collections) checkUploadCollectionShape(name, collectionType, items);
+      for (const collection of collections) checkUploadCollectionShape(collection, items);
       if (library !== undefined) {
         const folders = planned.map((one) => one.folders ?? []);
         const { owner, submission } = await prepareLibraryFetch(deps, caller, library, items, folders);

@@ -331,8 +331,11 @@ async function checkDataInputs(
       const reason = checkSheetColumns(step, collection);
       if (reason !== undefined) throw apiErrors('bad-parameter', { parameter, reason });
     };
-    if (remote?.class === 'Collection')
-      requireFit({ collectionType: remote.collection_type, sheet: { columns: remote.column_definitions } });
+    if (remote?.class === 'Collection') {
+      const [planned] = planFetchTargets({ targets: toFetchTargets([remote]) }).collections;
+      const elements = remote.elements.map(({ identifier, name }) => ({ identifier: identifier ?? name ?? '' }));
+      requireFit(planned && { ...planned, elements });
+    }
     if (remote || libraryDataset(value) !== undefined) continue;
     const read = parseDataReferences(value);
     if ('wrong' in read)
@@ -474,7 +477,7 @@ async function plannedFetch(
 ) {
   const { items: planned, collections } = planFetchTargets({ targets: toFetchTargets([remote]) });
   const items = await resolveUploadItems(deps, caller, planned, {}, new Map());
-  for (const { name, collectionType } of collections) checkUploadCollectionShape(name, collectionType, items);
+  for (const collection of collections) checkUploadCollectionShape(collection, items);
   return { items, collections };
 }
 

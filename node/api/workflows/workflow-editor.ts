@@ -70,7 +70,7 @@ export const workflowEditorRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (parent,
       inputs: model.inputs,
       outputs: model.outputs,
       config_form: model.form,
-      errors: model.errors ?? null,
+      errors: model.errors ?? (Object.keys(model.invalidValues ?? {}).length > 0 ? model.invalidValues : null),
       post_job_actions: {},
     };
   });

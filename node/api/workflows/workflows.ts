@@ -5,7 +5,6 @@
  */
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { createInvocationStateReader } from '../../workflows/invocations/completion.js';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { createToolParameterDataLookup, preloadToolFormDataOptions } from '../../jobs/submit/tool-context.js';
@@ -15,6 +14,7 @@ import { flattenWorkflowSteps, type WorkflowDefinition, type WorkflowStep } from
 import { prepareWorkflowForExport, type WorkflowExportDeps } from '../../workflows/editing/exported.js';
 import { workflowErrors } from '../../workflows/errors.js';
 import { toFormat2, toFormat2Yaml } from '../../workflows/format2-write.js';
+import { createInvocationStateReader } from '../../workflows/invocations/completion.js';
 import { blankForeignTargets } from '../../workflows/invocations/export-targets.js';
 import { renderWorkflowSvg } from '../../workflows/picture.js';
 import {

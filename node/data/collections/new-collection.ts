@@ -52,11 +52,18 @@ export function splitCollectionType(type: string): string[] {
 }
 
 /**
- * Returns the reason why datasets with these identifier paths do not form a collection of the type, or undefined if
- * they do.
+ * Returns the reason why datasets and empty inner lists with these identifier paths do not form a collection of the
+ * type, or undefined if they do.
  */
-export function findCollectionTypeMismatch(type: string, places: readonly (readonly string[])[]): string | undefined {
+export function findCollectionTypeMismatch(
+  type: string,
+  places: readonly (readonly string[])[],
+  emptyLists: readonly { identifiers: readonly string[] }[] = [],
+): string | undefined {
   const ranks = type.split(':');
+  const emptyPlaces = emptyLists.map(({ identifiers }) => identifiers);
+  const misplaced = emptyPlaces.find((place) => ranks[place.length] !== 'list');
+  if (misplaced) return `"${misplaced.join('/')}" has no elements, but a ${type} collection has no list at that level`;
   const wrong = places.find((place) => place.length !== ranks.length);
   if (wrong !== undefined) {
     const levels = `${wrong.length} ${wrong.length === 1 ? 'level' : 'levels'}`;
@@ -66,7 +73,7 @@ export function findCollectionTypeMismatch(type: string, places: readonly (reado
     ['[]', { rank: ranks[0] ?? '', names: new Set() }],
   ]);
   const seen = new Set<string>();
-  for (const place of places) {
+  for (const place of [...places, ...emptyPlaces]) {
     const own = JSON.stringify(place);
     if (seen.has(own)) return `two elements are named "${place.join('/')}"`;
     seen.add(own);
@@ -77,6 +84,8 @@ export function findCollectionTypeMismatch(type: string, places: readonly (reado
       group.names.add(name);
     }
   }
+  const filled = emptyPlaces.find((place) => groups.has(JSON.stringify(place)));
+  if (filled) return `two elements are named "${filled.join('/')}"`;
   for (const { rank, names } of groups.values()) {
     const problem = namesProblem([...names], rank);
     if (problem !== undefined) return problem;

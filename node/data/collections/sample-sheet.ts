@@ -12,23 +12,26 @@ const SHEET_BYTES_MAX = 4 * 1024 ** 2;
 const VALIDATIONS_MAX = 500_000;
 
 /**
- * Validates a sample sheet's rows against its columns. `identifiers` are the element names, if known yet.
+ * Validates a sample sheet's rows against its columns. `identifiers` are the element names, if known yet. Rows may come
+ * without columns, as Planemo sends them, and are then checked by the workflow input that gets the sheet.
  * @throws `datasets/bad-collection`
  */
 export function validateSampleSheet(
   type: string,
   {
-    columns,
+    columns: defined,
     rows,
   }: { columns?: SampleSheet['columns'] | null | undefined; rows?: SampleSheet['rows'] | null | undefined },
   identifiers: readonly string[] | undefined,
 ): SampleSheet | undefined {
-  if (!columns?.length) return undefined;
-  if (!isSampleSheetType(type)) throw badCollection(`only a sample_sheet can have columns, not a ${type}`);
+  const columns = defined ?? [];
+  if (columns.length === 0 && Object.values(rows ?? {}).every((row) => row.length === 0)) return undefined;
+  if (!isSampleSheetType(type)) throw badCollection(`only a sample_sheet can have columns and rows, not a ${type}`);
   const names = new Set(identifiers ?? Object.keys(rows ?? {}));
   // The size is checked first, because it bounds the work of the validators.
   const sheet = { columns, rows: Object.fromEntries(Object.entries(rows ?? {}).filter(([name]) => names.has(name))) };
   checkSheetSize(sheet);
+  if (columns.length === 0) return sheet;
   const validations = names.size * columns.flatMap(({ validators }) => validators ?? []).length;
   if (validations > VALIDATIONS_MAX) {
     throw badCollection(`its rows need ${validations} validator checks, but the limit is ${VALIDATIONS_MAX}`);

@@ -15,11 +15,17 @@ import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { getHistoryItemNumber } from '../../../protocol/account/records.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
-import { buildElementTree, buildElementTreeDrafts } from '../../data/collections/collection-drafts.js';
+import {
+  buildElementTree,
+  buildElementTreeDrafts,
+  type CollectionElementWithPath,
+  createEmptyListElement,
+} from '../../data/collections/collection-drafts.js';
 import { buildFileListDrafts, splitLongFileLists } from '../../data/datasets/content-files.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
 import type { DiscoveredCollectionElement, DiscoveredOutputList } from '../rules/discovered-format.js';
+import { listEmptyUploadLists } from '../rules/empty-lists.js';
 import { inputNameTags } from '../rules/name-tags.js';
 
 export {
@@ -104,7 +110,7 @@ export function buildDiscoveredOutputEntries(
   }
   for (const [output, elements] of Object.entries(list.collections)) {
     const id = job.outputCollections?.[output];
-    if (id !== undefined) drafts.push(...collectionDrafts(view, job, id, elements, outcome));
+    if (id !== undefined) drafts.push(...collectionDrafts(view, job, id, listMembers(job, output, elements), outcome));
   }
   return drafts;
 }
@@ -129,21 +135,35 @@ function tagged(tags: readonly string[]): { tags?: string[] } {
   return tags.length > 0 ? { tags: [...new Set(tags)].slice(0, 200) } : {};
 }
 
+/** Lists a collection's datasets, and an upload's empty lists at their places among them. */
+function listMembers(
+  job: JobRecord,
+  output: string,
+  elements: readonly DiscoveredCollectionElement[],
+): CollectionElementWithPath[] {
+  const pending = listEmptyUploadLists(job, output).toReversed();
+  const members: CollectionElementWithPath[] = [];
+  for (const { identifiers, key } of elements) {
+    // An upload's keys begin with the index of their item, as in `output3`, or `output3/0` for a file of an archive.
+    const item = Number(/\d+/.exec(key)?.[0]);
+    for (let next = pending.at(-1); next && next.before <= item; next = pending.at(-1)) {
+      members.push(createEmptyListElement(next));
+      pending.pop();
+    }
+    members.push({ identifiers, kind: 'dataset', id: deriveDiscoveredDatasetId(job.id, key) });
+  }
+  return [...members, ...pending.reverse().map(createEmptyListElement)];
+}
+
 function collectionDrafts(
   view: AccountView,
   job: JobRecord,
   id: string,
-  elements: readonly DiscoveredCollectionElement[],
+  members: readonly CollectionElementWithPath[],
   outcome: JobOutcome,
 ): DraftLogEntry[] {
   const record = view.get('collection', id);
-  const root = buildElementTree(
-    elements.map((one) => ({
-      identifiers: one.identifiers,
-      kind: 'dataset',
-      id: deriveDiscoveredDatasetId(job.id, one.key),
-    })),
-  );
+  const root = buildElementTree(members);
   const made = getPrecedence(job, outcome);
   const base = {
     history: job.history,

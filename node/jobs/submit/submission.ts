@@ -28,6 +28,7 @@ import type {
 } from '../job.js';
 import { getDiscoveredDatasetIdSeed } from '../outputs/discovered-list.js';
 import { computeSmallestJobOutcomeBytes } from '../outputs/outcome.js';
+import { buildEmptyListParams } from '../rules/empty-lists.js';
 import { getSharedNameTags } from '../rules/name-tags.js';
 
 /** Number of jobs written to the account log per batch. A request up to this size is accepted atomically. */
@@ -285,7 +286,12 @@ export function planUploadJob(
   const job: JsonObject = {
     tool: fetch.tool,
     toolVersion: fetch.tool === 'upload1' ? '1.1.7' : '0.1.0',
-    params: { upload_node: node, file_count: fetch.items.length, files: fetch.items.slice(0, 20).map(describeItem) },
+    params: {
+      upload_node: node,
+      file_count: fetch.items.length,
+      files: fetch.items.slice(0, 20).map(describeItem),
+      ...buildEmptyListParams(collections),
+    },
     inputs: {},
     ...(fetch.library && { library: fetch.library as JsonObject }),
     ...(fetch.items.length === 1 &&

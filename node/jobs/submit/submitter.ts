@@ -10,12 +10,14 @@ import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
+import type { ReleaseGate } from '../../../protocol/releases/gate.js';
 import { type Clock, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { KeyValueWriteOp } from '../../../protocol/runtime/store/store.js';
 import { chooseJobCredentials } from '../../accounts/tool-credentials/groups.js';
 import { assertCopyOpen, hasControlledCopies, refreshCopyControls } from '../../data/sharing/copy-control.js';
+import { hasUnpairedDataset } from '../../toolbox/parameters/data-reference.js';
 import type { Tool } from '../../toolbox/tool.js';
 import type { CollectionOperationRunner } from '../collection-ops/operator.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
@@ -85,6 +87,7 @@ export interface JobSubmitterDeps extends DatatypeConversionDeps, Pick<Reference
   secrets: UploadOriginSealer | undefined;
   /** Throws if the account has no storage quota left for new outputs. */
   requireRoom: (account: string) => Promise<void>;
+  releaseGate: Pick<ReleaseGate, 'require'>;
   clock: Pick<Clock, 'now'>;
   logger: Pick<Logger, 'info'>;
   ids: { next(): string };
@@ -155,6 +158,9 @@ export class JobSubmitter {
         reason: `this request would create ${submissions.length} jobs instead of one.`,
       });
     }
+    // Release 0.6.0 would run such a job as if it had no input.
+    if (submissions.some(({ state }) => hasUnpairedDataset(state)))
+      await this.deps.releaseGate.require('Giving single datasets to a "paired or unpaired" input');
     await this.deps.requireRoom(account);
     const view = await this.deps.log.view(account);
     const running = submissions.filter(({ known }) => known === undefined);

@@ -103,10 +103,12 @@ class UploadRun {
     for (const [index, item] of this.work.items.entries()) await this.processItem(item, index);
     const elements: NonNullable<JobRunResult['elements']> = {};
     const dropped = new Set<string>();
-    for (const { name, collectionType } of this.work.collections ?? []) {
+    for (const { name, collectionType, emptyLists } of this.work.collections ?? []) {
       const members = this.found.filter(({ item }) => item.place?.collection === name);
       const places = members.map(({ item }) => item.place?.identifiers ?? []);
-      const mismatch = this.problems.has(name) ? undefined : findCollectionTypeMismatch(collectionType, places);
+      const mismatch = this.problems.has(name)
+        ? undefined
+        : findCollectionTypeMismatch(collectionType, places, emptyLists);
       if (mismatch !== undefined) this.problems.set(name, [`The collection cannot be created: ${mismatch}.`]);
       if (this.problems.has(name)) dropped.add(name);
       else elements[name] = members.map(({ result }, at) => ({ identifiers: places[at] ?? [], key: result.name }));

@@ -1,6 +1,7 @@
 /** Builds the description of an upload that a handler receives: each file's source and its target output. */
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { SpooledUploadItem } from '../job.js';
+import { listEmptyUploadLists } from '../rules/empty-lists.js';
 import type { getJobRunFolderPaths, JobRunWorkload, UploadJobFileSpec } from '../run-spec.js';
 import { uploadOutputName } from '../submit/submission.js';
 
@@ -48,6 +49,7 @@ export function buildUploadWorkload(
   const collections = Object.entries(job.outputCollections ?? {}).map(([name, id]) => ({
     name,
     collectionType: view.get('collection', id)?.collectionType ?? 'list',
+    emptyLists: listEmptyUploadLists(job, name),
   }));
   return { kind: 'fetch', items, ...(collections.length > 0 ? { collections } : {}) };
 }

@@ -18,7 +18,7 @@ import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { checkDownloadHost, getBareHostname } from '../../remote/allowed-hosts.js';
 import { fileSourceErrors } from '../../remote/errors.js';
 import { resolveDownloadUrl } from '../../remote/zip-member.js';
-import type { DiscoveredUploadDatasetTarget, UploadJobItem, UploadSource } from '../job.js';
+import type { DiscoveredUploadDatasetTarget, UploadCollectionSpec, UploadJobItem, UploadSource } from '../job.js';
 import { listUploadNames, removeSourceSecrets } from './download-names.js';
 import type { PlannedUploadItem, PlannedUploadSource, PlannedUploadTarget } from './planned-item.js';
 
@@ -142,12 +142,16 @@ function placeOf(
  * Checks a collection's structure before its files arrive.
  * @throws `datasets/bad-collection`
  */
-export function checkUploadCollectionShape(collection: string, type: string, items: readonly UploadJobItem[]): void {
-  const members = items.filter(({ place }) => place?.collection === collection);
+export function checkUploadCollectionShape(
+  { name, collectionType, emptyLists }: UploadCollectionSpec,
+  items: readonly UploadJobItem[],
+): void {
+  const members = items.filter(({ place }) => place?.collection === name);
   if (members.some(({ archive }) => archive !== undefined)) return;
   const mismatch = findCollectionTypeMismatch(
-    type,
+    collectionType,
     members.map(({ place }) => place?.identifiers ?? []),
+    emptyLists,
   );
   if (mismatch !== undefined) throw datasetErrors('bad-collection', { reason: mismatch });
 }

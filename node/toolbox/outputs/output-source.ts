@@ -2,6 +2,8 @@
  * Resolves the input that an output inherits its datatype, build or structure from: `input1`, `cond|pair['forward']`,
  * `list[0]`, `a.b`.
  */
+import { hasUnpairedDataset } from '../parameters/data-reference.js';
+import { followToolStatePath, resolveCollectionReference } from '../parameters/scope.js';
 import type {
   ExpandedJobParameters,
   ToolInputCollectionElement,
@@ -21,7 +23,7 @@ export function findInputDatasetForOutput(
   context: ToolParameterDataLookup,
 ): ToolInputDataset | undefined {
   const { name, keys } = split(source);
-  const [first, ...more] = references(name, job);
+  const [first, ...more] = job.inputs[findInputPath(name, job)] ?? [];
   if (!first) return undefined;
   if (first.kind === 'dataset') {
     const [key] = keys;
@@ -38,9 +40,13 @@ export function findInputCollectionForOutput(
   context: ToolParameterDataLookup,
 ): InputCollectionStructure | undefined {
   const { name } = split(source);
-  const [first] = references(name, job);
-  const found = first?.kind === 'collection' ? context.collection(first.id) : undefined;
-  return found && { collectionType: found.collectionType, leaves: getInputCollectionLeaves(found.id, context) };
+  const path = findInputPath(name, job);
+  const [first] = job.inputs[path] ?? [];
+  if (first === undefined) return undefined;
+  const isUnpaired = hasUnpairedDataset(followToolStatePath(job.state, path.split('|')) ?? null);
+  const src = first.kind === 'collection' ? 'hdca' : 'hda';
+  const found = resolveCollectionReference({ src, id: first.id, isUnpaired }, context);
+  return found && { collectionType: found.collectionType, leaves: flatten(found.tree ?? found.elements, []) };
 }
 
 /** Lists a collection's datasets, each with its path of element identifiers. */
@@ -77,12 +83,12 @@ function split(source: string): { name: string; keys: (string | number)[] } {
   return { name, keys };
 }
 
-/** Finds a job's inputs by full path, or as older wrappers name `a|b|input1`: `a|input1`, or just `input1`. */
-function references(name: string, job: ExpandedJobParameters): ExpandedJobParameters['inputs'][string] {
+/** Finds a job's input by its full path, or as older wrappers name `a|b|input1`: `a|input1`, or just `input1`. */
+function findInputPath(name: string, job: ExpandedJobParameters): string {
   const paths = Object.keys(job.inputs);
   const path =
     paths.find((one) => one === name) ??
     paths.find((one) => one.replace(/[^|]+\|(?=[^|]+$)/, '') === name) ??
     paths.find((one) => one.split('|').at(-1) === name);
-  return path === undefined ? [] : (job.inputs[path] ?? []);
+  return path ?? '';
 }

@@ -14,7 +14,15 @@ export function listToSampleSheetType(type: string): string | undefined {
   return /^list(?::paired(?:_or_unpaired)?)?$/.test(type) ? type.replace('list', 'sample_sheet') : undefined;
 }
 
-/** Expands declared collection types to all accepted ones: `paired_or_unpaired` also accepts `paired`. */
+/** Expands declared collection types to all accepted ones: in place of `paired_or_unpaired` can be a pair or a dataset. */
 export function getAcceptedCollectionTypes(declared: readonly string[] = []): string[] {
-  return [...new Set(declared.flatMap((type) => [type, type.replace(/paired_or_unpaired$/, 'paired')]))];
+  return [
+    ...new Set(
+      declared.flatMap((type) => [
+        type,
+        type.replace(/paired_or_unpaired$/, 'paired'),
+        type.replace(/:paired_or_unpaired$/, ''),
+      ]),
+    ),
+  ];
 }

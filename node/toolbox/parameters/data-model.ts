@@ -8,6 +8,7 @@ import type { LoadedToolParameter } from '../loaded.js';
 import type { ToolInputCollection, ToolInputDataset } from '../tool.js';
 import { getAcceptedCollectionTypes } from './collection-type.js';
 import { type DynamicOptionsContext, getDatasetAttributeValues, getSelectChoices } from './dynamic-options.js';
+import { MAP_OVER_SINGLE_DATASETS } from './map-over.js';
 
 /** Dependencies for checking whether a parameter accepts a datatype, directly or after conversion. */
 export interface DatatypeMatchDeps {
@@ -77,7 +78,9 @@ export function listCompatibleCollections(
       const accepted = getAcceptedCollectionTypes(parameter.collectionTypes);
       const isWhole = [type, collection.sheetType].some((one) => one !== undefined && accepted.includes(one));
       if (accepted.length === 0 || isWhole) return [{ collection, mapOver: null }];
-      const part = accepted.find((one) => type.endsWith(`:${one}`));
+      const part =
+        accepted.find((one) => type.endsWith(`:${one}`)) ??
+        (accepted.includes('paired_or_unpaired') ? MAP_OVER_SINGLE_DATASETS : undefined);
       return part === undefined ? [] : [{ collection, mapOver: part }];
     });
 }

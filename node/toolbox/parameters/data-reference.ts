@@ -13,6 +13,8 @@ export interface DataInputReference {
   elementIdentifier?: string;
   /** The subcollection type that each job receives when the collection is mapped over. */
   mapOver?: string;
+  /** Whether the dataset stands for a `paired_or_unpaired` collection of which it is the only element. */
+  isUnpaired?: boolean;
 }
 
 export type ParsedDataReferences = { references: DataInputReference[] } | { wrong: string };
@@ -48,6 +50,7 @@ export function parseDataReferences(raw: JsonValue | undefined, depth = 0): Pars
         id,
         ...(typeof identifier === 'string' ? { elementIdentifier: identifier } : {}),
         ...(typeof mapOver === 'string' && mapOver !== '' ? { mapOver } : {}),
+        ...(src === 'hda' && raw.is_unpaired === true ? { isUnpaired: true } : {}),
       },
     ],
   };
@@ -89,6 +92,20 @@ export function isObject(value: unknown): value is JsonObject {
 }
 
 /** Serialises a dataset or collection reference for a job's tool state. */
-export function serializeDataReference({ src, id, elementIdentifier }: DataInputReference): JsonObject {
-  return { src, id, ...(elementIdentifier === undefined ? {} : { element_identifier: elementIdentifier }) };
+export function serializeDataReference({ src, id, elementIdentifier, isUnpaired }: DataInputReference): JsonObject {
+  return {
+    src,
+    id,
+    ...(elementIdentifier === undefined ? {} : { element_identifier: elementIdentifier }),
+    ...(isUnpaired && { is_unpaired: true }),
+  };
+}
+
+/** Whether a tool state has a dataset that stands for a collection. */
+export function hasUnpairedDataset(state: JsonValue): boolean {
+  if (typeof state !== 'object' || state === null) return false;
+  return (
+    (isObject(state) && state.src === 'hda' && state.is_unpaired === true) ||
+    Object.values(state).some(hasUnpairedDataset)
+  );
 }

@@ -255,7 +255,7 @@ function createFilterContext(
     },
     metadata(reference, key) {
       const datasets = resolveParameterDatasets(scope.find(reference), context);
-      if (datasets.length === 0) return undefined;
+      if (datasets.length === 0) return context?.awaitsDatasets ? [] : undefined;
       const texts = datasets.flatMap((dataset) => read(dataset, ['metadata', key]));
       // "?" means that the genome build is unspecified.
       return key === 'dbkey' ? texts.filter((text) => text !== '?') : texts;

@@ -1,8 +1,8 @@
 /** Finds a tool's parameters by path, and names them in messages. Pure. */
-import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { LoadedToolParameter } from '../loaded.js';
 import type { ToolParameter } from '../tool.js';
-import { tryParseToolParameterJson } from './data-reference.js';
+import { decodeJsonParameterGroup } from './group-values.js';
 import { checkParameterValue } from './parameter-value.js';
 import {
   findActiveCaseIndex,
@@ -49,11 +49,6 @@ function childrenOf(group: ToolParameter, given: SubmittedToolParameterValues | 
   const checked = given && checkParameterValue(test as LoadedToolParameter, getSubmittedValue(given, test.name));
   if (checked === undefined || 'wrong' in checked) return [test, ...cases.flatMap((one) => one.inputs)];
   return [test, ...(cases[findActiveCaseIndex(group as LoadedToolParameter, checked.value) ?? -1]?.inputs ?? [])];
-}
-
-/** Decodes a parameter group that an old file stored as JSON text. */
-export function decodeJsonParameterGroup(value: JsonValue | undefined): JsonValue | undefined {
-  return typeof value === 'string' ? (tryParseToolParameterJson(value) ?? value) : value;
 }
 
 /** Names a parameter by its label in the form, followed by the path that scripts use. */

@@ -75,7 +75,7 @@ function isData({ type }: LoadedToolParameter): boolean {
 function collectionIn(raw: JsonValue | undefined, context: ToolParameterDataLookup): DataInputReference | undefined {
   const read = parseDataReferences(raw);
   const [only] = 'references' in read && read.references.length === 1 ? read.references : [];
-  return only && resolveCollectionReference(only, context) ? only : undefined;
+  return only && only.src !== 'hda' && resolveCollectionReference(only, context) ? only : undefined;
 }
 
 function valuesOf(parameter: LoadedToolParameter, value: JsonValue, context: ToolParameterDataLookup): JsonValue[] {
@@ -118,12 +118,14 @@ function getPerJobType(
   wanted: string | undefined,
   batch: boolean,
 ): string | undefined {
-  if (wanted === MAP_OVER_SINGLE_DATASETS && parameter.type !== 'data_collection') return '';
+  const accepted = getAcceptedCollectionTypes(parameter.collectionTypes);
+  const takesDataset = parameter.type !== 'data_collection' || accepted.includes('paired_or_unpaired');
+  if (wanted === MAP_OVER_SINGLE_DATASETS && takesDataset) return '';
   if (wanted !== undefined && (type === wanted || type.endsWith(`:${wanted}`))) return wanted;
   if (parameter.type === 'data_collection') {
-    const accepted = getAcceptedCollectionTypes(parameter.collectionTypes);
     if (accepted.length === 0 || accepted.includes(type)) return undefined;
-    return [...accepted].sort((a, b) => countLevels(b) - countLevels(a)).find((one) => type.endsWith(`:${one}`));
+    const part = accepted.toSorted((a, b) => countLevels(b) - countLevels(a)).find((one) => type.endsWith(`:${one}`));
+    return part ?? (takesDataset ? '' : undefined);
   }
   if (!parameter.multiple) return '';
   if (!batch) return undefined;

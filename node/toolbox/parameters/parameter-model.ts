@@ -429,8 +429,13 @@ export function buildNestedFormState(
   return state;
 }
 
+/** As in Galaxy, a value that the tool does not offer leaves the default case in place, so that connections stay. */
 function currentCase(model: JsonObject, test: JsonObject): number {
-  const submitted = test.value;
+  const isUnknown =
+    typeof test.value === 'string' &&
+    Array.isArray(test.options) &&
+    !test.options.some((option) => listOf(option)[1] === test.value);
+  const submitted = isUnknown ? test.default_value : test.value;
   const texts = [String(submitted ?? '')];
   if (submitted === true) texts.push(String(test.truevalue ?? ''));
   if (submitted === false) texts.push(String(test.falsevalue ?? ''));

@@ -25,6 +25,7 @@ import {
 } from './data-reference.js';
 import { type ToolInputDatasetLookupResult, validateInputDataset } from './dataset-check.js';
 import { createDynamicOptionsContext } from './dynamic-options.js';
+import { decodeJsonParameterGroup, findGroupShapeProblem } from './group-values.js';
 import {
   type BatchInputDimension,
   combineBatchInputs,
@@ -52,6 +53,8 @@ export interface SubmittedToolParameterValues {
   flat: JsonObject;
   /** All group prefixes that occur in the flat keys, such as `queries_0|`. */
   groups: ReadonlySet<string>;
+  /** The highest number that those prefixes give each repeat's path, such as `queries`. */
+  lastEntries: ReadonlyMap<string, number>;
   prefix: string;
 }
 
@@ -67,7 +70,14 @@ export function indexSubmittedInputs(inputs: JsonObject): SubmittedToolParameter
       depth += 1;
     }
   }
-  return { nested: undefined, flat: inputs, groups, prefix: '' };
+  const lastEntries = new Map<string, number>();
+  for (const group of groups) {
+    const [, number] = /_(\d{1,9})\|$/.exec(group.slice(-11)) ?? [];
+    if (number === undefined) continue;
+    const repeat = group.slice(0, -number.length - 2);
+    lastEntries.set(repeat, Math.max(Number(number), lastEntries.get(repeat) ?? 0));
+  }
+  return { nested: undefined, flat: inputs, groups, lastEntries, prefix: '' };
 }
 
 /** Returns the submitted value of a parameter, nested or flat, or undefined if there is none. */
@@ -84,33 +94,20 @@ export function getSubmittedNestedParameters(
   raw: JsonValue | undefined,
 ): SubmittedToolParameterValues {
   const nested = typeof raw === 'string' ? tryParseToolParameterJson(raw) : raw;
-  return {
-    nested: isObject(nested) ? nested : undefined,
-    flat: given.flat,
-    groups: given.groups,
-    prefix: `${given.prefix}${name}|`,
-  };
+  return { ...given, nested: isObject(nested) ? nested : undefined, prefix: `${given.prefix}${name}|` };
 }
 
-/** Returns the submitted instances of a repeat, nested or flat, or undefined if there are none. */
+/** Returns a repeat's instances up to the last submitted one, nested or flat, or undefined if there are none. */
 export function getSubmittedRepeats(
   given: SubmittedToolParameterValues,
   name: string,
 ): SubmittedToolParameterValues[] | undefined {
-  const found = getSubmittedValue(given, name);
-  const raw = typeof found === 'string' ? tryParseToolParameterJson(found) : found;
-  if (Array.isArray(raw)) {
-    return raw
-      .slice(0, REPEATS_MAX + 1)
-      .map((item, index) => getSubmittedNestedParameters(given, `${name}_${index}`, item));
-  }
-  const instances: SubmittedToolParameterValues[] = [];
-  while (instances.length <= REPEATS_MAX) {
-    const instance = `${name}_${instances.length}`;
-    if (!given.groups.has(`${given.prefix}${instance}|`)) break;
-    instances.push(getSubmittedNestedParameters(given, instance, undefined));
-  }
-  return instances.length > 0 ? instances : undefined;
+  const raw = decodeJsonParameterGroup(getSubmittedValue(given, name));
+  const listed = Array.isArray(raw) ? raw : undefined;
+  const last = given.lastEntries.get(given.prefix + name);
+  if (listed === undefined && last === undefined) return undefined;
+  const length = Math.min(Math.max(listed?.length ?? 0, (last ?? -1) + 1), REPEATS_MAX + 1);
+  return Array.from({ length }, (_, index) => getSubmittedNestedParameters(given, `${name}_${index}`, listed?.[index]));
 }
 
 /** Returns the default number of instances of a repeat. */
@@ -143,10 +140,15 @@ export function expandToolRequest(
   inputs: JsonObject,
   context: ToolParameterDataLookup,
   converterFor: FindConverter = NO_CONVERTERS,
-  { effort = createToolRequestInterpreterBudget(), keepsInvalid = false, firstJob }: ToolRequestExpansionOptions = {},
+  {
+    effort = createToolRequestInterpreterBudget(),
+    keepsInvalid = false,
+    firstJob,
+    isWorkflowStep = false,
+  }: ToolRequestExpansionOptions = {},
 ): ToolRequestExpansion {
   const given = indexSubmittedInputs(inputs);
-  const request: RequestContext = { context, effort, converterFor };
+  const request: RequestContext = { context, effort, converterFor, isWorkflowStep };
   const axes: BatchInputDimension[] = [];
   const first = new Resolver(request, (path, parameter, raw) => {
     const axis = getBatchInputDimension(path, parameter, raw, context);
@@ -215,6 +217,7 @@ interface RequestContext {
   context: ToolParameterDataLookup;
   effort: PythonInterpreterStepBudget;
   converterFor: FindConverter;
+  isWorkflowStep: boolean;
 }
 
 type ValuePicker = (path: string, parameter: LoadedToolParameter, raw: JsonValue | undefined) => JsonValue | undefined;
@@ -257,6 +260,8 @@ class Resolver {
     if (this.values > VALUES_MAX) return;
     this.values += 1;
     this.last = path;
+    const misshapen = findGroupShapeProblem(parameter, getSubmittedValue(given, name), path);
+    if (misshapen !== undefined) this.errors[path] = misshapen;
     switch (parameter.type) {
       case 'conditional':
         state[name] = this.conditional(
@@ -315,6 +320,14 @@ class Resolver {
   private repeat(parameter: LoadedToolParameter, given: SubmittedToolParameterValues, path: string): JsonValue[] {
     const { min = 0, max = REPEATS_MAX } = parameter;
     const instances = getRepeatInstances(given, parameter);
+    // A workflow stores no entry whose values are all defaults, but in a request a gap is a mistake in the numbers.
+    const gap = instances.findIndex(
+      ({ nested, prefix }, index) => index >= getDefaultRepeatCount(parameter) && !nested && !given.groups.has(prefix),
+    );
+    if (gap >= 0 && !this.request.isWorkflowStep) {
+      this.errors[path] ??= `There is no value for ${path}_${gap}. Number the entries from 0, without a gap.`;
+      return [];
+    }
     if (instances.length < min)
       this.errors[path] = `Too few entries: the minimum is ${min}, and this has ${instances.length}.`;
     else if (instances.length > Math.min(max, REPEATS_MAX)) {
@@ -348,7 +361,7 @@ class Resolver {
     for (const reference of references) {
       const dataset = this.dataset(parameter, reference);
       if ('wrong' in dataset) return this.fail(path, dataset.wrong);
-      states.push(serializeDataReference(dataset.reference));
+      states.push(serializeDataReference({ ...dataset.reference, isUnpaired: false }));
     }
     this.inputs[path] = states.map(({ id }) => ({ kind: 'dataset', id: String(id) }));
     return parameter.multiple ? states : (states[0] ?? null);
@@ -380,7 +393,7 @@ class Resolver {
 
   /** Expands a collection passed to a multiple-dataset parameter into its datasets. */
   private reduced(reference: DataInputReference): DataInputReference[] {
-    const collection = resolveCollectionReference(reference, this.context);
+    const collection = reference.src === 'hda' ? undefined : resolveCollectionReference(reference, this.context);
     if (!collection) return [reference];
     if (collection.tags?.length)
       this.labels.collectionTags = [...(this.labels.collectionTags ?? []), ...collection.tags];
@@ -398,9 +411,15 @@ class Resolver {
   ): JsonValue {
     const [only] = references;
     if (!only || references.length > 1) return this.fail(path, 'Select exactly one dataset collection.');
-    const collection = resolveCollectionReference(only, this.context);
-    if (!collection) return this.fail(path, `The dataset collection ${quoteValueForMessage(only.id)} was not found.`);
     const accepted = getAcceptedCollectionTypes(parameter.collectionTypes);
+    const collection = only.src === 'hda' ? undefined : resolveCollectionReference(only, this.context);
+    if (!collection && only.src !== 'hdca' && accepted.includes('paired_or_unpaired')) {
+      const single = this.dataset(parameter, only);
+      if ('wrong' in single) return this.fail(path, single.wrong);
+      this.inputs[path] = [{ kind: 'dataset', id: single.reference.id }];
+      return serializeDataReference({ ...single.reference, isUnpaired: true });
+    }
+    if (!collection) return this.fail(path, `The dataset collection ${quoteValueForMessage(only.id)} was not found.`);
     const type = collection.collectionType;
     // Galaxy passes any collection that a workflow connects. This list is the only kind that works like a pair.
     const [first, second, ...more] = type === 'list' && this.context.isWorkflowStep ? collection.elements : [];
@@ -408,7 +427,7 @@ class Resolver {
     if (accepted.length > 0 && !accepted.includes(type) && !(isPair && accepted.includes('paired'))) {
       return this.fail(
         path,
-        `Select a collection of type ${accepted.join(' or ')}; ${quoteValueForMessage(collection.name)} has the type ${type}.`,
+        `Select a collection of type ${accepted.join(' or ')}; ${quoteValueForMessage(collection.name)} has the type ${collection.sheetType ?? type}.`,
       );
     }
     for (const { dataset } of collection.elements) {

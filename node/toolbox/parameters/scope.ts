@@ -103,12 +103,17 @@ export function resolveDataInputDatasets(
   return (resolveCollectionReference(reference, context)?.elements ?? []).map((one) => one.dataset);
 }
 
-/** Resolves a reference to a collection, by its own id or by its element id in a parent collection. */
+/** Resolves a reference to a collection: by its own id, by its element id in a parent, or by its only dataset. */
 export function resolveCollectionReference(
-  { src, id }: DataInputReference,
+  { src, id, isUnpaired }: DataInputReference,
   context: ToolParameterDataLookup,
 ): ToolInputCollection | undefined {
-  if (src === 'hda') return undefined;
+  if (src === 'hda') {
+    const dataset = isUnpaired ? context.dataset(id) : undefined;
+    if (dataset === undefined) return undefined;
+    const elements = [{ identifier: 'unpaired', dataset }];
+    return { id, name: dataset.record.name, hid: dataset.hid, collectionType: 'paired_or_unpaired', elements };
+  }
   const found = context.collection(id);
   if (found || src !== 'dce') return found;
   const element = context.element?.(id);

@@ -120,7 +120,8 @@ class ValueSerializer {
     const found = ('references' in read ? read.references : []).flatMap((reference) => {
       if (reference.src === 'hda') {
         const dataset = this.context.dataset(reference.id);
-        return dataset ? [this.file(dataset, [reference.elementIdentifier ?? dataset.record.name])] : [];
+        const identifier = reference.isUnpaired ? 'unpaired' : reference.elementIdentifier;
+        return dataset ? [this.file(dataset, [identifier ?? dataset.record.name])] : [];
       }
       const collection = resolveCollectionReference(reference, this.context);
       return collection

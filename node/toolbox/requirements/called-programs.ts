@@ -8,8 +8,8 @@ const TOKEN = new RegExp(
   String.raw`#[^\n]*|\\\n|(?!\$?${ARITHMETIC})(${SEPARATOR})(?<!&(?=>))|(${REDIRECTION})|(${ARITHMETIC}|${WORD})`,
   'gs',
 );
-const QUOTED_SUBSTITUTION = /'[^']*'|"[^"]*?(?:\$\((?!\()|`)([^"]*)|"[^"]*"/gs;
-const ARITHMETIC_SUBSTITUTION = /\$\((?!\()([^()]*)|`([^`]*)`/g;
+const QUOTED_SUBSTITUTION = /'[^']*'|"[^"]*?((?:\$\((?!\()|`)[^"]*)|"[^"]*"/gs;
+const ARITHMETIC_SUBSTITUTION = /(\$\((?!\()[^()]*|`[^`]*`)/g;
 /** Words after which a command still follows. A program that `which` locates counts as called. */
 const PREFIX = /^(?:if|then|elif|else|while|until|do|time|exec|command|which|-[pvV]|[!{]|\w+=.*)$/s;
 const LOCATOR = /^\s*(?:which|command -v) [\w.+-]+\s*[)`]/;
@@ -81,9 +81,9 @@ function listSubstitutedCalls(word: string): ProgramCall[] {
   const pattern = word.includes('"') ? QUOTED_SUBSTITUTION : /^[^']{0,200}\(\(/.test(word) && ARITHMETIC_SUBSTITUTION;
   if (!pattern) return [];
   const text = pattern === ARITHMETIC_SUBSTITUTION ? word.slice(word.indexOf('((')) : word;
-  return Array.from(text.matchAll(pattern)).flatMap(([, inner, quoted]) =>
-    // The inner text goes on after the substitution, and an assignment keeps that rest from counting as a program.
-    inner === undefined && quoted === undefined ? [] : listProgramCalls(`_=$(${inner ?? quoted}`),
+  return Array.from(text.matchAll(pattern)).flatMap(([, substitution]) =>
+    // The text goes on after the substitution. As the arguments of a made-up command, that rest names no program.
+    substitution === undefined ? [] : listProgramCalls(`_ ${substitution}`).slice(1),
   );
 }
 

@@ -1,5 +1,9 @@
 /** Derives the constraints on a workflow input from the state of its step (workflows/input-state.ts). No I/O. */
+import { type SampleSheet, sampleSheetSchema } from '../../../protocol/account/entries.js';
 import type { JsonValue } from '../../../protocol/account/entry.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { validateSampleSheet } from '../../data/collections/sample-sheet.js';
+import { sampleSheetColumnsSchema } from '../../data/collections/sample-sheet-columns.js';
 import { isSampleSheetType } from '../../toolbox/parameters/collection-type.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { describeColumnMismatch } from '../../toolbox/parameters/sheet-columns.js';
@@ -35,11 +39,34 @@ export function getInputConstraints({ type, state }: Pick<WorkflowStep, 'type' |
   };
 }
 
-/** Returns why a collection cannot be an input's sample sheet, as a phrase to follow the input's name. */
+/**
+ * Returns why a collection cannot be an input's sample sheet, as a phrase to follow the input's name. A sheet that has
+ * rows but defines no columns, as Planemo creates it, must have values that the input's columns accept.
+ */
 export function checkSheetColumns(
   step: Pick<WorkflowStep, 'state'> | undefined,
-  collection: { collectionType: string; sheet?: { columns: unknown } | undefined } | undefined,
+  collection:
+    | { collectionType: string; sheet?: SampleSheet | undefined; elements?: readonly { identifier: string }[] }
+    | undefined,
 ): string | undefined {
   if (collection === undefined || !isSampleSheetType(collection.collectionType)) return undefined;
-  return describeColumnMismatch(step?.state.column_definitions, collection.sheet?.columns);
+  const { collectionType, sheet, elements = [] } = collection;
+  const wanted = step?.state.column_definitions;
+  const columns = sheet?.columns.length === 0 ? parseInputColumns(wanted) : undefined;
+  if (columns === undefined) return describeColumnMismatch(wanted, sheet?.columns);
+  try {
+    const identifiers = elements.length > 0 ? elements.map(({ identifier }) => identifier) : undefined;
+    validateSampleSheet(collectionType, { columns, rows: sheet?.rows }, identifiers);
+    return undefined;
+  } catch (error) {
+    if (!isDomainError(error, 'datasets/bad-collection')) throw error;
+    return `cannot take this sample sheet: ${error.data.reason}`;
+  }
+}
+
+/** A workflow file may leave out `optional`, and may have keys that a request's columns may not. */
+function parseInputColumns(columns: JsonValue | undefined): SampleSheet['columns'] | undefined {
+  if (!Array.isArray(columns)) return undefined;
+  const complete = columns.map((column) => ({ type: 'string', optional: false, ...(isObject(column) && column) }));
+  return sampleSheetColumnsSchema.safeParse(sampleSheetSchema.shape.columns.safeParse(complete).data).data;
 }

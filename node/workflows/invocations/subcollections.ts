@@ -29,7 +29,8 @@ export function getSubcollectionTypePerJob(
 ): string | undefined {
   const inner = type.split(':').slice(runLevels).join(':');
   if (parameter.type === 'data_collection') {
-    if (runLevels === 0 || inner === '') return undefined;
+    if (runLevels === 0) return undefined;
+    if (inner === '') return MAP_OVER_SINGLE_DATASETS;
     const accepted = getAcceptedCollectionTypes(parameter.collectionTypes);
     return accepted.length === 0 || accepted.includes(inner) ? inner : undefined;
   }
@@ -66,5 +67,6 @@ export function countExtraCollectionLevels({ type: kind, state }: WorkflowStep, 
   const fitting = getAcceptedCollectionTypes(accepted.map((one) => sampleSheetToListType(one.trim()))).filter(
     (one) => listed === one || listed.endsWith(`:${one}`),
   );
-  return fitting.length === 0 ? 0 : levels - Math.max(...fitting.map((one) => one.split(':').length));
+  if (fitting.length === 0) return accepted.includes('paired_or_unpaired') ? levels : 0;
+  return levels - Math.max(...fitting.map((one) => one.split(':').length));
 }

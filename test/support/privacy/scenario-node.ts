@@ -98,7 +98,8 @@ export class ScenarioNode {
     // Fail at once if a variable is missing.
     return eventually(this.fill(step.path), async () => {
       const response = await this.send(caller, step);
-      if (step.until.every(([field, value]) => value.split('|').includes(fieldOf(response, field) ?? ''))) return response;
+      if (step.until.every(([field, value]) => value.split('|').includes(fieldOf(response, field) ?? '')))
+        return response;
       throw new Error(response.body.toString());
     });
   }

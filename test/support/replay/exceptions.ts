@@ -225,9 +225,11 @@ export function upgradeInvocationWait(step: ReplayStep): ReplayStep {
 }
 
 export const REPLAY_EXCEPTIONS: ReplayException[] = [
-  ...[...ONE_BEHAVIOUR, ...SAFE_DEFAULTS, ...TABLE_DIALECTS, ...WEB_CLIENT, ...COMPLETED_INVOCATIONS].map((selector) => ({
-    ...selector,
-    ...LISTED,
-  })),
+  ...[...ONE_BEHAVIOUR, ...SAFE_DEFAULTS, ...TABLE_DIALECTS, ...WEB_CLIENT, ...COMPLETED_INVOCATIONS].map(
+    (selector) => ({
+      ...selector,
+      ...LISTED,
+    }),
+  ),
   ...CORRECTIONS.map((selector) => ({ ...selector, ...LISTED, reason: 'the old result was wrong' as const })),
 ];

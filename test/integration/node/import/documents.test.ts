@@ -227,5 +227,5 @@ it('imports the documents of a release that lacks the later tables and columns',
   const history = await galaxy.addHistory(ana.id);
   await galaxy.insert('workflow_invocation', { workflow_id: version.id, history_id: history, state: null });
   expect((await run()).findings).toEqual([]);
-  expect((await owner.get(`/api/invocations/${idOf('workflow_invocation', 1)}`)).body.state).toBe('scheduled');
+  expect((await owner.get(`/api/invocations/${idOf('workflow_invocation', 1)}`)).body.state).toBe('completed');
 });

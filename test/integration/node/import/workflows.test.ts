@@ -383,7 +383,7 @@ describe('an imported invocation', () => {
     expect(listRules(await run())).toEqual([]);
     const { body } = await owner.get(url);
     expect(body).toMatchObject({
-      state: 'scheduled',
+      state: 'completed',
       uuid: getFixtureUuid('workflow_invocation', root),
       workflow_id: idOf('workflow', outer.id),
       update_time: expect.stringMatching(/^2024-01-01T00:00:01/),
@@ -421,7 +421,7 @@ describe('an imported invocation', () => {
     expect((await owner.get(url)).body.state).toBe('cancelled');
     await galaxy.update('workflow_invocation', root, { state: 'scheduled' });
     await run();
-    expect((await owner.get(url)).body).toMatchObject({ state: 'scheduled', messages: [] });
+    expect((await owner.get(url)).body).toMatchObject({ state: 'completed', messages: [] });
     await galaxy.update('workflow_invocation', root, { state: 'failed' });
     const cause = { reason: 'dataset_failed', hda_id: 2, dependent_workflow_step_id: outer.steps[2] };
     await galaxy.insert('workflow_invocation_message', { ...at(3), ...cause });

@@ -3,11 +3,13 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { planFetchTargets } from '../../../../node/api/uploads/fetch-request.js';
 import { DatasetCollectionService } from '../../../../node/data/collections/collections.js';
 import { getComputedDatasetState } from '../../../../node/data/datasets/item-info.js';
 import type { JobHandlerProcessPool } from '../../../../node/jobs/handler/handler-pool.js';
 import { createToolParameterDataLookup } from '../../../../node/jobs/submit/tool-context.js';
 import { planToolRun } from '../../../../node/jobs/submit/tool-run.js';
+import { checkUploadCollectionShape } from '../../../../node/jobs/upload/plan.js';
 import { addDataTableRow } from '../../../../node/toolbox/data-tables/data-table-row.js';
 import { createDataTables, type DataTables } from '../../../../node/toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../../../../node/toolbox/tool.js';
@@ -123,6 +125,32 @@ describe('an upload into a collection', () => {
       content: { extension: 'fasta', state: 'ok' },
     });
     expect((await fixture.bytes(members[3]?.id ?? '')).toString()).toBe('>breverse\nACGT\n');
+  });
+
+  it('keeps empty inner lists in their places', async () => {
+    const filled = (name: string) => ({ name, elements: [{ src: 'pasted', paste_content: 'a\n', name: 'one' }] });
+    const empty = (name: string) => ({ name, elements: [] });
+    const plan = (collection_type: string, elements: object[]) => {
+      const planned = planFetchTargets({ targets: [{ destination: { type: 'hdca' }, collection_type, elements }] });
+      const items = planned.items.map(({ place, name }) => ({
+        ...UPLOAD_DEFAULTS,
+        name,
+        source: { kind: 'text' as const, text: 'a\n' },
+        place: { collection: 'collection0', identifiers: [...(place?.around ?? []), name] },
+      }));
+      for (const collection of planned.collections) checkUploadCollectionShape(collection, items);
+      return { history: JOB_HISTORY_ID, tool: '__DATA_FETCH__' as const, items, collections: planned.collections };
+    };
+    expect(() => plan('list:paired', [empty('a')])).toThrow('"a" has no elements');
+    expect(() => plan('list:list', [filled('a'), empty('a')])).toThrow('two elements are named "a"');
+
+    const upload = plan('list:list', [empty('a'), filled('b'), empty('c'), filled('d'), empty('e')]);
+    const { job, collections } = await fixture.jobs.submitFetch(ANNA_ACCOUNT_ID, upload);
+    expect(await fixture.ended(job)).toMatchObject({ state: 'ok' });
+    const view = await fixture.view();
+    const inner = view.get('collection', collections?.collection0 ?? '')?.elements ?? [];
+    const sizes = inner.map(({ identifier, id }) => `${identifier}${view.get('collection', id)?.elements.length}`);
+    expect(sizes).toEqual(['a0', 'b1', 'c0', 'd1', 'e0']);
   });
 
   it('creates all datasets immediately, even if there are more than fit in an outcome', async () => {

@@ -215,6 +215,37 @@ it('a subworkflow invocation identifies its workflow', async () => {
   expect((await anna.get(`/api/workflows/${uuid}?instance=true`)).body).toMatchObject({ name: 'within' });
 });
 
+it('is completed once each job has ended or is paused, also those of a subworkflow', async () => {
+  const connections = [{ input: '0', inner: 0, from: { step: 0, output: 'output' } }];
+  const id = await saveWorkflow(
+    anna,
+    buildTestWorkflow(
+      buildWorkflowStep('data_input', { uuid: 'c-0' }),
+      buildWorkflowStep('subworkflow', { uuid: 'c-1', subworkflow: chain, connections }),
+    ),
+  );
+  const { body } = await anna.post(`/api/workflows/${id}/invocations`, { inputs: { 0: { src, id: dataset } } });
+  await waitForState(body.id, 'scheduled');
+  const path = `/api/invocations/${body.id}`;
+  const inner = `/api/invocations/${(await anna.get(path)).body.steps[1]?.subworkflow_invocation_id}`;
+  const [, first = '', second = ''] = (await anna.get(inner)).body.steps.map((step) => step.job_id);
+  const observe = async () => [
+    (await anna.get(path)).body.state,
+    (await anna.get(inner)).body.state,
+    (await anna.get(`/api/invocations?workflow_id=${id}`)).body[0].state,
+    ...Object.keys((await anna.get(`/api/workflows/${id}/counts`)).body),
+    (await anna.get(`${path}/completion`)).text === 'null' ? 'scheduled' : 'completed',
+  ];
+  await api.jobs.finish(anna.account, first, { out_file1: '' }, { message: 'failed' });
+  expect(await observe()).toEqual(Array(5).fill('scheduled'));
+  api.jobs.setLocal(anna.account, second, { state: 'paused', reason: 'its input failed' });
+  expect(await observe()).toEqual(Array(5).fill('completed'));
+  api.jobs.setLocal(anna.account, second, { state: 'running', reason: '' });
+  expect(await observe()).toEqual(Array(5).fill('scheduled'));
+  await api.jobs.finish(anna.account, second, { out_file1: 'a' });
+  expect(await observe()).toEqual(Array(5).fill('completed'));
+});
+
 it('fetches an input that is given as a URL', async () => {
   const id = await saveWorkflow(anna, chain);
   const url = 'https://data.example.org/reads.txt?x=1';

@@ -26,6 +26,8 @@ it('runs the tool and lists the resulting jobs', async () => {
   expect((await user.get(`${path}/state`)).text).toBe('"submitted"');
   expect((await user.get(`/api/histories/${history}/tool_requests`)).body).toHaveLength(1);
   expect((await other.get(path)).status).toBe(404);
+  const task = `/api/tasks/${response.tool_request_id}/state`;
+  expect([(await user.get(task)).text, (await other.get(task)).text]).toEqual(['"SUCCESS"', '"PENDING"']);
 });
 
 it('rejects an invalid request with per-parameter errors, and does not store it', async () => {

@@ -95,7 +95,7 @@ it('enforces input validators, including those of a subworkflow', async () => {
   expect(await getError({ 1: 0 })).toContain('"count" is "0"');
   const getFinalState = async (inputs: object) =>
     (await anna.get(`/api/invocations/${await run(path, { inputs })}`)).body.state;
-  expect([await getFinalState({ 0: 'ab', 1: 5 }), await getFinalState({ 1: 6 })]).toEqual(['scheduled', 'failed']);
+  expect([await getFinalState({ 0: 'ab', 1: 5 }), await getFinalState({ 1: 6 })]).toEqual(['completed', 'failed']);
 });
 
 it.each([

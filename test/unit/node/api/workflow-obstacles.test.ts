@@ -52,6 +52,19 @@ it('accepts a sample sheet only with the columns of the input', async () => {
     body: { err_msg: expect.stringContaining('columns "condition" (string), "batch" (string) in this order') },
   });
   expect(await invoke('condition', 'batch')).toMatchObject({ status: 200 });
+
+  // Planemo sends rows without column definitions.
+  const invokeWithRow = async (row: unknown[]) => {
+    const elements = { element_identifiers: [{ name: 'a', src: 'hda', id }], rows: { a: row } };
+    const request = { history_id, name: 's', collection_type: 'sample_sheet', ...elements };
+    const { body: sheet } = await ada.post('/api/dataset_collections', request);
+    expect(sheet).toMatchObject({ column_definitions: null, elements: [{ columns: row }] });
+    const inputs = { 0: { src: 'hdca', id: sheet.id } };
+    return (await ada.post(`/api/workflows/${workflow.body.id}/invocations`, { history_id, inputs })).body;
+  };
+  expect(await invokeWithRow(['x', 'y'])).toMatchObject({ state: 'new' });
+  expect((await invokeWithRow(['x'])).err_msg).toContain('differs from the number of columns (2)');
+  expect((await invokeWithRow(['x', 5])).err_msg).toContain('"batch" of "a"');
 });
 
 it('finds invalid values, unknown outputs and missing programs without any data', () => {

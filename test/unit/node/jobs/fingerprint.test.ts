@@ -236,6 +236,7 @@ it.each([
   ['$(which a) -n p; `command -v b` c; $(d) e', 'a b $(…) d'],
   ['if a; then b; else c; fi # d; e', 'a b c fi'],
   ['a \\\n b\nc', 'a c'],
+  ['a "$f" "`b $f _1.fq`_forward.fq" "$(c) d"', 'a b c'],
 ])('finds the programs of %j', (script, programs) => {
   expect(listProgramCalls(script).map(({ program }) => program)).toEqual(programs.split(' '));
 });

@@ -1,0 +1,125 @@
+/** No value of a request to run a tool is dropped or ignored. The expected results are those of Galaxy 26.1. */
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
+import { createToolParameterDataLookup } from '../../../../node/jobs/submit/tool-context.js';
+import type { Tool, Toolbox } from '../../../../node/toolbox/tool.js';
+import { createCollectionToolbox, removeCollectionTools } from '../../../fixtures/node/api/collection-tools.js';
+import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
+import { HANG_MS } from '../../../support/deadlines.js';
+
+const OUT = '<outputs><data name="out" format="txt"/></outputs>';
+const wrappers = {
+  groups: `<command>true</command><inputs>
+    <conditional name="how">
+      <param name="kind" type="select"><option value="a">A</option><option value="b">B</option></param>
+      <when value="a"><param name="reads" type="data" format="txt" optional="true"/></when><when value="b"/>
+    </conditional>
+    <section name="more" title="More"><param name="n" type="integer" value="1" min="0" max="9"/></section>
+    <repeat name="rows" title="Row" min="1"><param name="word" type="text" value="none"/></repeat>
+  </inputs>${OUT}`,
+  sample: `<command>echo $reads.element_identifier $reads.collection_type $reads.unpaired.name</command>
+    <inputs><param name="reads" type="data_collection" collection_type="paired_or_unpaired" format="txt"/></inputs>
+    <outputs><collection name="out" structured_like="reads" format="txt"/></outputs>`,
+  samples: `<command>echo #for $one in $reads# $one.element_identifier:$one.has_single_item:$one.single_item.name #end for#</command>
+    <inputs><param name="reads" type="data_collection" collection_type="list:paired_or_unpaired"/></inputs>${OUT}`,
+  by_build: `<command>true</command><inputs><param name="reads" type="data" format="txt"/>
+    <param name="index" type="select"><options>
+      <filter type="add_value" value="hg19"/><filter type="data_meta" ref="reads" key="dbkey" column="0"/>
+    </options></param></inputs>${OUT}`,
+};
+
+let api: TestApi;
+let toolbox: Toolbox;
+let ada: TestUser;
+let history_id: string;
+let list: { src: string; id: string };
+
+beforeAll(async () => {
+  toolbox = await createCollectionToolbox({ wrappers });
+  api = await openTestApi({}, createDatatypes(), toolbox);
+  ada = await api.user('ada');
+  history_id = (await ada.post('/api/histories', { name: 'inputs' })).body.id;
+  const element_identifiers = [];
+  for (const name of ['liver', 'lung']) {
+    const { id } = (await ada.paste(history_id, 'a\n', { file_type: 'txt' })).body.outputs[0];
+    await ada.put(`/api/histories/${history_id}/contents/${id}`, { name: `${name}.txt` });
+    element_identifiers.push({ name, src: 'hda', id });
+  }
+  const request = { history_id, name: 'organs', collection_type: 'list', copy_elements: false, element_identifiers };
+  list = { src: 'hdca', id: (await ada.post('/api/dataset_collections', request)).body.id };
+});
+afterAll(async () => {
+  await closeTestApis();
+  removeCollectionTools();
+});
+
+const run = (tool_id: string, inputs: object) => ada.post('/api/tools', { tool_id, history_id, inputs });
+
+async function render(id: string): Promise<string> {
+  const view = await api.core.log.view(ada.account);
+  const { tool = '', params: state = {}, inputs = {} } = view.get('job', id) ?? {};
+  const context = createToolParameterDataLookup(view, history_id, { ...api.core, tables: { table: () => undefined } });
+  const files = { inputPath: () => 'in', outputPath: () => 'out', workFolder: '/job', now: 0 };
+  const { commandLine = '' } = toolbox.prepare(toolbox.tool(tool) as Tool, { state, inputs }, context, files);
+  return commandLine.replace(/\s+/g, ' ').trim();
+}
+
+it.each([
+  [{ how: 'b' }, 'how', 'how|kind'],
+  [{ how: { batch: true, values: ['a', 'b'] } }, 'how', 'how|kind'],
+  [{ more: 5 }, 'more', 'more|n'],
+  [{ rows: { word: 'x' } }, 'rows', 'rows_0|word'],
+  [{ rows: ['x'] }, 'rows', 'rows_0|word'],
+  [{ 'rows_0|word': 'x', 'rows_2|word': 'y' }, 'rows', 'rows_1'],
+])('rejects %j instead of running with defaults', async (inputs, path, advice) => {
+  expect(await run('groups', inputs)).toMatchObject({
+    status: 400,
+    body: { err_data: { [path]: expect.stringContaining(advice) } },
+  });
+});
+
+it.each([{ 'rows_1|word': 'y' }, { rows: [{}], 'rows_1|word': 'y' }])('keeps every entry of %j', async (inputs) => {
+  const { jobs } = (await run('groups', inputs)).body;
+  const rows = (await api.core.log.view(ada.account)).get('job', jobs[0].id)?.params.rows;
+  expect(rows).toMatchObject([{ word: 'none' }, { word: 'y' }]);
+});
+
+it('tells the editor of a case that the tool lacks, and keeps the inputs of the default case', async () => {
+  const request = { type: 'tool', content_id: 'groups', inputs: { 'how|kind': 'removed' } };
+  expect((await ada.post('/api/workflows/build_module', request)).body).toMatchObject({
+    errors: { 'how|kind': expect.stringContaining('not a valid option') },
+    tool_state: { how: { kind: 'removed', reads: { __class__: 'RuntimeValue' } } },
+  });
+});
+
+it('maps a paired_or_unpaired input over the single datasets of a list, in a request and in a workflow', async () => {
+  const [field] = (await ada.get(`/api/tools/sample/build?history_id=${history_id}`)).body.inputs;
+  expect(field).toMatchObject({ options: { hdca: [{ id: list.id, map_over_type: 'single_datasets' }] } });
+  const { body } = await run('sample', {
+    reads: { batch: true, values: [{ ...list, map_over_type: 'single_datasets' }] },
+  });
+  expect(body.implicit_collections).toMatchObject([{ collection_type: 'list:paired_or_unpaired' }]);
+  const commands = ['echo liver paired_or_unpaired liver.txt', 'echo lung paired_or_unpaired lung.txt'];
+  expect(await Promise.all(body.jobs.map(({ id }) => render(id)))).toEqual(commands);
+
+  const steps = { one: { tool_id: 'sample', in: { reads: 'all' } } };
+  const workflow = { class: 'GalaxyWorkflow', inputs: { all: { type: 'collection' } }, steps };
+  const stored = (await ada.post('/api/workflows', { workflow })).body.id;
+  const { id } = (await ada.post(`/api/workflows/${stored}/invocations`, { history_id, inputs: { 0: list } })).body;
+  const show = async () => (await ada.get(`/api/invocations/${id}?step_details=true`)).body;
+  await vi.waitFor(async () => expect(await show()).toMatchObject({ state: 'scheduled' }), HANG_MS);
+  expect(await Promise.all((await show()).steps[1]?.jobs.map((job) => render(job.id)) ?? [])).toEqual(commands);
+});
+
+it('gives a whole list to an input for a list of paired or unpaired samples', async () => {
+  const { jobs } = (await run('samples', { reads: list })).body;
+  expect(await Promise.all(jobs.map(({ id }) => render(id)))).toEqual(['echo liver:True:liver.txt lung:True:lung.txt']);
+});
+
+it("offers a workflow's input the options that a dataset's metadata will filter", async () => {
+  const inputs = { index: { type: 'text', restrictOnConnections: true } };
+  const workflow = { class: 'GalaxyWorkflow', inputs, steps: { map: { tool_id: 'by_build', in: { index: 'index' } } } };
+  const { id } = (await ada.post('/api/workflows', { workflow })).body;
+  const { steps } = (await ada.get(`/api/workflows/${id}/download?style=run`)).body;
+  expect(steps[0]).toMatchObject({ inputs: [{ type: 'select', options: [['hg19', 'hg19', false]] }] });
+});
