@@ -473,7 +473,7 @@ export const NODE_OPTIONS = withRetiredOptions(['api.strictGalaxy'], {
   'tools.userTools': defineLiveOption(
     z.enum(['nobody', 'admins', 'everyone']),
     'admins',
-    'Who may add and run user-defined tools (GalaxyUserTool). These always run in a container or under bubblewrap.\nWith open registration, "everyone" lets anyone run programs on this machine.',
+    'Who may add and run user-defined tools (GalaxyUserTool). These always run in a container or under bubblewrap.\n"admins" includes users who have a role of the type user_tool_execute.\nWith open registration, "everyone" lets anyone run programs on this machine.',
   ),
   'tools.htmlScripts': defineLiveOption(
     z.array(z.string().min(1).max(255)).max(1000),

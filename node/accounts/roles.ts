@@ -58,6 +58,12 @@ export class UserRoleAndGroupService {
     return { roles, groups: this.groupsOf(account).map(({ name }) => name) };
   }
 
+  /** Whether this institution has given the user a role of the type `user_tool_execute`, directly or through a group. */
+  hasUserToolRole(account: string): boolean {
+    const roles = this.getAssignedRoles(this.rights.own(), account);
+    return roles.values().some((id) => this.get(id)?.type === 'user_tool_execute');
+  }
+
   groupsOf(account: string): UserGroup[] {
     return listUserGroups(this.rights.own(), account);
   }

@@ -49,7 +49,7 @@ export async function createToolServices(core: NodeCore, { isVolunteer = false }
     })),
   );
   const userTools = new UserTools(
-    { log, ids, clock, toolbox },
+    { log, ids, clock, toolbox, roles: accounts.roles },
     live.follow(() => ({ who: options['tools.userTools'] })),
   );
   const dynamicTools = lifecycle.add('added tools', new AdminDynamicToolService({ store, ids, clock, toolbox }));

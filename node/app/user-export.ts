@@ -104,7 +104,10 @@ async function openStoppedNodeServices(core: NodeCore): Promise<ExportServices> 
   await dynamicTools.start();
   return {
     ...{ toolbox, dynamicTools, libraryHost: sharing.libraryHost },
-    userTools: new UserTools({ log, ids, clock, toolbox }, { who: options['tools.userTools'] }),
+    userTools: new UserTools(
+      { log, ids, clock, toolbox, roles: core.accounts.roles },
+      { who: options['tools.userTools'] },
+    ),
     workflows: new Workflows(sharing),
     pages: new GalaxyPageService(sharing),
     datasets: new Datasets({

@@ -50,7 +50,12 @@ export const toolErrors = defineErrors('toolbox', {
   'user-tools-off': {
     kind: 'forbidden',
     say: 'You are not allowed to add or run user-defined tools on this node.',
-    mend: 'Ask the administrator to allow it with the option tools.userTools.',
+    mend: 'Ask the administrator for a role of the type user_tool_execute, or to change the option tools.userTools.',
+  },
+  'user-tool-help': {
+    kind: 'bad-request',
+    say: 'The help of a user-defined tool cannot be reStructuredText.',
+    mend: 'Write it in Markdown, and set its format to markdown.',
   },
   'user-tool-unknown': {
     kind: 'not-found',

@@ -211,6 +211,8 @@ export interface Tool {
   bundled?: true;
   /** Whether the tool's revision was installed beside an earlier one. */
   isUpdate?: true;
+  /** The id in a user-defined tool's definition, by which workflows name it. Its `id` is its UUID. */
+  declaredId?: string;
   /** Set for untrusted tools, which must run in a sandbox (jobs/run-spec.ts) and are rejected if none is available. */
   confine?: 'sandbox';
   /** The wrapper's text, for GET /api/tools/{id}/raw_tool_source. */

@@ -30,6 +30,10 @@ const NOT_COPIED = new Set([
   'state',
   'out',
   'runtime_inputs',
+  'content_id',
+  'content_source',
+  'tool_representation',
+  'tool_uuid',
 ]);
 
 export function toFormat2Yaml(definition: WorkflowDefinition): string {
@@ -131,6 +135,8 @@ function writeStep(step: WorkflowStep, steps: readonly WorkflowStep[], names: re
     sources[input] ??= [];
     sources[input].push(source(steps[from.step] as WorkflowStep, names[from.step] as string, from.output));
   }
+  // A step that embeds no workflow may give the address of one, or a tool's definition.
+  const run = subworkflow ? undefined : (rest.content_id ?? rest.tool_representation);
   const defaults = rest.in as { [input: string]: JsonObject } | undefined;
   const inputs = new Set([...Object.keys(sources), ...Object.keys(defaults ?? {})]);
   const out: { [output: string]: JsonObject } = {};
@@ -143,7 +149,8 @@ function writeStep(step: WorkflowStep, steps: readonly WorkflowStep[], names: re
     return false;
   });
   return {
-    ...(type === 'tool' ? { tool_id: tool?.id || null, tool_version: tool?.version || null } : {}),
+    ...(type === 'tool' && !run ? { tool_id: tool?.id || null, tool_version: tool?.version || null } : {}),
+    ...(run ? { run } : {}),
     ...(tool?.uuid ? { tool_uuid: tool.uuid } : {}),
     ...(type === 'pause' || type === 'pick_value' ? { type } : {}),
     ...(annotation ? { doc: annotation } : {}),

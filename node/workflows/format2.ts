@@ -15,6 +15,7 @@ import { FORMAT2_OUTPUT_ACTIONS } from './format2-actions.js';
 import { convertFormat2Input, isFormat2InputStepType } from './format2-inputs.js';
 import { parseStepToolState, SUBWORKFLOW_DEPTH_MAX } from './ga.js';
 import { setStepValueAtPath } from './step-defaults.js';
+import { isSubworkflowUrl } from './subworkflow-links.js';
 
 interface Fields {
   [name: string]: unknown;
@@ -205,6 +206,7 @@ function step(
       { label: name === undefined ? undefined : scalarText(name) },
       `is nested more than ${SUBWORKFLOW_DEPTH_MAX} subworkflows deep`,
     );
+  if (typeof run === 'string' && isSubworkflowUrl(run)) return { ...common, type: 'subworkflow', content_id: run };
   const inner = typeof run === 'string' ? graph.named.get(localName(run)) : run;
   if (typeof run === 'string') assertJsonWithinBudget(inner, graph.budget);
   if (isObject(inner) && ('@import' in inner || '$import' in inner)) {

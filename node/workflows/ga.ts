@@ -31,6 +31,7 @@ import { normalizeInputStepState } from './input-state.js';
 import { type StepRenumbering, sortStepsTopologically } from './order.js';
 import { getPickState, STORED_PICK_TOOL_ID } from './pick-value.js';
 import { applyStepDefaults, isFileOrCollectionDefault } from './step-defaults.js';
+import { getRegistryAddress } from './subworkflow-links.js';
 
 export const SUBWORKFLOW_DEPTH_MAX = 20;
 /**
@@ -244,7 +245,7 @@ function readStep(given: StepFields, index: number, context: ParseContext, depth
   if (type === 'subworkflow') {
     if (depth >= SUBWORKFLOW_DEPTH_MAX)
       throw createBadStepError(index, step, `is nested more than ${SUBWORKFLOW_DEPTH_MAX} subworkflows deep`);
-    const id = given.content_id ?? given.tool_id;
+    const id = given.content_id ?? given.tool_id ?? getRegistryAddress(given);
     if (given.subworkflow != null) step.subworkflow = readLevel(given.subworkflow, context, depth + 1);
     else if (id && context.find) {
       step.subworkflow = context.find(id, formatStepName(index, step));

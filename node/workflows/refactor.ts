@@ -98,6 +98,7 @@ export function* generateRefactoredFile(
     });
   };
   const at = (wanted: z.output<typeof step>) => steps[indexOf(wanted)] as JsonObject;
+  const isOwnTool = ({ tool_uuid: uuid }: JsonObject) => typeof uuid === 'string' && !deps.tools?.toolbox.tool(uuid);
   const upgrade = (one: JsonObject, to?: string | null, content?: string | null) => {
     if (one.type === 'subworkflow') {
       const embedded = before.steps[Number(one.id)]?.subworkflow;
@@ -110,7 +111,7 @@ export function* generateRefactoredFile(
       one.workflow_id = newest.id;
       delete one.subworkflow;
       changes.subworkflowUpgraded(one, newest.definition);
-    } else if (one.type === 'tool') {
+    } else if (one.type === 'tool' && !isOwnTool(one)) {
       const version = to ?? deps.newestVersion(String(one.tool_id));
       if (version === undefined) return;
       // A full Tool Shed id ends with the tool's version, so update that too.
@@ -227,6 +228,10 @@ export function* generateRefactoredFile(
         break;
       }
       case 'upgrade_tool':
+        if (isOwnTool(at(action.step))) {
+          const index = indexOf(action.step);
+          throw createBadStepError(index, before.steps[index], 'runs a user-defined tool, which has no other versions');
+        }
         upgrade(at(action.step), action.tool_version);
         break;
       case 'upgrade_subworkflow':

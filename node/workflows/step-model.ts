@@ -216,6 +216,8 @@ export function resolveStepTool(
   if (own) return { tool: own };
   const wanted = named.version || parseShedToolId(named.id)?.version;
   const exact = wanted ? toolbox.tool(named.id, wanted) : toolbox.tool(named.id);
+  // Users choose the ids of their own tools freely, so an installed tool with such an id may do something else.
+  if (named.uuid !== undefined && parseShedToolId(named.id) === undefined) return { tool: exact };
   const installed = exact ?? toolbox.tool(named.id);
   const tool = findSubstituteTool(named, installed, toolbox) ?? installed;
   if (tool === undefined || !wanted || tool === exact || tool.version === wanted) return { tool };

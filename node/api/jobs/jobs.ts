@@ -25,6 +25,7 @@ import { decodeTextRange } from '../../jobs/handler/run-log.js';
 import { deriveDiscoveredDatasetId, readDiscoveredOutputList } from '../../jobs/outputs/discovered-list.js';
 import { buildJobErrorReport } from '../../jobs/rules/error-report.js';
 import { describeJobPlace, withoutVolunteerName } from '../../jobs/rules/job-place.js';
+import { withConvertedInputs } from '../../jobs/submit/converted-inputs.js';
 import { getJobRemapOption } from '../../jobs/submit/replacement.js';
 import { createToolParameterDataLookup, preloadToolFormDataOptions } from '../../jobs/submit/tool-context.js';
 import { createParameterFinder } from '../../toolbox/parameters/finder.js';
@@ -52,6 +53,7 @@ import {
   serializeAdminJobRow,
   serializeFullJob,
   serializeJobDetails,
+  serializeJobInputs,
   serializeJobMetrics,
   serializeJobWaitInfo,
   serializeReusedFrom,
@@ -107,6 +109,9 @@ function mayReadConsole(view: AccountView, job: string): boolean {
 export const jobRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
   const app = withRules(parent, { administration: true, historyUse: 'progress' });
   const { histories, jobs, toolbox, datasets, mail, options, siteUrl, clock } = deps;
+  // Equal content shares one conversion, which may lie in a history that a reader of this one may not see.
+  const withReadInputs = ({ view, record }: JobWithAccountAndLiveState) =>
+    view.unfiltered ? record : withConvertedInputs({ toolbox, blobs: deps.blobs, tables: deps.tables }, view, record);
   const factsOf = (view: AccountView, id: string): JobWithAccountAndLiveState => {
     const record = view.get('job', id);
     if (record === undefined) throw apiErrors('not-found', { what: 'job', id });
@@ -197,6 +202,7 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
     const programs = describeJobPrograms(deps.toolbox, found.record);
     const shown = {
       ...(full ? serializeFullJob(found) : serializeJobDetails(found)),
+      inputs: serializeJobInputs(found.view, withReadInputs(found)),
       ...serializeJobWaitInfo(found, jobs.prospect?.(found.record.id)),
       ...(place && { place: place.text }),
       ...(warning && { warning }),
@@ -229,8 +235,11 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
   });
 
   app.get('/api/jobs/:id/inputs', reads(), async (request) => {
-    const { view, record } = await facts(request);
-    return listJobInputs(view, record).map(({ name, ref: { id, src } }) => ({ name, dataset: { src, id } }));
+    const found = await facts(request);
+    return listJobInputs(found.view, withReadInputs(found)).map(({ name, ref: { id, src } }) => ({
+      name,
+      dataset: { src, id },
+    }));
   });
 
   app.get('/api/jobs/:id/outputs', reads(), async (request, reply) => {

@@ -20,6 +20,20 @@ export function serializeToolPanelView(toolbox: Toolbox, isAdmin = false, withTe
   return Object.fromEntries(panel.map((item) => [item.id, item]));
 }
 
+/** A section for each EDAM term that a tool has, named by the term's id. */
+export function serializeEdamPanelView(
+  toolbox: Toolbox,
+  terms: 'edamOperations' | 'edamTopics',
+  isAdmin: boolean,
+): JsonObject {
+  const byTerm = new Map<string, string[]>();
+  for (const tool of visibleSections(toolbox, isAdmin, true).flatMap(({ tools }) => tools))
+    for (const term of tool[terms]) byTerm.getOrInsert(term, []).push(tool.id);
+  return Object.fromEntries(
+    Array.from(byTerm, ([id, tools]) => [id, { model_class: 'ToolSection', id, name: id, tools }]),
+  );
+}
+
 /** Serialises the sections, with their tools under `key`. A label stands before the first visible item that has it. */
 function serializePanel(
   sections: readonly ShownSection[],

@@ -8,6 +8,7 @@ import {
   getLastChangeTime,
   type WorkflowVersionRecord,
 } from '../../../protocol/account/records.js';
+import { INLINE_BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
 import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { isInputStepType } from '../../workflows/check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../../workflows/definition.js';
@@ -52,7 +53,7 @@ export function serializeWorkflowSummary(view: AccountView, { record, versions }
     latest_workflow_uuid: loadWorkflowDefinition(view, latest.id).uuid,
     create_time: formatGalaxyTime(getCreationTime(record)),
     update_time: formatGalaxyTime(getWorkflowUpdateTime({ record, versions })),
-    source_metadata: sourceOf(record.source),
+    source_metadata: toSourceMetadata(record.source),
     url: `/api/workflows/${record.id}`,
   };
 }
@@ -62,8 +63,9 @@ export function getWorkflowUpdateTime({ record, versions }: WorkflowWithVersions
 }
 
 /** Converts a stored import source (`trs:SERVER:TOOL:VERSION` or a URL) to `source_metadata`, without credentials. */
-function sourceOf(source: string | undefined): { [key: string]: string } | null {
+export function toSourceMetadata(source: string | undefined): { [key: string]: string } | null {
   if (source === undefined) return null;
+  if (source.startsWith(INLINE_BASE64_URL_SCHEME)) return { url: source };
   const parts = /^trs:([^:]*):(.*):([^:]*)$/.exec(source);
   if (!parts) {
     const url = source.replace(/^([^:]*:[\s/\\]*)[^/?#]*@/, '$1').replace(/\?(?!(?:version|format)=[\w.-]*$).*/s, '');
@@ -82,7 +84,7 @@ export function withImportSource(
 ): WorkflowDefinition {
   return source === undefined
     ? definition
-    : { ...definition, rest: { ...definition.rest, source_metadata: sourceOf(source) } };
+    : { ...definition, rest: { ...definition.rest, source_metadata: toSourceMetadata(source) } };
 }
 
 export function serializeWorkflowDetails(
@@ -186,6 +188,7 @@ export function* generateWorkflowForEditor(
 
 function editorStep(step: WorkflowStep, id: number, model: WorkflowEditorStepModel): JsonObject {
   const { type, tool, label, annotation, uuid, when, position, outputs, actions } = step;
+  const toolId = model.tool?.declaredId ?? model.tool?.id ?? tool?.id ?? null;
   const kinds = new Map(model.inputs.map((one) => [one.name, one.input_type]));
   const connections: { [input: string]: JsonObject[] } = {};
   for (const { input, from, inner } of step.connections) {
@@ -201,8 +204,8 @@ function editorStep(step: WorkflowStep, id: number, model: WorkflowEditorStepMod
     id,
     type,
     label: label ?? null,
-    content_id: type === 'subworkflow' ? getSubworkflowContentId(step) : (model.tool?.id ?? tool?.id ?? null),
-    tool_id: model.tool?.id ?? tool?.id ?? null,
+    content_id: type === 'subworkflow' ? getSubworkflowContentId(step) : toolId,
+    tool_id: toolId,
     tool_version: model.tool?.version ?? tool?.version ?? null,
     ...(tool?.uuid ? { tool_uuid: tool.uuid } : {}),
     name: model.name,

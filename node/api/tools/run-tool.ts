@@ -14,6 +14,8 @@ import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { buildMissingToolAdvice, failBackIfToolsMissing, type MissingToolAdviceDeps } from '../http/seek-tools.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
+import type { UrlInputDeps } from '../uploads/url-inputs.js';
+import { createDescribedInputs } from './described-inputs.js';
 import { copyOutsideInputs } from './outside-inputs.js';
 
 /** The kinds of error that are raised before any job is accepted. */
@@ -53,23 +55,27 @@ export async function findToolToRun(
   return findTool(deps, { caller }, id, version);
 }
 
-/** Submits a tool run. If parameters are invalid, sends a 400 response with the errors and returns undefined. */
+/**
+ * Submits a tool run, and returns it with the inputs that it used. If parameters are invalid, sends a 400 response with
+ * the errors and returns undefined.
+ */
 export async function runTool(
   reply: FastifyReply,
-  deps: Pick<
-    ApiDeps,
-    | 'toolbox'
-    | 'jobs'
-    | 'datatypes'
-    | 'blobs'
-    | 'tables'
-    | 'notices'
-    | 'mail'
-    | 'collections'
-    | 'libraries'
-    | 'histories'
-    | 'datasets'
-  >,
+  deps: UrlInputDeps &
+    Pick<
+      ApiDeps,
+      | 'toolbox'
+      | 'jobs'
+      | 'datatypes'
+      | 'blobs'
+      | 'tables'
+      | 'notices'
+      | 'mail'
+      | 'collections'
+      | 'libraries'
+      | 'histories'
+      | 'datasets'
+    >,
   caller: { account: string; view: AccountView },
   history: string,
   tool: Tool,
@@ -80,15 +86,15 @@ export async function runTool(
     tags?: string[] | undefined;
     collectionName?: string | undefined;
   } = {},
-): Promise<ToolRunResult | undefined> {
+): Promise<(ToolRunResult & { inputs: JsonObject }) | undefined> {
   const { rerun_remap_job_id: failed } = inputs;
-  const resolved = await copyOutsideInputs(
-    deps,
-    requireUserOrAnonymousAccount(reply.request),
-    history,
-    inputs,
-    tool.inputs,
-  );
+  const sender = requireUserOrAnonymousAccount(reply.request);
+  const copied = await copyOutsideInputs(deps, sender, history, inputs, tool.inputs);
+  const resolved = await createDescribedInputs(deps, sender, history, copied.inputs).catch(async (error: unknown) => {
+    await copied.discardCopies();
+    throw error;
+  });
+  const discardCopies = () => resolved.discardCopies().then(copied.discardCopies);
   await deps.datasets.refreshMetadata(caller.view, resolved.inputs);
   const result = await submitToolRun(deps, caller, {
     id: reply.request.id,
@@ -103,13 +109,17 @@ export async function runTool(
     isMailWanted: () => String(inputs.send_email_notification) === 'true',
     replacedJob: () => (failed === undefined || failed === null ? undefined : parseRequestInput(entityId, failed)),
   }).catch(async (error: unknown) => {
-    if (isDomainError(error) && REJECTION_KINDS.has(error.kind)) await resolved.discardCopies();
+    if (isDomainError(error) && REJECTION_KINDS.has(error.kind)) await discardCopies();
     throw error;
   });
-  if (!('errors' in result)) return result;
+  if (!('errors' in result)) return { ...result, inputs: resolved.inputs };
   // Each refused request would otherwise leave another copy of the outside inputs in the history.
-  await resolved.discardCopies();
-  const reasons = Object.entries(result.errors).map(([parameter, reason]) => `${parameter}: ${reason}`);
-  reply.code(400).send({ err_msg: reasons.join(' '), err_code: 400008, err_data: result.errors });
+  await discardCopies();
+  sendParameterErrors(reply, result.errors);
   return undefined;
+}
+
+export function sendParameterErrors(reply: FastifyReply, errors: Record<string, string>): FastifyReply {
+  const reasons = Object.entries(errors).map(([parameter, reason]) => `${parameter}: ${reason}`);
+  return reply.code(400).send({ err_msg: reasons.join(' '), err_code: 400008, err_data: errors });
 }

@@ -3,7 +3,7 @@ import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { reads, withRules } from '../http/route-rules.js';
 import { isWebClient } from '../http/web-client.js';
-import { serializeToolPanelView } from '../serializers/tool-panel.js';
+import { serializeEdamPanelView, serializeToolPanelView } from '../serializers/tool-panel.js';
 
 const DEFAULT_VIEW = {
   id: 'default',
@@ -25,8 +25,11 @@ const OWN_VIEW = {
 };
 const OWN_SECTIONS = { favorites: { model_class: 'ToolSection', id: 'favorites', name: 'Favorites', tools: [] } };
 
-/** EDAM panel views, which the client always requests. They are empty, because this node lacks EDAM's term names. */
-const EMPTY_VIEWS = new Set(['ontology:edam_operations', 'ontology:edam_topics']);
+/** EDAM panel views. This node lacks the names of EDAM's terms, so the client, which would show them, gets no section. */
+const EDAM_VIEWS = new Map<string, 'edamOperations' | 'edamTopics'>([
+  ['ontology:edam_operations', 'edamOperations'],
+  ['ontology:edam_topics', 'edamTopics'],
+]);
 
 export const toolPanelRoutes: ApiRouteRegistrar<'toolbox'> = (parent, { toolbox }) => {
   const app = withRules(parent, { administration: true });
@@ -36,7 +39,8 @@ export const toolPanelRoutes: ApiRouteRegistrar<'toolbox'> = (parent, { toolbox 
   }));
   app.get('/api/tool_panels/:view', reads({ ids: { view: null } }), async (request) => {
     const { view } = request.params as { view: string };
-    if (EMPTY_VIEWS.has(view)) return {};
+    const terms = EDAM_VIEWS.get(view);
+    if (terms) return isWebClient(request) ? {} : serializeEdamPanelView(toolbox, terms, request.caller.admin);
     if (view === OWN_VIEW.id) return OWN_SECTIONS;
     if (view !== 'default') throw apiErrors('not-found', { what: 'tool panel view', id: view });
     return serializeToolPanelView(toolbox, request.caller.admin, !isWebClient(request));

@@ -6,14 +6,16 @@
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { ToolRequestRecord } from '../../../protocol/account/records.js';
+import { findStrictRequestErrors } from '../../toolbox/parameters/strict-request.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { reads, rules } from '../http/route-rules.js';
+import { TAGS_PER_ITEM_MAX, tagListOrTextSchema } from '../http/tag-texts.js';
 import { sendTextAsQuotedJson } from '../http/text.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { credentialsContextParam } from '../users/tool-credentials.js';
-import { findToolToRun, runTool } from './run-tool.js';
+import { findToolToRun, runTool, sendParameterErrors } from './run-tool.js';
 
 type Uses =
   | 'toolbox'
@@ -30,6 +32,8 @@ type Uses =
   | 'mail'
   | 'notices'
   | 'options'
+  | 'uploads'
+  | 'fileSourceCatalog'
   | 'identity';
 
 const jobBody = z.object({
@@ -38,6 +42,9 @@ const jobBody = z.object({
   tool_version: z.string().max(255).nullish(),
   history_id: entityId.nullish(),
   inputs: z.record(z.string(), z.json()).nullish(),
+  strict: booleanParam.nullish(),
+  tags: tagListOrTextSchema.pipe(z.array(z.string()).max(TAGS_PER_ITEM_MAX / 2)).nullish(),
+  send_email_notification: booleanParam.nullish(),
   rerun_remap_job_id: entityId.nullish(),
   use_cached_jobs: booleanParam.nullish(),
   credentials_context: credentialsContextParam.nullish(),
@@ -54,17 +61,33 @@ export const toolRequestRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const tool = await findToolToRun(deps, request, name, body.tool_version);
     const history = await histories.target(caller.view, body.history_id ?? undefined);
     const { rerun_remap_job_id: failed } = body;
-    const inputs = { ...body.inputs, ...(failed ? { rerun_remap_job_id: failed } : {}) } as JsonObject;
-    const submitted = await runTool(reply, deps, caller, history.id, tool, inputs, {
-      reuses: body.use_cached_jobs,
-      credentials: body.credentials_context,
-    });
+    const given = (body.inputs ?? {}) as JsonObject;
+    const errors = body.strict === false ? {} : findStrictRequestErrors(tool.inputs, given);
+    if (Object.keys(errors).length > 0) return sendParameterErrors(reply, errors);
+    const settings: JsonObject = {
+      ...(failed ? { rerun_remap_job_id: failed } : {}),
+      ...(body.send_email_notification ? { send_email_notification: true } : {}),
+    };
+    const submitted = await runTool(
+      reply,
+      deps,
+      caller,
+      history.id,
+      tool,
+      { ...given, ...settings },
+      {
+        tags: body.tags ?? undefined,
+        reuses: body.use_cached_jobs,
+        credentials: body.credentials_context,
+      },
+    );
     if (submitted === undefined) return reply;
     const toolRequest = {
       tool_id: tool.id,
       tool_version: tool.version,
       history_id: history.id,
-      inputs: body.inputs ?? {},
+      // The data that was fetched stands in place of its URL, which may hold a secret.
+      inputs: Object.fromEntries(Object.entries(submitted.inputs).filter(([name]) => name in given)),
     };
     const id = await toolRequests.note(caller.account, history.id, toolRequest as JsonObject, submitted);
     return { tool_request_id: id, task_result: { id, name: null, ignored: true, queue: null } };

@@ -4,15 +4,24 @@
 import { z } from 'zod';
 import { GALAXY_HASH_ALGORITHM_NAMES } from '../../../protocol/account/content.js';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import { INLINE_BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
 import { booleanParam } from '../http/validation.js';
 
 const text = z.string().max(4096);
+/** A URL that holds the data itself may be as long as in an upload. */
+const address = z
+  .string()
+  .max(16 * 1024 * 1024)
+  .refine(
+    (url) => url.length <= 4096 || url.startsWith(INLINE_BASE64_URL_SCHEME),
+    'must be at most 4096 characters long',
+  );
 /** Schema of a file given by URL. Older clients send `location` and `filetype` instead of `url` and `ext`. */
 const file = z
   .looseObject({
     class: z.literal('File'),
-    url: text.optional(),
-    location: text.optional(),
+    url: address.optional(),
+    location: address.optional(),
     ext: z.string().max(255).nullish(),
     filetype: z.string().max(255).nullish(),
     // Default values of workflow inputs use CWL's field names.

@@ -9,13 +9,12 @@ import { assertJsonWithinBudget } from '../../../protocol/runtime/input/json.js'
 import { UntrustedInputLimitTracker } from '../../../protocol/runtime/input/limits.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { createToolParameterDataLookup } from '../../jobs/submit/tool-context.js';
-import { checkUploadCollectionShape } from '../../jobs/upload/plan.js';
 import { parseDataReferences } from '../../toolbox/parameters/data-reference.js';
 import { buildToolInstallHint } from '../../toolbox/shed/names.js';
 import { parseShedToolId } from '../../toolbox/tool-address.js';
 import { blankForeignStepIds } from '../../workflows/authorship.js';
 import { qualifySharedDefaults } from '../../workflows/default-sources.js';
-import type { WorkflowDefinition } from '../../workflows/definition.js';
+import { flattenWorkflowSteps, type WorkflowDefinition } from '../../workflows/definition.js';
 import { rejectBlankedStepData } from '../../workflows/invocations/chosen-data.js';
 import { shouldDeleteIntermediates } from '../../workflows/invocations/cleanup.js';
 import { applyDefaultInputData } from '../../workflows/invocations/default-data.js';
@@ -28,7 +27,6 @@ import type { NewInvocation } from '../../workflows/invocations/invocations.js';
 import { expandInvocationRequest, type NormalizedInvocationRequest } from '../../workflows/invocations/request.js';
 import { findStepTool } from '../../workflows/invocations/step-tool.js';
 import { generateParameterValidation, getStepStatesBeforeRun } from '../../workflows/invocations/validate-steps.js';
-import { isFileOrCollectionDefault } from '../../workflows/step-defaults.js';
 import { UNNAMED_EMBEDDED_TOOL } from '../../workflows/step-model.js';
 import { assertStepsSupported } from '../../workflows/unsupported.js';
 import { buildWorkflowVersionDrafts, findVersionNumber, loadWorkflowDefinition } from '../../workflows/versions.js';
@@ -40,8 +38,9 @@ import { failBackIfToolsMissing, listWorkflowToolRefs } from '../http/seek-tools
 import { acceptJsonString, booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { copyOutsideInputs, findOutsideElements } from '../tools/outside-inputs.js';
 import { planFetchTargets } from '../uploads/fetch-request.js';
-import { toFetchTargets, type UrlDataInput, urlDataInputSchema } from '../uploads/landing-files.js';
-import { resolveUploadItems, submitUpload, type UploadDepKeys } from '../uploads/uploads.js';
+import { toFetchTargets } from '../uploads/landing-files.js';
+import type { UploadDepKeys } from '../uploads/uploads.js';
+import { parseUrlInput, planUrlInput, startUrlInput } from '../uploads/url-inputs.js';
 import { rejectForeignDefaults, rejectWithheldLinks } from './foreign-defaults.js';
 
 const object = acceptJsonString(z.record(z.string(), z.json()).nullable());
@@ -73,7 +72,7 @@ type Body = z.output<typeof body>;
 export type InvocationRequestDepKeys =
   | UploadDepKeys
   | ('workflows' | 'histories' | 'datasets' | 'collections' | 'libraries')
-  | ('toolbox' | 'blobs' | 'tables' | 'workflowNeeds' | 'options' | 'archiveExports');
+  | ('toolbox' | 'userTools' | 'blobs' | 'tables' | 'workflowNeeds' | 'options' | 'archiveExports');
 
 export interface PreparedInvocations {
   invocations: NewInvocation[];
@@ -108,6 +107,8 @@ export async function prepareInvocations(
     throw apiErrors('bad-parameter', { parameter: 'batch', reason: 'must be specified to use batch parameters' });
   }
   assertStepsSupported(definition);
+  const uuids = flattenWorkflowSteps(definition).flatMap(({ tool }) => tool?.uuid ?? []);
+  deps.userTools.assertMayRun(caller.view, caller, uuids);
   requireTools(deps, caller.view, definition, payload.require_exact_tool_versions ?? true);
   const replacements = replacementsIn(payload);
   const isTold = wantsNotice(payload);
@@ -323,7 +324,7 @@ async function checkDataInputs(
     const step = steps[Number(index)];
     if (step?.type === 'parameter_input' || value === null) continue;
     const parameter = `The input ${step?.label ?? Number(index) + 1}`;
-    const remote = remoteInput(value);
+    const remote = parseUrlInput(value);
     if (remote?.class === 'File' && step?.type === 'data_collection_input') {
       throw apiErrors('bad-parameter', { parameter, reason: 'requires a collection, but a file was given' });
     }
@@ -382,10 +383,10 @@ async function checkRemoteData(
   const budget = new UntrustedInputLimitTracker('request', 'The data to fetch');
   for (const { inputs, parameters } of runs) {
     for (const value of [inputs, ...Object.values(parameters)].flatMap(Object.values)) {
-      const remote = remoteInput(value);
+      const remote = parseUrlInput(value);
       if (remote === undefined) continue;
       assertJsonWithinBudget(remote, budget);
-      await plannedFetch(deps, caller, remote);
+      await planUrlInput(deps, caller, remote);
     }
   }
 }
@@ -403,14 +404,14 @@ async function resolveRunData(
   for (const [index, value] of Object.entries(run.inputs)) {
     const isValue = steps[Number(index)]?.type === 'parameter_input' || value === null;
     inputs[index] = isValue ? { kind: 'value', value } : await resolveDataInput(deps, request, value, to);
-    if (remoteInput(value)) fetched.push({ step: Number(index), data: inputs[index] });
+    if (parseUrlInput(value)) fetched.push({ step: Number(index), data: inputs[index] });
   }
   const caller = requireSignedInUser(request);
   const { inputs: copied } = await copyOutsideInputs(deps, caller, to.history, run.parameters);
   const parameters = structuredClone(copied) as typeof run.parameters;
   for (const [index, values] of Object.entries(parameters)) {
     for (const [path, value] of Object.entries(values)) {
-      const data = remoteInput(value) && (await resolveDataInput(deps, request, value, to));
+      const data = parseUrlInput(value) && (await resolveDataInput(deps, request, value, to));
       if (data === undefined || data.kind === 'value') continue;
       values[path] = { src: data.kind === 'dataset' ? 'hda' : 'hdca', id: data.id };
       fetched.push({ step: Number(index), data });
@@ -428,8 +429,8 @@ async function resolveDataInput(
 ): Promise<InvocationInput> {
   const { histories, datasets, collections, libraries } = deps;
   const caller = requireSignedInUser(request);
-  const remote = remoteInput(value);
-  if (remote) return startFetch(deps, caller, history, remote);
+  const remote = parseUrlInput(value);
+  if (remote) return startUrlInput(deps, caller, history, remote);
   const place = libraryDataset(value);
   if (place !== undefined) {
     const found = await libraries.dataset(caller, parseRequestInput(entityId, place));
@@ -458,40 +459,6 @@ async function resolveDataInput(
       ? id
       : (await datasets.copy(caller.account, source, id, history, histories.items.readableBy(caller, source))).id,
   };
-}
-
-/** Parses an input given by URL (`src: url` or CWL-style `class: File`). Returns undefined for other inputs. */
-function remoteInput(value: JsonValue): UrlDataInput | undefined {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined;
-  if (value.src === 'url')
-    return parseRequestInput(urlDataInputSchema, { to_posix_lines: true, ...value, class: 'File' });
-  return value.src === undefined && isFileOrCollectionDefault(value)
-    ? parseRequestInput(urlDataInputSchema, value)
-    : undefined;
-}
-
-async function plannedFetch(
-  deps: Pick<ApiDeps, InvocationRequestDepKeys>,
-  caller: ReturnType<typeof requireSignedInUser>,
-  remote: UrlDataInput,
-) {
-  const { items: planned, collections } = planFetchTargets({ targets: toFetchTargets([remote]) });
-  const items = await resolveUploadItems(deps, caller, planned, {}, new Map());
-  for (const collection of collections) checkUploadCollectionShape(collection, items);
-  return { items, collections };
-}
-
-/** Starts an upload job for an input given by URL. Steps that use the input wait for that job. */
-async function startFetch(
-  deps: Pick<ApiDeps, InvocationRequestDepKeys>,
-  caller: ReturnType<typeof requireSignedInUser>,
-  history: string,
-  remote: UrlDataInput,
-): Promise<InvocationInput> {
-  const { items, collections } = await plannedFetch(deps, caller, remote);
-  const upload = await submitUpload(deps, caller, { history, tool: '__DATA_FETCH__', items, collections }, new Map());
-  const [collection] = upload.output_collections;
-  return collection ? { kind: 'collection', id: collection.id } : { kind: 'dataset', id: upload.outputs[0]?.id ?? '' };
 }
 
 function libraryDataset(value: JsonValue): string | undefined {

@@ -15,7 +15,7 @@ import { parseJsonField } from '../http/form-body.js';
 import { getCallerFairShare } from '../http/request-share.js';
 import { reads, withRules } from '../http/route-rules.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';
-import { fetchWorkflowText } from './workflow-imports.js';
+import { fetchWorkflowText } from './workflow-sources.js';
 
 const search = z.object({ trs_server: z.string().max(255), query: z.string().max(1000).default('') });
 const place = z.object({ server: z.string().max(255), tool: z.string().max(2000) });

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { findNewestTool } from '../../toolbox/parameters/former.js';
 import { resolveWorkflowDefinition } from '../../workflows/from-editor.js';
+import { findInputStepProblem } from '../../workflows/input-check.js';
 import { normalizeInputStepState, unflattenFormFields } from '../../workflows/input-state.js';
 import { buildEditorStepModel, generateStepOutlines, runFormsInSlices } from '../../workflows/step-model.js';
 import { requireSignedInUser } from '../http/auth.js';
@@ -12,6 +13,7 @@ import { parseJsonField } from '../http/form-body.js';
 import { withRules } from '../http/route-rules.js';
 import { parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
+import { assertNamesTool } from './own-tools.js';
 import { createEditorStepModelDeps, loadRemoteChoices, type WorkflowDepKeys } from './workflows.js';
 
 const json = z.record(z.string(), z.json());
@@ -59,18 +61,21 @@ export const workflowEditorRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (parent,
     const tools = createEditorStepModelDeps(deps, request.caller);
     const [outline] = type === 'subworkflow' ? await runFormsInSlices(generateStepOutlines([step], tools)) : [];
     const model = buildEditorStepModel(step, tools, outline);
+    if (body.tool_uuid && model.tool?.id === body.tool_uuid) assertNamesTool(id, model.tool);
+    const invalid = Object.keys(model.invalidValues ?? {}).length > 0 ? model.invalidValues : undefined;
+    const problem = findInputStepProblem(step);
     const text = (name: string) => (typeof given[name] === 'string' ? given[name] : '');
     return {
       label: text('__label'),
       annotation: text('__annotation'),
       name: model.name,
       tool_state: model.state,
-      content_id: model.tool?.id ?? (id || null),
+      content_id: model.tool?.declaredId ?? model.tool?.id ?? (id || null),
       tool_version: model.tool?.version ?? null,
       inputs: model.inputs,
       outputs: model.outputs,
       config_form: model.form,
-      errors: model.errors ?? (Object.keys(model.invalidValues ?? {}).length > 0 ? model.invalidValues : null),
+      errors: model.errors ?? invalid ?? (problem && `This input ${problem}.`) ?? null,
       post_job_actions: {},
     };
   });

@@ -5,6 +5,7 @@ import { getHistoryItemNumber } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { getProducingJobIds } from '../../data/collections/traversal.js';
 import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
+import { loadAccountUserTool } from '../../toolbox/user-tool/user-tools.js';
 import {
   extractWorkflowFromJobs,
   type WorkflowExtractionInput,
@@ -20,8 +21,9 @@ import { LazyJsonList } from '../http/long-json.js';
 import { reads, rules } from '../http/route-rules.js';
 import { acceptJsonString, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { serializeExtractionJob } from '../serializers/extraction.js';
+import { nameOwnTools } from './own-tools.js';
 
-type Uses = 'workflows' | 'histories' | 'datasets' | 'toolbox';
+type Uses = 'workflows' | 'histories' | 'datasets' | 'toolbox' | 'userTools';
 
 /** Maximum number of steps in an extracted workflow. */
 const STEPS_MAX = 3000;
@@ -56,7 +58,11 @@ export const workflowExtractionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => 
     const { view } = requireSignedInUser(request);
     const { id } = histories.own(view, entityIdParam(request.params));
     const origins = await findExtractionCandidates(view, await deps.datasets.allItems(view, id));
-    const jobs = new LazyJsonList(origins, (origin) => serializeExtractionJob(origin, deps.toolbox));
+    const own = {
+      find: (uuid: string) => loadAccountUserTool(deps.toolbox, view, uuid),
+      isAllowed: deps.userTools.mayUse(request.caller),
+    };
+    const jobs = new LazyJsonList(origins, (origin) => serializeExtractionJob(origin, deps.toolbox, own));
     return { history_id: id, jobs, warnings: [] };
   });
 
@@ -74,6 +80,12 @@ export const workflowExtractionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => 
 
   app.post('/api/workflows/extract', rules({ readsTables: true }), async (request) => {
     const selection = parseRequestInput(byIds, request.body);
+    const { job_ids, implicit_collection_jobs_ids, hda_ids, hdca_ids } = selection;
+    const lists = Object.entries({ job_ids, implicit_collection_jobs_ids, hda_ids, hdca_ids });
+    if (lists.every(([, list]) => !list?.length))
+      throw apiErrors('bad-parameter', { parameter: 'The selection', reason: 'is empty: choose a job or an input' });
+    const [repeated] = lists.find(([, list]) => new Set(list).size < (list?.length ?? 0)) ?? [];
+    if (repeated) throw apiErrors('bad-parameter', { parameter: repeated, reason: 'has the same id twice' });
     const { record } = await extract(deps, request, {
       name: selection.workflow_name,
       jobs: selection.job_ids ?? [],
@@ -128,16 +140,23 @@ async function extract(
     if ((view.get('dataset', id) ?? view.get('collection', id)) === undefined)
       throw absent('dataset or collection', id);
   }
+  const chosen = new Set(jobs);
   const first = mapped.map((id) => {
     const record = view.get('collection', id);
-    const [job] = record ? getProducingJobIds(view, record) : [];
+    const group = record ? [...getProducingJobIds(view, record)] : [];
+    const [job] = group;
     if (job === undefined) throw absent('implicit collection job group', id);
+    if (group.some((one) => chosen.has(one)))
+      throw apiErrors('bad-parameter', {
+        parameter: 'job_ids',
+        reason: `has a job of the group ${id}: choose only the group`,
+      });
     return job;
   });
   const definition = readWorkflow(
     extractWorkflowFromJobs(view, { ...selection, jobs: [...jobs, ...first] }, deps.toolbox),
   );
-  return deps.workflows.create(account, { ...definition, uuid: deps.workflows.newUuid() });
+  return deps.workflows.create(account, { ...nameOwnTools(deps, view, definition), uuid: deps.workflows.newUuid() });
 }
 
 function named(

@@ -3,27 +3,16 @@
 import { readFile } from 'node:fs/promises';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { INLINE_BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
-import { rejectPrivateUploadUrl } from '../../jobs/upload/plan.js';
-import { fetchText } from '../../remote/text.js';
-import { resolveDownloadUrl } from '../../remote/zip-member.js';
 import { markAsForeign } from '../../workflows/authorship.js';
 import { applySourceInstitution, qualifySharedDefaults } from '../../workflows/default-sources.js';
 import { mapWorkflowSteps, type WorkflowDefinition } from '../../workflows/definition.js';
 import { createSubworkflowResolver } from '../../workflows/from-editor.js';
+import { assertInputStepsValid } from '../../workflows/input-check.js';
 import { getVersionSubstitutions } from '../../workflows/missing.js';
 import { createWorkflowSizeBudget, readWorkflow } from '../../workflows/read.js';
-import {
-  buildTrsDescriptorUrl,
-  buildTrsVersionUrl,
-  getWorkflowRegistry,
-  parseTrsUrl,
-  trsDescriptorSchema,
-} from '../../workflows/registries.js';
 import { findMissingWorkflowTools } from '../../workflows/step-model.js';
 import { listUnsupportedSteps } from '../../workflows/unsupported.js';
-import { WORKFLOW_BYTES_MAX } from '../../workflows/versions.js';
 import { exceedsRecordLimits, type WorkflowWithVersions } from '../../workflows/workflows.js';
 import { createDisconnectSignal } from '../datasets/display.js';
 import { requireAdmin, requireSignedInUser } from '../http/auth.js';
@@ -35,7 +24,10 @@ import { rules, withRules } from '../http/route-rules.js';
 import { buildMissingToolAdvice } from '../http/seek-tools.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { serializeWorkflowSummary } from '../serializers/workflow.js';
+import { copyEmbeddedUserTools, nameOwnTools } from './own-tools.js';
+import { readWithLinkedSubworkflows } from './subworkflow-links.js';
 import { extractWorkflowByHids, extractWorkflowByHidsSchema } from './workflow-extraction.js';
+import { fetchFromRegistry, fetchLinkedWorkflow, registeredWorkflowSchema } from './workflow-sources.js';
 import { addEmbeddedTools, installMissingTools } from './workflow-tools.js';
 import { createEditorStepModelDeps, type WorkflowDepKeys, withDefaultToolVersion } from './workflows.js';
 
@@ -52,19 +44,12 @@ const SOURCE_FIELDS = [
   'shared_workflow_id',
   'workflow',
 ] as const;
-const FETCH_MS = 60_000;
 
 const importFlags = z.looseObject({
   publish: booleanParam.nullish(),
   importable: booleanParam.nullish(),
   hidden: booleanParam.nullish(),
   import_tools: booleanParam.nullish(),
-});
-const registered = z.object({
-  trs_url: z.string().max(4096).nullish(),
-  trs_server: z.string().max(255).nullish(),
-  trs_tool_id: z.string().max(1000).nullish(),
-  trs_version_id: z.string().max(255).nullish(),
 });
 const created = z.object({
   workflow_name: z.string().max(1024).nullish(),
@@ -178,54 +163,11 @@ async function createFromRequest(
   }
   const url = parseRequestInput(z.string().max(4096), fields.archive_source);
   if (url === 'trs_tool') {
-    const { text, source } = await fetchFromRegistry(deps, parseRequestInput(registered, fields), signal);
+    const { text, source } = await fetchFromRegistry(deps, parseRequestInput(registeredWorkflowSchema, fields), signal);
     return buildImportResponse(deps, request, await add(deps, request, text, { ...fields, source }, 'file'));
   }
   const text = await fetchLinkedWorkflow(deps, url, signal);
   return buildImportResponse(deps, request, await add(deps, request, text, { ...fields, source: url }, 'file'));
-}
-
-/** Fetches a link to a workflow file. The address of a version in a registry is accepted as well. */
-async function fetchLinkedWorkflow(
-  deps: Pick<ApiDeps, 'clock' | 'options'>,
-  url: string,
-  signal: AbortSignal,
-): Promise<string> {
-  // Treat the URL as a TRS workflow version unless it points to a file, which registries serve under `PLAIN_GALAXY` or
-  // `descriptor/`.
-  const isVersion = parseTrsUrl(url) !== undefined && !/\/PLAIN[_-]GALAXY\/|\/descriptor\/./i.test(url);
-  return isVersion
-    ? (await fetchFromRegistry(deps, { trs_url: url }, signal)).text
-    : fetchWorkflowText(deps, url, signal);
-}
-
-/** Fetches a workflow from a TRS registry, by server, tool and version, or by a version's `trs_url` at any registry. */
-async function fetchFromRegistry(
-  deps: Pick<ApiDeps, 'clock' | 'options'>,
-  params: z.output<typeof registered>,
-  signal: AbortSignal,
-): Promise<{ text: string; source: string }> {
-  const { trs_url: url, trs_server: server, trs_tool_id: tool, trs_version_id: version } = params;
-  if (!url && !(server && tool && version)) {
-    const reason = 'is missing: send it with trs_server and trs_version_id, or trs_url';
-    throw apiErrors('bad-parameter', { parameter: 'trs_tool_id', reason });
-  }
-  if (url && !url.includes('/versions/')) {
-    const reason = 'must name a version of a workflow, as in https://HOST/ga4gh/trs/v2/tools/ID/versions/VERSION';
-    throw apiErrors('bad-parameter', { parameter: 'trs_url', reason });
-  }
-  const address =
-    url ||
-    buildTrsVersionUrl({
-      api: getWorkflowRegistry(deps.options['workflows.registries'], server ?? '').api,
-      tool: tool ?? '',
-      version: version ?? '',
-    });
-  const { content } = parseRequestInput(
-    trsDescriptorSchema,
-    parseJsonField(await fetchWorkflowText(deps, buildTrsDescriptorUrl(address), signal), 'The registry’s response'),
-  );
-  return { text: content, source: url || `trs:${server}:${tool}:${version}` };
 }
 
 /** Returns the latest version id of the caller's workflow from `address`, importing it first if necessary. */
@@ -251,27 +193,6 @@ function newestId({ record, versions }: WorkflowWithVersions): string {
   return versions.at(-1)?.id ?? record.id;
 }
 
-export async function fetchWorkflowText(
-  { clock, options }: Pick<ApiDeps, 'clock' | 'options'>,
-  url: string,
-  signal: AbortSignal,
-  parameter = 'archive_source',
-): Promise<string> {
-  if (resolveDownloadUrl(url) === undefined) {
-    throw apiErrors('bad-parameter', { parameter, reason: 'must be an http, https or ftp URL' });
-  }
-  const privateHosts = options['uploads.privateHosts'];
-  rejectPrivateUploadUrl({ kind: 'url', url }, privateHosts);
-  try {
-    return await runWithTimeout(clock, FETCH_MS, signal, (limit) =>
-      fetchText({ clock }, { url }, { privateHosts, bytesMax: WORKFLOW_BYTES_MAX, signal: limit }),
-    );
-  } catch (cause) {
-    const reason = `cannot be fetched: ${cause instanceof Error ? cause.message : 'the connection broke'}`;
-    throw apiErrors('bad-parameter', { parameter, reason }, { cause });
-  }
-}
-
 async function add(
   deps: Pick<ApiDeps, Uses>,
   request: FastifyRequest,
@@ -279,7 +200,8 @@ async function add(
   fields: Record<string, unknown>,
   origin: 'request' | 'file' = 'request',
 ): Promise<ImportedWorkflow> {
-  const { account, view } = requireSignedInUser(request);
+  const caller = requireSignedInUser(request);
+  const { account, view } = caller;
   const { publish, importable, hidden, import_tools: installsTools } = parseRequestInput(importFlags, fields);
   if (installsTools) requireAdmin(request);
   if (publish && importable === false) {
@@ -287,9 +209,18 @@ async function add(
   }
   await getCallerFairShare(request).turn();
   // Anybody may have written a file, so it cannot embed one of the caller's workflows by its id.
-  const parsed =
-    origin === 'file' ? markAsForeign(readWorkflow(given)) : readWorkflow(given, createSubworkflowResolver(view));
-  const read = applySourceInstitution(parsed, await deps.fileSourceCatalog.places?.findImporterInstitution(account));
+  const whole = await readWithLinkedSubworkflows(
+    deps,
+    (find) => readWorkflow(given, find),
+    origin === 'file' ? undefined : createSubworkflowResolver(view),
+  );
+  assertInputStepsValid(whole);
+  const parsed = nameOwnTools(deps, view, origin === 'file' ? markAsForeign(whole) : whole);
+  const read = await copyEmbeddedUserTools(
+    deps,
+    caller,
+    applySourceInstitution(parsed, await deps.fileSourceCatalog.places?.findImporterInstitution(account)),
+  );
   const failures = new Map<string, string>();
   if (installsTools) await installMissingTools(deps, read, fields, failures);
   // Following a link can import a workflow from a URL, so such a file adds its tools only on explicit request.
@@ -311,11 +242,13 @@ async function add(
 
 /** Copies a workflow that the caller may read into the caller's account. */
 async function copy(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, id: string): Promise<WorkflowWithVersions> {
-  const { account } = requireSignedInUser(request);
+  const caller = requireSignedInUser(request);
+  const { account } = caller;
   const { view, record } = await deps.workflows.readable(request.caller, id);
   const { definition: original } = deps.workflows.definition(view, record.id);
   const users = { owner: view.account, reader: account };
-  const definition = await qualifySharedDefaults(deps.fileSourceCatalog.places, original, users);
+  const qualified = await qualifySharedDefaults(deps.fileSourceCatalog.places, original, users);
+  const definition = view.account === account ? qualified : await copyEmbeddedUserTools(deps, caller, qualified);
   // The subworkflows of the copy are its own: they must not refer to versions in the account of the original.
   const detached = ({ steps }: WorkflowDefinition): WorkflowDefinition['steps'] =>
     steps.map((step) => {

@@ -19,6 +19,7 @@ import {
   restoreNonEditorFields,
 } from '../../workflows/from-editor.js';
 import { serializeGaWorkflow } from '../../workflows/ga.js';
+import { assertInputStepsValid } from '../../workflows/input-check.js';
 import { createWorkflowSizeBudget, readWorkflow } from '../../workflows/read.js';
 import { generateRefactoredFile, workflowRefactorActionSchema } from '../../workflows/refactor.js';
 import { findMissingWorkflowTools, runFormsInSlices } from '../../workflows/step-model.js';
@@ -31,6 +32,8 @@ import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { sendTextAsQuotedJson } from '../http/text.js';
 import { acceptJsonString, booleanParam, integerParam, parseRequestInput } from '../http/validation.js';
 import { generateWorkflowForEditor, serializeWorkflowDetails } from '../serializers/workflow.js';
+import { copyEmbeddedUserTools, nameOwnTools } from './own-tools.js';
+import { readWithLinkedSubworkflows } from './subworkflow-links.js';
 import {
   createEditorStepModelDeps,
   createWorkflowExportDeps,
@@ -77,9 +80,11 @@ export const workflowUpdateRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (parent,
       throw apiErrors('bad-parameter', { parameter: 'workflow', reason: 'is missing: send the fields to update' });
     }
     const institution = await deps.fileSourceCatalog.places?.findImporterInstitution(view.account);
-    const definition = hasContent
-      ? applySourceInstitution(buildUpdatedDefinition(deps, view, found.definition, sent), institution)
+    let definition = hasContent
+      ? applySourceInstitution(await buildUpdatedDefinition(deps, view, found.definition, sent), institution)
       : undefined;
+    if (definition && !options.dry_run && deps.userTools.mayUse(request.caller))
+      definition = await copyEmbeddedUserTools(deps, requireSignedInUser(request), definition);
     if (definition && !options.allow_missing_tools) {
       const missing = findMissingWorkflowTools(definition, createEditorStepModelDeps(deps, request.caller));
       const reason = `uses tools that are not installed: ${missing.map(({ id }) => id).join(', ')}. Replace them, or set allow_missing_tools`;
@@ -167,16 +172,23 @@ async function loadOwnWorkflow(deps: Pick<ApiDeps, 'workflows'>, request: Fastif
 }
 
 /** Builds the definition to save from an update request. Tools without a version get the installed one. */
-function buildUpdatedDefinition(
-  deps: Pick<ApiDeps, 'toolbox'>,
+async function buildUpdatedDefinition(
+  deps: Pick<ApiDeps, 'toolbox' | 'clock' | 'options'>,
   view: AccountView,
   before: WorkflowDefinition,
   sent: Record<string, unknown>,
-): WorkflowDefinition {
+): Promise<WorkflowDefinition> {
   // A request may update the workflow's comments without sending its steps, which then come from the stored version.
   const base = sent.steps === undefined ? serializeGaWorkflow(before) : { name: before.name };
-  const read = readWorkflow({ ...base, ...sent, uuid: undefined }, createSubworkflowResolver(view, before));
-  const definition = isWorkflowEditorPayload(sent) ? restoreNonEditorFields(read, before) : read;
+  const read = await readWithLinkedSubworkflows(
+    deps,
+    (find) => readWorkflow({ ...base, ...sent, uuid: undefined }, find),
+    createSubworkflowResolver(view, before),
+  );
+  const isFromEditor = isWorkflowEditorPayload(sent);
+  // The editor marks a faulty input, and must be able to save unfinished work.
+  if (sent.steps !== undefined && !isFromEditor) assertInputStepsValid(read);
+  const definition = nameOwnTools(deps, view, isFromEditor ? restoreNonEditorFields(read, before) : read, before);
   return { ...definition, steps: definition.steps.map((step) => withDefaultToolVersion(deps, step)) };
 }
 

@@ -23,6 +23,7 @@ import {
   runFormsInSlices,
   type WorkflowEditorStepModelDeps,
 } from '../../workflows/step-model.js';
+import { restoreSubworkflowLinks } from '../../workflows/subworkflow-links.js';
 import { findUnreadableOriginal, serializeWorkflowForDownload } from '../../workflows/unsupported.js';
 import { findVersionNumber } from '../../workflows/versions.js';
 import type { WorkflowWithVersions } from '../../workflows/workflows.js';
@@ -70,6 +71,7 @@ const downloadQuery = z.object({
     .nullish(),
   format: z.string().max(100).nullish(),
   history_id: entityId.nullish(),
+  preserve_external_subworkflow_links: booleanParam.nullish(),
 });
 
 /** A workflow is named by its id, by that of one of its versions, or by the UUID in one. */
@@ -130,11 +132,13 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys | 'jobs'> = (pare
     if (query.style?.startsWith('format2') && findUnreadableOriginal(definition)) throw workflowErrors('no-format2');
     const isShared = view.account !== request.caller.account;
     const marked = await markSourceInstitution(deps.fileSourceCatalog.places, definition, view.account);
-    const exported = () =>
-      prepareWorkflowForExport(
+    const exported = () => {
+      const whole = prepareWorkflowForExport(
         withImportSource(isShared ? markAsForeign(marked) : marked, record),
         createWorkflowExportDeps(deps, request.caller),
       );
+      return query.preserve_external_subworkflow_links ? restoreSubworkflowLinks(whole) : whole;
+    };
     const attach = (extension: string) => {
       const name = definition.name.replace(/[^\w.,^ @()-]/g, '_').slice(0, 150);
       return reply.header('content-disposition', `attachment; filename="Galaxy-Workflow-${name}.${extension}"`);

@@ -46,6 +46,8 @@ interface Batch {
 }
 
 const DEPTH_MAX = 20;
+/** The `dataset` of a leaf that stands for an empty collection, whose name and place a tool can still read. */
+const NO_DATASET = '';
 
 /** Normalises the requested inputs once, for comparison with many jobs. */
 export function normalizeJobInputs(view: AccountView, inputs: JsonObject): NormalizedJobInputs {
@@ -116,7 +118,7 @@ function fillFromActual({ dataset, identifier, record, context }: Leaf, actual: 
 function digestOf(view: AccountView, state: ReadonlyMap<string, InputValue>): string {
   const byKey = ([a]: [string, unknown], [b]: [string, unknown]) => (a < b ? -1 : 1);
   const properties = ({ record, identifier, context }: Leaf) => {
-    if (record === undefined) return null;
+    if (record === undefined) return context ?? null;
     const { name, extension, genomeBuild = '?', tags = [] } = record;
     const content = getDatasetContent(view, record);
     const metadata = Object.entries(getMergedMetadata(content, record)).sort(byKey);
@@ -211,7 +213,9 @@ function datasetsIn(view: AccountView, value: JsonValue): Leaf[] | Batch | undef
   if (collection === undefined) return [{ dataset: id, identifier: name }];
   const { collectionType, sheet, deleted } = collection;
   const outer = [name ?? place?.identifier ?? collection.name, collectionType];
-  return listPositionedCollectionElements(view, collection).flatMap((one, index) => {
+  const places = listPositionedCollectionElements(view, collection);
+  if (places.length === 0) return [{ dataset: NO_DATASET, identifier: undefined, context: outer, isDeleted: deleted }];
+  return places.flatMap((one, index) => {
     const columns = index === 0 ? sheet?.columns.map((column) => column.name) : undefined;
     const context = [...outer, columns, sheet?.rows[one.identifier]];
     return leavesOf(view, one, context).map((leaf) => ({ ...leaf, isDeleted: deleted }));
@@ -241,9 +245,10 @@ function leavesOf(
 ): Leaf[] {
   if (dataset) return [{ dataset: originOf(view, dataset, dataset.id), identifier, record: dataset, context }];
   if (collection === undefined || depth > COLLECTION_NESTING_MAX) return [];
-  return listPositionedCollectionElements(view, collection).flatMap((one) =>
-    leavesOf(view, one, context && [...context, identifier], depth + 1),
-  );
+  const places = listPositionedCollectionElements(view, collection);
+  const inner = context && [...context, identifier];
+  if (places.length === 0) return [{ dataset: NO_DATASET, identifier: undefined, context: inner }];
+  return places.flatMap((one) => leavesOf(view, one, inner, depth + 1));
 }
 
 /**

@@ -2,6 +2,7 @@
 import type { SampleSheet } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
+import { asLoadedTool } from '../../toolbox/loaded.js';
 import { listToSampleSheetType, sampleSheetToListType } from '../../toolbox/parameters/collection-type.js';
 import type {
   ExpandedJobParameters,
@@ -216,7 +217,8 @@ function implicitOf(
   context: ToolParameterDataLookup,
 ): ImplicitCollection[] {
   const found = new Map<string, ImplicitCollection>();
-  const varying = listVaryingLabels(submissions);
+  // The label of a YAML tool can name nothing of a sample but its name, for which the collection's name is put in.
+  const varying = asLoadedTool(tool).userCommand ? new Set<string>() : listVaryingLabels(submissions);
   for (const [index, { outputs, collections = [] }] of submissions.entries()) {
     const items = [
       ...outputs.filter(({ element }) => element === undefined).map((output) => ({ ...output, inner: '' })),

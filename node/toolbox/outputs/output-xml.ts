@@ -20,6 +20,8 @@ export interface ToolOutputXmlParseOptions extends ToolTemplateCompileOptions {
   trimFromWorkDir: boolean;
   /** Whether outputs may be plain values, which only expression tools allow. */
   takesValues?: boolean;
+  /** Whether labels are not Cheetah, as in YAML tools. */
+  hasPlainLabels?: boolean;
   /** The command of a wrapper whose profile finds `primary_…` files without `<discover_datasets>`. */
   oldCommand?: string | undefined;
   /** Collects warnings about invalid constructs that are ignored. */
@@ -143,7 +145,7 @@ function outputName(child: XmlElement): string {
 /** Parses the settings shared by dataset and collection outputs. */
 function parseCommonSettings(
   child: XmlElement,
-  { trimFromWorkDir, notes, ...rendering }: ToolOutputXmlParseOptions,
+  { trimFromWorkDir, notes, hasPlainLabels, ...rendering }: ToolOutputXmlParseOptions,
   inherited: InheritedAttributes,
 ): Omit<CompiledToolOutputDefinition, 'name' | 'kind' | 'elements'> {
   const { label, default_identifier_source: defaultIdentifierSource } = child.attributes;
@@ -173,7 +175,7 @@ function parseCommonSettings(
     inheritFormat: parseXmlBoolean(child.attributes.inherit_format, false),
     actions: childElements(child, 'actions').flatMap((one) => parseOutputActions(one, rendering)),
     labelTemplate:
-      labelText === undefined
+      labelText === undefined || hasPlainLabels
         ? undefined
         : compileAttributeTemplate(labelText, { file: child.file, line: child.line }, rendering),
     filterExpressions: filters.flatMap((filter) => compileFilter(filter, rendering.check, notes) ?? []),

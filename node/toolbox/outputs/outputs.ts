@@ -34,6 +34,7 @@ import type {
   ToolInputDataset,
   ToolParameterDataLookup,
 } from '../tool.js';
+import { fillOutputLabel } from '../user-tool/output-label.js';
 import { runOutputActions, type ToolOutputActionsResult } from './output-actions.js';
 import { findInputCollectionForOutput, findInputDatasetForOutput } from './output-source.js';
 
@@ -238,14 +239,14 @@ class Planner {
     }
   }
 
-  private label({ labelTemplate }: CompiledToolOutputDefinition): string {
+  private label({ labelTemplate, label: written }: CompiledToolOutputDefinition): string {
     // Only in labels does the tool hide a parameter of that name.
     const names = new Map(this.labelNames()).set('tool', new TemplateToolObject(this.tool));
     const on = names.get('on_string');
     const plain = on === '' ? this.tool.name : `${this.tool.name} on ${String(on)}`;
     const label = labelTemplate
       ? translateTemplateErrors(false, () => labelTemplate.render(names, this.bounds)).trim()
-      : plain;
+      : fillOutputLabel(written ?? '', this.job, this.deps.context, String(on).replaceAll('data ', 'dataset ')).trim();
     return (label || plain).slice(0, LABEL_CHARS_MAX);
   }
 

@@ -59,8 +59,21 @@ function property(parameter: ParameterDefinition, kind: ToolInputSchemaKind): Js
     ...(label ? { title: label } : {}),
     ...(description ? { description } : {}),
     gx_type: parameter_type,
+    ...formHints(parameter),
     ...valueSchema(parameter, kind),
     ...(standard === undefined ? {} : { default: standard }),
+  };
+}
+
+/** Galaxy's keywords for clients that build a form from the schema. */
+function formHints(parameter: ParameterDefinition): JsonObject {
+  const { min, max } = parameter.type !== 'repeat' && 'min' in parameter ? parameter : { min: null, max: null };
+  return {
+    ...(min == null ? {} : { gx_min: min }),
+    ...(max == null ? {} : { gx_max: max }),
+    ...('area' in parameter ? { gx_area: parameter.area ?? false } : {}),
+    ...('extensions' in parameter ? { gx_extensions: parameter.extensions ?? [] } : {}),
+    ...('multiple' in parameter ? { gx_multiple: parameter.multiple } : {}),
   };
 }
 

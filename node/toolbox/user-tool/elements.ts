@@ -120,7 +120,7 @@ export class UserToolXmlBuilder {
       const { pattern, format: found, visible, assign_primary_output, directory, recurse, match_relative_path } = rule;
       const reverse = rule.sort_reverse ? 'reverse_' : '';
       return this.make('discover_datasets', [...path, 'discover_datasets', index], {
-        pattern,
+        pattern: toRegularExpression(pattern),
         format: found,
         visible,
         assign_primary_output,
@@ -138,4 +138,10 @@ export class UserToolXmlBuilder {
     const { collection_type: type, collection_type_source: type_source, structured_like, inherit_format } = output;
     return this.make('collection', path, { ...base, type, type_source, structured_like, inherit_format }, discover);
   }
+}
+
+/** A pattern that begins with `*`, such as `*.txt`, is no valid regular expression, so it can only be meant as a glob. */
+function toRegularExpression(pattern: string): string {
+  if (!/^\*[\w*?. -]*$/.test(pattern)) return pattern;
+  return `(?P<name>${pattern.replaceAll('.', '\\.').replaceAll('?', '.').replaceAll('*', '.*')})$`;
 }

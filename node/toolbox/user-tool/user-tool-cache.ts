@@ -32,5 +32,5 @@ function load(uuid: string, representation: JsonObject, isFromAdmin: boolean): L
   const { head, body } = readUserTool(source, { file: FILE, check: true, id: uuid, isFromAdmin });
   if (body.userCommand && getToolContainers(head).length === 0)
     throw invalidWrapperError('the tool has no container', { file: FILE, line: 1 });
-  return { ...head, ...body, id: uuid, section: SECTION, source, confine: 'sandbox' };
+  return { ...head, ...body, id: uuid, declaredId: head.id, section: SECTION, source, confine: 'sandbox' };
 }

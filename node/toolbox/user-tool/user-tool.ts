@@ -62,6 +62,7 @@ export function readUserTool(
     check: options.check,
     python: rules.python,
     trimFromWorkDir: rules.trimFromWorkDir,
+    hasPlainLabels: true,
   });
   checkOutputs(file, source);
   const command = commandOf(file, source);

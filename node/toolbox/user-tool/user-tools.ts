@@ -18,10 +18,16 @@ export interface UserToolsDeps {
   ids: { next(): string };
   clock: Pick<Clock, 'now'>;
   toolbox: Pick<Toolbox, 'ofUser' | 'checkExpressions'>;
+  roles: { hasUserToolRole(account: string): boolean };
+}
+
+export interface UserToolCaller {
+  admin: boolean;
+  account: string | undefined;
 }
 
 export interface UserToolsOptions {
-  /** Which users may add and run user-defined tools. */
+  /** Which users may add and run user-defined tools. `admins` includes those who have the role for it. */
   who: 'nobody' | 'admins' | 'everyone';
 }
 
@@ -40,8 +46,17 @@ export class UserTools {
     private readonly options: UserToolsOptions,
   ) {}
 
-  mayUse(caller: { admin: boolean }): boolean {
-    return this.options.who === 'everyone' || (this.options.who === 'admins' && caller.admin);
+  mayUse({ admin, account }: UserToolCaller): boolean {
+    if (this.options.who !== 'admins') return this.options.who === 'everyone';
+    return admin || (account !== undefined && this.deps.roles.hasUserToolRole(account));
+  }
+
+  /**
+   * Checks that the caller may run those of the UUIDs that name the account's own tools, even deactivated ones.
+   * @throws `toolbox/user-tools-off`
+   */
+  assertMayRun(view: AccountView, caller: UserToolCaller, uuids: readonly string[]): void {
+    if (!this.mayUse(caller) && uuids.some((uuid) => find(view, uuid))) throw toolErrors('user-tools-off');
   }
 
   /** Lists an account's active or inactive tools, newest first. */
@@ -66,7 +81,7 @@ export class UserTools {
    * Loads the caller's active tool with this UUID, or returns undefined.
    * @throws `toolbox/user-tools-off`
    */
-  tool(view: AccountView, caller: { admin: boolean }, uuid: string): Tool | undefined {
+  tool(view: AccountView, caller: UserToolCaller, uuid: string): Tool | undefined {
     const found = find(view, uuid);
     if (found === undefined || !found.record.active) return undefined;
     if (!this.mayUse(caller)) throw toolErrors('user-tools-off');
@@ -77,14 +92,14 @@ export class UserTools {
    * Validates and loads a user-defined tool without storing it.
    * @throws loader errors, with line numbers in the definition's YAML form
    */
-  async read(caller: { admin: boolean }, representation: JsonObject): Promise<Tool> {
+  async read(caller: UserToolCaller, representation: JsonObject): Promise<Tool> {
     if (!this.mayUse(caller)) throw toolErrors('user-tools-off');
     return this.load(deriveDatasetUuid(this.deps.ids.next()), representation);
   }
 
   async create(
     account: string,
-    caller: { admin: boolean },
+    caller: UserToolCaller,
     given: { representation: JsonObject; active: boolean; hidden: boolean },
   ): Promise<UserTool> {
     if (!this.mayUse(caller)) throw toolErrors('user-tools-off');
@@ -113,6 +128,7 @@ export class UserTools {
     const { toolbox } = this.deps;
     const tool = toolbox.ofUser?.(uuid, representation);
     if (tool === undefined) throw toolErrors('user-tools-off');
+    if (tool.helpFormat === 'restructuredtext') throw toolErrors('user-tool-help');
     await toolbox.checkExpressions?.(tool);
     return tool;
   }

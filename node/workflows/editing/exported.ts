@@ -30,6 +30,11 @@ export function prepareWorkflowForExport(definition: WorkflowDefinition, deps: W
     }
     const representation = step.tool?.uuid && deps.representationOf?.(step.tool.uuid);
     if (representation) rest.tool_representation ??= representation;
+    // As in Galaxy, the UUID of a user's own tool stays in the account, and an import makes a copy from the definition.
+    if (representation && step.tool && deps.toolbox.tool(step.tool.uuid ?? '') === undefined) {
+      const { id = step.tool.id } = representation;
+      return { ...step, tool: { id: String(id), version: step.tool.version }, rest: { ...rest, tool_uuid: null } };
+    }
     return { ...step, rest };
   });
 }

@@ -243,7 +243,7 @@ it('applies changes to the brand, registries, file sources, tours and tools', as
   expect(await statusOf('/api/tours/ours')).toBe(200);
   await set('tools.folders', [wrapper('idle'), wrapper('other')]);
   expect(await statusOf('/api/tools/other')).toBe(200);
-  const mayAdd = () => serverDeps.domain.userTools.mayUse({ admin: false });
+  const mayAdd = () => serverDeps.domain.userTools.mayUse({ admin: false, account: undefined });
   expect(mayAdd()).toBe(false);
   await set('tools.userTools', 'everyone');
   expect(mayAdd()).toBe(true);

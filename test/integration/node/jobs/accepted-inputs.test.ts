@@ -51,6 +51,15 @@ it("a data manager job for another node's tables is paused", async () => {
   });
 });
 
+it('a dataset given as an unpaired collection is refused while older nodes could run the job', async () => {
+  const fixture = await (await JobManagerFixture.create()).open();
+  const state = { reads: { src: 'hda', id: nextId(), is_unpaired: true } };
+  await expect(fixture.jobs.submit(ANNA_ACCOUNT_ID, [{ ...buildShellSubmission(''), state }])).rejects.toMatchObject({
+    code: 'release/needs-gate',
+  });
+  expect([...(await fixture.view()).list('job')]).toEqual([]);
+});
+
 function flipByte(path: string): void {
   const bytes = readFileSync(path);
   bytes[3] = 0x23;

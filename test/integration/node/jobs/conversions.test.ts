@@ -6,6 +6,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import { DatasetCollectionService } from '../../../../node/data/collections/collections.js';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import type { JobHandlerProcessPool } from '../../../../node/jobs/handler/handler-pool.js';
+import { withConvertedInputs } from '../../../../node/jobs/submit/converted-inputs.js';
 import { createToolParameterDataLookup } from '../../../../node/jobs/submit/tool-context.js';
 import { planToolRun } from '../../../../node/jobs/submit/tool-run.js';
 import { resolveHidCollisions } from '../../../../node/network/homes/hid-collisions.js';
@@ -176,6 +177,12 @@ describe('a dataset in a format that the tool does not accept', () => {
     });
     expect(view.nextHid(JOB_HISTORY_ID)).toBe(4);
     expect(resolveHidCollisions(view, [JOB_HISTORY_ID])).toEqual([]);
+    const deps = { toolbox, blobs: fixture.blobs, tables: { table: () => undefined } };
+    const record = view.get('job', one?.job ?? '');
+    expect(record?.inputs).toEqual({ i: [{ kind: 'dataset', id: dataset }] });
+    expect(record && withConvertedInputs(deps, view, record).inputs).toEqual({
+      i: [{ kind: 'dataset', id: converted?.dataset?.id }],
+    });
 
     expect(await runAndReadOutput('plain', { i: hda(dataset) })).toBe(READS);
     // A dataset with the same content and a different name reuses the conversion.

@@ -1,5 +1,6 @@
 /** No value of a request to run a tool is dropped or ignored. The expected results are those of Galaxy 26.1. */
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { computeInputsDigest } from '../../../../node/data/datasets/same-inputs.js';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import { createToolParameterDataLookup } from '../../../../node/jobs/submit/tool-context.js';
 import type { Tool, Toolbox } from '../../../../node/toolbox/tool.js';
@@ -122,4 +123,57 @@ it("offers a workflow's input the options that a dataset's metadata will filter"
   const { id } = (await ada.post('/api/workflows', { workflow })).body;
   const { steps } = (await ada.get(`/api/workflows/${id}/download?style=run`)).body;
   expect(steps[0]).toMatchObject({ inputs: [{ type: 'select', options: [['hg19', 'hg19', false]] }] });
+});
+
+it('POST /api/jobs rejects unknown names and quoted numbers, unless it is told not to be strict', async () => {
+  const inputs = { more: { n: '5' }, rows: [{ wort: 'x' }] };
+  const send = (more: object) => ada.post('/api/jobs', { tool_id: 'groups', history_id, inputs, ...more });
+  expect((await send({})).body).toMatchObject({
+    err_data: { 'more|n': expect.stringContaining('without quotes'), 'rows_0|wort': 'The tool has no such parameter.' },
+  });
+  const { tool_request_id: id } = (await send({ strict: false, tags: ['name:run'] })).body;
+  const { jobs } = (await ada.get(`/api/tool_requests/${id}`)).body;
+  const view = await api.core.log.view(ada.account);
+  expect(view.get('dataset', view.get('job', jobs[0].id)?.outputs.out ?? '')?.tags).toEqual(['name:run']);
+});
+
+it('fetches an input that is given by URL, and keeps the URL out of the stored request', async () => {
+  const url = `base64://${Buffer.from('ACGT'.repeat(2000)).toString('base64')}`;
+  const inputs = { one: { src: 'url', url, ext: 'txt' } };
+  const { tool_request_id: id } = (await ada.post('/api/jobs', { tool_id: 'double', history_id, inputs })).body;
+  expect(api.jobs.fetched.at(-1)?.items).toMatchObject([{ extension: 'txt' }]);
+  expect((await ada.get(`/api/tool_requests/${id}`)).body).toMatchObject({
+    request: { inputs: { one: { src: 'hda' } } },
+  });
+});
+
+it('makes the collection that an adapter describes, and spares its datasets if the request is rejected', async () => {
+  const { id } = (await ada.paste(history_id, 'a\n', { file_type: 'txt' })).body.outputs[0];
+  await ada.put(`/api/histories/${history_id}/contents/${id}`, { name: 'skin' });
+  const adapter = {
+    src: 'CollectionAdapter',
+    adapter_type: 'PromoteDatasetToCollection',
+    adapting: { src: 'hda', id },
+  };
+  expect((await run('join_pair', { pair: { ...adapter, collection_type: 'list' } })).status).toBe(400);
+  const { jobs } = (await run('sample', { reads: { ...adapter, collection_type: 'paired_or_unpaired' } })).body;
+  expect(await render(jobs[0].id)).toBe('echo skin paired_or_unpaired skin');
+});
+
+it("gives a number's limits in the request schema", async () => {
+  expect((await ada.get('/api/tools/groups/parameter_request_schema')).body).toMatchObject({
+    properties: { more: { properties: { n: { gx_min: 0, gx_max: 9 } } } },
+  });
+});
+
+it('the job cache tells empty lists apart by their names', async () => {
+  const digestOf = async (name: string, inner?: string) => {
+    const element = { name: inner, src: 'new_collection', collection_type: 'list', element_identifiers: [] };
+    const request = { history_id, name, collection_type: 'list:list', element_identifiers: inner ? [element] : [] };
+    const { id } = (await ada.post('/api/dataset_collections', request)).body;
+    return computeInputsDigest(await api.core.log.view(ada.account), { reads: { src: 'hdca', id } });
+  };
+  const digests = [await digestOf('x'), await digestOf('y'), await digestOf('x', 'a'), await digestOf('x', 'b')];
+  expect(new Set(digests).size).toBe(4);
+  expect(await digestOf('x', 'a')).toBe(digests[2]);
 });

@@ -140,6 +140,6 @@ describe('the values of one request', () => {
         ),
         'r',
       ),
-    ).toHaveLength(2);
+    ).toHaveLength(4);
   });
 });

@@ -62,7 +62,7 @@ outputs:
     type: data
     format_source: text
     from_work_dir: out.txt
-    label: \${tool.name} on \${on_string}
+    label: Lines of $(inputs.text.name) in $(runtime.on_string)
   - name: used
     type: data
     format: txt
@@ -348,7 +348,7 @@ describe('a folder with YAML tools', () => {
     const [job] = box.expand(tool, { text }, context).jobs;
     expect(job && box.outputPlan(tool, job, context).outputs.map(({ label, extension }) => [label, extension])).toEqual(
       [
-        ['Pick lines on data 1', 'txt'],
+        ['Lines of fruit.txt in dataset 1', 'txt'],
         ['Pick lines on data 1', 'txt'],
       ],
     );
