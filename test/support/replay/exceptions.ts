@@ -202,7 +202,7 @@ const CORRECTIONS = [
   },
 ];
 
-const COMPLETED_INVOCATIONS = [
+const RUNS = [
   {
     request: /^GET \/api\/(workflows\/\$workflow\/)?(invocations|usage)/,
     changes: [/(\[\w*\])?\.state was "scheduled" and is "completed"/],
@@ -212,6 +212,11 @@ const COMPLETED_INVOCATIONS = [
     request: /^GET \/api\/workflows\/\$workflow\/counts$/,
     changes: ['.scheduled is missing'],
     note: 'Such invocations are counted as `completed`.',
+  },
+  {
+    request: /^GET \/api\/jobs\/\$chosenJob\?full=true$/,
+    changes: ['.inputs.table.id names another item', '.inputs.table.uuid names another item'],
+    note: "A job's inputs name the converted dataset that it read.",
   },
 ];
 
@@ -225,11 +230,9 @@ export function upgradeInvocationWait(step: ReplayStep): ReplayStep {
 }
 
 export const REPLAY_EXCEPTIONS: ReplayException[] = [
-  ...[...ONE_BEHAVIOUR, ...SAFE_DEFAULTS, ...TABLE_DIALECTS, ...WEB_CLIENT, ...COMPLETED_INVOCATIONS].map(
-    (selector) => ({
-      ...selector,
-      ...LISTED,
-    }),
-  ),
+  ...[...ONE_BEHAVIOUR, ...SAFE_DEFAULTS, ...TABLE_DIALECTS, ...WEB_CLIENT, ...RUNS].map((selector) => ({
+    ...selector,
+    ...LISTED,
+  })),
   ...CORRECTIONS.map((selector) => ({ ...selector, ...LISTED, reason: 'the old result was wrong' as const })),
 ];
