@@ -38,6 +38,7 @@ export class PageNews {
   completeUntil: number;
   private readonly queue = new HistoryUpdateQueue();
   private known: { own: Times; subscribed: Times } | undefined;
+  private view: AccountView | undefined;
   private current: string | undefined;
   private notices: Times | undefined;
   private entryPoints: { state: string; own: Times | undefined } | undefined;
@@ -50,11 +51,24 @@ export class PageNews {
     this.completeUntil = options.since;
   }
 
+  /**
+   * Whether `collect` is worth calling. It looks at the last view, because fetching one is most of an idle page's cost.
+   * A view that the cache has replaced no longer changes, which the next recheck makes up for.
+   */
+  mayHaveNews(now: number): boolean {
+    const { histories, subscriptions } = this.deps;
+    const { view, known } = this;
+    if (now >= this.recheckAt || !this.queue.isEmpty) return true;
+    if (view === undefined || known === undefined) return false;
+    return !histories.changeTimes.isCurrent(view, known.own) || subscriptions.hasAny(this.options.viewer);
+  }
+
   /** Returns the events since the last call. `view` is undefined for a caller without an account. */
   async collect(view: AccountView | undefined): Promise<PageEvent[]> {
     const { clock } = this.deps;
     const now = clock.monotonic();
     const before = this.known?.own;
+    this.view = view;
     const { ids, at } = view ? this.collectHistories(view, now) : { ids: [], at: clock.now() };
     const events: PageEvent[] = ids.length > 0 ? [{ event: 'history_update', data: { history_ids: ids } }] : [];
     if (now < this.recheckAt && before === this.known?.own) return events;

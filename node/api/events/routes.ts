@@ -29,8 +29,8 @@ const FIRST_LOOK_BACK_MS = 10_000;
 const POLL_MS = { usual: 3000, withoutSession: 45_000 };
 
 const streamQuery = z.object({
-  /** The default is well below the minute after which common reverse proxies give up. */
-  keepalive: z.coerce.number().min(5).max(50).default(30),
+  /** The default is below the minute after which common reverse proxies give up. */
+  keepalive: z.coerce.number().min(5).max(50).default(45),
   /** Whether to begin with the latest changes, as a first stream does, even if the last event's id is newer. */
   recent: booleanParam.default(false),
 });

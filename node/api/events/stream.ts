@@ -12,13 +12,15 @@ import type { PageEvent, PageNews } from './page-news.js';
 
 /** A session can also end without an entry in its account's log, for example with its administrator's rights. */
 const VERIFY_MS = 3000;
+/** All streams send their signs of life on the same beat, so that these share packets and wake the gateway less often. */
+const BEAT_MS = 2500;
 /** The next request passes all checks again, and renews the session's cookie. */
 const LIFETIME_MS = 15 * 60_000;
 
 export interface EventStreamDeps {
   clock: Clock;
   watches: Pick<PageWatches, 'isStopping' | 'untilNextTick'>;
-  news: Pick<PageNews, 'collect' | 'completeUntil'>;
+  news: Pick<PageNews, 'mayHaveNews' | 'collect' | 'completeUntil'>;
   /** Returns the caller's present view, which is undefined without an account. */
   readView(): Promise<AccountView | undefined>;
   /** Whether this node is still the caller's home. */
@@ -52,12 +54,14 @@ export class EventStream {
       const now = clock.monotonic();
       if (watches.isStopping || body.destroyed || now - startedAt >= LIFETIME_MS || !this.deps.isHome()) return;
       // A slow reader gets the sum of the changes once it has caught up.
-      const events = body.writableNeedDrain ? [] : await news.collect(await this.deps.readView());
+      const looks = !body.writableNeedDrain && news.mayHaveNews(now);
+      const events = looks ? await news.collect(await this.deps.readView()) : [];
       if (events.length > 0 || now - verifiedAt >= VERIFY_MS) {
         if (!(await this.deps.isAuthentic())) return;
         verifiedAt = now;
       }
-      if (events.length === 0 && (now - writtenAt < keepAliveMs || body.writableNeedDrain)) continue;
+      const keepAliveAt = Math.floor((writtenAt + keepAliveMs) / BEAT_MS) * BEAT_MS;
+      if (events.length === 0 && (now < keepAliveAt || body.writableNeedDrain)) continue;
       body.write(events.length > 0 ? this.format(events) : ': keepalive\n\n');
       writtenAt = now;
     }

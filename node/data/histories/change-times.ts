@@ -24,7 +24,7 @@ export class HistoryChangeTimeReader {
   read(view: AccountView): HistoryChangeTimes {
     const { clock, activity } = this.deps;
     const known = this.latest.get(view);
-    const version = (view.patchCount ?? Number.NaN) + (getHistoryIndexes(view, activity)?.jobMoveCount ?? 0);
+    const version = this.getVersion(view);
     if (known?.version === version) return { times: known.times, at: clock.now() };
     if (known !== undefined && clock.monotonic() < known.nextAt) return known;
     const times = new Map<string, number>();
@@ -33,5 +33,15 @@ export class HistoryChangeTimeReader {
     const read = { times, at: clock.now(), version, nextAt: clock.monotonic() + times.size * PAUSE_PER_HISTORY_MS };
     this.latest.set(view, read);
     return read;
+  }
+
+  /** Whether `read` would return these times again. */
+  isCurrent(view: AccountView, times: HistoryChangeTimes['times']): boolean {
+    const known = this.latest.get(view);
+    return known?.times === times && known.version === this.getVersion(view);
+  }
+
+  private getVersion(view: AccountView): number {
+    return (view.patchCount ?? Number.NaN) + (getHistoryIndexes(view, this.deps.activity)?.jobMoveCount ?? 0);
   }
 }

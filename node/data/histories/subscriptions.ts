@@ -55,6 +55,10 @@ export class HistorySubscriptions {
     viewer.noticed = new Map([...viewer.noticed].filter(([id]) => viewer.histories.has(id)));
   }
 
+  hasAny(key: string): boolean {
+    return (this.use(key)?.histories.size ?? 0) > 0;
+  }
+
   /**
    * Returns when the changes were noticed, as the same object until there is another. The looks that are due run in the
    * background, so that a silent node delays nothing else. The first look at a history counts as a change.

@@ -53,7 +53,7 @@
   }
 
   function startWorker() {
-    const options = { name: isAtMember ? '5' : '30' };
+    const options = { name: isAtMember ? '5' : '45' };
     const worker = new (window.SharedWorker ?? Worker)('/static/galaxy-node/events-worker.js', options);
     worker.onerror = () => {
       // The client answers a closed source by opening another one after a pause.
