@@ -144,6 +144,9 @@ it('`config validate` names the template that is not offered', async () => {
   expect([code, stdout + stderr]).toEqual([0, expect.stringMatching(/template "box".*dropbox/)]);
   const offered = (await send('GET', '/api/file_source_templates')) as unknown as Reply[];
   expect(offered.map(({ id }) => id)).toEqual(['webdav', 'webdav', 'ftp', 'ssh', 'project', 's3']);
+  expect(offered[0]).toMatchObject({
+    variables: expect.arrayContaining([expect.objectContaining({ name: 'root', optional: true })]),
+  });
   expect(JSON.stringify(offered)).not.toMatch(/configuration|follow_account/);
 });
 

@@ -8,6 +8,7 @@ import { z } from 'zod';
 import type { UserSourceDetails, UserSourceRecord } from '../../../protocol/account/kinds/file-source.js';
 import { USER_SOURCE_SCHEME } from '../../data/file-sources/file-sources.js';
 import { listUserSources } from '../../data/file-sources/own/source-resolver.js';
+import { mayStayEmpty } from '../../data/file-sources/own/template-fields.js';
 import {
   requireUserSource,
   type TemplateForm,
@@ -174,11 +175,12 @@ function toDetails({ name, description, hidden, active }: z.output<typeof change
   };
 }
 
-function serializeForm({ name, description, secrets, ...form }: TemplateForm) {
+function serializeForm({ name, description, variables, secrets, ...form }: TemplateForm) {
   return {
     ...form,
     name: name ?? form.id,
     description: description ?? null,
+    variables: variables.map((field) => (mayStayEmpty(field) ? { ...field, optional: true } : field)),
     secrets: secrets.map(({ default: fallback, ...field }) =>
       fallback == null ? field : { ...field, optional: true },
     ),

@@ -109,6 +109,12 @@ export function requireSecrets(fields: readonly SecretField[], secrets: Readonly
     );
 }
 
+/** Whether the user may leave a text empty. Galaxy's form cannot be sent while a field that is not optional is. */
+export function mayStayEmpty(field: VariableField): boolean {
+  const acceptsEmpty = (validator: z.output<typeof validatorSchema>) => passes(validator, '') === !validator.negate;
+  return field.optional ?? (field.type === 'string' && (field.validators ?? []).every(acceptsEmpty));
+}
+
 const isOptional = (field: SecretField) => field.optional || field.default != null;
 const quoteLabel = ({ name, label }: { name: string; label?: string | null | undefined }) => `"${label ?? name}"`;
 
