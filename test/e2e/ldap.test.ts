@@ -112,6 +112,8 @@ describe.skipIf(programPath('ldapsearch') === undefined && process.env.CI !== 't
     await page.click('button[name=login]');
     await page.locator('#user', { hasText: 'ada' }).waitFor();
     expect(page.url()).toBe(`${urlOf('freiburg')}/histories/list`);
+    // An open page that loses its session navigates by itself, which could interrupt the sign-in.
+    await page.goto('about:blank');
     await browser.context.clearCookies();
     await browser.signIn(urlOf('freiburg'), 'fritz', getTestPassword('fritz'));
   });

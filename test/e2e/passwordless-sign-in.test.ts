@@ -74,6 +74,7 @@ it('a user created by OpenID at the network’s address can sign in and reset th
   await nora.open('/login/start');
   const query = new URL((await signInWithProvider(nora)).url).searchParams;
   const { redirect_uri } = await nora.api<{ redirect_uri: string }>('/authnz/institute/create_user', {
+    method: 'POST',
     json: { confirmation_id: query.get('confirmation_id') },
     headers: { origin: new URL(nora.base).origin },
   });

@@ -13,6 +13,10 @@ const EXPECTED = [
   { matches: /failed response: 410 GET |console error: .*\b410\b/, because: 'the account has moved' },
   { matches: /failed response: 404 HEAD .*base\.css/, because: 'the page asks whether the node has its client' },
 ];
+const BEFORE_THE_RELOAD = {
+  matches: /failed (response: 404|request: net::ERR_FAILED) GET \S+\/static\/dist\/[\d.]+\/assets\/\w+\.worker-/,
+  because: 'the page started a worker of its client after the move, and before it reloaded',
+};
 
 describeWithRelease(OLD)('an open page', () => {
   itWithPrograms('chromium').each([
@@ -65,7 +69,7 @@ describeWithRelease(OLD)('an open page', () => {
       await page.evaluate("void galaxyClientRoot.then(({ $router }) => $router.push('/tools/editor'))");
       await page.locator('.monaco-editor').first().waitFor();
       await expectShown('in the editor');
-      expect(browser.unexpected(EXPECTED)).toEqual([]);
+      expect(browser.unexpected(freiburg === OLD ? [...EXPECTED, BEFORE_THE_RELOAD] : EXPECTED)).toEqual([]);
     },
   );
 });
