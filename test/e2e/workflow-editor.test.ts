@@ -134,7 +134,7 @@ describe('the workflow editor', () => {
     await page.click('[node-label="best"] .node-title');
     await page.click('#form-element-mode .multiselect');
     await browser.answerTo(/build_module$/, 'POST', () => page.getByRole('option', { name: /as collection/ }).click());
-    await page.getByText('unsaved changes').first().waitFor();
+    await page.getByText('unsaved changes').filter({ visible: true }).waitFor();
     await browser.answerTo(/workflows\//, 'PUT', () => page.click('#workflow-save-button'));
     await page.click('#activity-workflow-run');
     const response = await browser.answerTo(/\/invocations$/, 'POST', () => page.click('#run-workflow'));
