@@ -39,11 +39,21 @@
     const notice = create('p', { role: 'status', className: 'mb-0 font-weight-bold' });
     form.prepend(createPanel(notice));
     let cleared;
+    // Tabbing to the password checks twice, and a second redirect would abort the first.
+    const pending = new Map();
+    const lookUpOnce = (login) => {
+      if (!pending.has(login))
+        pending.set(
+          login,
+          lookUp(login).finally(() => pending.delete(login)),
+        );
+      return pending.get(login);
+    };
     const check = async () => {
       const login = name.value.trim();
       if (login === '') return false;
       // The field stays open during the short wait, or a fast typist would lose characters.
-      const obstacle = login === cleared ? '' : await lookUp(login);
+      const obstacle = login === cleared ? '' : await lookUpOnce(login);
       if (login !== name.value.trim()) return false;
       notice.textContent = obstacle;
       password.readOnly = obstacle !== '';
