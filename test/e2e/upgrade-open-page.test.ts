@@ -13,10 +13,6 @@ const EXPECTED = [
   { matches: /failed response: 410 GET |console error: .*\b410\b/, because: 'the account has moved' },
   { matches: /failed response: 404 HEAD .*base\.css/, because: 'the page asks whether the node has its client' },
 ];
-const BEFORE_THE_RELOAD = {
-  matches: /failed (response: 404|request: net::ERR_FAILED) GET \S+\/static\/dist\/[\d.]+\/assets\/\w+\.worker-/,
-  because: 'the page started a worker of its client after the move, and before it reloaded',
-};
 
 describeWithRelease(OLD)('an open page', () => {
   itWithPrograms('chromium').each([
@@ -52,7 +48,14 @@ describeWithRelease(OLD)('an open page', () => {
         await user.script.paste(history, `${name}\n`, { name });
         await page.locator('.content-item[data-state="ok"]', { hasText: name }).waitFor();
       };
+      // The tool search starts a worker late, which reports an error if a navigation or the move interrupts its loading.
+      const untilLoaded = async () => {
+        await page.getByPlaceholder('search tools').fill('Concatenate');
+        await page.locator('.toolTitle', { hasText: 'Concatenate' }).first().waitFor();
+      };
+      await untilLoaded();
       await page.goto(new URL(ROUTE, page.url()).href);
+      await untilLoaded();
       await expectShown('before the drain');
 
       spawnProgram('galaxy-node', ['drain', '--json', '--data', network.folderOf('uppsala')]);
@@ -69,7 +72,7 @@ describeWithRelease(OLD)('an open page', () => {
       await page.evaluate("void galaxyClientRoot.then(({ $router }) => $router.push('/tools/editor'))");
       await page.locator('.monaco-editor').first().waitFor();
       await expectShown('in the editor');
-      expect(browser.unexpected(freiburg === OLD ? [...EXPECTED, BEFORE_THE_RELOAD] : EXPECTED)).toEqual([]);
+      expect(browser.unexpected(EXPECTED)).toEqual([]);
     },
   );
 });
