@@ -6,7 +6,7 @@ import { listQuickIntegrationFiles, SLOW_INTEGRATION_FILES } from './slow-list.j
 import { readStageCountFile, readVitestCounts, type TestStageCounts } from './stage-count.js';
 
 /** The groups of stages. `npm test` runs the first, `.ci/run` the first three, and `.ci/run --all` all of them. */
-export const TEST_STAGE_GROUPS = ['fast', 'integration', 'core', 'slow', 'node', 'network', 'long'] as const;
+export const TEST_STAGE_GROUPS = ['fast', 'integration', 'core', 'slow', 'node', 'network', 'long', 'galaxy'] as const;
 export type TestStageGroup = (typeof TEST_STAGE_GROUPS)[number];
 
 /** The groups that `--groups e2e` selects. */
@@ -97,6 +97,7 @@ export function listStages(scratch: string, commit: string): TestStage[] {
     stage('long', 20, simulate('simulator', `${firstNewSeed}-${firstNewSeed + NEW_SEEDS - 1}`)),
     stage('long', 15, simulate('takeovers', '1-10', '--standby')),
     stage('long', 15, check('the story', 'dist/bin/demo.js --story')),
+    stage('galaxy', 120, counting('round trips', 'dist/test/conformance/round-trips.js')),
   ];
 }
 
