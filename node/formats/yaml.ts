@@ -19,6 +19,7 @@ import {
   Parser,
   stringify,
   type Tags,
+  visit,
 } from 'yaml';
 import { UntrustedInputLimitTracker } from '../../protocol/runtime/input/limits.js';
 import { createTooDeepError, USER_JSON_DEPTH_MAX } from '../../protocol/runtime/json-bounds.js';
@@ -35,14 +36,18 @@ const OPTIONS = {
   customTags: (tags: Tags) => tags.filter((tag) => typeof tag === 'string' || !UNSUPPORTED_TAG.test(tag.tag)),
 };
 
+/** Numbers of YAML 1.2 that are texts in YAML 1.1, such as `1e3` and `09`. */
+const NEWER_NUMBER = /^[-+]?(?:\d+[eE].*|[\d.]+[eE]\d+|0o.*|0[0-7]*[89]\d*)$|^[-+]\.\d/;
+
 type Fail = (message: string, offset: number | undefined) => never;
 
 /**
  * Parses user-supplied YAML within resource limits.
  * @param what names the document at the start of an error message.
+ * @param mayBeFromGalaxy keeps the texts that Galaxy writes without quotes, because they are no numbers in YAML 1.1.
  * @throws `input/over-limit`, `json/too-deep`, or a `SyntaxError` if the text is not YAML.
  */
-export function parseUserYaml(text: string, what: string): unknown {
+export function parseUserYaml(text: string, what: string, mayBeFromGalaxy = false): unknown {
   const budget = new UntrustedInputLimitTracker('yaml', what);
   budget.check('characters', text.length);
   // Count lines separately: a block scalar is one token, but the library processes each of its lines.
@@ -53,17 +58,26 @@ export function parseUserYaml(text: string, what: string): unknown {
   };
   const document = compose(tokensOf(text, budget), fail);
   checkNodes(document?.contents, budget, fail);
+  if (document && mayBeFromGalaxy) {
+    visit(document, {
+      Scalar(_, node) {
+        if (typeof node.value === 'number' && !node.tag && NEWER_NUMBER.test(node.source ?? ''))
+          node.value = node.source;
+      },
+    });
+  }
   return document?.toJS({ maxAliasCount: -1 }) ?? null;
 }
 
 /**
  * Serialises a value as YAML. Very large values are written as JSON, which is valid YAML and far cheaper to produce.
+ * Galaxy reads YAML 1.1, so texts such as `no` and `1_000` are quoted.
  */
 export function stringifyYamlWithJsonFallback(value: object): string {
   const json = JSON.stringify(value);
   const isLarge =
     json.length > WRITTEN_CHARS_MAX || json.split(/[,[{]|\\n/, WRITTEN_LINES_MAX).length === WRITTEN_LINES_MAX;
-  return isLarge ? `${json}\n` : stringify(value, { lineWidth: 0 });
+  return isLarge ? `${json}\n` : stringify(value, { lineWidth: 0, compat: 'yaml-1.1' });
 }
 
 function* tokensOf(text: string, budget: UntrustedInputLimitTracker): Generator<CST.Token> {

@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { AccountView, WorkflowVersionRecord } from '../../protocol/account/records.js';
 import { EventLoopYielder } from '../../protocol/runtime/event-loop-yielder.js';
 import { blankPlantedIds, hasItem, listMentionedIds } from '../data/sharing/planted-ids.js';
-import { flattenWorkflowSteps, mapWorkflowSteps, type WorkflowDefinition } from './definition.js';
+import { flattenWorkflowSteps, mapWorkflowSteps, toWorkflowUuidKey, type WorkflowDefinition } from './definition.js';
 import { hasAllDefinitionParts, loadWorkflowDefinition } from './versions.js';
 
 /** A top-level field, so that the mark survives a download and a new upload. */
@@ -90,7 +90,7 @@ async function isForeignVersion(
   for (const { id, uuids } of earlier) {
     if (slices.isDue()) await slices.pause();
     if (
-      uuids?.[0] === record.uuids?.[0] &&
+      toWorkflowUuidKey(uuids?.[0] ?? '') === toWorkflowUuidKey(record.uuids?.[0] ?? '') &&
       isDeepStrictEqual(listBehaviour(loadWorkflowDefinition(view, id)), behaviour)
     )
       return false;

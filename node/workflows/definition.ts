@@ -3,6 +3,7 @@
  * `rest`, so that they survive an import and export.
  */
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
+import { toVersion4Uuid } from '../formats/uuid.js';
 
 export interface WorkflowDefinition {
   name: string;
@@ -65,9 +66,18 @@ export function flattenWorkflowSteps({ steps }: Pick<WorkflowDefinition, 'steps'
 
 /** Finds the subworkflows with a UUID, at any depth. */
 export function findSubworkflows(definition: WorkflowDefinition, uuid: string): WorkflowDefinition[] {
+  const sought = toWorkflowUuidKey(uuid);
   return flattenWorkflowSteps(definition).flatMap(({ subworkflow }) =>
-    subworkflow?.uuid.toLowerCase() === uuid.toLowerCase() ? [subworkflow] : [],
+    subworkflow?.uuid.toLowerCase() === sought ? [subworkflow] : [],
   );
+}
+
+/**
+ * Returns the form in which a workflow's UUID is compared. A request or a record may have the one that the workflow had
+ * before `parseGaWorkflow` changed its version.
+ */
+export function toWorkflowUuidKey(uuid: string): string {
+  return toVersion4Uuid(uuid).toLowerCase();
 }
 
 /** Returns a copy of a workflow in which each step, including those of subworkflows, is replaced by `change`. */

@@ -1,4 +1,5 @@
 /** The inputs of a Format 2 workflow, as steps of a .ga file. */
+import { isObject } from '../toolbox/parameters/data-reference.js';
 import { workflowErrors } from './errors.js';
 import { WORKFLOW_PARAMETER_TYPES } from './input-state.js';
 
@@ -18,6 +19,11 @@ const VALUE_TYPES = new Map<string, string>([
 /** Step types that declare their value type in `parameter_type`. */
 const PARAMETER_STEPS = ['parameter', 'parameter_input'];
 
+/** A number such as `1e-5` is read from YAML as a text. */
+function toNumber(value: unknown): unknown {
+  return typeof value === 'string' && value.trim() !== '' && Number.isFinite(Number(value)) ? Number(value) : value;
+}
+
 /** Whether a step type denotes an input. Older files list their inputs among the steps. */
 export function isFormat2InputStepType(type: unknown): boolean {
   return typeof type === 'string' && (DATA_TYPES.has(type) || PARAMETER_STEPS.includes(type));
@@ -33,7 +39,8 @@ export function convertFormat2Input(
   fields: Record<string, unknown>,
   step: string,
 ): { type: string; tool_state: object } {
-  const { type: given, min, max, ...state } = fields;
+  const { type: given, min: least, max: most, ...state } = fields;
+  const [min, max] = [toNumber(least), toNumber(most)];
   const badInput = (reason: string) => workflowErrors('bad-step', { step, reason });
   const names: unknown[] = [given ?? 'data'].flat();
   const [named, ...more] = names.filter((name) => name !== 'null' && name !== null);
@@ -54,7 +61,15 @@ export function convertFormat2Input(
     );
   }
   if (isList) state.multiple = true;
-  if (min != null || max != null) {
+  if (state.default !== undefined && (state.parameter_type === 'float' || state.parameter_type === 'integer'))
+    state.default = toNumber(state.default);
+  const isListed = (one: unknown) =>
+    isObject(one) &&
+    one.type === 'in_range' &&
+    !one.negate &&
+    (one.min ?? null) === (min ?? null) &&
+    (one.max ?? null) === (max ?? null);
+  if ((min != null || max != null) && ![state.validators].flat().some(isListed)) {
     state.validators = [
       state.validators ?? [],
       { type: 'in_range', min: min ?? null, max: max ?? null, negate: false },

@@ -5,7 +5,9 @@
 
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import { stringifyYamlWithJsonFallback } from '../formats/yaml.js';
+import { isObject } from '../toolbox/parameters/data-reference.js';
 import { isInputStepType } from './check.js';
+import { writeFormat2Comments } from './comments.js';
 import {
   ORDER_ONLY_CONNECTION,
   type StepConnection,
@@ -14,7 +16,7 @@ import {
 } from './definition.js';
 import { FORMAT2_OUTPUT_ACTIONS } from './format2-actions.js';
 import { serializePostJobActions } from './ga.js';
-import { type StepRenumbering, sortStepsTopologically } from './order.js';
+import { reorderWorkflow } from './order.js';
 
 /**
  * Fields of a step's `rest` that are not copied to the Format 2 output: it writes them differently, or they are left
@@ -41,18 +43,13 @@ export function toFormat2Yaml(definition: WorkflowDefinition): string {
 }
 
 export function toFormat2(definition: WorkflowDefinition): JsonObject {
-  return writeWorkflow(inputsFirst(definition).definition);
+  return writeWorkflow(reorderWorkflow(definition, listInputsFirst).definition);
 }
 
-/** Moves the inputs before the other steps, as Format 2 requires, and renumbers frames and subworkflow connections. */
-function inputsFirst(definition: WorkflowDefinition): { definition: WorkflowDefinition; indexOf: StepRenumbering } {
-  const numbered = definition.steps.map((step, key) => {
-    const inner = step.subworkflow && inputsFirst(step.subworkflow);
-    return inner ? { key, step: { ...step, subworkflow: inner.definition }, within: inner.indexOf } : { key, step };
-  });
-  numbered.sort((a, b) => Number(isInputStepType(b.step.type)) - Number(isInputStepType(a.step.type)));
-  const { indexOf, ...ordered } = sortStepsTopologically(numbered, definition.comments);
-  return { definition: { ...definition, ...ordered }, indexOf };
+/** Format 2 requires the inputs before the other steps. */
+function listInputsFirst({ steps }: WorkflowDefinition): number[] {
+  const rank = steps.map(({ type }) => Number(!isInputStepType(type)));
+  return [...steps.keys()].sort((a, b) => (rank[a] ?? 0) - (rank[b] ?? 0));
 }
 
 function writeWorkflow({
@@ -65,12 +62,9 @@ function writeWorkflow({
   rest,
   steps,
 }: WorkflowDefinition): JsonObject {
-  // A numeric label cannot be a key, because JavaScript objects move such keys to the front.
-  const names = steps.map(({ type, label }, index) =>
-    label && !/^\d+$/.test(label) ? label : `_unlabeled_${isInputStepType(type) ? 'input' : 'step'}_${index}`,
+  const names = steps.map(
+    ({ type, label }, index) => label || `_unlabeled_${isInputStepType(type) ? 'input' : 'step'}_${index}`,
   );
-  const labelled = ({ label }: WorkflowStep, key: string, fields: JsonObject) =>
-    label && label !== key ? { label, ...fields } : fields;
   const { version: _version, ...others } = rest;
   const outputs = steps.flatMap((step, index) =>
     step.outputs.map(({ output, label }, n): [string, JsonObject] => [
@@ -87,19 +81,24 @@ function writeWorkflow({
     ...(tags.length > 0 ? { tags } : {}),
     ...others,
     ...(report === undefined ? {} : { report: { ...(rest.report as JsonObject | undefined), markdown: report } }),
-    inputs: Object.fromEntries(
-      named.flatMap(({ step, name: key }) =>
-        isInputStepType(step.type) ? [[key, labelled(step, key, writeInput(step))]] : [],
-      ),
+    inputs: toSection(
+      named.flatMap(({ step, name: key }) => (isInputStepType(step.type) ? [[key, writeInput(step)]] : [])),
     ),
     outputs: Object.fromEntries(outputs),
-    steps: Object.fromEntries(
+    steps: toSection(
       named.flatMap(({ step, name: key }) =>
-        isInputStepType(step.type) ? [] : [[key, labelled(step, key, writeStep(step, steps, names))]],
+        isInputStepType(step.type) ? [] : [[key, writeStep(step, steps, names)]],
       ),
     ),
-    ...(comments.length > 0 ? { comments } : {}),
+    ...(comments.length > 0 ? { comments: writeFormat2Comments(comments, names) } : {}),
   };
+}
+
+/** Returns a mapping by name, or a list if a label is a number, because JavaScript objects move such keys to the front. */
+function toSection(entries: [name: string, fields: JsonObject][]): JsonValue {
+  const isNumber = (name: string) => /^\d+$/.test(name);
+  if (!entries.some(([name]) => isNumber(name))) return Object.fromEntries(entries);
+  return entries.map(([id, fields]) => ({ id, ...(isNumber(id) && { label: id }), ...fields }));
 }
 
 function source({ type }: WorkflowStep, name: string, output: string): string {
@@ -113,10 +112,28 @@ function writeInput({ type, state, annotation, position, uuid }: WorkflowStep): 
   return {
     type: type === 'parameter_input' && state.multiple === true ? [name] : name,
     uuid,
-    ...others,
+    ...withRangeFields(others),
     ...(tag ? { tag } : {}),
     ...(annotation ? { doc: annotation } : {}),
     ...(position ? { position } : {}),
+  };
+}
+
+/** Galaxy reads a number's range only from `min` and `max`. Like its writer, this gives them the first plain range. */
+function withRangeFields(state: JsonObject): JsonObject {
+  const { validators, ...others } = state;
+  if (!Array.isArray(validators)) return state;
+  const range = validators.find((one) => isObject(one) && one.type === 'in_range' && !one.negate);
+  if (!isObject(range)) return state;
+  const { type: _type, negate: _negate, min = null, max = null, ...settings } = range;
+  // A range with further settings, such as a message, also stays among the validators.
+  const isPlain = (min !== null || max !== null) && Object.values(settings).every((value) => !value);
+  const rest = validators.filter((one) => !isPlain || one !== range);
+  return {
+    ...others,
+    ...(min !== null && { min }),
+    ...(max !== null && { max }),
+    ...(rest.length > 0 && { validators: rest }),
   };
 }
 

@@ -9,6 +9,7 @@ import { assertJsonWithinBudget } from '../../protocol/runtime/input/json.js';
 import { UntrustedInputLimitTracker } from '../../protocol/runtime/input/limits.js';
 import { validateWithSchema } from '../../protocol/runtime/text/schema-messages.js';
 import { createBadStepError } from './check.js';
+import { readFormat2Comments } from './comments.js';
 import { ORDER_ONLY_CONNECTION } from './definition.js';
 import { workflowErrors } from './errors.js';
 import { FORMAT2_OUTPUT_ACTIONS } from './format2-actions.js';
@@ -22,6 +23,8 @@ interface Fields {
 }
 
 const DEPTH_MAX = 30;
+/** The number of places at which a source is tried to be split into a step and its output. */
+const SEPARATORS_MAX = 10;
 
 /** Step indices, by the name of the input or step in the file. */
 type StepIndices = ReadonlyMap<string, number>;
@@ -58,7 +61,19 @@ export function convertFormat2ToGa(
 }
 
 function workflow(given: Fields, graph: Graph, depth: number): object {
-  const { class: _class, id: _id, label, name, doc, annotation = doc, inputs, outputs, steps, ...rest } = given;
+  const {
+    class: _class,
+    id: _id,
+    label,
+    name,
+    doc,
+    annotation = doc,
+    inputs,
+    outputs,
+    steps,
+    comments,
+    ...rest
+  } = given;
   const inputEntries = toEntries(inputs, 'type');
   const stepEntries = toEntries(steps, 'tool_id');
   graph.budget.spend('steps', inputEntries.length + stepEntries.length);
@@ -69,9 +84,16 @@ function workflow(given: Fields, graph: Graph, depth: number): object {
     if (fields.label != null) stepIndices.set(scalarText(fields.label), index);
   for (const [index, { key }] of all.entries()) if (key !== undefined) stepIndices.set(key, index);
   const written: Fields[] = [
-    ...inputEntries.map(({ key, fields }, index) => inputStep(fields, key, index)),
+    ...inputEntries.map(({ key, fields }, index) => inputStep(withNumberAsLabel(fields, key), key, index)),
     ...stepEntries.map(({ key, fields }, index) =>
-      step(fields, key, index + inputEntries.length, stepIndices, graph, depth),
+      step(
+        Array.isArray(steps) ? fields : withNumberAsLabel(fields, key),
+        key,
+        index + inputEntries.length,
+        stepIndices,
+        graph,
+        depth,
+      ),
     ),
   ];
   for (const { key, fields } of toEntries(outputs, 'outputSource')) {
@@ -86,9 +108,32 @@ function workflow(given: Fields, graph: Graph, depth: number): object {
     if (!Array.isArray(marked.workflow_outputs))
       throw createBadStepError(id, undefined, 'has "workflow_outputs" that are not a list');
     const isNamed = key !== undefined && !key.startsWith('_anonymous_output_');
-    marked.workflow_outputs.push({ output_name, label: shown ?? (isNamed ? key : undefined), uuid });
+    marked.workflow_outputs.push({
+      output_name: findAnonymousOutput(written[id], output_name) ?? output_name,
+      label: shown ?? (isNamed ? key : undefined),
+      uuid,
+      ...(!isNamed && { key }),
+    });
   }
-  return { ...rest, name: name ?? label, annotation: textOf(annotation), steps: written };
+  return {
+    ...rest,
+    name: name ?? label,
+    annotation: textOf(annotation),
+    steps: written,
+    comments: readFormat2Comments(comments, stepIndices),
+  };
+}
+
+/** Returns the `step:output` of a subworkflow's unlabelled output, which Galaxy's downloads call by its generated key. */
+function findAnonymousOutput({ subworkflow }: Fields = {}, name: string): string | undefined {
+  if (!name.startsWith('_anonymous_output_') || !isObject(subworkflow) || !Array.isArray(subworkflow.steps))
+    return undefined;
+  for (const [index, step] of subworkflow.steps.entries()) {
+    const outputs: unknown[] = isObject(step) && Array.isArray(step.workflow_outputs) ? step.workflow_outputs : [];
+    const found = outputs.filter(isObject).find(({ key }) => key === name);
+    if (found) return `${index}:${found.output_name}`;
+  }
+  return undefined;
 }
 
 /**
@@ -181,8 +226,10 @@ function step(
   for (const input of Array.isArray(runtime_inputs) ? runtime_inputs : []) {
     setStepValueAtPath(linked as JsonObject, scalarText(input), { __class__: 'RuntimeValue' });
   }
-  for (const input of connections.keys())
-    if (!input.includes('|') && input !== ORDER_ONLY_CONNECTION) linked[input] ??= { __class__: 'ConnectedValue' };
+  for (const input of connections.keys()) {
+    const isParameter = input !== ORDER_ONLY_CONNECTION && !(input === 'when' && rest.when != null);
+    if (isParameter && !input.includes('|')) linked[input] ??= { __class__: 'ConnectedValue' };
+  }
   const common = {
     ...rest,
     id,
@@ -240,10 +287,13 @@ function sources(given: unknown, stepIndices: StepIndices, subject: string): Sou
     const whole = text.replace(/^#(main\/)?/, '');
     const known = stepIndices.get(whole);
     if (known !== undefined) return { id: known, output_name: 'output' };
-    // Split at the last separator, because a step's label may contain slashes.
-    const cut = Math.max(whole.lastIndexOf('/'), whole.lastIndexOf('#'));
-    const stepIndex = cut > 0 ? stepIndices.get(whole.slice(0, cut)) : undefined;
-    if (stepIndex !== undefined) return { id: stepIndex, output_name: whole.slice(cut + 1) };
+    // The labels of a step and of a subworkflow's output may both contain separators. The longest step name wins.
+    let cut = whole.length;
+    for (let tried = 0; tried < SEPARATORS_MAX && cut > 0; tried++) {
+      cut = Math.max(whole.lastIndexOf('/', cut - 1), whole.lastIndexOf('#', cut - 1));
+      const stepIndex = cut > 0 ? stepIndices.get(whole.slice(0, cut)) : undefined;
+      if (stepIndex !== undefined) return { id: stepIndex, output_name: whole.slice(cut + 1) };
+    }
     throw workflowErrors('bad-step', { step: subject, reason: `refers to the source "${text}", which does not exist` });
   });
 }
@@ -300,6 +350,11 @@ function actions(out: unknown, subject: string): Fields {
 /** Strips the graph prefix from an id: `#main/step` gives `step`. */
 function localName(id: string): string {
   return id.replace(/^#(main\/)?/, '');
+}
+
+/** As in Galaxy, a number is a label where it names an input or is the key of a mapping. In a list, it is a position. */
+function withNumberAsLabel(fields: Fields, key: string | undefined): Fields {
+  return /^\d+$/.test(key ?? '') ? { label: key, ...fields } : fields;
 }
 
 /** Returns the label for a step's key, or undefined if the key is a number or a generated name. */

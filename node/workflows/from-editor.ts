@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { JsonObject } from '../../protocol/account/entry.js';
 import type { AccountView } from '../../protocol/account/records.js';
-import { findSubworkflows, type WorkflowDefinition } from './definition.js';
+import { findSubworkflows, toWorkflowUuidKey, type WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
 import { type SubworkflowResolver, serializeGaWorkflow } from './ga.js';
 import { getStepDefaults, isFileOrCollectionDefault } from './step-defaults.js';
@@ -69,7 +69,9 @@ export function isWorkflowEditorPayload({ steps }: Record<string, unknown>): boo
  */
 export function createSubworkflowResolver(view: AccountView, before?: WorkflowDefinition): SubworkflowResolver {
   return (id, step) => {
-    const inside = before?.steps.find(({ subworkflow }) => subworkflow?.uuid === id)?.subworkflow;
+    const inside = before?.steps.find(
+      ({ subworkflow }) => subworkflow?.uuid.toLowerCase() === toWorkflowUuidKey(id),
+    )?.subworkflow;
     if (inside) return inside;
     const found = versionFor(view, id);
     if (found) return loadWorkflowDefinition(view, found);
@@ -95,8 +97,9 @@ export function resolveWorkflowDefinition(view: AccountView, id: string): Workfl
  * @throws `workflows/bad-step` if subworkflows with different content share the UUID, as edited files can
  */
 function findEmbeddedWorkflow(view: AccountView, uuid: string): WorkflowDefinition | undefined {
+  const sought = toWorkflowUuidKey(uuid);
   const found = [...view.list('workflowVersion')]
-    .filter((one) => one.uuids?.includes(uuid.toLowerCase(), 1) && hasAllDefinitionParts(one))
+    .filter((one) => one.uuids?.map(toWorkflowUuidKey).includes(sought, 1) && hasAllDefinitionParts(one))
     .filter((one) => !view.get('workflow', one.workflow)?.deleted)
     .flatMap(({ id }) => findSubworkflows(loadWorkflowDefinition(view, id), uuid));
   const first = found[0] && serializeGaWorkflow(found[0]);

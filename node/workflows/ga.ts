@@ -7,7 +7,7 @@
 import { z } from 'zod';
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import { parseToFirstIssue } from '../../protocol/runtime/text/schema-messages.js';
-import { deriveUuidFromText } from '../formats/uuid.js';
+import { deriveUuidFromText, getUuidVersion, toVersion4Uuid } from '../formats/uuid.js';
 import { isObject, tryParseToolParameterJson } from '../toolbox/parameters/data-reference.js';
 import {
   createBadStepError,
@@ -17,6 +17,7 @@ import {
   validateWorkflowSteps,
   WORKFLOW_STEPS_MAX,
 } from './check.js';
+import { upgradeStoredComments } from './comments.js';
 import type {
   PostJobAction,
   StepConnection,
@@ -38,6 +39,8 @@ export const SUBWORKFLOW_DEPTH_MAX = 20;
  * Maximum length of a supplied UUID when used as a hash seed. It can be any text, and is hashed for each derived UUID.
  */
 const SEED_CHARS_MAX = 100;
+/** Galaxy's version, and that of releases up to 0.6.0. */
+const STEP_UUID_VERSIONS: ReadonlySet<number | undefined> = new Set([4, 8]);
 const STEP_TYPES: readonly WorkflowStepType[] = [
   'data_input',
   'data_collection_input',
@@ -129,15 +132,18 @@ const FIELDS = new Set([...Object.keys(fields.shape), 'a_galaxy_workflow', 'form
 export type SubworkflowResolver = (id: string, step: string) => WorkflowDefinition;
 
 /**
- * Parses and validates a workflow in .ga format.
+ * Parses and validates a workflow in .ga format. Its UUIDs get version 4, which Galaxy requires; releases up to 0.6.0
+ * stored and exported others.
+ * @param isUpload Whether to reject a step's UUID that neither Galaxy nor a node can have written
  * @throws `workflows/not-a-workflow`, `workflows/bad-step`
  */
-export function parseGaWorkflow(given: unknown, find?: SubworkflowResolver): WorkflowDefinition {
-  return readLevel(given, { find, steps: 0, renumbered: new Map() }, 0);
+export function parseGaWorkflow(given: unknown, find?: SubworkflowResolver, isUpload = false): WorkflowDefinition {
+  return readLevel(given, { find, isUpload, steps: 0, renumbered: new Map() }, 0);
 }
 
 interface ParseContext {
   find: SubworkflowResolver | undefined;
+  isUpload: boolean;
   /** Number of steps read so far, including those of subworkflows. */
   steps: number;
   renumbered: Map<WorkflowDefinition | undefined, StepRenumbering>;
@@ -147,9 +153,10 @@ function readLevel(given: unknown, context: ParseContext, depth: number): Workfl
   const parsed = parseToFirstIssue(fields, given);
   if (parsed.issue !== undefined) throw workflowErrors('not-a-workflow', { reason: issueText(parsed.issue) });
   const { name, annotation, tags, comments, report, steps: given_, ...others } = parsed.data;
-  const id = others.uuid ?? deriveUuidFromText(`workflow:${JSON.stringify(given)}`);
+  const id = others.uuid ? toVersion4Uuid(others.uuid) : deriveUuidFromText(`workflow:${JSON.stringify(given)}`);
   const entries = Object.entries(given_).sort(([a], [b]) => Number(a) - Number(b));
   const uuids = new Set<string>();
+  const givenUuids = new Set<string>();
   const keys = new Set<number>();
   const read = entries.map(([place, one], index) => {
     context.steps += 1;
@@ -166,13 +173,25 @@ function readLevel(given: unknown, context: ParseContext, depth: number): Workfl
     const key = parsed.data.id ?? Number(place);
     if (keys.has(key)) throw createBadStepError(index, step, `has the same id as another step (${key})`);
     keys.add(key);
-    if (uuids.has(step.uuid)) throw createBadStepError(index, step, `has the same UUID as another step (${step.uuid})`);
+    if (givenUuids.has(step.uuid))
+      throw createBadStepError(index, step, `has the same UUID as another step (${step.uuid})`);
+    if (step.uuid !== '') {
+      if (context.isUpload && !STEP_UUID_VERSIONS.has(getUuidVersion(step.uuid))) {
+        const reason = `has "${step.uuid.slice(0, 100)}" instead of a UUID of version 4. Remove it to get a new one`;
+        throw createBadStepError(index, step, reason);
+      }
+      givenUuids.add(step.uuid);
+      step.uuid = toVersion4Uuid(step.uuid);
+    }
     for (let n = 0; step.uuid === '' || uuids.has(step.uuid); n += 1)
-      step.uuid = deriveUuidFromText(`step:${id.slice(0, SEED_CHARS_MAX)}:${index}:${n}`);
+      step.uuid = deriveUuidFromText(`step:${id}:${index}:${n}`);
     uuids.add(step.uuid);
     return { key, step, within: context.renumbered.get(step.subworkflow) };
   });
-  const { steps: ordered, comments: moved, indexOf } = sortStepsTopologically(read, (comments ?? []) as JsonValue[]);
+  const names = new Map(read.map(({ key }) => [String(key), key]));
+  for (const { key, step } of read) if (step.label) names.set(step.label, key);
+  const drawn = upgradeStoredComments((comments ?? []) as JsonValue[], names);
+  const { steps: ordered, comments: moved, indexOf } = sortStepsTopologically(read, drawn);
   for (const [index, step] of ordered.entries()) if (step.subworkflow) connectInside(step, step.subworkflow, index);
   const steps = ordered.map(applyStepDefaults);
   validateWorkflowSteps(steps);
@@ -217,7 +236,9 @@ function readStep(given: StepFields, index: number, context: ParseContext, depth
       ({ output_name, label, uuid }, n): WorkflowOutput => ({
         output: output_name,
         label: label || undefined,
-        uuid: uuid ?? deriveUuidFromText(`output:${given.uuid?.slice(0, SEED_CHARS_MAX) ?? index}:${output_name}:${n}`),
+        uuid: uuid
+          ? toVersion4Uuid(uuid)
+          : deriveUuidFromText(`output:${given.uuid?.slice(0, SEED_CHARS_MAX) ?? index}:${output_name}:${n}`),
       }),
     ),
     actions: (given.post_job_actions ?? []).map(

@@ -3,8 +3,9 @@
  * sorted and keep their order; hand-written or edited ones may not be.
  */
 import type { JsonValue } from '../../protocol/account/entry.js';
+import { isObject } from '../toolbox/parameters/data-reference.js';
 import { createBadStepError } from './check.js';
-import type { WorkflowStep } from './definition.js';
+import type { WorkflowDefinition, WorkflowStep } from './definition.js';
 
 /** A step with its original number (`key`), by which connections refer to it. */
 export interface NumberedWorkflowStep {
@@ -16,6 +17,30 @@ export interface NumberedWorkflowStep {
 
 /** Maps a step's original number to its new index. */
 export type StepRenumbering = (key: number) => number;
+
+export interface ReorderedWorkflow {
+  definition: WorkflowDefinition;
+  indexOf: StepRenumbering;
+  /** How each subworkflow was reordered, by the original number of its step. */
+  inner: ReadonlyMap<number, ReorderedWorkflow>;
+}
+
+/** Reorders a workflow and its subworkflows. `listOrder` returns the numbers of one's steps in the wanted order. */
+export function reorderWorkflow(
+  definition: WorkflowDefinition,
+  listOrder: (workflow: WorkflowDefinition) => number[],
+): ReorderedWorkflow {
+  const inner = new Map<number, ReorderedWorkflow>();
+  const numbered = listOrder(definition).map((key): NumberedWorkflowStep => {
+    const step = definition.steps[key] as WorkflowStep;
+    if (step.subworkflow === undefined) return { key, step };
+    const within = reorderWorkflow(step.subworkflow, listOrder);
+    inner.set(key, within);
+    return { key, step: { ...step, subworkflow: within.definition }, within: within.indexOf };
+  });
+  const { indexOf, ...ordered } = sortStepsTopologically(numbered, definition.comments);
+  return { definition: { ...definition, ...ordered }, indexOf, inner };
+}
 
 /**
  * Sorts steps topologically, and renumbers their connections and the editor's comment frames.
@@ -56,7 +81,12 @@ export function sortStepsTopologically(
       ...(inner === undefined ? {} : { inner: known.get(key)?.within?.(inner) ?? inner }),
     }));
     const outputs = step.outputs.map((one) => ({ ...one, output: portName(known.get(key), one.output) }));
-    steps.push({ ...step, connections, outputs });
+    const owner = known.get(key);
+    const actions = step.actions.map((one) => ({ ...one, output: portName(owner, one.output) }));
+    const { in: defaults } = step.rest;
+    const renamed = isObject(defaults) && Object.entries(defaults).map(([name, one]) => [portName(owner, name), one]);
+    const rest = renamed ? { ...step.rest, in: Object.fromEntries(renamed) } : step.rest;
+    steps.push({ ...step, connections, outputs, actions, rest });
   };
   for (const [place, { key, step }] of given.entries()) if (!moved.has(key)) add(key, place, step);
   const to = (key: number) => (moved.get(key) as number | undefined) ?? key;

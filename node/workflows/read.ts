@@ -24,6 +24,20 @@ export function readWorkflow(
   find?: SubworkflowResolver,
   budget = createWorkflowSizeBudget(),
 ): WorkflowDefinition {
+  return read(given, find, budget, false);
+}
+
+/** Like `readWorkflow`, but as strict about the UUIDs of steps as Galaxy is with a file that a user sends. */
+export function readUploadedWorkflow(given: unknown, find?: SubworkflowResolver): WorkflowDefinition {
+  return read(given, find, createWorkflowSizeBudget(), true);
+}
+
+function read(
+  given: unknown,
+  find: SubworkflowResolver | undefined,
+  budget: UntrustedInputLimitTracker,
+  isUpload: boolean,
+): WorkflowDefinition {
   const text = typeof given === 'string' ? given : (given as { yaml_content?: unknown } | null)?.yaml_content;
   const value = typeof text === 'string' ? readText(text) : given;
   const findCounted: SubworkflowResolver | undefined =
@@ -33,11 +47,11 @@ export function readWorkflow(
       assertJsonWithinBudget(serializeGaWorkflow(found), budget);
       return found;
     });
-  if (isFormat2Workflow(value)) return parseGaWorkflow(convertFormat2ToGa(value, budget), findCounted);
+  if (isFormat2Workflow(value)) return parseGaWorkflow(convertFormat2ToGa(value, budget), findCounted, isUpload);
   rejectUndeclaredFormat2(value);
   const file = stripEditorFields(value);
   assertJsonWithinBudget(file, budget);
-  return parseGaWorkflow(withSharedSubworkflows(file, budget), findCounted);
+  return parseGaWorkflow(withSharedSubworkflows(file, budget), findCounted, isUpload);
 }
 
 export function createWorkflowSizeBudget(): UntrustedInputLimitTracker {
@@ -84,7 +98,7 @@ function withSharedSubworkflows(file: unknown, budget: UntrustedInputLimitTracke
 function readText(text: string): unknown {
   if (text.trim() === '') throw workflowErrors('not-a-workflow', { reason: 'it is empty' });
   try {
-    if (!/^\s*[{[]/.test(text)) return parseUserYaml(text, SUBJECT);
+    if (!/^\s*[{[]/.test(text)) return parseUserYaml(text, SUBJECT, true);
     assertJsonTextWithinBudget(text, createWorkflowSizeBudget());
     return JSON.parse(text);
   } catch (cause) {

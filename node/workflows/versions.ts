@@ -11,7 +11,7 @@ import {
 } from '../../protocol/account/kinds/workflow.js';
 import { listRecordGroup, type RecordGrouping } from '../../protocol/account/record-groups.js';
 import type { AccountView, WorkflowVersionRecord } from '../../protocol/account/records.js';
-import { mapWorkflowSteps, type WorkflowDefinition } from './definition.js';
+import { mapWorkflowSteps, toWorkflowUuidKey, type WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
 import { migrateLegacyParamAndOutputNames } from './former-steps.js';
 import { parseGaWorkflow, serializeGaWorkflow } from './ga.js';
@@ -57,15 +57,15 @@ function loadStoredDefinition(view: AccountView, version: string): WorkflowDefin
 }
 
 /**
- * Returns a version's UUID followed by those of its subworkflows, in lower case. Decompresses it only if its record
- * lacks them.
+ * Returns a version's UUID followed by those of its subworkflows, as `toWorkflowUuidKey` does. Decompresses it only if
+ * its record lacks them.
  * @throws `workflows/not-found`
  */
 export function getWorkflowAndSubworkflowUuids(
   view: AccountView,
   { id, uuids }: WorkflowVersionRecord,
 ): readonly string[] {
-  return uuids ?? uuidsIn(loadWorkflowDefinition(view, id));
+  return uuids?.map(toWorkflowUuidKey) ?? uuidsIn(loadWorkflowDefinition(view, id));
 }
 
 function uuidsIn({ uuid, steps }: WorkflowDefinition): string[] {
@@ -91,7 +91,7 @@ export function findVersionNumber(
 ): number | undefined {
   const isByUuid = isInstance && WORKFLOW_UUID_PATTERN.test(named);
   const number = versions.findLastIndex((one) =>
-    isByUuid ? getWorkflowAndSubworkflowUuids(view, one)[0] === named.toLowerCase() : one.id === named,
+    isByUuid ? getWorkflowAndSubworkflowUuids(view, one)[0] === toWorkflowUuidKey(named) : one.id === named,
   );
   return number < 0 ? undefined : number;
 }

@@ -17,7 +17,7 @@ import { type ShareableItemWithOwner, SharedItemOwnerLookup } from '../data/shar
 import { ItemSharingService, type ItemSharingServiceDeps } from '../data/sharing/shareables.js';
 import { buildShareableUpdate } from '../data/sharing/sharing-start.js';
 import { deriveUuidFromText } from '../formats/uuid.js';
-import { findSubworkflows, type WorkflowDefinition } from './definition.js';
+import { findSubworkflows, toWorkflowUuidKey, type WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
 import { serializeGaWorkflow } from './ga.js';
 import {
@@ -49,7 +49,10 @@ type Version = Parameters<typeof buildWorkflowVersionDrafts>[0];
 const WORKFLOWS_MAX = 10_000;
 const VERSIONS_MAX = 5_000;
 const ACTIVE: RecordGrouping<'workflow'> = { kind: 'workflow', keyOf: ({ deleted }) => (deleted ? undefined : '') };
-const BY_UUID: RecordGrouping<'workflowVersion'> = { kind: 'workflowVersion', keyOf: ({ uuids }) => uuids?.[0] };
+const BY_UUID: RecordGrouping<'workflowVersion'> = {
+  kind: 'workflowVersion',
+  keyOf: ({ uuids }) => uuids?.[0] && toWorkflowUuidKey(uuids[0]),
+};
 
 export class Workflows {
   /** Sharing and access checks for workflows. */
@@ -97,7 +100,7 @@ export class Workflows {
     if (view === undefined) return named;
     if (!WORKFLOW_UUID_PATTERN.test(named)) return view.get('workflowVersion', named)?.workflow ?? named;
     const all = this.list(view);
-    const uuid = named.toLowerCase();
+    const uuid = toWorkflowUuidKey(named);
     const has = (fits: (uuids: readonly string[]) => boolean) =>
       all.find(({ versions }) => versions.some((one) => fits(getWorkflowAndSubworkflowUuids(view, one))));
     const found = has(([own]) => own === uuid) ?? has((uuids) => uuids.includes(uuid));
@@ -108,7 +111,7 @@ export class Workflows {
   /** Finds a subworkflow of the workflow `id` by its UUID. */
   inner(view: AccountView, id: string, uuid: string): WorkflowDefinition | undefined {
     if (!WORKFLOW_UUID_PATTERN.test(uuid)) return undefined;
-    const sought = uuid.toLowerCase();
+    const sought = toWorkflowUuidKey(uuid);
     const named = this.get(view, id).versions.filter((one) =>
       getWorkflowAndSubworkflowUuids(view, one).includes(sought),
     );
@@ -265,7 +268,7 @@ export class Workflows {
   /** Returns the id of a shared run's workflow, if `named` is the version that ran or one of its subworkflows. */
   private async findByLinkedRun(reader: UserRequestingDataAccess, named: string): Promise<string | undefined> {
     const isUuid = WORKFLOW_UUID_PATTERN.test(named);
-    const uuid = named.toLowerCase();
+    const uuid = toWorkflowUuidKey(named);
     const hasUuid = (view: AccountView, version: WorkflowVersionRecord | undefined) =>
       isUuid &&
       version &&

@@ -7,6 +7,7 @@ import { isFileSourceUri, parseFileSourceUri } from '../../data/file-sources/fil
 import { qualifyUri } from '../../data/file-sources/institution-uris.js';
 import { getFileSourceDeps, readFromFileSource } from '../../data/file-sources/sources.js';
 import { historyErrors } from '../../data/histories/errors.js';
+import { replaceUnknownDatatypes } from '../../data/model-store/import.js';
 import { addMissingBamIndexes } from '../../data/model-store/indexes.js';
 import {
   type ParsedModelStore,
@@ -33,6 +34,7 @@ export type HistoryImportDepKeys =
   | 'histories'
   | 'uploads'
   | 'blobs'
+  | 'datatypes'
   | 'options'
   | 'clock'
   | 'random'
@@ -123,8 +125,9 @@ export async function loadModelStoreFromForm(
     await deps.accounts.usage.requireRoom(account);
     const storeDict = parseRequestInput(modelStoreImportRequestSchema.pick({ store_dict: true }), fields).store_dict;
     const institution = await deps.fileSourceCatalog.places?.findImporterInstitution(account);
-    if (storeDict && !fields.store_content_uri)
-      return qualifyForeignSources(parseModelStoreObject(storeDict), institution);
+    const adapt = (read: ParsedModelStore) =>
+      replaceUnknownDatatypes(qualifyForeignSources(read, institution), (one) => deps.datatypes.get(one) !== undefined);
+    if (storeDict && !fields.store_content_uri) return adapt(parseModelStoreObject(storeDict));
     const file = files.get('archive_file') ?? (await obtainArchiveFile(deps, account, fields, signal));
     files.set('archive_file', file);
     await options.share?.reserve('archive');
@@ -138,7 +141,7 @@ export async function loadModelStoreFromForm(
     // Reading can take hours, in which a dataset with the same content may be purged and its file reclaimed.
     const stored = [...new Set(Array.from(indexed.files.values(), ({ blob }) => blob))];
     if ((await deps.blobs.keep(stored)).size < stored.length) throw historyErrors('import-file-gone');
-    return qualifyForeignSources(indexed, institution);
+    return adapt(indexed);
   } finally {
     await releaseUploadedFiles(files.values());
   }

@@ -6,6 +6,7 @@ import { type AccountView, getLastChangeTime, type InvocationRecord } from '../.
 import type { AccountScanFilter } from '../../accounts/homed-accounts.js';
 import { PageCollector } from '../../data/histories/page-collector.js';
 import { GALAXY_VERSION } from '../../version.js';
+import { toWorkflowUuidKey } from '../../workflows/definition.js';
 import { createInvocationStateReader } from '../../workflows/invocations/completion.js';
 import { invocationErrors } from '../../workflows/invocations/errors.js';
 import {
@@ -275,7 +276,7 @@ function createFilter(
   const job = query.job_id ? view.get('job', query.job_id) : undefined;
   const isRunOf = (record: InvocationRecord, workflow: string) => {
     if (WORKFLOW_UUID_PATTERN.test(workflow)) {
-      return invocations.get(view, record.id).definition.uuid.toLowerCase() === workflow.toLowerCase();
+      return invocations.get(view, record.id).definition.uuid.toLowerCase() === toWorkflowUuidKey(workflow);
     }
     return workflow === record.workflow || workflow === record.version;
   };

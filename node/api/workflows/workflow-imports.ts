@@ -10,7 +10,7 @@ import { mapWorkflowSteps, type WorkflowDefinition } from '../../workflows/defin
 import { createSubworkflowResolver } from '../../workflows/from-editor.js';
 import { assertInputStepsValid } from '../../workflows/input-check.js';
 import { getVersionSubstitutions } from '../../workflows/missing.js';
-import { createWorkflowSizeBudget, readWorkflow } from '../../workflows/read.js';
+import { createWorkflowSizeBudget, readUploadedWorkflow, readWorkflow } from '../../workflows/read.js';
 import { findMissingWorkflowTools } from '../../workflows/step-model.js';
 import { listUnsupportedSteps } from '../../workflows/unsupported.js';
 import { exceedsRecordLimits, type WorkflowWithVersions } from '../../workflows/workflows.js';
@@ -211,7 +211,7 @@ async function add(
   // Anybody may have written a file, so it cannot embed one of the caller's workflows by its id.
   const whole = await readWithLinkedSubworkflows(
     deps,
-    (find) => readWorkflow(given, find),
+    (find) => readUploadedWorkflow(given, find),
     origin === 'file' ? undefined : createSubworkflowResolver(view),
   );
   assertInputStepsValid(whole);

@@ -113,7 +113,7 @@ export class HistoryExport {
     };
     const remarks = this.context.isUnconfirmed ? [`Whatever the history got later. ${UNCONFIRMED_WARNING}`] : [];
     const members = await planArchiveMembers(peeks, view, { ...history, ...texts }, items, (id) => this.prepare(id), {
-      ...{ includeFiles: true, includeHidden: true, includeFailed: true, includeDeleted, places: undefined },
+      ...{ includeFiles: true, includeHidden: true, includeDeleted, places: undefined },
       listsClosedCopies: true,
       redact: { job: redactJob, collection: toSharedCollection },
       omissions: {

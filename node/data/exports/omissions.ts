@@ -62,7 +62,7 @@ export class ArchiveOmissions {
       if (!this.options.ignoresErrors) throw exportErrors('unfinished', { what, awaited: item.job?.id });
       this.isLossy = true;
     }
-    // A failed job can leave useful output, which archives never have.
+    // A failed job can leave useful output, which may come back if it is lost.
     if (item.kind === 'dataset' && !item.deleted && item.state === 'error' && item.size > 0) this.isLossy = true;
     this.addLine(item, reason);
     if (!item.deleted) this.notable += 1;
@@ -119,7 +119,7 @@ export function explainUnrequested(item: ComputedHistoryItemState): string {
 }
 
 /**
- * Rejects an archive before its first byte, if it would fail at a lost file. The files of failed jobs are not exported.
+ * Rejects an archive before its first byte, if it would fail at a lost file. The lost file of a failed job is left out.
  * @throws `exports/no-data`
  */
 export function requireNotLost(items: readonly ComputedHistoryItemState[]): void {

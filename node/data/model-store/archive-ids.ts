@@ -25,7 +25,7 @@ export interface ImportedIdsByModelStoreKey {
 /** Returns a dataset's archive key, followed by those of its originals. Galaxy 19.01 refers to a dataset by its hid. */
 export function getDatasetArchiveKeys(one: ModelStoreDataset): Key[] {
   if (one.encoded_id == null) return [one.hid, one.uuid];
-  return [one.encoded_id, ...(one.copied_from_history_dataset_association_id_chain ?? [])];
+  return [one.encoded_id, ...(one.all_originals ?? one.copied_from_history_dataset_association_id_chain ?? [])];
 }
 
 export function getCollectionArchiveKeys(one: ModelStoreCollection): Key[] {

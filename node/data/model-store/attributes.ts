@@ -57,6 +57,8 @@ export const modelStoreDatasetSchema = z.looseObject({
   encoded_id: key.nullish(),
   history_encoded_id: key.nullish(),
   copied_from_history_dataset_association_id_chain: keys,
+  /** The whole chain, if the one above omits an original. Galaxy neither writes nor reads this field. */
+  all_originals: keys,
   uuid: text,
   designation: text,
   hid,
@@ -99,6 +101,8 @@ export const modelStoreDatasetSchema = z.looseObject({
 export interface ModelStoreCollectionTree {
   encoded_id?: string | number | null | undefined;
   type: string;
+  populated_state?: string | null | undefined;
+  populated_state_message?: string | null | undefined;
   column_definitions?: SampleSheet['columns'] | null | undefined;
   elements?: ModelStoreCollectionElement[] | null | undefined;
 }
@@ -124,6 +128,8 @@ function collectionTree(depth: number): z.ZodType<ModelStoreCollectionTree> {
     encoded_id: key.nullish(),
     column_definitions: sampleSheetSchema.shape.columns.nullish(),
     type: z.string().max(255),
+    populated_state: text,
+    populated_state_message: text,
     elements: z.array(element).max(MODEL_STORE_ITEMS_MAX).nullish(),
   });
 }
@@ -232,6 +238,10 @@ const ofSteps = <S extends z.ZodRawShape>(shape: S) =>
     .nullish();
 
 const invocationFields = {
+  encoded_id: key.nullish(),
+  /** The runs of the subworkflow steps, each of which is another entry in the list of invocations. */
+  subworkflow_invocations: ofSteps({ subworkflow_invocation: named }),
+  output_values: ofSteps({ value: z.json().nullish() }),
   state: text,
   create_time: time,
   update_time: time,
@@ -257,7 +267,7 @@ export interface ModelStoreInvocationStep {
       }[]
     | null
     | undefined;
-  /** The step's subworkflow invocation. Galaxy does not export this field, and ignores it on import. */
+  /** The step's subworkflow invocation. Only releases up to 0.6.0 wrote it here. */
   subworkflow_invocation?: ModelStoreInvocationWithSteps | null | undefined;
 }
 const run = z.looseObject(invocationFields);
@@ -271,7 +281,7 @@ const RUNS_DEPTH_MAX = 10;
 function runAttributes(depth: number): z.ZodType<ModelStoreInvocationWithSteps> {
   return run.extend({
     steps: ofSteps({
-      action: z.unknown(),
+      action: z.unknown().optional(),
       outputs: z
         .array(z.looseObject({ dataset: named }))
         .nullish()

@@ -56,6 +56,10 @@ export class ExportArchiveJobSerializer {
     return this.jobs.get(id);
   }
 
+  hasJob(id: string): boolean {
+    return this.jobs.has(id);
+  }
+
   addDataset(record: DatasetRecord): void {
     this.items.add(record.id);
     const producer = findProducingJob(this.view, record);

@@ -41,8 +41,6 @@ export interface FilteredHistoryExportOptions extends ArchiveExportOptions {
 
 interface ArchiveMemberOptions extends FilteredHistoryExportOptions {
   places: Pick<SourcePlaces, 'findSourceInstitution'> | undefined;
-  /** Whether to include the files that failed jobs have left. */
-  includeFailed?: boolean;
   /** Whether closed copies keep their place in the history and its collections. The caller removes their content. */
   listsClosedCopies?: boolean;
   /** Rewrites the records that are read from the view, before they are serialised. */
@@ -65,8 +63,8 @@ export type ExportArchiveFile = { path: string; size: number } & (
 export interface InvocationExportData {
   jobs: readonly JobRecord[];
   implicit: readonly JsonObject[];
-  /** Serialises the invocation. `has` returns whether a dataset or collection is in the archive. */
-  invocation(has: (id: string) => boolean): JsonObject;
+  /** Serialises the invocation and those of its subworkflows. `has` returns whether an item or job is in the archive. */
+  invocations(has: (id: string) => boolean): JsonObject[];
 }
 
 /** Placeholder for the id of another history, which must not be revealed to the reader. */
@@ -112,10 +110,28 @@ function* serializeItems(
   const isRepeatable = ({ id, record: { derivedFrom } }: ComputedDatasetState) =>
     derivedFrom !== undefined &&
     (wanted.has(derivedFrom) || view.stampOf?.('dataset', id, 'visible') === view.stampOf?.('dataset', id));
+  // A failed job's output that is empty or lost is only named, and must not fail the export.
+  const hasFile = ({ id, state, isLost, purged, staysAt, content }: ComputedDatasetState) =>
+    includeFiles &&
+    wanted.has(id) &&
+    !purged &&
+    staysAt === undefined &&
+    getPrimaryFile(content) !== undefined &&
+    !(state === 'error' && (isLost || content?.files.every(({ size }) => size === 0)));
+  // Galaxy gives a copy and its original one file, one state and one deletion mark, so the later would overwrite both.
+  const canShareFile = (copy: ComputedDatasetState, original: ComputedDatasetState | undefined) =>
+    original !== undefined &&
+    [copy, original].every((one) => hasFile(one) && !one.deleted) &&
+    copy.state === original.state &&
+    getPrimaryFile(copy.content)?.id === getPrimaryFile(original.content)?.id;
   const serialize = (one: ComputedDatasetState): JsonObject => {
-    const isUsable = one.state !== 'error' || options.includeFailed;
-    const members = includeFiles && isUsable && wanted.has(one.id) ? filesOf(one) : [];
-    files.push(...members);
+    const members = hasFile(one) ? filesOf(one) : [];
+    // Galaxy imports a dataset without a file as discarded, which would hide the failure.
+    const isEmptyFailure = includeFiles && wanted.has(one.id) && one.state === 'error' && !one.purged && !hasFile(one);
+    const written = isEmptyFailure ? [{ path: getPrimaryPath(one), size: 0, text: Buffer.alloc(0) }] : members;
+    files.push(...written);
+    const originals = jobs.originalsOf(one.record);
+    const twins = originals.filter((id) => canShareFile(one, listed.get(id)));
     if (members.length > 0 && one.content?.files.some(isLargeMetadataFile))
       omissions?.addRemark(`${labelHistoryItem(one)}: only its very large metadata, which can be detected again`);
     if (!wanted.has(one.id)) omissions?.addUnwanted(one, isRepeatable(one));
@@ -123,11 +139,12 @@ function* serializeItems(
     return {
       ...serializeDataset(
         wanted.has(one.id) ? one : withoutContent(one),
-        members,
+        written,
         places?.findSourceInstitution(view, one.record),
       ),
       history_encoded_id: one.record.history === history.id ? history.id : OTHER_HISTORY,
-      copied_from_history_dataset_association_id_chain: jobs.originalsOf(one.record),
+      copied_from_history_dataset_association_id_chain: twins,
+      ...(twins.length < originals.length && { all_originals: originals }),
     };
   };
   const datasetList = yield* listMember(
@@ -156,7 +173,14 @@ function* serializeItems(
     ),
     yield* listMember(MODEL_STORE_FILES.jobs, jobs.lines(wanted, redact?.job), (job) => job),
     member(MODEL_STORE_FILES.implicit, jobs.implicitLines(run?.implicit ?? [])),
-    ...(run ? [member(MODEL_STORE_FILES.invocations, [run.invocation((id) => included.has(id))])] : []),
+    ...(run
+      ? [
+          member(
+            MODEL_STORE_FILES.invocations,
+            run.invocations((id) => included.has(id) || jobs.hasJob(id)),
+          ),
+        ]
+      : []),
     ...(omissions?.listNotes() ?? []),
     ...files,
   ];
@@ -196,17 +220,26 @@ function serializeHistory(
   };
 }
 
-function filesOf({ id, record, content, extension, purged, staysAt }: ComputedDatasetState): ExportArchiveFile[] {
-  const main = getPrimaryFile(content);
-  if (purged || content === undefined || main === undefined || staysAt !== undefined) return [];
+function getPathStem({ id, record }: ComputedDatasetState): string {
   // Half of a surrogate pair would be spelled differently in the attributes and in the archive's headers.
   const name = sanitizePathSegment(record.name)
     .slice(0, 60)
     .replace(/\p{Surrogate}/gu, '_');
-  const stem = `datasets/${name}_${id}`;
+  return `datasets/${name}_${id}`;
+}
+
+function getPrimaryPath(dataset: ComputedDatasetState): string {
+  return `${getPathStem(dataset)}.${sanitizePathSegment(dataset.extension)}`;
+}
+
+function filesOf(dataset: ComputedDatasetState): ExportArchiveFile[] {
+  const { id, content } = dataset;
+  const main = getPrimaryFile(content);
+  if (content === undefined || main === undefined) return [];
+  const stem = getPathStem(dataset);
   const extra = content.files.filter((file) => file.role !== 'primary' && !isLargeMetadataFile(file));
   return [
-    { path: `${stem}.${sanitizePathSegment(extension)}`, size: main.size, dataset: id },
+    { path: getPrimaryPath(dataset), size: main.size, dataset: id },
     ...extra.map(({ role, path, size }) => ({
       path: sanitizeArchivePath(role === 'extra' ? `${stem}_files/${path}` : `${stem}_${path}.dat`),
       size,

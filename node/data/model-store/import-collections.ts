@@ -9,6 +9,7 @@ import {
 } from '../collections/collection-drafts.js';
 import { checkSheetSize } from '../collections/sample-sheet.js';
 import { isUploadJob } from '../datasets/job-state.js';
+import { clipText } from '../datasets/outcome-size.js';
 import { getCollectionArchiveKeys } from './archive-ids.js';
 import type { ModelStoreCollection, ModelStoreCollectionTree } from './attributes.js';
 import type { JobsImportedFromArchive } from './imported-jobs.js';
@@ -56,8 +57,25 @@ function leafKeys(tree: ModelStoreCollectionTree | null | undefined): unknown[] 
   );
 }
 
+/** Returns why a collection lacks elements at some level, so that it is not taken for a complete one. */
+function findPopulationFailure(
+  tree: ModelStoreCollectionTree,
+  datasets: ReadonlyMap<string, string>,
+): string | undefined {
+  const { populated_state: state, populated_state_message: message, elements } = tree;
+  if (state === 'failed') return clipText(message || 'Its elements could not be created.', 1024);
+  if (state === 'new') return 'Its elements were not all known when it was exported.';
+  for (const { element_identifier: identifier, hda, child_collection: inner } of elements ?? []) {
+    const failure = inner && findPopulationFailure(inner, datasets);
+    if (failure) return failure;
+    if (!inner && !datasets.has(String(hda?.encoded_id)))
+      return `The archive lacks its element "${clipText(identifier, 255)}".`;
+  }
+  return undefined;
+}
+
 /**
- * Generates the entries for an imported collection, omitting elements whose dataset is not in the archive.
+ * Generates the entries for an imported collection. It is marked as failed if it lacks an element.
  * @throws `datasets/bad-collection`
  */
 export function* generateCollectionImport(
@@ -85,6 +103,7 @@ export function* generateCollectionImport(
   // Imported values document a past analysis, so the column validators are not run again.
   if (sheet) checkSheetSize(sheet);
   const { id, history, hid, createdAt } = fields;
-  yield* buildNewCollectionDrafts({ ...fields, collectionType, elements: [], sheet });
+  const failure = findPopulationFailure(tree, datasets);
+  yield* buildNewCollectionDrafts({ ...fields, collectionType, elements: [], sheet, ...(failure && { failure }) });
   yield* generateElementTreeDrafts(id, levelOf(tree, id), { history, hid, createdAt, collectionType });
 }

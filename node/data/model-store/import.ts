@@ -166,6 +166,20 @@ function labelsOf({ display_name: name, tags }: ParsedModelStore['collections'][
   return { name: clipped.text('name', name || 'Unnamed collection', 1024), ...tagsOf(tags, clipped) };
 }
 
+/** Gives the datasets whose datatype this node lacks the datatype `data`, as Galaxy does, and says so in their Info. */
+export function replaceUnknownDatatypes(
+  store: ParsedModelStore,
+  isKnown: (extension: string) => boolean,
+): ParsedModelStore {
+  const datasets = store.datasets.map((one) => {
+    // A deferred dataset's datatype can be left to be detected.
+    if (!one.extension || one.extension === 'auto' || isKnown(one.extension)) return one;
+    const note = `Its datatype in the archive was "${one.extension.slice(0, 255)}", which this server does not know.`;
+    return { ...one, extension: 'data', info: one.info ? `${note}\n${one.info}` : note };
+  });
+  return { ...store, datasets };
+}
+
 export function isLibraryDatasetModel({ model_class: model }: Pick<ModelStoreDataset, 'model_class'>): boolean {
   return model === 'LibraryDatasetDatasetAssociation';
 }
@@ -201,7 +215,8 @@ export function buildDatasetImportDrafts(
   const held = collectDatasetFiles(one, target.discarded === 'force' ? new Map() : files, folders, clipped);
   const payload = buildImportedDatasetPayload(one, held, { id, hid, into: target }, clipped);
   if (target.discarded === 'forbid' && payload.content.state === 'discarded') payload.deleted = true;
-  const info = clipped.text('Info', one.info ?? '', 4096);
+  const isCutShort = held.state === 'error' && one.state !== 'error';
+  const info = clipped.text('Info', [isCutShort && UNFINISHED_NOTE, one.info].filter(Boolean).join('\n'), 4096);
   if (payload.annotation) {
     const [created] = splitLongFileLists([
       createDraftEntry('dataset.created', { ...payload, ...producer, annotation: '' }),
@@ -300,7 +315,21 @@ function knownOrigin(
   };
 }
 
-const KEPT_STATES = new Set(['ok', 'empty', 'error', 'failed_metadata']);
+const UNFINISHED_NOTE = 'This dataset had not finished when it was exported, so its content may be incomplete.';
+
+/**
+ * The state of a dataset whose file is in the archive, by its recorded state. Galaxy also writes a file for one that
+ * has no content, or only a part of it. In any other state, the dataset was unfinished.
+ */
+const STATES_WITH_FILE = new Map<string, DatasetContent['state']>([
+  ['ok', 'ok'],
+  ['empty', 'empty'],
+  ['error', 'error'],
+  ['failed_metadata', 'failed_metadata'],
+  ['setting_metadata', 'failed_metadata'],
+  ['deferred', 'discarded'],
+  ['discarded', 'discarded'],
+]);
 
 /** Groups an archive's extra files by their folder, `datasets/NAME`. */
 export function groupExtraFilesByFolder(files: ParsedModelStore['files']): Map<string, DatasetContentFile[]> {
@@ -316,7 +345,7 @@ export function groupExtraFilesByFolder(files: ParsedModelStore['files']): Map<s
 }
 
 /**
- * Returns an imported dataset's files and state (`discarded` if its file is absent). Removes its folder from `folders`.
+ * Returns an imported dataset's files and state (`discarded` if it has no content). Removes its folder from `folders`.
  */
 function collectDatasetFiles(
   one: ModelStoreDataset,
@@ -325,8 +354,9 @@ function collectDatasetFiles(
   clipped: ClippedFields,
 ): Pick<DatasetContent, 'files' | 'size' | 'state'> {
   const primary = one.file_name ? files.get(one.file_name) : undefined;
-  const declared = one.state && KEPT_STATES.has(one.state) ? (one.state as DatasetContent['state']) : 'ok';
-  if (primary === undefined) return { files: [], size: 0, state: declared === 'error' ? 'error' : 'discarded' };
+  const declared = STATES_WITH_FILE.get(one.state || 'ok') ?? 'error';
+  if (primary === undefined || declared === 'discarded')
+    return { files: [], size: 0, state: one.state === 'error' ? 'error' : 'discarded' };
   const folder = (one.extra_files_path ?? '').replace(/(?<!\/)\/+$/, '');
   const extra = folders.get(folder) ?? [];
   // Assign each folder only once, so that a crafted archive cannot make every dataset reference all files.

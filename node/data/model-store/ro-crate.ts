@@ -118,7 +118,8 @@ export class RoCrateBuilder {
         : path;
       return this.add(id, 'File', {
         name,
-        encodingFormat: path === NOTE_PATH ? 'text/plain' : `application/${path.endsWith('.yml') ? 'yaml' : 'json'}`,
+        encodingFormat:
+          path === NOTE_PATH || size === 0 ? 'text/plain' : `application/${path.endsWith('.yml') ? 'yaml' : 'json'}`,
         ...common,
       });
     }

@@ -5,6 +5,7 @@
 import { createDraftEntry, type LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { type InvocationStepProgress, STEP_JOB_IDS_PER_PART } from '../../../protocol/account/kinds/invocation.js';
+import { toVersion4Uuid } from '../../formats/uuid.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { isInputStepType } from '../../workflows/check.js';
 import type { WorkflowDefinition } from '../../workflows/definition.js';
@@ -107,7 +108,7 @@ export class InvocationDraftBuilder {
     const positions = new Map(definition.steps.map(({ uuid }, index) => [uuid, index]));
     const indexes = new Map<unknown, number>();
     for (const [step, uuid] of assignStepUuids(ids, this.find.workflowSteps(row.workflow_id))) {
-      const index = positions.get(uuid);
+      const index = positions.get(toVersion4Uuid(uuid));
       if (index !== undefined) indexes.set(step, index);
     }
     const id = ids.idOf('workflow_invocation', row.id);

@@ -2,8 +2,11 @@
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { isInputStepType } from '../check.js';
+import { renumberFramedFirstComment } from '../comments.js';
 import { mapWorkflowSteps, type WorkflowDefinition, type WorkflowStep } from '../definition.js';
+import { orderSubworkflowsAsGalaxy } from '../galaxy-order.js';
 import { resolveStepTool, type WorkflowEditorStepModelDeps } from '../step-model.js';
+import { buildExportedToolState } from './exported-state.js';
 
 export interface WorkflowExportDeps extends Pick<WorkflowEditorStepModelDeps, 'toolbox' | 'ownTool'> {
   /** Returns the definition of a tool that was added through the API, which another server cannot install. */
@@ -15,11 +18,13 @@ export interface WorkflowExportDeps extends Pick<WorkflowEditorStepModelDeps, 't
  * empty or missing ones are computed from the step and its tool.
  */
 export function prepareWorkflowForExport(definition: WorkflowDefinition, deps: WorkflowExportDeps): WorkflowDefinition {
-  return mapWorkflowSteps(definition, (step) => {
-    if (step.subworkflow) return step;
+  const withComments = (one: WorkflowDefinition) => ({ ...one, comments: renumberFramedFirstComment(one.comments) });
+  return mapWorkflowSteps(withComments(orderSubworkflowsAsGalaxy(definition)), (step) => {
+    if (step.subworkflow) return { ...step, subworkflow: withComments(step.subworkflow) };
     const { tool, change } = resolveStepTool(step, deps);
     const given = (list: JsonValue | undefined) => (Array.isArray(list) && list.length > 0 ? list : undefined);
-    const inputs = given(step.rest.inputs) ?? getRuntimeInputs(step, tool?.name ?? step.tool?.id ?? '');
+    const state = tool && !change ? buildExportedToolState(tool.inputs, step) : step.state;
+    const inputs = given(step.rest.inputs) ?? getRuntimeInputs({ ...step, state }, tool?.name ?? step.tool?.id ?? '');
     const outputs =
       given(step.rest.outputs) ?? (tool?.outputs ?? []).map(({ name, format }) => ({ name, type: format }));
     const rest: JsonObject = { ...step.rest, inputs, outputs };
@@ -33,9 +38,14 @@ export function prepareWorkflowForExport(definition: WorkflowDefinition, deps: W
     // As in Galaxy, the UUID of a user's own tool stays in the account, and an import makes a copy from the definition.
     if (representation && step.tool && deps.toolbox.tool(step.tool.uuid ?? '') === undefined) {
       const { id = step.tool.id } = representation;
-      return { ...step, tool: { id: String(id), version: step.tool.version }, rest: { ...rest, tool_uuid: null } };
+      return {
+        ...step,
+        state,
+        tool: { id: String(id), version: step.tool.version },
+        rest: { ...rest, tool_uuid: null },
+      };
     }
-    return { ...step, rest };
+    return { ...step, state, rest };
   });
 }
 

@@ -1,6 +1,8 @@
 /** Serialises an invocation in Galaxy's archive format: its steps with their jobs, inputs and outputs. No I/O. */
 import type { JsonObject } from '../../../protocol/account/entry.js';
+import type { InvocationInput } from '../../../protocol/account/records.js';
 import { isInputStepType } from '../check.js';
+import type { ReorderedWorkflow } from '../order.js';
 import {
   deriveInvocationStepId,
   flattenInvocations,
@@ -8,34 +10,50 @@ import {
   getProducedOutputs,
   getStepProgress,
   getSubworkflowInvocation,
+  OMITTED_WORKFLOW_INPUT,
   type ResolvedWorkflowInvocation,
+  resolveStepOutput,
 } from './progress.js';
 
-/**
- * Serialises an invocation for an archive. `workflow` is the workflow's file name without extension; `has` returns
- * whether an item is in the archive.
- */
-export function toModelStoreInvocation(
-  invocation: ResolvedWorkflowInvocation,
-  workflow: string,
-  has: (id: string) => boolean,
-): JsonObject {
+export interface ArchivedRun {
+  invocation: ResolvedWorkflowInvocation;
+  /** The workflow as the archive has it. */
+  order: ReorderedWorkflow;
+  /** The name of the workflow's file, without the extension. */
+  workflow: string;
+}
+
+/** Whether a dataset, collection or job is in the archive. Galaxy fails at a link to anything else. */
+type IsArchived = (id: string) => boolean;
+
+/** An input or output, with the fields that say which one it is. */
+type PlacedValue = [place: JsonObject, value: InvocationInput];
+
+export function toModelStoreInvocation(run: ArchivedRun, has: IsArchived): JsonObject {
+  const { invocation, order, workflow } = run;
   const { record, definition } = invocation;
   const { ended } = record;
   const times = { create_time: runTime(record.createdAt), update_time: runTime(ended?.endedAt ?? record.createdAt) };
-  const given = definition.steps.flatMap(({ type, label }, index) => {
-    const value = record.inputs[index];
-    return isInputStepType(type) && value ? [{ value, place: { order_index: index, name: label ?? null } }] : [];
+  const inputs = definition.steps.flatMap(({ type, label }, index): PlacedValue[] => {
+    const place = { order_index: order.indexOf(index), name: label ?? null };
+    return isInputStepType(type) ? placeOutput(place, invocation, index, 'output') : [];
   });
-  const inputsOfKind = (kind: 'dataset' | 'collection') =>
-    given.flatMap(({ value, place }) => (value.kind === kind ? [{ id: value.id, place }] : []));
+  const outputs = definition.steps.flatMap((step, index) =>
+    step.outputs.flatMap(({ output, label = null, uuid }, number) => {
+      const order_index = order.indexOf(index);
+      const output_name = order.definition.steps[order_index]?.outputs[number]?.output ?? output;
+      const workflow_output = { model_class: 'WorkflowOutput', output_name, label, uuid };
+      return placeOutput({ order_index, workflow_output }, invocation, index, output);
+    }),
+  );
+  const indices = [...definition.steps.keys()].sort((a, b) => order.indexOf(a) - order.indexOf(b));
   return {
     model_class: 'WorkflowInvocation',
     encoded_id: record.id,
     state: ended?.state ?? 'ready',
     ...times,
     workflow,
-    steps: definition.steps.flatMap((_, index) => serializeStep(invocation, index, workflow, has, times) ?? []),
+    steps: indices.flatMap((index) => serializeStep(run, index, has, times) ?? []),
     input_parameters: Object.entries(record.replacements ?? {}).map(([name, value]) => ({
       model_class: 'WorkflowRequestInputParameter',
       name,
@@ -43,54 +61,79 @@ export function toModelStoreInvocation(
       type: 'replacements',
     })),
     step_states: [],
-    input_step_parameters: given.flatMap(({ value, place }) =>
-      value.kind === 'value' ? [{ ...place, parameter_value: value.value }] : [],
-    ),
-    input_datasets: inputsOfKind('dataset').map(({ id, place }) => ({ ...place, dataset: linkTo(id, has) })),
-    input_dataset_collections: inputsOfKind('collection').map(({ id, place }) => ({
-      ...place,
-      dataset_collection: linkTo(id, has),
-    })),
-    output_dataset_collections: [],
-    output_datasets: [],
-    output_values: [],
+    input_step_parameters: listValues(inputs, 'parameter_value'),
+    input_datasets: listLinks(inputs, 'dataset', has),
+    input_dataset_collections: listLinks(inputs, 'collection', has),
+    output_dataset_collections: listLinks(outputs, 'collection', has),
+    output_datasets: listLinks(outputs, 'dataset', has),
+    output_values: listValues(outputs, 'value'),
+    subworkflow_invocations: indices.flatMap((index) => {
+      const id = getSubworkflowInvocation(invocation, index)?.record.id;
+      const link = id && { model_class: 'WorkflowInvocation', encoded_id: id };
+      return link ? [{ order_index: order.indexOf(index), subworkflow_invocation: link }] : [];
+    }),
   };
 }
 
-function serializeStep(
-  invocation: ResolvedWorkflowInvocation,
-  index: number,
-  workflow: string,
-  has: (id: string) => boolean,
-  times: JsonObject,
-): JsonObject | undefined {
+function serializeStep(run: ArchivedRun, index: number, has: IsArchived, times: JsonObject): JsonObject | undefined {
+  const { invocation, order } = run;
   const { record } = invocation;
-  const produced = getProducedOutputs(invocation, index);
-  const inner = getSubworkflowInvocation(invocation, index);
-  const type = invocation.definition.steps[index]?.type;
-  if ((type === 'tool' || type === 'pick_value') && produced === undefined) return undefined;
-  const outputs = [...(produced ?? [])].flatMap(([name, value]) =>
-    value.kind !== 'value' && has(value.id) ? [{ name, ...value }] : [],
-  );
+  const outputs = listStepOutputs(run, index);
+  if (outputs === undefined) return undefined;
   const [job] = getExistingStepJobs(invocation, index);
   const isImplicit = getStepProgress(record, index)?.implicit !== undefined;
   return {
     model_class: 'WorkflowInvocationStep',
     encoded_id: deriveInvocationStepId(record.id, index),
     ...times,
-    order_index: index,
+    order_index: order.indexOf(index),
     action: record.reviews[index] ?? null,
     state: 'scheduled',
     ...(isImplicit ? { implicit_collection_jobs: { encoded_id: deriveInvocationStepId(record.id, index) } } : {}),
-    ...(!isImplicit && job !== undefined ? { job: { model_class: 'Job', encoded_id: job } } : {}),
-    outputs: outputs.flatMap(({ kind, name, id }) =>
-      kind === 'dataset' ? [{ output_name: name, dataset: linkTo(id, has) }] : [],
-    ),
-    output_collections: outputs.flatMap(({ kind, name, id }) =>
-      kind === 'collection' ? [{ output_name: name, dataset_collection: linkTo(id, has) }] : [],
-    ),
-    ...(inner ? { subworkflow_invocation: toModelStoreInvocation(inner, workflow, has) } : {}),
+    ...(!isImplicit && job !== undefined && has(job) ? { job: { model_class: 'Job', encoded_id: job } } : {}),
+    outputs: listLinks(outputs, 'dataset', has),
+    output_collections: listLinks(outputs, 'collection', has),
   };
+}
+
+/** Returns what a step has produced or passed on, or undefined if the run has not reached it. */
+function listStepOutputs({ invocation, order }: ArchivedRun, index: number): PlacedValue[] | undefined {
+  const { type, subworkflow } = invocation.definition.steps[index] ?? {};
+  if (type === 'tool' || type === 'pick_value') {
+    const produced = getProducedOutputs(invocation, index);
+    return produced && Array.from(produced, ([name, value]) => [{ output_name: name }, value]);
+  }
+  if (subworkflow === undefined) return placeOutput({ output_name: 'output' }, invocation, index, 'output');
+  if (getSubworkflowInvocation(invocation, index) === undefined) return undefined;
+  const within = order.inner.get(index) as ReorderedWorkflow;
+  return subworkflow.steps.flatMap(({ outputs }, step) =>
+    outputs.flatMap(({ label, output }, number) => {
+      const moved = within.indexOf(step);
+      const name = label ?? `${moved}:${within.definition.steps[moved]?.outputs[number]?.output}`;
+      return placeOutput({ output_name: name }, invocation, index, label ?? `${step}:${output}`);
+    }),
+  );
+}
+
+function placeOutput(
+  place: JsonObject,
+  invocation: ResolvedWorkflowInvocation,
+  step: number,
+  output: string,
+): PlacedValue[] {
+  const found = resolveStepOutput(invocation, step, output);
+  return found.is === 'known' && found.value !== OMITTED_WORKFLOW_INPUT ? [[place, found.value]] : [];
+}
+
+function listLinks(values: readonly PlacedValue[], kind: 'dataset' | 'collection', has: IsArchived): JsonObject[] {
+  const field = kind === 'dataset' ? 'dataset' : 'dataset_collection';
+  return values.flatMap(([place, value]) =>
+    value.kind === kind && has(value.id) ? [{ ...place, [field]: { encoded_id: value.id } }] : [],
+  );
+}
+
+function listValues(values: readonly PlacedValue[], field: string): JsonObject[] {
+  return values.flatMap(([place, value]) => (value.kind === 'value' ? [{ ...place, [field]: value.value }] : []));
 }
 
 /** Serialises the job list of each mapped step as an `ImplicitCollectionJobs` record, including in subworkflows. */
@@ -109,10 +152,6 @@ export function toModelStoreImplicitJobs(invocation: ResolvedWorkflowInvocation)
           ],
     ),
   );
-}
-
-function linkTo(id: string, has: (id: string) => boolean): JsonObject | null {
-  return has(id) ? { encoded_id: id } : null;
 }
 
 function runTime(milliseconds: number): string {

@@ -5,12 +5,15 @@ import type { ArchiveExportOptions, ExportArchiveFile, InvocationExportData } fr
 import { isInputStepType } from '../check.js';
 import { toFormat2Yaml } from '../format2-write.js';
 import { serializeGaWorkflow } from '../ga.js';
+import { orderAsGalaxy } from '../galaxy-order.js';
 import { findUnreadableOriginal } from '../unsupported.js';
-import { toModelStoreImplicitJobs, toModelStoreInvocation } from './archive-records.js';
+import { markOwnOrder } from './archive-order.js';
+import { type ArchivedRun, toModelStoreImplicitJobs, toModelStoreInvocation } from './archive-records.js';
 import {
   flattenInvocations,
   getAllInvocationJobs,
   getProducedOutputs,
+  getSubworkflowInvocation,
   type ResolvedWorkflowInvocation,
   resolveStepOutput,
 } from './progress.js';
@@ -52,33 +55,45 @@ export function isIncludedInExport(
 }
 
 /**
- * Returns the workflow as archive members: a .ga file, and the Format 2 file that Galaxy needs to import the
- * invocation. The original of an unreadable workflow is a third file, because as the first it would make the import of
- * the whole archive fail.
+ * Returns the workflows of the invocation and its inner runs as archive members, each as a .ga file and as the Format 2
+ * file that Galaxy imports. The original of an unreadable workflow is a further file, because as the first it would make
+ * the import of the whole archive fail.
  */
-export function buildWorkflowArchiveMembers({
-  definition,
-}: ResolvedWorkflowInvocation): [ga: ExportArchiveFile, format2: ExportArchiveFile, ...original: ExportArchiveFile[]] {
-  const member = (ending: string, written: string): ExportArchiveFile => {
+export function buildWorkflowArchiveMembers(
+  invocation: ResolvedWorkflowInvocation,
+): [ga: ExportArchiveFile, ...others: ExportArchiveFile[]] {
+  const member = (name: string, written: string): ExportArchiveFile => {
     const text = Buffer.from(written);
-    return { path: `workflows/${workflowKey(definition)}.${ending}`, size: text.length, text };
+    return { path: `workflows/${name}`, size: text.length, text };
   };
-  const original = findUnreadableOriginal(definition);
-  return [
-    member('ga', JSON.stringify(serializeGaWorkflow(definition), null, 2)),
-    member('gxwf.yml', toFormat2Yaml(definition)),
-    ...(original ? [member('original.ga', JSON.stringify(original, null, 2))] : []),
-  ];
-}
-
-function workflowKey({ name }: ResolvedWorkflowInvocation['definition']): string {
-  return sanitizePathSegment(name).slice(0, 100);
+  const [main, ...others] = listArchivedRuns(invocation).flatMap(({ workflow, order }) => {
+    const original = findUnreadableOriginal(order.definition);
+    return [
+      member(`${workflow}.ga`, JSON.stringify(serializeGaWorkflow(markOwnOrder(order)), null, 2)),
+      member(`${workflow}.gxwf.yml`, toFormat2Yaml(order.definition)),
+      ...(original ? [member(`${workflow}.original.ga`, JSON.stringify(original, null, 2))] : []),
+    ];
+  });
+  return [main as ExportArchiveFile, ...others];
 }
 
 export function buildInvocationExportData(invocation: ResolvedWorkflowInvocation): InvocationExportData {
   return {
     jobs: getAllInvocationJobs(invocation).flatMap((id) => invocation.view.get('job', id) ?? []),
     implicit: toModelStoreImplicitJobs(invocation),
-    invocation: (has) => toModelStoreInvocation(invocation, workflowKey(invocation.definition), has),
+    invocations: (has) => listArchivedRuns(invocation).map((run) => toModelStoreInvocation(run, has)),
   };
+}
+
+/** Lists an invocation, followed by those of its subworkflows. */
+function listArchivedRuns(
+  invocation: ResolvedWorkflowInvocation,
+  order = orderAsGalaxy(invocation.definition),
+  workflow = sanitizePathSegment(invocation.definition.name).slice(0, 100),
+): ArchivedRun[] {
+  const inner = [...order.inner].flatMap(([step, within]) => {
+    const run = getSubworkflowInvocation(invocation, step);
+    return run ? listArchivedRuns(run, within, `${workflow}.${order.indexOf(step) + 1}`) : [];
+  });
+  return [{ invocation, order, workflow }, ...inner];
 }

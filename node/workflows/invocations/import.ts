@@ -13,8 +13,11 @@ import {
   parseTimeOrDefault,
 } from '../../data/model-store/import.js';
 import { createInvalidModelStoreError, type ParsedModelStore } from '../../data/model-store/read.js';
+import { isInputStepType } from '../check.js';
 import type { WorkflowDefinition } from '../definition.js';
+import type { ReorderedWorkflow, StepRenumbering } from '../order.js';
 import { createWorkflowSizeBudget, readWorkflow } from '../read.js';
+import { restoreOwnOrder } from './archive-order.js';
 import { deriveImplicitCollectionId, deriveStepJobId, deriveSubInvocationId } from './progress.js';
 
 /** A stored workflow version, with the drafts that create it if it does not exist yet. */
@@ -35,7 +38,8 @@ interface Run {
 }
 
 /**
- * Builds the log entries that import a model store's invocations, with their workflows, jobs and data.
+ * Builds the log entries that import a model store's invocations, with their workflows, jobs and data. Each
+ * invocation's id is followed by those of its subworkflows.
  * @throws `histories/bad-archive`, and the errors of `readWorkflow`
  */
 export function buildInvocationImportDrafts(
@@ -49,23 +53,32 @@ export function buildInvocationImportDrafts(
   const collections = new Set(store.collections.map((one) => String(one.encoded_id)));
   const implicit = new Map(store.implicit.map((one) => [String(one.encoded_id), one.jobs ?? []]));
   const runs: Run[] = [];
-  const plan = (run: Omit<Run, 'steps' | 'picks'>, definition: WorkflowDefinition) => {
-    const { id, attributes, stored } = run;
+  const byKey = new Map(store.invocations.map((one) => [String(one.encoded_id), one]));
+  const planned = new Set<ModelStoreInvocationWithSteps>();
+  const plan = (run: Omit<Run, 'steps' | 'picks'>, definition: WorkflowDefinition, order: ReorderedWorkflow) => {
+    const { id, stored } = run;
+    planned.add(run.attributes);
+    const attributes = addPassedInputs(renumberSteps(run.attributes, order.indexOf), definition);
     const steps: Run['steps'] = {};
     const picks = (attributes.steps ?? []).filter((one) => definition.steps[one.order_index]?.type === 'pick_value');
-    runs.push({ ...run, steps, picks });
+    runs.push({ ...run, attributes, steps, picks });
+    for (const [archivedIndex, inner] of listInnerRuns(run.attributes, byKey)) {
+      const index = order.indexOf(archivedIndex);
+      const [workflow, within] = [definition.steps[index]?.subworkflow, order.inner.get(archivedIndex)];
+      if (workflow === undefined || within === undefined || planned.has(inner)) continue;
+      const parent = { invocation: id, step: index };
+      plan({ id: deriveSubInvocationId(id, index), attributes: inner, stored, parent }, workflow, within);
+    }
     for (const one of attributes.steps ?? []) {
       const index = one.order_index;
       const step = definition.steps[index];
-      if (step?.subworkflow && one.subworkflow_invocation) {
-        const inner = { id: deriveSubInvocationId(id, index), attributes: one.subworkflow_invocation, stored };
-        plan({ ...inner, parent: { invocation: id, step: index } }, step.subworkflow);
-      }
       if (step?.type !== 'tool') continue;
       const over = one.implicit_collection_jobs;
       const jobKeys = over ? (implicit.get(String(over.encoded_id)) ?? []) : [one.job?.encoded_id];
       const known = jobKeys.map(String).filter((job) => jobs.has(job) && !decided.jobs.has(job));
       for (const [number, job] of known.entries()) decided.jobs.set(job, deriveStepJobId(id, index, number));
+      // A step whose job is not in the archive has still run.
+      if (!over && known.length === 0) steps[index] = { jobs: 0 };
       if (!over) continue;
       const implicitOutputs = (one.output_collections ?? []).flatMap(
         ({ output_name: name, dataset_collection: list }) => {
@@ -80,7 +93,7 @@ export function buildInvocationImportDrafts(
   };
   const before: DraftLogEntry[] = [];
   const budget = createWorkflowSizeBudget();
-  const workflows = new Map<string, { definition: WorkflowDefinition; stored: WorkflowVersionRefWithDrafts }>();
+  const workflows = new Map<string, { order: ReorderedWorkflow; stored: WorkflowVersionRefWithDrafts }>();
   // Cache workflows by name, so that several invocations share one even if this import creates it.
   const workflowOf = (name: string) => {
     const known = workflows.get(name);
@@ -88,23 +101,79 @@ export function buildInvocationImportDrafts(
     const text = store.workflows.get(`${name}.ga`) ?? store.workflows.get(`${name}.gxwf.yml`);
     if (text === undefined)
       throw createInvalidModelStoreError(`it does not contain the workflow "${name.slice(0, 100)}"`);
-    const definition = readWorkflow(text, undefined, budget);
-    const found = { definition, stored: keep(definition) };
+    const order = restoreOwnOrder(readWorkflow(text, undefined, budget));
+    const found = { order, stored: keep(order.definition) };
     workflows.set(name, found);
     before.push(...found.stored.drafts);
     return found;
   };
-  const invocations = store.invocations.map((attributes) => {
-    const { definition, stored } = workflowOf(attributes.workflow);
-    const id = target.nextId();
-    plan({ id, attributes, stored }, definition);
-    return id;
-  });
+  const linked = new Set(store.invocations.flatMap((one) => [...listInnerRuns(one, byKey).values()]));
+  // An inner run that fits no step of its parent is imported on its own.
+  for (const attributes of store.invocations.toSorted((a, b) => Number(linked.has(a)) - Number(linked.has(b)))) {
+    if (planned.has(attributes)) continue;
+    const { order, stored } = workflowOf(attributes.workflow);
+    plan({ id: target.nextId(), attributes, stored }, order.definition, order);
+  }
   const items = buildItemImportDrafts(store, { ...target, decided });
   const drafts = runs.flatMap((run) => draftsOf(run, target, items.ids));
   // Invocation entries come last, so that a node with only part of the log never sees an invocation without its
   // results.
-  return { drafts: [...before, ...items.drafts, ...drafts], invocations };
+  return { drafts: [...before, ...items.drafts, ...drafts], invocations: runs.map(({ id }) => id) };
+}
+
+/** Returns the runs of an invocation's subworkflow steps, by the steps' numbers in the archive. */
+function listInnerRuns(
+  { steps, subworkflow_invocations: links }: ModelStoreInvocationWithSteps,
+  byKey: ReadonlyMap<string, ModelStoreInvocationWithSteps>,
+): Map<number, ModelStoreInvocationWithSteps> {
+  const runs = new Map<number, ModelStoreInvocationWithSteps>();
+  for (const { order_index: index, subworkflow_invocation: nested } of steps ?? []) if (nested) runs.set(index, nested);
+  for (const { order_index: index, subworkflow_invocation: link } of links ?? []) {
+    const found = link?.encoded_id == null ? undefined : byKey.get(String(link.encoded_id));
+    if (found) runs.set(index, found);
+  }
+  return runs;
+}
+
+function renumberSteps(run: ModelStoreInvocationWithSteps, indexOf: StepRenumbering): ModelStoreInvocationWithSteps {
+  const renumber = <T extends { order_index: number }>(list: T[] | null | undefined) =>
+    list?.map((one) => ({ ...one, order_index: indexOf(one.order_index) }));
+  return {
+    ...run,
+    steps: renumber(run.steps),
+    input_step_parameters: renumber(run.input_step_parameters),
+    input_datasets: renumber(run.input_datasets),
+    input_dataset_collections: renumber(run.input_dataset_collections),
+    output_values: renumber(run.output_values),
+  };
+}
+
+/** Galaxy does not list every input, such as a default. Adds those that their steps show as outputs. */
+function addPassedInputs(
+  run: ModelStoreInvocationWithSteps,
+  { steps }: WorkflowDefinition,
+): ModelStoreInvocationWithSteps {
+  const isInput = ({ order_index: index }: { order_index: number }) => isInputStepType(steps[index]?.type ?? 'tool');
+  const passed = (run.steps ?? []).filter(isInput);
+  const values = (run.output_values ?? []).filter(isInput);
+  return {
+    ...run,
+    input_step_parameters: [
+      ...values.map(({ order_index, value }) => ({ order_index, parameter_value: value })),
+      ...(run.input_step_parameters ?? []),
+    ],
+    input_datasets: [
+      ...passed.flatMap(({ order_index, outputs }) => outputs?.map(({ dataset }) => ({ order_index, dataset })) ?? []),
+      ...(run.input_datasets ?? []),
+    ],
+    input_dataset_collections: [
+      ...passed.flatMap(
+        ({ order_index, output_collections: lists }) =>
+          lists?.map(({ dataset_collection }) => ({ order_index, dataset_collection })) ?? [],
+      ),
+      ...(run.input_dataset_collections ?? []),
+    ],
+  };
 }
 
 function draftsOf(

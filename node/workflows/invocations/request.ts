@@ -3,6 +3,7 @@
  * step index, and one run for each value of a batch. No I/O.
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import { toVersion4Uuid } from '../../formats/uuid.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { assertCompiledRegexSizeWithinLimit } from '../../toolbox/parameters/pattern-limit.js';
 import { createToolRequestInterpreterBudget } from '../../toolbox/parameters/scope.js';
@@ -42,7 +43,12 @@ export function expandInvocationRequest(
   request: InvocationRequest,
 ): NormalizedInvocationRequest[] {
   if (definition.steps.length === 0) throw cannotRun('it does not have any steps');
-  const parameters = parametersByStep(definition, request.parameters ?? {}, request.isNormalized ?? false);
+  const withCurrentUuids = createStepUuidUpdater(definition);
+  const parameters = parametersByStep(
+    definition,
+    withCurrentUuids(request.parameters ?? {}),
+    request.isNormalized ?? false,
+  );
   assertCompiledRegexSizeWithinLimit(
     definition.steps.map((step) => getInputConstraints(step).validators ?? []),
     'The workflow',
@@ -53,27 +59,37 @@ export function expandInvocationRequest(
       ? createWorkflowInputValidator(getInputConstraints(step), nameOf(index, step), effort)
       : undefined,
   );
-  return expandBatches(request.inputs ?? {}, parameters).map(({ inputs: given, parameters: params, chosen }) => {
-    const inputs = inputsByStep(definition, given, request.inputsBy || DEFAULT_INPUTS_BY);
-    for (const [index, step] of definition.steps.entries()) {
-      if (!isInputStepType(step.type)) continue;
-      // The run form sends a workflow's inputs as parameters of their input steps.
-      const own = params[index];
-      if (own !== undefined && inputs[index] === undefined) inputs[index] = inputAmong(own, index, step);
-      delete params[index];
-      const value = step.type === 'parameter_input' ? unwrapParameterValue(inputs[index]) : inputs[index];
-      const check = checkers[index];
-      if (value === undefined || value === null) {
-        const { optional, default: fallback } = getInputConstraints(step);
-        if (fallback === undefined && !optional) {
-          throw cannotRun(`the input ${nameOf(index, step)} is not optional and no input provided`);
-        }
-        if (value === undefined) delete inputs[index];
-        else inputs[index] = value;
-      } else if (check) inputs[index] = check(value);
-    }
-    return { inputs, parameters: params, chosen };
-  });
+  return expandBatches(withCurrentUuids(request.inputs ?? {}), parameters).map(
+    ({ inputs: given, parameters: params, chosen }) => {
+      const inputs = inputsByStep(definition, given, request.inputsBy || DEFAULT_INPUTS_BY);
+      for (const [index, step] of definition.steps.entries()) {
+        if (!isInputStepType(step.type)) continue;
+        // The run form sends a workflow's inputs as parameters of their input steps.
+        const own = params[index];
+        if (own !== undefined && inputs[index] === undefined) inputs[index] = inputAmong(own, index, step);
+        delete params[index];
+        const value = step.type === 'parameter_input' ? unwrapParameterValue(inputs[index]) : inputs[index];
+        const check = checkers[index];
+        if (value === undefined || value === null) {
+          const { optional, default: fallback } = getInputConstraints(step);
+          if (fallback === undefined && !optional) {
+            throw cannotRun(`the input ${nameOf(index, step)} is not optional and no input provided`);
+          }
+          if (value === undefined) delete inputs[index];
+          else inputs[index] = value;
+        } else if (check) inputs[index] = check(value);
+      }
+      return { inputs, parameters: params, chosen };
+    },
+  );
+}
+
+/** Returns a function that replaces the keys which name a step by its UUID in another version, as up to 0.6.0. */
+function createStepUuidUpdater({ steps }: WorkflowDefinition): (given: JsonObject) => JsonObject {
+  const uuids = new Set(steps.map(({ uuid }) => uuid));
+  const names = new Set(steps.flatMap(({ uuid, label, tool }, index) => [uuid, label, tool?.id, String(index)]));
+  const update = (key: string) => (!names.has(key) && uuids.has(toVersion4Uuid(key)) ? toVersion4Uuid(key) : key);
+  return (given) => Object.fromEntries(Object.entries(given).map(([key, value]) => [update(key), value]));
 }
 
 /** Accepts an entry of `input_step_parameters`, as older BioBlend reruns send, and a batch that is switched off. */

@@ -69,7 +69,11 @@ export async function playTrips(servers: TripServers, seed: number, start: 'node
   ];
   for (const format of ['ga', 'format2'] as const) {
     await check(`the workflow as ${format}`, async () => {
-      const { there, back, problems } = await travel(
+      const {
+        there,
+        back,
+        problems: all,
+      } = await travel(
         workflow,
         async (from, to, id) => to.importWorkflow(await from.exportWorkflow(id, format)),
         async (server, id) => {
@@ -80,6 +84,10 @@ export async function playTrips(servers: TripServers, seed: number, start: 'node
           return { ...describeWorkflow(file), ...(format === 'ga' && { uuids: listUuids(file) }) };
         },
       );
+      // Galaxy's Format 2 download names the comments in a frame by their ids, but lists them in another order.
+      const isMixedUp = (problem: string) =>
+        !problem.startsWith('at Galaxy') && problem.includes('> frame > comments >');
+      const problems = format === 'ga' ? all : all.filter((problem) => !isMixedUp(problem));
       if (format !== runFormat || problems.length > 0) return problems;
       const readResults = (server: Server, id: string) => new DataReader(server, true).readResults(id);
       const expected = await readResults(home, original.invocation);

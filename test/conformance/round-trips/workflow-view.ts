@@ -115,7 +115,7 @@ export function describeWorkflow(file: GaFile): object {
 export function listUuids({ uuid, steps }: GaFile): object {
   const inner = Object.values(steps).map((step) => [
     step.annotation,
-    [step.uuid, step.subworkflow && listUuids(step.subworkflow)],
+    [step.uuid, step.subworkflow ? listUuids(step.subworkflow) : null],
   ]);
   return { uuid, ...Object.fromEntries(inner) };
 }

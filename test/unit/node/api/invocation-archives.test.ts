@@ -235,7 +235,10 @@ it('imports an invocation with its workflow, jobs and outputs without rerunning 
   const history = (await emil.post('/api/histories', { name: 'where it comes to' })).body.id;
   const store = { store_content_uri: `base64://${bytes.toString('base64')}`, history_id: history };
   const created = await emil.post('/api/invocations/from_store', { ...store, step_details: true });
-  expect(created, created.text).toMatchObject({ status: 200, body: [{ state: 'completed', history_id: history }] });
+  expect(created, created.text).toMatchObject({
+    status: 200,
+    body: Array(2).fill({ state: 'completed', history_id: history }),
+  });
   const { id } = created.body[0];
   type InvocationDetails = {
     steps: { outputs: object; jobs: { state: string }[] }[];

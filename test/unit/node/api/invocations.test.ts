@@ -21,20 +21,23 @@ let anna: TestUser;
 let history: string;
 let dataset: string;
 
+const INPUT_UUID = '0c9e4ea8-7b0a-4d4e-9f1f-5f7f0a9f0001';
+const LAST_STEP_UUID = '0c9e4ea8-7b0a-4d4e-9f1f-5f7f0a9f0002';
+
 const cat = (from: number, output: string, more = {}) => buildToolStep('cat1', { input1: [from, output] }, more);
 const chain = buildTestWorkflow(
-  buildWorkflowStep('data_input', { label: 'lines', uuid: 'u-0' }),
-  cat(0, 'output', { uuid: 'u-1', tool: { id: 'cat1', version: '1.0.0' } }),
+  buildWorkflowStep('data_input', { label: 'lines' }),
+  cat(0, 'output', { tool: { id: 'cat1', version: '1.0.0' } }),
   cat(1, 'out_file1', {
-    uuid: 'u-2',
+    uuid: LAST_STEP_UUID,
     tool: { id: 'cat1', version: '1.0.0' },
     outputs: [{ output: 'out_file1', label: 'twice', uuid: 'o-1' }],
   }),
 );
 const paused = buildTestWorkflow(
-  buildWorkflowStep('data_input', { uuid: 'p-0' }),
-  buildWorkflowStep('pause', { uuid: 'p-1', connections: buildStepConnections({ input: [0, 'output'] }) }),
-  cat(1, 'output', { uuid: 'p-2', tool: { id: 'cat1', version: '1.0.0' } }),
+  buildWorkflowStep('data_input', { uuid: INPUT_UUID }),
+  buildWorkflowStep('pause', { connections: buildStepConnections({ input: [0, 'output'] }) }),
+  cat(1, 'output', { tool: { id: 'cat1', version: '1.0.0' } }),
 );
 
 beforeAll(async () => {
@@ -84,7 +87,7 @@ it('runs a workflow, and shows its steps, jobs, inputs and outputs', async () =>
     steps: [
       { order_index: 0, outputs: { output: { id: dataset } }, job_id: null },
       { order_index: 1, state: 'scheduled', jobs: [{ tool_id: 'cat1' }] },
-      { order_index: 2, workflow_step_uuid: 'u-2', outputs: { out_file1: { src } } },
+      { order_index: 2, workflow_step_uuid: LAST_STEP_UUID, outputs: { out_file1: { src } } },
     ],
   });
   const { steps } = shown;
@@ -177,7 +180,7 @@ it('cancels an invocation and its jobs idempotently', async () => {
 
 it('waits at a pause step until the owner continues', async () => {
   const id = await saveWorkflow(anna, paused);
-  const sent = { history_id: history, ds_map: { 'p-0': { src, id: dataset } } };
+  const sent = { history_id: history, ds_map: { [INPUT_UUID]: { src, id: dataset } } };
   const { body } = await anna.post(`/api/workflows/${id}/invocations`, sent);
   await waitForState(body.id, 'ready');
   const path = `/api/workflows/${id}/invocations/${body.id}`;
@@ -188,8 +191,8 @@ it('waits at a pause step until the owner continues', async () => {
 });
 
 it('uses another version of a tool that is referenced by a short id', async () => {
-  const old = cat(0, 'output', { tool: { id: 'cat1', version: '0.9' }, uuid: 'v-1' });
-  const id = await saveWorkflow(anna, buildTestWorkflow(buildWorkflowStep('data_input', { uuid: 'v-0' }), old));
+  const old = cat(0, 'output', { tool: { id: 'cat1', version: '0.9' } });
+  const id = await saveWorkflow(anna, buildTestWorkflow(buildWorkflowStep('data_input'), old));
   const sent = { history_id: history, inputs: { 0: { src, id: dataset } } };
   const { body, status } = await anna.post(`/api/workflows/${id}/invocations`, sent);
   expect([status, body]).toMatchObject([200, { state: 'new' }]);
@@ -202,8 +205,8 @@ it('a subworkflow invocation identifies its workflow', async () => {
   const id = await saveWorkflow(
     anna,
     buildTestWorkflow(
-      buildWorkflowStep('data_input', { uuid: 's-0' }),
-      buildWorkflowStep('subworkflow', { uuid: 's-1', subworkflow, connections: [connection] }),
+      buildWorkflowStep('data_input'),
+      buildWorkflowStep('subworkflow', { subworkflow, connections: [connection] }),
     ),
   );
   const sent = { history_id: history, inputs: { 0: { src, id: dataset } } };
@@ -220,8 +223,8 @@ it('is completed once each job has ended or is paused, also those of a subworkfl
   const id = await saveWorkflow(
     anna,
     buildTestWorkflow(
-      buildWorkflowStep('data_input', { uuid: 'c-0' }),
-      buildWorkflowStep('subworkflow', { uuid: 'c-1', subworkflow: chain, connections }),
+      buildWorkflowStep('data_input'),
+      buildWorkflowStep('subworkflow', { subworkflow: chain, connections }),
     ),
   );
   const { body } = await anna.post(`/api/workflows/${id}/invocations`, { inputs: { 0: { src, id: dataset } } });
@@ -286,11 +289,11 @@ it('rejects an invalid request with the reason and changes nothing', async () =>
   expect([status, body.err_msg]).toEqual([404, expect.stringContaining('dataset for the input lines')]);
   const listed = await saveWorkflow(
     anna,
-    buildTestWorkflow(buildWorkflowStep('data_collection_input', { label: 'all', uuid: 'l-0' })),
+    buildTestWorkflow(buildWorkflowStep('data_collection_input', { label: 'all' })),
   );
   const single = await anna.post(`/api/workflows/${listed}/invocations`, { inputs: { 0: input } });
   expect(single.body.err_msg).toContain('The input all requires a collection, but a dataset was given');
-  const missing = await saveWorkflow(anna, buildTestWorkflow(buildToolStep('nowhere', {}, { uuid: 'x' })));
+  const missing = await saveWorkflow(anna, buildTestWorkflow(buildToolStep('nowhere', {})));
   expect((await anna.post(`/api/workflows/${missing}/invocations`, {})).body.err_msg).toContain('nowhere (version 1)');
   expect((await anna.get('/api/histories')).body.length).toBe(before);
 });

@@ -23,7 +23,7 @@ afterAll(removeCollectionTools);
 const intersect = (state: JsonObject = {}, input = 'inputA') =>
   buildTestWorkflow(
     buildWorkflowStep('data_input'),
-    buildToolStep(INTERSECT, { [input]: [0, 'output'] }, { state, uuid: 'intersect' }),
+    buildToolStep(INTERSECT, { [input]: [0, 'output'] }, { state, uuid: '0c9e4ea8-7b0a-4d4e-9f1f-5f7f0a9f0001' }),
   );
 
 function stored(by: '0.2.0' | 'this version', definition: WorkflowDefinition, previous?: WorkflowDefinition) {
