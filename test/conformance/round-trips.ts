@@ -3,7 +3,7 @@
  * the other and back. See docs/develop/testing.md. `--count=FILE` writes the counts to a file for test/run.ts.
  */
 import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { takeOwnPort } from '../support/own-port.js';
@@ -27,7 +27,7 @@ async function main(): Promise<number> {
     options: { seeds: { type: 'string', default: process.env.GALAXY_TEST_TRIPS ?? '1-10' }, count: { type: 'string' } },
   });
   const [first = Number.NaN, last = first] = values.seeds.split('-').map(Number);
-  const environment = process.env.GALAXY_TEST_GALAXY;
+  const environment = process.env.GALAXY_TEST_GALAXY && resolve(process.env.GALAXY_TEST_GALAXY);
   if (!(first <= last) || (!environment && values.count === undefined)) {
     print(USAGE);
     return 2;
