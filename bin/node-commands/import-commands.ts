@@ -25,6 +25,7 @@ import { NODE_CONFIG_SPEC } from './node-source.js';
 interface ImportFlags extends CommonCliFlags {
   dryRun?: boolean;
   finish?: boolean;
+  missed?: boolean;
   acceptDifferences?: boolean;
   accept?: Record<string, number>;
   rehearsal?: boolean;
@@ -37,6 +38,7 @@ interface ImportFlags extends CommonCliFlags {
   followLinks: string[];
   keepLinked: string[];
   root?: string;
+  virtualenv?: string;
   path: [string, string][];
   database?: string;
   host: string[];
@@ -63,17 +65,25 @@ export function addImportCommands(program: Command, optionsOf: OptionsResolver<N
     .option('--rehearsal', 'on a node with the option rehearsal: import and finish while the old server stays in use')
     .option('--only <user>', 'with --rehearsal: import only this user; may be repeated', collectRepeatedFlag, [])
     .option('--finish', 'make the last run, and then make the accounts writable')
+    .option('--missed', 'after the import is finished: add the library datasets and tools that it has missed')
     .option(
       '--accept <kind=count>',
       'with --finish: finish with up to this many differences of one kind; may be repeated',
       collectAcceptedCount,
     )
-    .option('--accept-differences', 'with --finish: finish even if data is missing or the old server is still in use')
+    .option(
+      '--accept-differences',
+      'with --finish or --missed: go ahead even if data is missing or the old server is still in use',
+    )
     .option('--accept-older', "import a database that is older than the last run's, and withdraw what is newer")
     .option('--accept-unknown-schema', 'import a database of an unknown revision, if it has the required columns')
     .option('--yes', 'do not ask for confirmation')
     .option('--accept-open-registration', 'import a server that required a sign-in, although anybody can register here')
     .option('--root <folder>', "Galaxy's root folder, if it is not found")
+    .option(
+      '--virtualenv <folder>',
+      'the Python environment of a Galaxy that was installed as packages, if it is not found',
+    )
     .option('--path <old=new>', 'a folder or file that has moved; may be repeated', collectMovedPath, [])
     .option('--database <url>', "the database's address, without a password, in place of database_connection")
     .option(
@@ -107,7 +117,10 @@ Example:
 `,
     )
     .action((file: string, flags: ImportFlags, command: Command) => {
-      if (flags.acceptDifferences && !flags.finish) command.error('error: --accept-differences needs --finish.');
+      if (flags.missed && (flags.finish || flags.rehearsal))
+        command.error('error: --missed is for an import that is finished. Leave out --finish and --rehearsal.');
+      if (flags.acceptDifferences && !flags.finish && !flags.missed)
+        command.error('error: --accept-differences needs --finish or --missed.');
       if (flags.accept && !flags.finish) command.error('error: --accept needs --finish.');
       if (flags.accept && flags.acceptDifferences)
         command.error('error: --accept-differences would lift the limits of --accept. Give only one of them.');
@@ -177,16 +190,26 @@ function collectMovedPath(text: string, all: readonly [string, string][]): [stri
 }
 
 async function importGalaxy(ask: Ask, file: string, flags: ImportFlags, signal: AbortSignal): Promise<number> {
-  const { finish = false, acceptDifferences = false, acceptOlder = false, inPlace = false } = flags;
+  const { finish = false, missed = false, acceptDifferences = false, acceptOlder = false, inPlace = false } = flags;
   const variables = Object.entries(process.env).filter(([name]) => PASSED_VARIABLES.test(name));
   const request: Omit<ImportRequest, 'mode'> = {
-    ...{ file: resolve(file), finish, acceptDifferences, acceptOlder, inPlace, paths: flags.path, hosts: flags.host },
+    ...{
+      file: resolve(file),
+      finish,
+      missed,
+      acceptDifferences,
+      acceptOlder,
+      inPlace,
+      paths: flags.path,
+      hosts: flags.host,
+    },
     acceptUnknownSchema: flags.acceptUnknownSchema ?? false,
     acceptOpenRegistration: flags.acceptOpenRegistration ?? false,
     ...{ accept: flags.accept ?? {}, rehearsal: flags.rehearsal ?? false, only: flags.only },
     followLinks: flags.followLinks.map((folder) => resolve(folder)),
     keepLinked: flags.keepLinked.map((folder) => resolve(folder)),
     root: flags.root && resolve(flags.root),
+    virtualenv: flags.virtualenv && resolve(flags.virtualenv),
     mapping: flags.mapping && resolve(flags.mapping),
     databaseUrl: flags.database,
     environment: Object.fromEntries(variables) as Record<string, string>,

@@ -160,7 +160,12 @@ export function createImportedIdResolver(core: NodeCore): ImportedIdResolver {
 
 const CONCURRENT_LOG_FETCHES_MAX = 16;
 
-function createLibraryHost({ institutions, neighbours, accounts, placement }: NodeCore): MultiAccountLibraryServices {
+export function createLibraryHost({
+  institutions,
+  neighbours,
+  accounts,
+  placement,
+}: NodeCore): MultiAccountLibraryServices {
   const refresh = async (id: string, maxAgeMs?: number) => {
     if (!isRoleGroupQuotaLogId(id)) await neighbours.now.otherHomes.refresh(id, maxAgeMs);
     await institutions.refresh(id, isRoleGroupQuotaLogId(id) ? maxAgeMs : undefined);

@@ -7,7 +7,7 @@ import { createDatatypes } from '../formats/datatypes/datatype-registry.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
 import type { Toolbox } from '../toolbox/tool.js';
 import type { NodeCore } from './core.js';
-import { createShareableItemDeps } from './data-services.js';
+import { createLibraryHost, createShareableItemDeps } from './data-services.js';
 
 interface ImportServices {
   histories: Histories;
@@ -26,6 +26,7 @@ export function createGalaxyImportCommands(core: NodeCore, running?: ImportServi
       return {
         ...{ ...common, log, blobs, accounts, institutions, importedServers, random, histories, toolbox, datatypes },
         config: core.live,
+        libraryHost: createLibraryHost(core),
         directory: neighbours.directory,
         network: () => neighbours.now,
         sealer: core.keyRing,

@@ -15,7 +15,7 @@ import type { GalaxyRow } from './source/database.js';
 
 export const COMPARED_AMOUNTS = [
   ...['histories', 'datasets', 'bytes', 'collections', 'jobs', 'workflows', 'invocations', 'pages', 'visualizations'],
-  ...['libraries', 'libraryDatasets'],
+  ...['libraries', 'libraryFolders', 'libraryDatasets'],
 ] as const;
 export type ComparedAmount = (typeof COMPARED_AMOUNTS)[number];
 
@@ -37,7 +37,11 @@ const ROWS_PER_PAGE = 500;
 const EXPLAINS_ABSENCE = /^(job-internal|document-damaged|library-damaged)$/;
 const EXPLAINS_SIZE = /^(dataset-(file-missing|history-purged|unreadable|unfinished|damaged)|file-.*)$/;
 const STATES_WITH_FILE = new Set<unknown>(['ok', 'empty', 'error', 'failed_metadata']);
-const FILE_COLUMNS = 'd.file_size AS size, d.state AS state, CASE WHEN d.purged OR i.purged THEN 1 ELSE 0 END AS gone';
+const listFileColumns = (isItemPurged: string) =>
+  `d.file_size AS size, d.state AS state, CASE WHEN d.purged OR ${isItemPurged} THEN 1 ELSE 0 END AS gone`;
+const IS_VERSION_PURGED = ['i.id = v.library_dataset_id', `i.${LDDA}_id = v.id`]
+  .map((link) => `EXISTS (SELECT 1 FROM library_dataset i WHERE ${link} AND i.purged)`)
+  .join(' OR ');
 
 export class AccountComparer {
   readonly amounts: AccountComparison = {};
@@ -79,7 +83,7 @@ export class AccountComparer {
         database.query(
           `SELECT i.id AS id ${columns} FROM ${table} i ${join} WHERE i.history_id IN (${page.join()}) ${where}`,
         );
-      const files = { columns: `, ${FILE_COLUMNS}`, join: 'LEFT JOIN dataset d ON d.id = i.dataset_id' };
+      const files = { columns: `, ${listFileColumns('i.purged')}`, join: 'LEFT JOIN dataset d ON d.id = i.dataset_id' };
       await this.compare('datasets', HDA, await select(HDA, files));
       await this.compare('collections', HDCA, await select(HDCA));
       await this.compare('jobs', 'job', await select('job'));
@@ -92,12 +96,11 @@ export class AccountComparer {
   async compareLibraries(): Promise<void> {
     const { database } = this.context;
     await this.compare('libraries', 'library', await database.query('SELECT id FROM library'));
-    for await (const page of database.scan('library_dataset', {}, ROWS_PER_PAGE, ['id'])) {
-      const rows = await database.query(`SELECT v.id AS id, i.id AS parent, ${FILE_COLUMNS} FROM ${LDDA} v
-        JOIN library_dataset i ON i.id = v.library_dataset_id LEFT JOIN dataset d ON d.id = v.dataset_id
-        WHERE i.id IN (${listNumbers(page, 'id').join()})`);
-      for (const { id, parent } of rows)
-        if (this.explained.has(`absent library_dataset ${parent}`)) this.explained.add(`absent ${LDDA} ${id}`);
+    await this.compare('libraryFolders', 'library_folder', await database.query('SELECT id FROM library_folder'));
+    // Every version counts, whatever links it has.
+    for await (const page of database.scan(LDDA, {}, ROWS_PER_PAGE, ['id'])) {
+      const rows = await database.query(`SELECT v.id AS id, ${listFileColumns(IS_VERSION_PURGED)} FROM ${LDDA} v
+        LEFT JOIN dataset d ON d.id = v.dataset_id WHERE v.id IN (${listNumbers(page, 'id').join()}) ORDER BY v.id`);
       await this.compare('libraryDatasets', LDDA, rows);
     }
   }

@@ -89,6 +89,8 @@ export interface ImportFinding {
   detail?: string;
   /** Set if the cause can pass without any change to the rows, as with a missing file. */
   isTemporary?: true;
+  /** Set if nothing readable is lost in this case, as with a purged item, although its rule needs consent. */
+  isHarmless?: true;
   /** The name under which `--accept` counts it, if it is less serious than the others of its rule. */
   kind?: string;
 }
@@ -99,7 +101,7 @@ export interface ImportUnit {
   key: string;
   /**
    * Everything that `build` depends on, as JSON. The run compares its digest with that of the last run. A unit without
-   * a source is always built, and must create no record.
+   * a source is always built, and the records that it creates are never withdrawn.
    */
   source?: unknown;
   /** Set if the unit restores what earlier ones withdraw. It is then also built after an interrupted run. */

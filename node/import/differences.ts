@@ -17,6 +17,10 @@ export function assertKnownKinds(accepted: DifferenceCounts): void {
   if (kind !== undefined) throw importRunErrors('unknown-kind', { kind });
 }
 
+export function addDifferences(a: DifferenceCounts, b: DifferenceCounts): DifferenceCounts {
+  return { ...a, ...Object.fromEntries(Object.entries(b).map(([kind, count]) => [kind, count + (a[kind] ?? 0)])) };
+}
+
 /** Returns a clause for each kind that occurs more often than was accepted. */
 export function listUnacceptedDifferences(found: DifferenceCounts, accepted: DifferenceCounts): string[] {
   return Object.entries(found)

@@ -45,7 +45,12 @@ export const importRunErrors = defineErrors('import', {
   finished: {
     kind: 'conflict',
     say: 'The import of this server is finished. Another run would overwrite what its users have changed since.',
-    mend: 'Users can bring single histories over as archives.',
+    mend: 'To fetch library datasets and tools that the import has missed, give --missed. Users can bring single histories over as archives.',
+  },
+  'not-finished': {
+    kind: 'conflict',
+    say: '--missed adds to a finished import, but this node has not finished one of this server.',
+    mend: 'Leave out --missed, because an ordinary run brings everything. `galaxy-node import status` lists the imports.',
   },
   finishing: {
     kind: 'conflict',

@@ -9,7 +9,11 @@ import { digestOf, readOption } from './setup/changes.js';
 
 const OPTION = 'uploads.linkedFolders';
 
-export function listNodeFolders({ dataFolder, sharedFolder, storageFolders }: GalaxyImportDeps): string[] {
+export function listNodeFolders({
+  dataFolder,
+  sharedFolder,
+  storageFolders,
+}: Pick<GalaxyImportDeps, 'dataFolder' | 'sharedFolder' | 'storageFolders'>): string[] {
   return [dataFolder, sharedFolder ?? [], storageFolders ?? []].flat();
 }
 

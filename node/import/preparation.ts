@@ -71,9 +71,10 @@ export async function withPreparedImport<T>(
     if (before === undefined) {
       await deps.importedServers.discover();
       if (deps.importedServers.list().some(({ id }) => id === ids.server)) throw importRunErrors('elsewhere');
-    } else if (before.stage === 'finished') throw importRunErrors('finished');
+    } else if (before.stage === 'finished' && !request.missed) throw importRunErrors('finished');
     else if (before.stage === 'finishing' && (!request.finish || request.mode === 'dry-run'))
       throw importRunErrors('finishing');
+    if (request.missed && before?.stage !== 'finished') throw importRunErrors('not-finished');
     const state: ImportedServerState = {
       ...{ stage: 'importing', ...before, server: ids.server, file: settings.file, idCheck },
       // A name that was given once stays, so that a run without --host does not break links.

@@ -10,18 +10,25 @@ import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import type { AccountComparison } from './compare.js';
 import type { ImportFinding } from './context.js';
 import { FORECAST_RULES } from './first-day/rules.js';
+import { needsConsent } from './rules.js';
 
 export type ImportReportLine =
   | { type: 'user'; account: string; row: number; email: string; amounts: AccountComparison; isDryRun: boolean }
-  | ({ type: 'finding'; account?: string | undefined; email?: string | undefined } & ImportFinding);
+  | { type: 'added'; account?: undefined; table: string; row: number; detail: string | undefined }
+  | ({
+      type: 'finding';
+      account?: string | undefined;
+      email?: string | undefined;
+      needsConsent?: true;
+    } & ImportFinding);
 
 type FindingLine = Extract<ImportReportLine, { type: 'finding' }>;
 
 const BUFFER_CHARS = 64 * 1024;
 const MODE = 0o600;
 const SERVER_FOLDER = /^[0-9a-f]{16}$/;
-const REPORT_FILE = /^((report|dry-run)\.(txt|json)|conflicts\.yml)(\.tmp)?$/;
-/** A large server has millions of these, and none is about a user's data. All are counted, and the first are listed. */
+const REPORT_FILE = /^((report|dry-run|missed)\.(txt|json)|conflicts\.yml)(\.tmp)?$/;
+/** A large server has millions of these. All are counted, but of those that need no consent only the first are listed. */
 const BULK_RULES = new Set(['history-without-owner', 'item-without-history', 'job-internal']);
 const BULK_LINES_MAX = 1000;
 const EXAMPLES_MAX = 10;
@@ -33,7 +40,9 @@ export class ImportReportWriter {
   readonly temporary: Record<string, number> = {};
   /** The number of findings that keep the import from matching, by kind. */
   readonly differences: Record<string, number> = {};
-  /** The first findings of each rule of the first day, for the terminal. They name users. */
+  /** The number of findings that leave out something readable for good, by rule. */
+  readonly omissions: Record<string, number> = {};
+  /** The first omissions of each rule, and the first findings of the first day, for the terminal. They name users. */
   readonly examples: Record<string, string[]> = {};
   private buffer = '';
 
@@ -57,16 +66,26 @@ export class ImportReportWriter {
 
   /** Call `flush` regularly. */
   add(given: ImportReportLine): void {
-    const line = given.type === 'finding' && FORECAST_RULES.has(given.rule) ? this.addExample(given) : given;
-    if (line.type === 'finding') {
-      const count = (this.counts[line.rule] ?? 0) + 1;
-      this.counts[line.rule] = count;
-      const { kind = line.rule } = line;
-      if (line.isTemporary || kind === 'entry-invalid') this.differences[kind] = (this.differences[kind] ?? 0) + 1;
-      if (count > BULK_LINES_MAX && BULK_RULES.has(line.rule)) return;
-      if (line.isTemporary) this.temporary[line.rule] = (this.temporary[line.rule] ?? 0) + 1;
+    const line = given.type === 'finding' ? this.count(given) : given;
+    if (line) this.buffer += `${JSON.stringify(line)}\n`;
+  }
+
+  /** Returns the line to write, if the finding is listed. */
+  private count(finding: FindingLine): FindingLine | undefined {
+    const { rule, kind = rule, isTemporary, isHarmless } = finding;
+    const increase = (counts: Record<string, number>, key: string) => {
+      counts[key] = (counts[key] ?? 0) + 1;
+    };
+    increase(this.counts, rule);
+    if (isTemporary) increase(this.temporary, rule);
+    if (isTemporary || kind === 'entry-invalid') increase(this.differences, kind);
+    else if (needsConsent(rule) && !isHarmless) {
+      increase(this.omissions, rule);
+      return { ...this.addExample(finding), needsConsent: true };
     }
-    this.buffer += `${JSON.stringify(line)}\n`;
+    if (BULK_RULES.has(rule) && (this.counts[rule] ?? 0) - (this.omissions[rule] ?? 0) > BULK_LINES_MAX)
+      return undefined;
+    return FORECAST_RULES.has(rule) ? this.addExample(finding) : finding;
   }
 
   /** Returns the finding with the address of the user whom the administrator may want to tell. */
@@ -113,16 +132,24 @@ export class ImportReportWriter {
   }
 }
 
-function describeFinding({ table, row, email, detail }: FindingLine): string {
+function describeFinding({
+  table,
+  row,
+  email,
+  detail,
+}: Pick<FindingLine, 'table' | 'row' | 'email'> & { detail?: string | undefined }): string {
   return `${table}${row ? ` ${row}` : ''}${email ? ` (${email})` : ''}${detail ? `: ${detail}` : ''}`;
 }
 
 function formatLine(line: ImportReportLine): string {
   const account = line.account ?? '-';
   if (line.type === 'finding') {
-    const { rule, kind } = line;
-    return withoutControlCharacters(`${account}   ${rule}${kind ? ` (${kind})` : ''}: ${describeFinding(line)}`);
+    const remark = line.needsConsent ? 'needs consent' : line.kind;
+    return withoutControlCharacters(
+      `${account}   ${line.rule}${remark ? ` (${remark})` : ''}: ${describeFinding(line)}`,
+    );
   }
+  if (line.type === 'added') return withoutControlCharacters(`${account}   added: ${describeFinding(line)}`);
   const amounts = Object.entries(line.amounts).map(([name, { old, here }]) =>
     here === old || line.isDryRun ? `${name} ${old}` : `${name} ${here} of ${old}`,
   );

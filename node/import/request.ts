@@ -6,6 +6,7 @@ import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import type { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import type { ImportedServerRegistry } from '../accounts/institution/imported-servers.js';
 import type { InstitutionRoleGroupQuotaLogs } from '../accounts/institution/institutions.js';
+import type { MultiAccountLibraryServices } from '../data/libraries/library-finder.js';
 import type { NetworkClient } from '../network/network-client.js';
 import type { GalaxyAccountImporterDeps } from './accounts/account-importer.js';
 import type { UserPlanDeps } from './accounts/user-plan.js';
@@ -19,6 +20,8 @@ export const importRequestSchema = z.object({
   /** `preview` stops before the first change, with what the administrator is asked to confirm. */
   mode: z.enum(['preview', 'dry-run', 'import']),
   finish: z.boolean().default(false),
+  /** Adds to a finished import the library datasets and tools that it lacks. */
+  missed: z.boolean().default(false),
   acceptDifferences: z.boolean().default(false),
   /** The most differences of each kind with which the import still finishes. */
   accept: z.record(z.string().max(100), z.number().int().min(0)).default({}),
@@ -32,6 +35,7 @@ export const importRequestSchema = z.object({
   followLinks: z.array(path).max(100).optional(),
   keepLinked: z.array(path).max(100).optional(),
   root: path.optional(),
+  virtualenv: path.optional(),
   paths: z
     .array(z.tuple([path, path]))
     .max(1000)
@@ -60,6 +64,7 @@ export interface GalaxyImportDeps
   institutions: Pick<InstitutionRoleGroupQuotaLogs, 'append'>;
   importedServers: Pick<ImportedServerRegistry, 'discover' | 'list'>;
   network: () => Pick<NetworkClient, 'whenRegistered' | 'whenChecked'>;
+  libraryHost: MultiAccountLibraryServices;
   sharedFolder: string | null;
   storageFolders?: readonly string[];
   /** Keeps erasure from rewriting a report while it is written. */

@@ -5,7 +5,7 @@ import { formatBytes, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { DIRECTORY_CALLS_PER_ACCOUNT } from './accounts/account-importer.js';
 import { DIRECTORY_CALLS_PER_SECOND, type ImportedUserPlan } from './accounts/user-plan.js';
 import type { ImportFinding } from './context.js';
-import { listUnacceptedDifferences } from './differences.js';
+import { addDifferences, listUnacceptedDifferences } from './differences.js';
 import { importRunErrors } from './errors.js';
 import type { GalaxyFileSource } from './files/file-source.js';
 import { type DatasetFileProbe, estimateFileImportMs } from './files/totals.js';
@@ -23,7 +23,7 @@ const MS_PER_ENTRY = 0.25;
 /** A run that has processed all users. */
 interface CompletedImportRun
   extends PreparedImport,
-    Pick<ImportSummary, 'isDryRun' | 'setup' | 'rights' | 'units' | 'amounts'> {
+    Pick<ImportSummary, 'isDryRun' | 'setup' | 'rights' | 'units' | 'amounts' | 'totals'> {
   request: ImportRequest;
   plan: ImportedUserPlan;
   marks: GalaxyTableMarks;
@@ -53,7 +53,10 @@ export async function summariseImportRun(deps: GalaxyImportDeps, run: CompletedI
     await readIfIntact('published items', run.note, async () => Object.assign(shared, await countOpenItems(database)));
   const differences = { ...report.differences, ...(changed.length > 0 && { 'table-changed': changed.length }) };
   const { accept } = request;
-  const unaccepted = listUnacceptedDifferences(differences, accept);
+  const { omissions } = report;
+  const unaccepted = listUnacceptedDifferences(addDifferences(differences, omissions), accept);
+  const isAccepted = request.acceptDifferences || unaccepted.length === 0;
+  const withoutConsent = request.finish && !isAccepted ? listUnacceptedDifferences(omissions, accept) : [];
   const unsettled = Object.entries(report.differences).map(([kind, count]) => `${count} × ${kind}`);
   const missing = unsettled.length > 0 && `Some data ${isDryRun ? 'would be' : 'is'} missing: ${unsettled.join(', ')}.`;
   const problems = [
@@ -66,9 +69,9 @@ export async function summariseImportRun(deps: GalaxyImportDeps, run: CompletedI
     !isDryRun && missing,
     changed.length > 0 &&
       `The old server was still in use during the last run (tables: ${changed.join(', ')}), so changes may be missing. Stop it first.`,
-    Object.keys(accept).length > 0 &&
-      unaccepted.length > 0 &&
-      `There are more differences than --accept allows: ${unaccepted.join(', ')}.`,
+    Object.keys(accept).length > 0 && unaccepted.length > 0
+      ? `There are more differences than --accept allows: ${unaccepted.join(', ')}.`
+      : withoutConsent.length > 0 && `Leaving these out needs your consent: ${withoutConsent.join(', ')}.`,
   ];
   const warnings = [
     ...run.schemaWarnings,
@@ -85,13 +88,15 @@ export async function summariseImportRun(deps: GalaxyImportDeps, run: CompletedI
     ...{ server, file, schema, hosts, run: runs, isDryRun, isInNetwork: deps.isInNetwork, isFinished: false },
     isMatched: !problems.some(Boolean),
     differences,
-    isAccepted: request.acceptDifferences || unaccepted.length === 0,
+    omissions,
+    isAccepted,
     isRehearsal: request.rehearsal,
     problems: problems.filter((text) => typeof text === 'string'),
     warnings: warnings.filter((text) => typeof text === 'string'),
     users: { imported: plan.users.size, conflicts: plan.conflicts.length, differing: run.differingUsers },
     ...{ rights, amounts, files: files.totals(), units, setup, elapsedMs, ...(needs && { needs }) },
     shared,
+    totals: run.totals,
     findings: report.counts,
     rules: describeRules(report.counts),
     report: { json: `${name}.json`, text: `${name}.txt`, ...(conflicts && { conflicts }) },

@@ -13,7 +13,6 @@ import { GalaxyAccountImporter } from './accounts/account-importer.js';
 import { importLibraries } from './accounts/libraries.js';
 import { checkQuotas } from './accounts/quota-check.js';
 import { importRights } from './accounts/rights.js';
-import { createImportedRoles } from './accounts/roles.js';
 import { formatUserMapping } from './accounts/user-mapping.js';
 import {
   type ImportedUserPlan,
@@ -21,22 +20,23 @@ import {
   listNewAccounts,
   planImportedUsers,
 } from './accounts/user-plan.js';
+import { takeCensus } from './census.js';
 import { AccountComparer, type AccountComparison, COMPARED_AMOUNTS } from './compare.js';
 import type { GalaxyImportContext, ImportFinding, ImportUnit, UserImportPart } from './context.js';
 import { importRunErrors } from './errors.js';
-import { createDatasetFileSource, type GalaxyFileSource } from './files/file-source.js';
-import { readObjectStoreConfig } from './files/store-config.js';
+import type { GalaxyFileSource } from './files/file-source.js';
 import type { DatasetFileProbe } from './files/totals.js';
 import { bringAccountHome, finishImport } from './finish.js';
 import { forecastFirstDay } from './first-day/forecast.js';
 import { assertRoomToHold, holdImportedAccounts } from './holding.js';
-import { listNodeFolders, saveLinkedFolders } from './link-folders.js';
+import { saveLinkedFolders } from './link-folders.js';
+import { fetchMissed } from './missed/missed.js';
 import { listAddressWarnings } from './old-addresses.js';
 import { type GalaxyTableMarks, measureDatabaseAge, readTableMarks } from './old-server.js';
-import { type PreparedImport, withPreparedImport } from './preparation.js';
+import { withPreparedImport } from './preparation.js';
 import { ImportProgressReporter } from './progress.js';
 import { reconcileDrafts } from './reconcile.js';
-import { findHistoriesWithoutOwner, findItemsWithoutHistory, importHistories } from './records/histories.js';
+import { importHistories } from './records/histories.js';
 import { importInvocations } from './records/invocations.js';
 import { importPages } from './records/pages.js';
 import { importPreferences } from './records/preferences.js';
@@ -44,13 +44,8 @@ import { importVisualizations } from './records/visualizations.js';
 import { importWorkflows } from './records/workflows.js';
 import { ImportReportWriter, replaceFile } from './report.js';
 import type { GalaxyImportDeps, ImportProgress, ImportRequest } from './request.js';
+import { bringSetup, createImportContext, type StartedImport } from './run-context.js';
 import { summariseImportRun } from './run-summary.js';
-import {
-  applyGalaxySetup,
-  type GalaxySetupPlan,
-  type GalaxySetupReport,
-  planGalaxySetup,
-} from './setup/galaxy-setup.js';
 import { IMPORT_REPORTS_FOLDER, saveImportState } from './state.js';
 import { formatImportSummary, type ImportSummary } from './summary.js';
 import { AccountUnitWriter, digestConversion, readIfIntact, type UnitTotals } from './units.js';
@@ -67,7 +62,7 @@ const USER_PARTS: Record<string, UserImportPart> = {
 };
 const USERS_PER_PAGE = 500;
 
-/** A preview, and the end of an interrupted finish, have no summary. */
+/** A preview, the end of an interrupted finish, and a run with `--missed` have no summary. */
 export type ImportResult = { text: string[]; isMatched: boolean } & Partial<ImportSummary>;
 
 /** @throws the errors of `withPreparedImport`, `import/open-registration`, `import/conflicts`, and those that `isFatalForImport` accepts */
@@ -82,6 +77,7 @@ export function runGalaxyImport(
   progress.begin('opening the old server');
   return withPreparedImport(deps, request, signal, async (prepared) => {
     const { ids, state, mapping } = prepared;
+    if (request.missed) return fetchMissed(deps, { ...prepared, request, progress, signal });
     if (state.stage === 'finishing') {
       if (request.mode === 'preview')
         return { text: ['The remaining accounts will become writable.'], isMatched: true };
@@ -117,15 +113,12 @@ export function runGalaxyImport(
   });
 }
 
-interface RunInputs extends PreparedImport {
-  request: ImportRequest;
+interface RunInputs extends StartedImport {
   plan: ImportedUserPlan;
   marks: GalaxyTableMarks;
   folder: string;
   report: ImportReportWriter;
-  progress: ImportProgressReporter;
   startedAt: number;
-  signal: AbortSignal;
 }
 
 interface AccountWork {
@@ -147,32 +140,15 @@ class GalaxyImportRun {
   private readonly amounts: AccountComparison = {};
   private readonly digests: { conversion: string; catalogue: string };
   private differingUsers = 0;
-  /** Only a dry run has one. */
-  private setupPlan: GalaxySetupPlan | undefined;
 
   constructor(
     private readonly deps: GalaxyImportDeps,
     private readonly inputs: RunInputs,
   ) {
-    const { request, ids, settings, environment, database, plan, state, progress, signal } = inputs;
-    const { clock, blobs, store } = deps;
+    const { request, database, plan } = inputs;
     this.isDryRun = request.mode !== 'import';
     this.digests = { conversion: digestConversion(request), catalogue: database.digestCatalogue() };
-    this.files = createDatasetFileSource(
-      { clock, blobs, store, settings, environment, database, signal, onProgress: progress.addBytes },
-      {
-        ...{ server: ids.server, isDryRun: this.isDryRun, isInPlace: request.inPlace },
-        nodeFolders: listNodeFolders(deps),
-        links: inputs.linkFolders,
-      },
-    );
-    const base = { ...ids, settings, database, accountOf: plan.accountOf, signal };
-    this.context = {
-      ...base,
-      quotaSources: readObjectStoreConfig(settings, environment).quotaSources,
-      ...{ roles: createImportedRoles(base), files: this.files, node: deps.signer.peerId, now: clock.now() },
-      ...{ run: state.runs, isFinal: request.finish },
-    };
+    ({ files: this.files, context: this.context } = createImportContext(deps, inputs, plan.accountOf));
   }
 
   async run(): Promise<ImportResult> {
@@ -197,7 +173,7 @@ class GalaxyImportRun {
     }
     for (const finding of plan.findings) this.note(finding);
     progress.begin('tools and settings');
-    const setup = await this.bringSetup();
+    const { setup, setupPlan } = await bringSetup(deps, this.inputs, context, this.note);
     if (!isDryRun) await this.bringAccounts();
     progress.begin('roles, groups and quotas');
     const rights = await importRights(deps, context, plan, { report: this.note, isDryRun });
@@ -207,14 +183,16 @@ class GalaxyImportRun {
       plan.users.size,
     );
     await this.bringData();
+    progress.begin('counting the old server');
+    const totals = await takeCensus(deps, context, { ...this.inputs, amounts: this.amounts });
     await readIfIntact('quotas', this.note, () => checkQuotas(deps, context, plan, { report: this.note, isDryRun }));
-    if (this.setupPlan) {
+    if (setupPlan) {
       progress.begin('checking the first day');
-      await forecastFirstDay(deps, context, { ...this.inputs, setup: this.setupPlan });
+      await forecastFirstDay(deps, context, { ...this.inputs, setup: setupPlan });
     }
     progress.begin('writing the report');
     const { files, units, amounts, differingUsers, note } = this;
-    const results = { setup, rights, probe, conflicts, files, units, amounts, differingUsers };
+    const results = { setup, rights, probe, conflicts, files, units, amounts, totals, differingUsers };
     const isOpenToStrangers = this.isOpenToStrangers();
     return this.conclude(
       await summariseImportRun(deps, { ...this.inputs, ...results, isDryRun, isOpenToStrangers, note }),
@@ -260,27 +238,6 @@ class GalaxyImportRun {
     ];
   }
 
-  private async bringSetup(): Promise<Omit<GalaxySetupReport, 'findings'>> {
-    const { settings, database, open } = this.inputs;
-    const isSeparate = settings.installDatabaseUrl !== settings.databaseUrl;
-    const installDatabase = isSeparate ? await open(settings.installDatabaseUrl) : database;
-    const bring: typeof applyGalaxySetup = this.isDryRun
-      ? (...given) =>
-          planGalaxySetup(...given, (plan) => {
-            this.setupPlan = plan;
-          })
-      : applyGalaxySetup;
-    const { server, now, signal } = this.context;
-    const { dataFolder, config, toolbox, datatypes } = this.deps;
-    const { findings, ...setup } = await bring(
-      { dataFolder, config, toolbox, datatypes },
-      { server, settings, database, installDatabase, now, signal },
-    );
-    for (const finding of findings)
-      this.note(finding.rule === 'setup-failed' ? { ...finding, isTemporary: true } : finding);
-    return setup;
-  }
-
   private async bringAccounts(): Promise<void> {
     const { deps, context } = this;
     const { plan, progress } = this.inputs;
@@ -293,7 +250,7 @@ class GalaxyImportRun {
 
   private async bringData(): Promise<void> {
     const { context } = this;
-    const { plan, report } = this.inputs;
+    const { plan } = this.inputs;
     const libraryAccount = context.idOf('galaxy_user', LIBRARY_ACCOUNT_ROW);
     const libraries = async function* (recorded: GalaxyImportContext): AsyncIterable<ImportUnit> {
       for await (const { unit } of importLibraries(recorded, plan)) yield unit;
@@ -317,14 +274,6 @@ class GalaxyImportRun {
     }
     for (const { account, row, isMerged, isPurged } of plan.closed)
       await this.bringAccount({ account, user: row, removal: { keepsItems: isMerged || !isPurged } });
-    for (const find of [findHistoriesWithoutOwner, findItemsWithoutHistory]) {
-      await readIfIntact('rows without an owner', this.note, async () => {
-        for await (const finding of find(context.database)) {
-          this.note(finding);
-          await report.flush();
-        }
-      });
-    }
   }
 
   private async bringAccount(work: AccountWork): Promise<void> {

@@ -1,8 +1,9 @@
 /** The result of a run, and its text. Pure. */
 import { formatBytes, formatDuration, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
+import type { SourceTotals } from './census.js';
 import { type AccountComparison, COMPARED_AMOUNTS, type ComparedAmount } from './compare.js';
-import { type DifferenceCounts, formatAcceptFlags } from './differences.js';
+import { addDifferences, type DifferenceCounts, formatAcceptFlags } from './differences.js';
 import type { DatasetFileTotals } from './files/totals.js';
 import { FIRST_DAY_SUBJECTS, FORECAST_RULES } from './first-day/rules.js';
 import { IMPORT_RULES } from './rules.js';
@@ -23,16 +24,21 @@ export interface ImportSummary {
   isFinished: boolean;
   /** Whether everything arrived or has a lasting reason why not. For a dry run, whether the import can start. */
   isMatched: boolean;
-  /** What keeps it from matching, and whether the administrator has accepted all of that. */
-  differences?: DifferenceCounts;
-  isAccepted?: boolean;
+  /** What keeps it from matching. */
+  differences: DifferenceCounts;
+  /** What is readable on the old server, but is left out for a lasting reason. */
+  omissions: DifferenceCounts;
+  /** Whether the administrator has accepted all differences and omissions. */
+  isAccepted: boolean;
   isRehearsal?: boolean;
   /** Why it did not match, as sentences. */
   problems: string[];
   warnings: string[];
   users: { imported: number; conflicts: number; differing: number };
   rights: Record<string, number>;
+  /** What the imported accounts have, on the old server and here. */
   amounts: AccountComparison;
+  totals: SourceTotals;
   /** The items that other users can open without a share of their own. */
   shared: { published: number; byLink: number };
   files: DatasetFileTotals;
@@ -51,6 +57,7 @@ export interface ImportSummary {
 const AMOUNT_NAMES: Partial<Record<ComparedAmount, string>> = {
   bytes: 'size of datasets',
   visualizations: 'visualisations',
+  libraryFolders: 'library folders',
   libraryDatasets: 'library datasets',
 };
 
@@ -58,22 +65,27 @@ export function describeRules(findings: Record<string, number>): Record<string, 
   return Object.fromEntries(Object.keys(findings).map((rule) => [rule, IMPORT_RULES[rule] ?? '']));
 }
 
-/** `isFull` lists every setting, as the report does. `examples` has some findings of the first day, by rule. */
+/** `isFull` lists every setting, as the report does. `examples` has some findings, by rule. */
 export function formatImportSummary(
   summary: ImportSummary,
   isFull = false,
   examples: Record<string, string[]> = {},
 ): string[] {
-  const { file, schema, run, isDryRun, elapsedMs, findings, rules, warnings, problems } = summary;
+  const { file, schema, run, isDryRun, elapsedMs, findings, omissions, warnings, problems } = summary;
   const found = Object.entries(findings)
-    .filter(([rule]) => !isDryRun || !FORECAST_RULES.has(rule))
-    .map(([rule, count]) => `  ${count} × ${rule}: ${rules[rule]}`);
+    .map(([rule, count]) => [rule, count - (omissions[rule] ?? 0)] as const)
+    .filter(([rule, count]) => count > 0 && (!isDryRun || !FORECAST_RULES.has(rule)))
+    .flatMap(([rule, count]) => formatRuleCount(rule, count));
+  const omitted = Object.entries(omissions).flatMap(([rule, count]) => formatRuleCount(rule, count, examples[rule]));
   const sections = [
     [`${isDryRun ? 'Dry run' : `Run ${run}`} of ${file} (${schema}) took ${formatDuration(elapsedMs)}.`],
     formatAmounts(summary),
     formatWork(summary),
     formatSettings(summary.setup, isFull),
     found.length > 0 ? [`${isDryRun ? 'Would not arrive' : 'Did not arrive'} as it was:`, ...found] : [],
+    omitted.length > 0
+      ? ['Readable on the old server, but left out. Finishing needs your consent to this:', ...omitted]
+      : [],
     isDryRun ? formatFirstDay(summary, examples) : [],
     isDryRun && summary.isInNetwork ? formatNetworkEffects(summary) : [],
     [...warnings.map((text) => `Warning: ${text}`), ...problems.map((text) => `Problem: ${text}`)],
@@ -84,31 +96,32 @@ export function formatImportSummary(
     .map(withoutControlCharacters);
 }
 
-function formatFirstDay({ findings, rules }: ImportSummary, examples: Record<string, string[]>): string[] {
+/** Returns a line about the findings of a rule, and one for each example. */
+export function formatRuleCount(rule: string, count: number, examples: readonly string[] = []): string[] {
+  const rest =
+    examples.length > 0 && count > examples.length ? [`and ${count - examples.length} more in the report`] : [];
+  return [`  ${count} × ${rule}: ${IMPORT_RULES[rule]}`, ...[...examples, ...rest].map((one) => `    ${one}`)];
+}
+
+function formatFirstDay({ findings }: ImportSummary, examples: Record<string, string[]>): string[] {
   return Object.entries(FIRST_DAY_SUBJECTS).flatMap(([subject, names]) => {
-    const lines = names.flatMap((rule) => {
-      const [count = 0, listed = []] = [findings[rule], examples[rule]];
-      const rest =
-        listed.length > 0 && count > listed.length ? [`and ${count - listed.length} more in the report`] : [];
-      return count === 0
-        ? []
-        : [`  ${count} × ${rule}: ${rules[rule]}`, ...[...listed, ...rest].map((one) => `    ${one}`)];
-    });
+    const lines = names.flatMap((rule) =>
+      findings[rule] ? formatRuleCount(rule, findings[rule], examples[rule]) : [],
+    );
     return lines.length > 0 ? [`${subject}:`, ...lines] : [`${subject}: none.`];
   });
 }
 
-function formatAmounts({ users, amounts, isDryRun }: ImportSummary): string[] {
-  const row = (name: string, old: string, here: string) =>
-    `${name.padEnd(18)}${old.padStart(12)}${isDryRun ? '' : here.padStart(12)}`;
+function formatAmounts({ users, amounts, totals, isDryRun }: ImportSummary): string[] {
+  const row = (name: string, old: string, here: string) => `${name.padEnd(18)}${old.padStart(12)}${here.padStart(12)}`;
   const rows = COMPARED_AMOUNTS.map((amount) => {
     const format = amount === 'bytes' ? formatBytes : String;
     const { old = 0, here = 0 } = amounts[amount] ?? {};
-    return row(AMOUNT_NAMES[amount] ?? amount, format(old), format(here));
+    return row(AMOUNT_NAMES[amount] ?? amount, format(totals[amount]), format(isDryRun ? old : here));
   });
   return [
-    row('', 'OLD SERVER', 'THIS NODE'),
-    row('users', String(users.imported + users.conflicts), String(users.imported)),
+    row('', 'OLD SERVER', isDryRun ? 'TO IMPORT' : 'THIS NODE'),
+    row('users', String(totals.users), String(users.imported)),
     ...rows,
   ];
 }
@@ -162,7 +175,7 @@ function formatNetworkEffects({ users, amounts, shared }: ImportSummary): string
 }
 
 function formatConclusion(summary: ImportSummary): string[] {
-  const { isDryRun, isMatched, isFinished, isInNetwork, isRehearsal, differences = {} } = summary;
+  const { isDryRun, isMatched, isFinished, isInNetwork, isRehearsal, differences, omissions } = summary;
   if (isDryRun)
     return [
       `Nothing was imported. ${isMatched ? 'To import, run the command without --dry-run.' : 'Solve these problems first.'}`,
@@ -177,10 +190,10 @@ function formatConclusion(summary: ImportSummary): string[] {
       outcome,
       `The import is finished, and the accounts are writable.${isInNetwork ? ' They are local-only until `galaxy-node import release`.' : ''}`,
     ];
-  const flags = formatAcceptFlags(differences);
+  const flags = formatAcceptFlags(addDifferences(differences, omissions));
   const otherwise = flags ? ` To switch without what the report lists, give --finish ${flags}` : '';
   const next = isMatched
-    ? 'To switch, stop the old server and run the command with --finish.'
+    ? `To switch, stop the old server and run the command with --finish${flags ? ` ${flags}` : '.'}`
     : `Solve the problems and run the command again.${otherwise}`;
   return [outcome, `The accounts are read-only. ${next}`];
 }

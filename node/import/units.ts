@@ -35,7 +35,7 @@ export const UNIT_IMPORT_RULES = {
 };
 
 /** Increase this when the same rows give other entries, so that an unfinished import converts them again. */
-const MAPPING_VERSION = 3;
+const MAPPING_VERSION = 4;
 /** An append blocks the event loop, and is one write of the store. */
 const ENTRIES_PER_APPEND = 250;
 const BYTES_PER_APPEND = 1024 * 1024;

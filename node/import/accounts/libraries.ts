@@ -17,13 +17,15 @@ import {
   type PlacedGalaxyDataset,
   readDatasetItems,
 } from '../records/dataset-rows.js';
-import { getText, getTime, groupRows, listNumbers } from '../records/row-values.js';
-import type { GalaxyRow } from '../source/database.js';
+import { getNumber, getText, getTime, groupRows, indexRows, listNumbers } from '../records/row-values.js';
+import type { GalaxyDatabase, GalaxyRow } from '../source/database.js';
 import { GalaxyIdCipher } from '../source/id-cipher.js';
-import { createFinding } from './rules.js';
+import { createFinding, describeNamedRow } from './rules.js';
 import type { ImportedUserPlan } from './user-plan.js';
 
 const VERSION_TABLE = 'library_dataset_dataset_association';
+/** The column of `library_dataset` that names its current version. */
+const CURRENT_VERSION = `${VERSION_TABLE}_id`;
 const ACTIONS = {
   access: 'access library',
   add: 'add library item',
@@ -41,6 +43,28 @@ const ROWS_PER_UNIT = 200;
 const NAME_BYTES_MAX = 1024;
 const TEXT_BYTES_MAX = 16_384;
 
+/** A conversion counts as gone, because tools convert again when they need to. */
+const VERSIONS_WITHOUT_DATASET = `SELECT v.id AS id, v.name AS name, CASE WHEN d.purged OR EXISTS
+    (SELECT 1 FROM implicitly_converted_dataset_association c WHERE c.ldda_id = v.id) THEN 1 ELSE 0 END AS gone
+  FROM ${VERSION_TABLE} v LEFT JOIN dataset d ON d.id = v.dataset_id
+  WHERE NOT EXISTS (SELECT 1 FROM library_dataset i WHERE i.id = v.library_dataset_id)
+  AND NOT EXISTS (SELECT 1 FROM library_dataset i WHERE i.${CURRENT_VERSION} = v.id) ORDER BY v.id`;
+
+export interface PlacedLibraryDataset extends PlacedGalaxyDataset {
+  /** The `library_dataset` row of which it is a version. */
+  entry: number;
+  aliases: DraftLogEntry[];
+}
+
+export interface ConvertedLibraryRows {
+  /** The entries that create the sharing roles which the others name. */
+  roles: DraftLogEntry[];
+  /** The entries that create libraries and folders. */
+  containers: DraftLogEntry[];
+  datasets: PlacedLibraryDataset[];
+  findings: ImportFinding[];
+}
+
 /** The library row of each folder row that can be reached from a library's root. */
 type FolderLibraries = ReadonlyMap<number, number>;
 
@@ -49,6 +73,15 @@ export async function* importLibraries(
   { libraryAccount: account }: Pick<ImportedUserPlan, 'libraryAccount'>,
 ): AsyncIterable<{ account: string; unit: ImportUnit }> {
   if (account === undefined) return;
+  for await (const [key, rows] of readLibraryRows(context, account))
+    yield { account, unit: toUnit(context, key, rows) };
+}
+
+/** Yields all rows of the libraries in groups, each with a key that is the same in every run. Reads no file. */
+export async function* readLibraryRows(
+  context: GalaxyImportContext,
+  account: string,
+): AsyncIterable<[key: string, rows: ConvertedLibraryRows]> {
   const { database } = context;
   const folders = await database.snapshot(() => readFolderLibraries(context));
   // A library comes before its folders, and those before their datasets, so that its restriction always applies.
@@ -57,15 +90,29 @@ export async function* importLibraries(
     for await (const [range, ids] of scanRanges(context, table)) {
       const unit = new LibraryUnit(context, account, folders);
       await database.snapshot(async () => read(unit, await database.select(table, { id: ids })));
-      yield { account, unit: unit.finish(`${table}/${range}`) };
+      yield [`${table}/${range}`, unit.finish()];
     }
   }
   const rest = new LibraryUnit(context, account, folders);
-  for (const { id } of await database.select(VERSION_TABLE, { library_dataset_id: null }, ['id']))
-    rest.report('library-damaged', VERSION_TABLE, id);
+  for (const row of await database.query(VERSIONS_WITHOUT_DATASET))
+    rest.reportDamage(VERSION_TABLE, row, { isHarmless: Number(row.gone) > 0 });
   for (const table of TABLES_WITHOUT_COUNTERPART)
     for (const { id } of await database.select(table, {}, ['id'])) rest.report('library-left-out', table, id);
-  yield { account, unit: rest.finish('library-rest') };
+  yield ['library-rest', rest.finish()];
+}
+
+function toUnit(context: GalaxyImportContext, key: string, rows: ConvertedLibraryRows): ImportUnit {
+  const { roles, containers, datasets, findings } = rows;
+  const items = datasets.map(({ item }) => item);
+  return {
+    key,
+    source: [rows, describeRunDependence(context, items)],
+    async build(view, report) {
+      for (const finding of findings) report(finding);
+      const drafts = await buildDatasetDrafts(context, view, datasets, report);
+      return [...roles, ...containers, ...drafts, ...datasets.flatMap(({ aliases }) => aliases)];
+    },
+  };
 }
 
 async function readFolderLibraries({ database }: GalaxyImportContext): Promise<FolderLibraries> {
@@ -95,9 +142,8 @@ async function* scanRanges(context: GalaxyImportContext, table: string): AsyncIt
 
 /** Collects a unit's entries as its rows are read. Only the datasets' files wait until the unit is built. */
 class LibraryUnit {
-  readonly drafts: DraftLogEntry[] = [];
-  readonly datasets: PlacedGalaxyDataset[] = [];
-  readonly aliases: DraftLogEntry[] = [];
+  readonly containers: DraftLogEntry[] = [];
+  readonly datasets: PlacedLibraryDataset[] = [];
   private readonly roleDrafts = new Map<unknown, DraftLogEntry>();
   private readonly findings: ImportFinding[] = [];
 
@@ -109,6 +155,11 @@ class LibraryUnit {
 
   report(...finding: Parameters<typeof createFinding>): void {
     this.findings.push(createFinding(...finding));
+  }
+
+  reportDamage(table: string, row: GalaxyRow, { isHarmless }: { isHarmless: boolean }): void {
+    const finding = createFinding('library-damaged', table, row.id, describeNamedRow(row));
+    this.findings.push({ ...finding, ...(isHarmless && { isHarmless }) });
   }
 
   /** Returns a function that gives the role rows of an item's permission. */
@@ -159,21 +210,9 @@ class LibraryUnit {
     };
   }
 
-  finish(key: string): ImportUnit {
-    const { context, datasets, aliases, findings } = this;
-    const drafts = [...this.roleDrafts.values(), ...this.drafts];
-    const run = describeRunDependence(
-      context,
-      datasets.map(({ item }) => item),
-    );
-    return {
-      key,
-      source: { drafts, datasets, aliases, findings, run },
-      async build(view, report) {
-        for (const finding of findings) report(finding);
-        return [...drafts, ...(await buildDatasetDrafts(context, view, datasets, report)), ...aliases];
-      },
-    };
+  finish(): ConvertedLibraryRows {
+    const { containers, datasets, findings } = this;
+    return { roles: [...this.roleDrafts.values()], containers, datasets, findings };
   }
 }
 
@@ -183,7 +222,7 @@ async function addLibraries(unit: LibraryUnit, rows: readonly GalaxyRow[]): Prom
   for (const row of rows) {
     const root = Number(row.root_folder_id);
     if (unit.folders.get(root) !== row.id) {
-      unit.report('library-damaged', 'library', row.id);
+      unit.reportDamage('library', row, { isHarmless: row.purged === true });
       continue;
     }
     const access = await unit.translate('library', row.id, rolesOf(row, 'access'));
@@ -193,7 +232,7 @@ async function addLibraries(unit: LibraryUnit, rows: readonly GalaxyRow[]): Prom
       synopsis: unit.text('library', row, 'synopsis'),
       access: access.length > 0 ? access : getOpenLibraryAccess(server, settings),
     };
-    unit.drafts.push(createDraftEntry('library.created', payload));
+    unit.containers.push(createDraftEntry('library.created', payload));
   }
 }
 
@@ -203,7 +242,7 @@ async function addFolders(unit: LibraryUnit, rows: readonly GalaxyRow[]): Promis
   for (const row of rows) {
     const library = unit.folders.get(row.id);
     if (library === undefined) {
-      unit.report('library-damaged', 'library_folder', row.id);
+      unit.reportDamage('library_folder', row, { isHarmless: row.purged === true });
       continue;
     }
     const payload = {
@@ -211,7 +250,7 @@ async function addFolders(unit: LibraryUnit, rows: readonly GalaxyRow[]): Promis
       library: idOf('library', library),
       ...(typeof row.parent_id === 'number' && { parent: idOf('library_folder', row.parent_id) }),
     };
-    unit.drafts.push(createDraftEntry('library_folder.created', payload));
+    unit.containers.push(createDraftEntry('library_folder.created', payload));
   }
 }
 
@@ -219,21 +258,25 @@ async function addDatasets(unit: LibraryUnit, rows: readonly GalaxyRow[]): Promi
   const { database, idOf, server, encodeId, settings } = unit.context;
   const drs = new GalaxyIdCipher(settings.idSecret, 'drs');
   const rolesOf = await unit.readPermissions('library_dataset', rows);
-  const versionRows = await database.select(VERSION_TABLE, { library_dataset_id: listNumbers(rows, 'id') });
-  const versionsOf = groupRows(versionRows, 'library_dataset_id');
+  const versionsOf = await readVersions(database, rows);
+  const versionRows = rows.flatMap(({ id }) => versionsOf(id));
   const items = new Map((await readDatasetItems(database, VERSION_TABLE, versionRows)).map((one) => [one.row.id, one]));
   await unit.loadRoles([...items.values()].flatMap(({ access, manage }) => [...access, ...manage]));
   for (const row of rows) {
-    const current = versionsOf(row.id).find(({ id }) => id === row[`${VERSION_TABLE}_id`]);
+    const current = versionsOf(row.id).find(({ id }) => id === row[CURRENT_VERSION]);
     const isPlaced = unit.folders.has(Number(row.folder_id));
-    if (!isPlaced || current === undefined) unit.report('library-damaged', 'library_dataset', row.id);
-    for (const version of isPlaced ? versionsOf(row.id) : []) {
+    if (current === undefined)
+      unit.reportDamage('library_dataset', row, { isHarmless: row.purged === true || row[CURRENT_VERSION] === null });
+    for (const version of versionsOf(row.id)) {
       const item = items.get(version.id) as GalaxyDatasetItem;
+      if (!isPlaced) {
+        unit.reportDamage(VERSION_TABLE, version, { isHarmless: Boolean(row.purged || item.dataset?.purged) });
+        continue;
+      }
       const id = idOf(VERSION_TABLE, version.id);
-      if (version === current)
-        unit.aliases.push(buildImportedAliasDraft(server, 'library_dataset', encodeId(row.id), id));
+      const aliases = [buildImportedAliasDraft(server, 'drs_ldda', drs.encode(version.id), id)];
+      if (version === current) aliases.push(buildImportedAliasDraft(server, 'library_dataset', encodeId(row.id), id));
       else unit.report('library-version', VERSION_TABLE, version.id);
-      unit.aliases.push(buildImportedAliasDraft(server, 'drs_ldda', drs.encode(version.id), id));
       if (version.extended_metadata_id) unit.report('library-left-out', VERSION_TABLE, version.id);
       const fields = {
         ...{ id, history: idOf('library_folder', Number(row.folder_id)), hid: version.id },
@@ -244,7 +287,25 @@ async function addDatasets(unit: LibraryUnit, rows: readonly GalaxyRow[]): Promi
         manage: await unit.translate(VERSION_TABLE, version.id, item.manage),
         modify: await unit.translate('library_dataset', row.id, rolesOf(row, 'modify')),
       };
-      unit.datasets.push({ item, fields, isPurged: row.purged === true });
+      unit.datasets.push({ item, fields, isPurged: row.purged === true, entry: row.id, aliases });
     }
   }
+}
+
+/**
+ * Returns a function that gives the versions of any of these `library_dataset` rows. Either link counts: after an upload
+ * through the fetch API, only the library dataset names its version. A version belongs to the row that shows it.
+ */
+async function readVersions(database: GalaxyDatabase, rows: readonly GalaxyRow[]) {
+  const versions = indexRows([
+    ...(await database.select(VERSION_TABLE, { library_dataset_id: listNumbers(rows, 'id') })),
+    ...(await database.select(VERSION_TABLE, { id: listNumbers(rows, CURRENT_VERSION) })),
+  ]);
+  const filter = { [CURRENT_VERSION]: [...versions.keys()] };
+  const shownBy = groupRows(await database.select('library_dataset', filter, ['id', CURRENT_VERSION]), CURRENT_VERSION);
+  const byOwner = Map.groupBy(versions.values(), ({ id, library_dataset_id: named }) => {
+    const showing = shownBy(id);
+    return (showing.find((one) => one.id === named) ?? showing[0])?.id ?? getNumber(named);
+  });
+  return (row: number) => byOwner.get(row) ?? [];
 }

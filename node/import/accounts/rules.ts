@@ -1,5 +1,7 @@
 /** What happens to the users, rights and libraries that cannot arrive as they were. */
+import { clipText } from '../../data/datasets/outcome-size.js';
 import type { ImportFinding } from '../context.js';
+import type { GalaxyRow } from '../source/database.js';
 
 export const ACCOUNT_IMPORT_RULES = {
   'user-conflict':
@@ -51,13 +53,19 @@ export const ACCOUNT_IMPORT_RULES = {
   'quota-default':
     "The old default quota would change this institution's other users. It is assigned to the imported users instead.",
   'quota-node-default': "The old server had no default quota, so this institution's applies to the imported users.",
-  'library-damaged': 'A library, folder or library dataset whose parent or content row is missing is not imported.',
+  'library-damaged':
+    'A library, folder or library dataset whose parent or content row is missing is not imported, because its restrictions are not known.',
   'library-clipped':
     'A text or a list of over 100 roles was shortened. Shortening these roles never admits anybody else.',
   'library-left-out':
     'Library templates, extended metadata and collections in libraries have no counterpart. The datasets arrive.',
   'library-version': 'An earlier version of a library dataset arrives as a deleted dataset in the same folder.',
 } as const;
+
+/** Returns the name by which people know a row, for the `detail` of a finding. */
+export function describeNamedRow({ name }: GalaxyRow): string | undefined {
+  return name ? `"${clipText(String(name), 255)}"` : undefined;
+}
 
 export function createFinding(
   rule: keyof typeof ACCOUNT_IMPORT_RULES,

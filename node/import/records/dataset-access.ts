@@ -67,7 +67,7 @@ export async function findDatasetsWithReader(
   if (datasets.length === 0) return new Set();
   const inLibraries =
     await database.query(`SELECT DISTINCT v.dataset_id AS id FROM library_dataset_dataset_association v
-    JOIN library_dataset i ON i.id = v.library_dataset_id
+    JOIN library_dataset i ON i.id = v.library_dataset_id OR i.library_dataset_dataset_association_id = v.id
     WHERE v.dataset_id IN (${datasets.join()}) AND NOT COALESCE(i.purged, FALSE)`);
   const inHistories = await database.query(`SELECT DISTINCT i.dataset_id AS id, h.user_id AS holder
     FROM history_dataset_association i JOIN history h ON h.id = i.history_id

@@ -35,7 +35,7 @@ export const DATASET_IMPORT_RULES = {
   'dataset-unfinished':
     'A dataset was not finished. It shows as failed, without a file, until a later run finds it finished.',
   'dataset-unreadable':
-    "Galaxy did not let the history's owner read a dataset. It arrives with its name and number, but without content. If no other user or library gets its file, finishing needs --accept-differences.",
+    "Galaxy did not let the history's owner read a dataset. It arrives with its name and number, but without content. If no other user or library gets its file, finishing needs consent.",
   'dataset-history-purged':
     "A dataset's history is purged, so it arrives as purged and counts against no quota. One that a collection in another of the user's histories needs keeps its file.",
   'dataset-damaged': "A dataset's row is incomplete, or its metadata cannot be read. The rest of it arrives.",

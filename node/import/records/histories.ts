@@ -30,10 +30,6 @@ import { NOTES_IMPORT_RULES, type RowNotes, readTagsAndAnnotations } from './row
 import { getText, getTime, groupRows, indexRows, listNumbers, splitIntoPages } from './row-values.js';
 
 export const HISTORY_IMPORT_RULES = {
-  'history-without-owner':
-    'A history belongs to an anonymous session, so nobody could sign in to open it. It is left out, with its items and jobs.',
-  'item-without-history':
-    "A dataset, collection, job or invocation belongs to no history, as a library's upload job does. It is left out, but a collection gets copies of its elements.",
   'item-renumbered':
     "An item has no number, or that of another item, as a conversion has. It gets a number after the history's last.",
   ...EXPORT_IMPORT_RULES,
@@ -79,24 +75,6 @@ export const importHistories: UserImportPart = async function* (context, user) {
     yield { key: `${key}/times`, build };
   }
 };
-
-/** Yields a finding for each history that is left out because it has no owner. */
-export async function* findHistoriesWithoutOwner(database: Pick<GalaxyDatabase, 'scan'>): AsyncIterable<ImportFinding> {
-  for await (const rows of database.scan('history', { user_id: null }, 1000, ['id', 'purged']))
-    for (const { id, purged } of rows) if (!purged) yield { rule: 'history-without-owner', table: 'history', row: id };
-}
-
-/** Yields a finding for each dataset, collection, job and invocation that is in no history. */
-export async function* findItemsWithoutHistory(database: Pick<GalaxyDatabase, 'scan'>): AsyncIterable<ImportFinding> {
-  for (const table of [
-    'history_dataset_association',
-    'history_dataset_collection_association',
-    'job',
-    'workflow_invocation',
-  ])
-    for await (const rows of database.scan(table, { history_id: null }, 1000, ['id', 'purged']))
-      for (const { id, purged } of rows) if (!purged) yield { rule: 'item-without-history', table, row: id };
-}
 
 interface GalaxyHistory {
   row: GalaxyRow;

@@ -204,8 +204,8 @@ function buildJob(
   const attributes: ModelStoreJob = {
     tool_id: clipText(String(row.tool_id), 255),
     tool_version: clipText(getText(row.tool_version) ?? '', 255),
-    // Any version tells the builder that the parameters are decoded.
-    galaxy_version: '',
+    // Even an empty version tells the builder that the parameters are decoded.
+    galaxy_version: clipText(getText(row.galaxy_version) ?? '', 255),
     state: 'ok',
     exit_code: getNumber(row.exit_code),
     command_line: getText(row.command_line),

@@ -8,6 +8,7 @@ import { getNumber, getText, groupRows, indexRows, listNumbers } from './row-val
 const JOB_COLUMNS = [
   ...['id', 'history_id', 'tool_id', 'tool_version', 'state', 'info', 'exit_code', 'create_time', 'update_time'],
   ...['command_line', 'tool_stdout', 'tool_stderr', 'job_stdout', 'job_stderr', 'job_messages', 'copied_from_job_id'],
+  'galaxy_version',
 ];
 
 /** The name of a parameter or output, and the row that it had. */

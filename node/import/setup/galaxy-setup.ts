@@ -33,6 +33,7 @@ import { describeSettings, type GalaxySettingOutcome, planBrand } from './settin
 import type { GalaxySetupContext, GalaxySetupDeps, GalaxySetupSource } from './setup-context.js';
 import { planSourceTemplates } from './source-templates.js';
 import { type ConfiguredTool, readToolConfiguration } from './tool-conf.js';
+import { reportUnfoundTools } from './unfound-tools.js';
 import { planWelcomePage } from './welcome.js';
 
 export interface GalaxySetupReport {
@@ -131,20 +132,14 @@ async function plan(deps: GalaxySetupDeps, source: GalaxySetupSource) {
   const local = await planLocalTools(context, configuration.tools);
   const idOf = ({ guid, file }: ConfiguredTool) => (guid && shed.tools.has(guid) ? guid : local.ids.get(file));
   const [integrated] = await readEachFile(context, 'integrated_tool_panel_config', readConfigXml);
+  await reportUnfoundTools(context, integrated, { planned: new Set([...shed.tools, ...local.ids.values()]), findings });
   const layout = buildPanelLayout(configuration.items, idOf, integrated);
   if (layout.sections.length > 0) {
     const path = join(TOOL_PATHS_IN_DATA_FOLDER.installed, TOOL_PANEL_LAYOUT_FILE);
     context.propose(await planFile(deps.dataFolder, path, formatToolPanelLayout(layout)));
   }
   const condaEnvironments = await planConda(context);
-  const rules = await planJobRules(context);
-  await planContainers(context, rules?.environments ?? []);
-  await planSourceTemplates(context);
-  await planFileSources(context);
-  const hasWelcomePage = await planWelcomePage(context);
-  await planAuthConf(context);
-  await planRemoteUser(context);
-  planBrand(context);
+  const site = source.isLimitedToTools ? { hasJobRules: false, hasWelcomePage: false } : await planSite(context);
   if (deps.config.inForce().options.rehearsal?.value) limitToRehearsal(context, changes);
 
   const inState = (state: string) => [...changes.values()].filter((one) => decideSetupChange(one, record) === state);
@@ -166,8 +161,7 @@ async function plan(deps: GalaxySetupDeps, source: GalaxySetupSource) {
       condaEnvironments,
     },
     datatypes,
-    hasJobRules: rules !== undefined,
-    hasWelcomePage,
+    ...site,
     bytes: due.reduce((sum, { bytes }) => sum + bytes, 0),
     options: due.flatMap(({ key }) => (key.startsWith(OPTION) ? key.slice(OPTION.length) : [])),
     settings,
@@ -175,6 +169,18 @@ async function plan(deps: GalaxySetupDeps, source: GalaxySetupSource) {
     needRestart: [],
   };
   return { report, context, record, recordFile, due, done: inState('done'), expected: local.copied };
+}
+
+async function planSite(context: GalaxySetupContext) {
+  const rules = await planJobRules(context);
+  await planContainers(context, rules?.environments ?? []);
+  await planSourceTemplates(context);
+  await planFileSources(context);
+  const hasWelcomePage = await planWelcomePage(context);
+  await planAuthConf(context);
+  await planRemoteUser(context);
+  planBrand(context);
+  return { hasJobRules: rules !== undefined, hasWelcomePage };
 }
 
 function limitToRehearsal({ config, propose, report }: GalaxySetupContext, changes: Map<string, SetupChange>): void {

@@ -21,7 +21,7 @@ import { TOOL_PATHS_IN_DATA_FOLDER } from '../../toolbox/tool-folders.js';
 import { createToolbox } from '../../toolbox/toolbox.js';
 import { childElements } from '../../toolbox/wrapper/wrapper-xml.js';
 import { ABSENT, readPathsOption } from './changes.js';
-import { readConfigXml, readEachFile } from './config-files.js';
+import { mayExist, readConfigXml, readEachFile } from './config-files.js';
 import type { GalaxySetupContext } from './setup-context.js';
 import type { ConfiguredTool, ToolConfiguration } from './tool-conf.js';
 import { type FileTree, listTree, sumTreeBytes, writeTree } from './trees.js';
@@ -62,6 +62,12 @@ export async function planRepositories(
   const onNode = new Set(context.toolbox.tools().map(({ id }) => id));
   const offered = new Set(configuration.tools.map(({ guid }) => guid));
   const planned: PlannedRepositories = { repositories: 0, tools: new Set() };
+  const [shedConf = ''] = context.settings.paths('shed_tool_config_file');
+  const isConfMissing = listed.size === 0 && !mayExist(shedConf);
+  const reportUnlisted = (one: OldRepository) =>
+    isConfMissing
+      ? report('shed-conf-missing', TABLE, `${formatLabel(one)}: ${shedConf} does not exist.`, one.row)
+      : report('repository-unlisted', TABLE, formatLabel(one), one.row);
   for (const [one, record] of records) {
     context.signal.throwIfAborted();
     const entries = listed.get(getFolderKey(one)) ?? [];
@@ -77,6 +83,10 @@ export async function planRepositories(
         const files = getShedRevisionFilesFolder(target);
         problems = indexProblems(context.toolbox.problems(), files);
       } else {
+        if (source === '' && isConfMissing) {
+          reportUnlisted(one);
+          continue;
+        }
         if (source === '') throw new Error('Its folder is not below the tool_path of any tool configuration.');
         const tree = await listTree(source, (path) => report('tool-file-left-out', TABLE, path, one.row));
         const toolbox = await createToolbox(
@@ -84,7 +94,7 @@ export async function planRepositories(
           { folders: [], bundled: false, repositories: [{ ...record, files: source }] },
         );
         if (entries.length === 0 && toolbox.tools().length > 0 && !toolbox.tools().some((tool) => tool.dataManager)) {
-          report('repository-inactive', TABLE, `${formatLabel(one)}: No tool configuration lists its tools.`, one.row);
+          reportUnlisted(one);
           continue;
         }
         for (const { id, file, dataManager } of toolbox.tools()) {

@@ -25,6 +25,8 @@ export interface GalaxySetupSource {
   installDatabase: Pick<GalaxyDatabase, 'select'>;
   /** The main database, in which the datasets of a datatype are counted. */
   database?: Pick<GalaxyDatabase, 'query'>;
+  /** Set for a node in use, whose ways to sign in, job rules, file sources and welcome page must not change. */
+  isLimitedToTools?: boolean;
   now: number;
   signal: AbortSignal;
 }

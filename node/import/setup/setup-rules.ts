@@ -1,17 +1,23 @@
 /** The rules for the tools and settings that cannot arrive as they were. */
 export const SETUP_IMPORT_RULES = {
   'setup-unreadable':
-    'A file that the configuration names cannot be read or used, so what it describes is left out. Correct the file or give --path, and run the import again. It does not keep --finish from finishing.',
+    'A file that the configuration names cannot be read or used, so what it describes is left out. Correct the file or give --path, and run the import again.',
   'setup-kept':
     'The node already has another value or file, or its administrator changed or removed the imported one. It stays as it is.',
   'setup-not-rehearsed': 'A rehearsal leaves out an option that reaches beyond its node. The real import sets it.',
   'setup-failed': 'Copying or setting this failed. The next run tries again.',
   'repository-inactive':
     'A Tool Shed repository that is deactivated or was never installed completely is left out. `galaxy-node tool install` can fetch it.',
+  'repository-unlisted':
+    'A Tool Shed repository is installed, but no tool configuration lists its tools, so it is left out. If Galaxy offers them, add that file to tool_config_file in a copy of galaxy.yml.',
+  'shed-conf-missing':
+    "Galaxy's database has installed Tool Shed repositories, but its shed_tool_conf.xml was not found. State managed_config_dir or shed_tool_config_file in a copy of galaxy.yml, or give --path, and run the import again.",
   'repository-broken':
     'A Tool Shed repository whose record or files are unusable is left out. `galaxy-node tool install` can fetch it.',
   'tool-missing':
     'A wrapper is missing or does not load on this node. Its old jobs and their results arrive, but cannot be rerun.',
+  'tool-package-missing':
+    "Galaxy's code was not found, so the wrappers that come with it are not copied. Give --root for a source tree, or --virtualenv if Galaxy was installed as Python packages.",
   'tool-file-left-out':
     "A file beside a wrapper is left out, because it is a link to a place outside the folder, lies among the server's settings or data, or is a wrapper that the old server did not offer.",
   'tool-version':

@@ -90,7 +90,7 @@ async function toLeaves(context: GalaxySetupContext, entry: Entry, base: string)
     resolveServerPath(
       context.settings,
       path.replace(/^\$\{?model_tools_path\}?\//, ''),
-      /^\$\{?model_tools_path/.test(path) ? join(context.settings.root, 'lib/galaxy/tools') : base,
+      /^\$\{?model_tools_path/.test(path) ? join(context.settings.code, 'tools') : base,
     );
   if (type === 'label' && text) return [{ kind: 'label', id, text }];
   if (type === 'workflow') context.report('panel-item', 'tool_config_file', `The workflow ${id}`);

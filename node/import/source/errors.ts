@@ -7,6 +7,11 @@ export const galaxySourceErrors = defineErrors('galaxy-source', {
     say: "Galaxy's configuration {file} cannot be used: {reason}.",
     mend: 'Name the galaxy.yml that the server runs with, and run the command as a user who can read it.',
   },
+  'no-packages': {
+    kind: 'bad-request',
+    say: "{folder} is not a Python environment with Galaxy's packages.",
+    mend: "Give --virtualenv the folder that has lib/python3…/site-packages/galaxy, and let the node's user read it. For a source tree, give --root instead.",
+  },
   'bad-database-url': {
     kind: 'bad-request',
     say: "The address of Galaxy's database cannot be used: {reason}.",

@@ -71,7 +71,7 @@ export const GALAXY_COLUMNS: Readonly<Record<string, string>> = {
   [LDDA]: `${DATASET_ITEM} library_dataset_id user_id message || ${DATASET_ITEM_OTHERS}`,
 
   job: `${TIMES} history_id user_id tool_id tool_version state info exit_code command_line job_messages job_stdout
-    job_stderr tool_stdout tool_stderr copied_from_job_id || galaxy_version dynamic_tool_id dependencies object_store_id
+    job_stderr tool_stdout tool_stderr copied_from_job_id | galaxy_version | dynamic_tool_id dependencies object_store_id
     imported params library_folder_id param_filename runner_name traceback session_id job_runner_name handler
     job_runner_external_id destination_id destination_params preferred_object_store_id object_store_id_overrides
     tool_request_id tool_state working_directory`,

@@ -1,5 +1,5 @@
 /** Reads `galaxy.yml`. Galaxy also takes settings from its environment, which an import cannot see. */
-import { existsSync } from 'node:fs';
+import { existsSync, globSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import { isMap, isScalar, parseDocument } from 'yaml';
@@ -21,6 +21,8 @@ const OLD_PATH_PREFIXES: Record<string, RegExp> = { config_dir: /^config\//, dat
 /** What the administrator states because it has changed, or is not in the file. */
 export interface GalaxyServerOverrides {
   root?: string | undefined;
+  /** The Python environment of a Galaxy that was installed as packages. */
+  virtualenv?: string | undefined;
   /** Folders or files that have moved. */
   paths?: readonly (readonly [old: string, moved: string])[] | undefined;
   /** It must not contain a password, because other users can see a command's arguments. */
@@ -37,10 +39,20 @@ export async function readGalaxyServerSettings(
   overrides: GalaxyServerOverrides = {},
 ): Promise<GalaxyServerSettings> {
   const file = resolve(path);
-  const { written, statedRoot, mount } = await readSections(file);
+  const { written, statedRoot, virtualenv, mount } = await readSections(file);
   const relocate = createRelocator(overrides.paths ?? []);
   const root = resolve(overrides.root ?? (statedRoot === undefined ? findRoot(file) : relocate(statedRoot)));
-  const locate = createPathResolver(written, { file, root, exists: (path) => existsSync(relocate(path)) });
+  const candidates = [
+    ...(virtualenv === undefined ? [] : [relocate(resolve(root, virtualenv))]),
+    ...[root, dirname(file)].flatMap((folder) => [join(folder, '.venv'), join(folder, 'venv')]),
+  ];
+  const packages =
+    overrides.virtualenv === undefined
+      ? (hasGalaxySource(root) ? [] : candidates).map(findGalaxyPackages).find(Boolean)
+      : findGalaxyPackages(overrides.virtualenv);
+  if (overrides.virtualenv !== undefined && packages === undefined)
+    throw galaxySourceErrors('no-packages', { folder: overrides.virtualenv });
+  const locate = createPathResolver(written, { file, root, packages, exists: (path) => existsSync(relocate(path)) });
   const value = (name: string): unknown => {
     // The folder's original name decides, wherever the folder is now.
     if (name === 'object_store_store_by')
@@ -56,6 +68,7 @@ export async function readGalaxyServerSettings(
   return {
     file,
     root,
+    code: packages ?? join(root, 'lib/galaxy'),
     written,
     value,
     paths: (name) => locate(name).map(relocate),
@@ -76,7 +89,7 @@ const isSection = (value: unknown): value is Section =>
 
 async function readSections(
   file: string,
-): Promise<{ written: Section; statedRoot: string | undefined; mount: unknown }> {
+): Promise<{ written: Section; statedRoot: string | undefined; virtualenv: string | undefined; mount: unknown }> {
   const fail = (reason: string) => galaxySourceErrors('bad-configuration', { file, reason });
   if (file.endsWith('.ini'))
     throw fail("it is in the INI format, which Galaxy's `make config-convert` turns into YAML");
@@ -111,11 +124,18 @@ async function readSections(
   return {
     written: isNumeric ? { ...galaxy, id_secret: secret.source } : galaxy,
     statedRoot: typeof stated === 'string' && isAbsolute(stated) ? stated : undefined,
+    virtualenv: isSection(gravity) && typeof gravity.virtualenv === 'string' ? gravity.virtualenv : undefined,
     mount: isSection(uwsgi) ? uwsgi.mount : undefined,
   };
 }
 
 const hasGalaxySource = (folder: string) => existsSync(join(folder, 'lib/galaxy'));
+
+/** Returns the folder of the Python package `galaxy` in an environment. */
+function findGalaxyPackages(environment: string): string | undefined {
+  const [samples] = globSync('lib/python*/*-packages/galaxy/config/sample', { cwd: environment }).sort();
+  return samples && resolve(environment, samples, '../..');
+}
 
 /** Galaxy's root is the folder in which it was started. Its Ansible role puts that beside `config/`, as `server/`. */
 function findRoot(file: string): string {
@@ -142,12 +162,23 @@ function createRelocator(moves: NonNullable<GalaxyServerOverrides['paths']>): (p
 /** Returns a function that gives a setting's absolute paths before relocation. */
 function createPathResolver(
   written: Section,
-  { file, root, exists }: { file: string; root: string; exists: (path: string) => boolean },
+  {
+    file,
+    root,
+    packages,
+    exists,
+  }: { file: string; root: string; packages: string | undefined; exists: (path: string) => boolean },
 ): (name: string) => string[] {
   const stated = (name: string) => (written[name] ? resolve(root, String(written[name])) : undefined);
   const configDir = stated('config_dir') ?? dirname(file);
-  // Galaxy has other defaults if it was installed as Python packages.
-  const isPackaged = !hasGalaxySource(root) && !exists(join(root, 'database')) && exists(join(configDir, 'data'));
+  // Galaxy has other defaults if it was installed as Python packages. Its code may be on another machine, so the folders
+  // that it creates count as a sign too.
+  const hasPackagedLayout = () => {
+    const data = stated('data_dir');
+    if (data !== undefined) return exists(join(data, 'config')) || exists(join(data, 'tool-data'));
+    return !exists(join(root, 'database')) && exists(join(configDir, 'data'));
+  };
+  const isPackaged = packages !== undefined || (!hasGalaxySource(root) && hasPackagedLayout());
   const dataDir = stated('data_dir') ?? (isPackaged ? join(configDir, 'data') : join(root, 'database'));
   const folders = new Map([
     ['root', root],
@@ -184,9 +215,10 @@ function createPathResolver(
     if (name === 'conda_prefix') return locate('tool_dependency_dir').map((folder) => join(folder, '_conda'));
     if (name === 'shed_tool_data_path' || name === 'galaxy_data_manager_data_path') return locate('tool_data_path');
     if (name === 'tool_data_path' && isPackaged) return [join(dataDir, 'tool-data')];
+    if (name === 'tool_path' && packages !== undefined) return [join(packages, 'tools/bundled')];
     const candidates = names.map((path) => join(base, path));
     if (GALAXY_SAMPLED_SETTINGS.includes(name))
-      candidates.push(join(root, `lib/galaxy/config/sample/${names[0]}.sample`));
+      candidates.push(join(packages ?? join(root, 'lib/galaxy'), `config/sample/${names[0]}.sample`));
     const found = candidates.find(exists);
     return found === undefined ? candidates.slice(-1) : [found];
   };

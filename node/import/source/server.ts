@@ -5,6 +5,8 @@ export interface GalaxyServerSettings {
   file: string;
   /** Galaxy's root folder. */
   root: string;
+  /** The folder of the Python package `galaxy`, in the source tree or in an environment. It may not exist. */
+  code: string;
   /** The `galaxy:` section as written, without defaults. It contains secrets. */
   written: Readonly<Record<string, unknown>>;
   /** Returns a setting's value, or else Galaxy's default. */

@@ -63,7 +63,7 @@ beforeAll(async () => {
   expect(await run({})).toMatchObject({ isMatched: false });
   renameSync(`${lane}.away`, lane);
   expect(await (await call(`/api/datasets/${id(linked.id)}/display`)).text()).toBe(PLATE);
-  result = await run({ finish: true });
+  result = await run({ finish: true, accept: { 'datatype-left-out': 1 } });
 });
 afterAll(async () => {
   await Promise.all([killAllPrograms(), galaxy.close()]);

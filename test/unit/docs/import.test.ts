@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { IMPORT_RULES } from '../../../node/import/rules.js';
+import { IMPORT_RULES, needsConsent } from '../../../node/import/rules.js';
 import {
   escapeTableCell,
   expectSection,
@@ -9,8 +9,12 @@ import {
 } from '../../fixtures/docs/markdown.js';
 
 it('docs/reference/import.md lists all rules', () => {
-  const rows = Object.entries(IMPORT_RULES).map(([rule, text]) => [`\`${rule}\``, escapeTableCell(text)]);
-  expectSection('docs/reference/import.md', 'rules', formatMarkdownTable(['Rule', 'What happens'], rows));
+  const rows = Object.entries(IMPORT_RULES).map(([rule, text]) => [
+    `\`${rule}\``,
+    needsConsent(rule) ? 'yes' : '',
+    escapeTableCell(text),
+  ]);
+  expectSection('docs/reference/import.md', 'rules', formatMarkdownTable(['Rule', 'Consent', 'What happens'], rows));
 });
 
 it('IMPORT_RULES has the rules of every part', () => {

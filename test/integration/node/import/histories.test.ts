@@ -1,8 +1,8 @@
 /** Checks how the histories, datasets and collections of a Galaxy server arrive, and who may then read them. */
 import { rmSync } from 'node:fs';
 import { afterEach, describe, expect, it } from 'vitest';
+import { findRowsWithoutAccount } from '../../../../node/import/census.js';
 import { readDatasetItems } from '../../../../node/import/records/dataset-rows.js';
-import { findHistoriesWithoutOwner } from '../../../../node/import/records/histories.js';
 import { GalaxyIdCipher } from '../../../../node/import/source/id-cipher.js';
 import { createToolParameterDataLookup } from '../../../../node/jobs/submit/tool-context.js';
 import { getEffectiveMetadata } from '../../../../node/toolbox/dataset-attributes.js';
@@ -60,7 +60,7 @@ describe('histories', () => {
     });
     expect((await as(ada).get(`/api/histories/${id('history', purged)}`)).body).toMatchObject({ purged: true });
     const left: number[] = [];
-    for await (const { row } of findHistoriesWithoutOwner(await galaxy.open())) left.push(row);
+    for await (const { row } of findRowsWithoutAccount(await galaxy.open())) left.push(row);
     expect(left).toEqual([ownerless]);
   });
 

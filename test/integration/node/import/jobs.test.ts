@@ -1,7 +1,7 @@
 /** Checks how the jobs of a Galaxy server arrive: their details, reruns and workflow extraction. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { deriveNestedCollectionId } from '../../../../node/data/collections/collection-drafts.js';
-import { findItemsWithoutHistory } from '../../../../node/import/records/histories.js';
+import { findRowsWithoutAccount } from '../../../../node/import/census.js';
 import { buildImportedServerDraft } from '../../../../protocol/account/kinds/imported.js';
 import { closeTestApis } from '../../../fixtures/node/api/data-api.js';
 import {
@@ -267,10 +267,17 @@ it('parameters lose the wrappers of old and new releases', async () => {
   });
 });
 
+it('a job keeps the version of Galaxy under which it ran', async () => {
+  const job = await server.addJob(history, {});
+  await server.galaxy.update('job', job, { galaxy_version: '22.05' });
+  await server.run();
+  expect((await get(job)).body).toMatchObject({ galaxy_version: '22.05' });
+});
+
 it('an invocation without a history is reported', async () => {
   const row = await server.galaxy.insert('workflow_invocation');
   const findings = [];
-  for await (const finding of findItemsWithoutHistory(await server.galaxy.open())) findings.push(finding);
+  for await (const finding of findRowsWithoutAccount(await server.galaxy.open())) findings.push(finding);
   expect(findings).toEqual([{ rule: 'item-without-history', table: 'workflow_invocation', row }]);
 });
 

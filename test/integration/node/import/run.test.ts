@@ -112,7 +112,8 @@ it('skips what is unchanged, withdraws what has vanished, and never revives an e
   for (const path of foreign) writeFileSync(path, bytes);
   await ask('user-erase', { login: 'bob', yes: true, wait: true });
   await eventually('the reports do not name the user', () => findTraces().length === 0);
-  const last = await run({ finish: true });
+  // The removed history has left its dataset behind.
+  const last = await run({ finish: true, accept: { 'item-without-history': 1 } });
   expect(last).toMatchObject({ isFinished: true, users: { imported: 1 }, findings: { 'user-erased': 1 } });
   expect([await accountOf('bob'), await node.parts.log.vector(bob), findTraces()]).toEqual([undefined, {}, []]);
   expect(foreign.map((path) => readFileSync(path))).toEqual([bytes, bytes]);

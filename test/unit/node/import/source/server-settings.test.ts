@@ -42,6 +42,25 @@ describe('galaxy.yml', () => {
     expect(settings.value('object_store_store_by')).toBe('uuid');
   });
 
+  it('has the defaults of a packaged Galaxy if data_dir has its folders, and no source tree is found', async () => {
+    const readPaths = async () =>
+      ['shed_tool_config_file', 'tool_data_path'].flatMap((await read(['data_dir: state'])).paths);
+    write('state/config/integrated_tool_panel.xml');
+    expect(await readPaths()).toEqual([`${root}/state/config/shed_tool_conf.xml`, `${root}/state/tool-data`]);
+    write('lib/galaxy/version.py');
+    expect(await readPaths()).toEqual([`${root}/config/shed_tool_conf.xml`, `${root}/tool-data`]);
+  });
+
+  it("finds a packaged Galaxy's own tools in the environment that Gravity or the administrator names", async () => {
+    const code = `${root}/env/lib/python3.12/site-packages/galaxy`;
+    write('env/lib/python3.12/site-packages/galaxy/config/sample/tool_conf.xml.sample');
+    const expected = [`${code}/tools/bundled`, `${code}/config/sample/tool_conf.xml.sample`];
+    const stated = await read([], { virtualenv: `${root}/env` });
+    const found = await readGalaxyServerSettings(write('config/galaxy.yml', 'gravity: {virtualenv: env}\ngalaxy: {}'));
+    for (const { paths } of [stated, found]) expect(['tool_path', 'tool_config_file'].flatMap(paths)).toEqual(expected);
+    await expect(read([], { virtualenv: root })).rejects.toMatchObject({ code: 'galaxy-source/no-packages' });
+  });
+
   it('prefers the folder of older releases, whose files are named by id', async () => {
     write('database/files/000/dataset_1.dat');
     const settings = await read([]);
