@@ -127,7 +127,9 @@ export function installFromShed(
 
 export function addShedCommands(tool: Command, optionsOf: OptionsResolver<NodeOptions>): void {
   addCommonFlags(tool.command('update'))
-    .description('Install the newest revision of Tool Shed repositories. Older revisions stay installed.')
+    .description(
+      'Install the newest revision of Tool Shed repositories. Those with older tool versions stay installed.',
+    )
     .argument('[repository...]', 'OWNER/NAME; by default all that are installed')
     .option('--shed <url>', 'only repositories of this Tool Shed')
     .option('--check', 'only list the repositories that have a newer revision')

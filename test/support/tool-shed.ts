@@ -1,6 +1,7 @@
 /**
- * A fake Tool Shed on loopback. It serves the two API calls for install information and revision archives, and proxies
- * real Mercurial repositories to `hg serve`.
+ * A fake Tool Shed on loopback, which behaves like the Tool Shed 26.1. It serves the API calls for revisions, install
+ * information and updates, and proxies real Mercurial repositories to `hg serve`. It also serves archives, as a Tool
+ * Shed does only if its Mercurial allows them.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -21,8 +22,6 @@ export interface FakeShedRevision {
    * later.
    */
   needs?: (string | [string, string])[];
-  /** Whether this revision makes the previous one uninstallable, as happens when no tool version changes. */
-  replaces?: boolean;
   malicious?: boolean;
   /** Archive to serve instead of one built from `files`, or null to serve none. */
   archive?: Buffer | null;
@@ -52,6 +51,7 @@ export class FakeToolShed {
   /** Returns a status with which to fail a request, given its path and query. */
   failRequest: (url: string) => number | undefined = () => undefined;
   private readonly repositories = new Map<string, StoredRevision[]>();
+  private readonly deprecated = new Set<string>();
   private readonly served = new Map<string, { child: ChildProcess; port: string }>();
   private readonly server = createServer((incoming, response) => void this.handle(incoming, response));
 
@@ -69,14 +69,18 @@ export class FakeToolShed {
     return `http://${this.host}`;
   }
 
-  /** Publishes a new revision of `OWNER/NAME`, and returns its hash. */
+  /** Publishes a new revision of `OWNER/NAME`, and returns its hash. A correction supersedes the revision before it. */
   publish(repository: string, published: FakeShedRevision, given?: string): string {
     const held = this.repositories.get(repository) ?? [];
     const revision = given ?? getFakeRevisionHash(repository, held.length);
     const last = held.at(-1);
-    if (last && published.replaces) last.isReplaced = true;
+    if (last && isCorrection(published, last)) last.isReplaced = true;
     this.repositories.set(repository, [...held, { ...published, revision }]);
     return revision;
+  }
+
+  deprecate(repository: string): void {
+    this.deprecated.add(repository);
   }
 
   /** Publishes a repository that is available only through `hg clone`. Files ending in `.sh` are executable. */
@@ -111,13 +115,15 @@ export class FakeToolShed {
       void response.setHeader('content-type', 'application/json').end(JSON.stringify(body));
     const named = `${query.get('owner')}/${query.get('name')}`;
     if (path === '/api/repositories/get_ordered_installable_revisions') {
-      const installable = this.repositories.get(named)?.filter(({ isReplaced }) => !isReplaced) ?? [];
-      return json(installable.map(({ revision }) => revision));
+      return this.repositories.has(named) ? json(this.listInstallable(named)) : void response.writeHead(404).end();
     }
+    if (path === '/api/repositories/updates') return json(this.describeUpdates(named, query.get('changeset_revision')));
     if (path === '/api/repositories/get_repository_revision_install_info') {
       return json(this.installInfo(named, query.get('changeset_revision')));
     }
     const [, repository = '', revision] = /^\/repos\/([^/]+\/[^/]+)(?:\/archive\/(\w+)\.tar\.gz)?$/.exec(path) ?? [];
+    // The clone of a deprecated repository ends in a server error, and by default every archive is forbidden.
+    if (this.deprecated.has(repository)) return void response.writeHead(revision === undefined ? 500 : 403).end();
     const held = this.repositories.get(repository)?.find((one) => one.revision === revision);
     if (held && held.archive !== null) {
       await this.beforeArchive();
@@ -132,12 +138,41 @@ export class FakeToolShed {
     incoming.pipe(passed.on('error', () => response.destroy()));
   }
 
+  private listInstallable(repository: string): string[] {
+    return (this.repositories.get(repository) ?? []).flatMap(({ revision, isReplaced }) =>
+      isReplaced ? [] : revision,
+    );
+  }
+
+  private describeUpdates(repository: string, revision: string | null): Record<string, string> {
+    const all = this.repositories.get(repository);
+    if (all === undefined) return {};
+    const toFlag = (value: boolean) => (value ? 'True' : 'False');
+    const installable = this.listInstallable(repository);
+    const isInstallable = installable.includes(revision ?? '');
+    const isLast = installable.at(-1) === revision;
+    return {
+      repository_deprecated: toFlag(this.deprecated.has(repository)),
+      // A superseded revision counts as the latest.
+      latest_installable_revision: toFlag(isInstallable ? isLast : all.some((one) => one.revision === revision)),
+      revision_update: toFlag(!isInstallable),
+      ...(isInstallable && { revision_upgrade: toFlag(!isLast) }),
+    };
+  }
+
   private installInfo(repository: string, requested: string | null): unknown[] {
     const all = this.repositories.get(repository) ?? [];
     const from = all.findIndex(({ revision }) => revision === requested);
     const held = from < 0 ? undefined : all.slice(from).find(({ isReplaced }) => !isReplaced);
-    if (held === undefined) return [{}, {}, {}];
     const [owner, name = ''] = repository.split('/');
+    const about = {
+      model_class: 'Repository',
+      name,
+      owner,
+      deleted: false,
+      deprecated: this.deprecated.has(repository),
+    };
+    if (held === undefined) return [all.length > 0 ? about : {}, {}, {}];
     const { revision, malicious = false, files } = held;
     const key = [this.url, name, owner, revision, 'False', 'False'].join('__ESEP__');
     const needs = (held.needs ?? []).map((need) => {
@@ -145,16 +180,32 @@ export class FakeToolShed {
       return [shed, ...other.split('/').reverse(), getFakeRevisionHash(other), 'False', 'False'];
     });
     const byKey = needs.length === 0 ? null : { root_key: key, description: 'What it needs', [key]: needs };
-    const tools = Object.values(files).flatMap((text) => {
-      const [, id, version] = /<tool id="([^"]+)".*? version="([^"]+)"/.exec(text) ?? [];
-      return id === undefined ? [] : [{ id, version, guid: `${this.host}/repos/${repository}/${id}/${version}` }];
-    });
+    const tools = listTools(files).map((one) => ({
+      ...one,
+      guid: `${this.host}/repos/${repository}/${one.id}/${one.version}`,
+    }));
     return [
-      { model_class: 'Repository', name, owner, deleted: false, deprecated: false },
+      about,
       { model_class: 'RepositoryMetadata', changeset_revision: revision, malicious, valid_tools: tools },
       { [name]: ['', `${this.url}/repos/${repository}`, revision, String(all.indexOf(held)), owner, byKey, {}] },
     ];
   }
+}
+
+function listTools(files: ShedRepositoryFiles): { id: string; version: string | undefined }[] {
+  return Object.values(files).flatMap((text) => {
+    const [, id, version] = /<tool id="([^"]+)".*? version="([^"]+)"/.exec(text) ?? [];
+    return id === undefined ? [] : [{ id, version }];
+  });
+}
+
+/** Whether an upload has no new tool or version, and drops no dependency. It may drop tools. A suite has only its tip. */
+function isCorrection({ files, needs = [] }: FakeShedRevision, last: FakeShedRevision): boolean {
+  const [tools, known] = [listTools(files), listTools(last.files)];
+  const keepsNeeds = (last.needs ?? []).every((need) => needs.some((one) => String(one) === String(need)));
+  const isKnown = ({ id, version }: (typeof tools)[number]) =>
+    known.some((one) => one.id === id && one.version === version);
+  return tools.every(isKnown) && (keepsNeeds || tools.length === 0);
 }
 
 function archiveOf(repository: string, { revision, files }: StoredRevision): Buffer {

@@ -116,7 +116,7 @@ export interface ApiDeps {
   userTools: UserTools;
   dynamicTools: Pick<AdminDynamicToolService, 'list' | 'get' | 'create' | 'deactivate'>;
   tables: DataTables;
-  sheds: Pick<ToolShedInstallService, 'list' | 'get' | 'install' | 'remove' | 'newest'> &
+  sheds: Pick<ToolShedInstallService, 'list' | 'get' | 'install' | 'remove' | 'checkForUpdates'> &
     Partial<Pick<ToolShedInstallService, 'installPrograms'>>;
   jobs: JobService;
   /** The interactive tools service. Undefined if interactive tools are disabled. */

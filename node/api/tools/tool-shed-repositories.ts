@@ -71,18 +71,12 @@ export const toolShedRepositoryRoutes: ApiRouteRegistrar<'sheds'> = (parent, { s
   app.get(`${PATH}/check_for_updates`, reads(), async (request) => {
     requireAdmin(request);
     const { id } = parseRequestInput(withId.partial(), request.query);
-    const all = await sheds.list();
-    const held = new Set(all.map((one) => `${getShedRepositoryKey(one)}@${one.revision}`));
-    const toCheck =
-      id === undefined ? new Map(all.map((one) => [getShedRepositoryKey(one), one])).values() : [await byId({ id })];
-    const newer: string[] = [];
-    for (const one of toCheck) {
-      const newest = await sheds.newest(one);
-      if (!held.has(`${getShedRepositoryKey(one)}@${newest}`))
-        newer.push(formatRepositoryLabel({ ...one, revision: newest }));
-    }
-    const message = newer.length === 0 ? 'There are no newer revisions.' : `Newer revisions: ${newer.join(', ')}.`;
-    return { status: 'ok', message };
+    const chosen = id === undefined ? await sheds.list() : [await byId({ id })];
+    const { newer, failures } = await sheds.checkForUpdates(chosen.filter(({ status }) => status === 'Installed'));
+    const found = newer.length > 0 ? [`Newer revisions: ${newer.join(', ')}.`] : [];
+    const message = [...found, ...failures].join(' ') || 'There are no newer revisions.';
+    // As in Galaxy, only the check of a single repository fails as a whole.
+    return { status: id !== undefined && failures.length > 0 ? 'error' : 'ok', message };
   });
 
   app.get(`${PATH}/:id`, reads(), async (request) => {
@@ -130,7 +124,8 @@ export const toolShedRepositoryRoutes: ApiRouteRegistrar<'sheds'> = (parent, { s
   });
 };
 
-function serializeRepository({ id, shed, owner, name, revision: at, number, status, error }: ToolShedInstallStatus) {
+function serializeRepository(one: ToolShedInstallStatus) {
+  const { id, shed, owner, name, revision: at, number, status, error } = one;
   return {
     model_class: 'ToolShedRepository',
     id,
@@ -139,13 +134,13 @@ function serializeRepository({ id, shed, owner, name, revision: at, number, stat
     status,
     tool_shed: shedHost(shed),
     changeset_revision: at,
-    installed_changeset_revision: at,
+    installed_changeset_revision: one.firstRevision ?? at,
     ctx_rev: number === undefined ? null : String(number),
     error_message: error ?? '',
     deleted: false,
     uninstalled: false,
     dist_to_shed: false,
-    tool_shed_status: null,
+    tool_shed_status: one.shedStatus ?? null,
     url: `${PATH}/${id}`,
   };
 }

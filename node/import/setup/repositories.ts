@@ -10,6 +10,7 @@ import {
   defineDataTablesFromSampleConfigs,
 } from '../../toolbox/data-tables/sample-tables.js';
 import {
+  coversRevision,
   getShedRevisionFilesFolder,
   InstalledShedRepositoryStore,
   SHED_INSTALL_RECORD_FILE,
@@ -78,7 +79,7 @@ export async function planRepositories(
     let source = '';
     try {
       source = findFolder(one, entries, configuration.toolPaths) ?? '';
-      if ((await store.revisionsOf(record)).some(({ revision }) => revision === record.revision)) {
+      if ((await store.revisionsOf(record)).some((held) => coversRevision(held, record.revision))) {
         context.propose({ key, current: INSTALLED, wanted: INSTALLED, bytes: 0, apply: async () => undefined });
         const files = getShedRevisionFilesFolder(target);
         problems = indexProblems(context.toolbox.problems(), files);

@@ -55,7 +55,7 @@ const manifestSchema = z.discriminatedUnion('kind', [
   z.strictObject({
     kind: z.literal('repository'),
     repository: shedInstallRecordSchema
-      .omit({ installedAt: true, fetchedBy: true, section: true, isUpdate: true })
+      .omit({ installedAt: true, fetchedBy: true, section: true, isUpdate: true, replaces: true })
       .refine(
         ({ shed, needs }) => [shed, ...needs.map((need) => need.shed)].every((one) => tryParseShedOrigin(one) === one),
         {

@@ -57,6 +57,11 @@ export const toolShedErrors = defineErrors('shed', {
     say: 'The Tool Shed {shed} marks revision {revision} of {repository} as malicious.',
     mend: 'Choose another revision or another tool.',
   },
+  deprecated: {
+    kind: 'conflict',
+    say: 'The repository {repository} is deprecated, so the Tool Shed {shed} no longer serves its files.',
+    mend: "Look for its successor on the repository's Tool Shed page, or copy it as a bundle from a node that has it. If another repository only requires it, install that one without its dependencies. Installed revisions keep working.",
+  },
   'no-files': {
     kind: 'bad-request',
     say: 'The files of {repository} could not be fetched. Archive download: {archive} Mercurial clone: {mercurial}',

@@ -2,11 +2,13 @@
  * Stores installed Tool Shed repositories. Each revision is a folder, `tools/.shed/HOST/OWNER/NAME/REVISION`, with a
  * record and the files, and is added or removed by one rename. Unlike a shared index file, this needs no lock between
  * commands and the running node, and a crash leaves no partial repository.
+ * A revision that its correction has replaced is no longer listed, but keeps its folder, because running jobs read it.
  */
 import { createHash } from 'node:crypto';
 import { mkdtemp, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { z } from 'zod';
+import { writeDurably } from '../../../protocol/runtime/data-folder.js';
 import { createFoldersDurably, fsyncPath } from '../../../protocol/runtime/folders.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import {
@@ -19,9 +21,12 @@ import {
   type ToolShedRepository,
   type ToolShedRevision,
 } from './names.js';
+import { shedRevisionStatusSchema, type ToolShedRevisionStatus } from './revision-status.js';
 
 export const SHED_INSTALL_RECORD_FILE = 'repository.json';
 const FILES_NAME = 'files';
+/** Apart from the record, so that a check by the node cannot undo a command's change to that. */
+const STATUS_FILE = 'status.json';
 const REVISIONS_MAX = 50_000;
 const STAGING_FOLDER = /^\.aside-(\d+)-/;
 
@@ -44,6 +49,8 @@ export const shedInstallRecordSchema = oneRevision.extend({
   section: requestedSection.optional(),
   /** Whether the repository had another revision here, whose tools stay the default until this one's are ready. */
   isUpdate: z.boolean().optional(),
+  /** The installed revisions whose place this one has taken, oldest first. Absent up to 0.6.0. */
+  replaces: z.array(changesetRevisionSchema).optional(),
   /** The revision's direct repository dependencies, as reported by the Tool Shed. */
   needs: z.array(oneRevision),
 });
@@ -54,10 +61,20 @@ export interface InstalledShedRepository extends ShedInstallRecord {
   files: string;
 }
 
-/** The id of a revision in Galaxy's API. */
-export function getShedRevisionApiId(one: ToolShedRevision): string {
+/** Returns the revision at which a repository was first installed, before any correction. */
+export function getFirstInstalledRevision(one: Pick<ShedInstallRecord, 'revision' | 'replaces'>): string {
+  return one.replaces?.[0] ?? one.revision;
+}
+
+/** Whether a record is that of the revision, or of a correction that has replaced it. */
+export function coversRevision(one: Pick<ShedInstallRecord, 'revision' | 'replaces'>, revision: string): boolean {
+  return one.revision === revision || (one.replaces?.includes(revision) ?? false);
+}
+
+/** The id of a revision in Galaxy's API. As in Galaxy, a correction keeps it. */
+export function getShedRevisionApiId(one: ToolShedRevision & Pick<ShedInstallRecord, 'replaces'>): string {
   return createHash('sha256')
-    .update(`${getShedRepositoryKey(one)}@${one.revision}`)
+    .update(`${getShedRepositoryKey(one)}@${getFirstInstalledRevision(one)}`)
     .digest('hex')
     .slice(0, 16);
 }
@@ -74,7 +91,7 @@ export function listWithDependencies(
   for (const { needs } of found) {
     for (const need of needs) {
       const revisions = all.filter((one) => getShedRepositoryKey(one) === getShedRepositoryKey(need));
-      const installed = revisions.find(({ revision }) => revision === need.revision) ?? revisions.at(-1);
+      const installed = revisions.find((one) => coversRevision(one, need.revision)) ?? revisions.at(-1);
       if (installed) found.add(installed);
     }
   }
@@ -101,14 +118,40 @@ export class InstalledShedRepositoryStore {
     for (let level = 0; level < 3; level++) folders = (await Promise.all(folders.map(foldersIn))).flat();
     const found: InstalledShedRepository[] = [];
     for (const folder of folders) {
-      if (found.length < REVISIONS_MAX) found.push(...(await revisionsIn(folder, failed)));
+      if (found.length < REVISIONS_MAX) found.push(...withoutReplaced(await revisionsIn(folder, failed)));
     }
     return found;
   }
 
   /** Lists the installed revisions of a repository, oldest first. */
-  revisionsOf(repository: ToolShedRepository): Promise<InstalledShedRepository[]> {
-    return revisionsIn(this.folderOf(repository), () => {});
+  async revisionsOf(repository: ToolShedRepository): Promise<InstalledShedRepository[]> {
+    return withoutReplaced(await revisionsIn(this.folderOf(repository), () => {}));
+  }
+
+  /** Lets an installed revision take the place of older ones, with one atomic write. Returns its new record. */
+  replace(older: readonly ShedInstallRecord[], { files, ...record }: InstalledShedRepository): InstalledShedRepository {
+    const earlier = older.flatMap(({ revision, replaces = [] }) => [...replaces, revision]);
+    const next = { ...record, replaces: [...new Set([...earlier, ...(record.replaces ?? [])])] };
+    writeDurably(this.revisionFolder(next), SHED_INSTALL_RECORD_FILE, `${JSON.stringify(next, null, 2)}\n`);
+    return { ...next, files };
+  }
+
+  /** Returns what the Tool Shed last said about a revision, if it was asked. */
+  async readStatus(one: ToolShedRevision): Promise<ToolShedRevisionStatus | undefined> {
+    // The next check replaces a damaged file.
+    const saved = await readFile(join(this.revisionFolder(one), STATUS_FILE), 'utf8')
+      .then(JSON.parse)
+      .catch(() => undefined);
+    return shedRevisionStatusSchema.safeParse(saved).data;
+  }
+
+  /** Does nothing if the revision has been removed. */
+  saveStatus(one: ToolShedRevision, status: ToolShedRevisionStatus): void {
+    try {
+      writeDurably(this.revisionFolder(one), STATUS_FILE, JSON.stringify(status));
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+    }
   }
 
   /** Creates a staging folder on the same file system, after removing those of processes that have exited. */
@@ -130,7 +173,7 @@ export class InstalledShedRepositoryStore {
       await rename(staged, folder);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ENOTEMPTY') throw error;
-      if ((await this.revisionsOf(record)).some((one) => one.revision === record.revision)) return undefined;
+      if ((await this.revisionsOf(record)).some((one) => coversRevision(one, record.revision))) return undefined;
       // The existing folder has no readable record, so it is corrupt; reinstalling replaces it.
       await this.remove(record);
       await rename(staged, folder);
@@ -139,8 +182,14 @@ export class InstalledShedRepositoryStore {
     return { ...record, files: getShedRevisionFilesFolder(folder) };
   }
 
+  /** Removes first the revisions that it has replaced, which would otherwise be listed again. */
   async remove(one: ToolShedRevision): Promise<void> {
-    const folder = this.revisionFolder(one);
+    const record = (await this.revisionsOf(one)).find(({ revision }) => revision === one.revision);
+    for (const revision of [...(record?.replaces ?? []), one.revision])
+      await this.removeFolder(this.revisionFolder({ ...one, revision }));
+  }
+
+  private async removeFolder(folder: string): Promise<void> {
     const staging = await this.aside();
     try {
       await rename(folder, join(staging, 'removed'));
@@ -160,6 +209,11 @@ export class InstalledShedRepositoryStore {
   private folderOf({ shed, owner, name }: ToolShedRepository): string {
     return join(this.root, shedHost(shed).replace(/[^\w.-]/g, '_'), owner, name);
   }
+}
+
+function withoutReplaced(revisions: InstalledShedRepository[]): InstalledShedRepository[] {
+  const replaced = new Set(revisions.flatMap(({ replaces = [] }) => replaces));
+  return revisions.filter(({ revision }) => !replaced.has(revision));
 }
 
 async function revisionsIn(

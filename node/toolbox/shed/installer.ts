@@ -1,7 +1,7 @@
 /**
  * This folder installs tools from Galaxy Tool Sheds. This file installs one repository with its dependencies.
  * Everything is downloaded, extracted and test-loaded in a staging folder, then moved into place, dependencies first.
- * Installed revisions are not queried again, so a list of pinned revisions can be reapplied offline.
+ * As in Galaxy, a correction that the Tool Shed has put in the place of an installed revision replaces it here too.
  */
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -15,6 +15,7 @@ import { NOT_INSTALLED_TOOL_PANEL_SECTION } from '../requirements/requirement-no
 import { createToolbox, type ToolboxDeps } from '../toolbox.js';
 import { toolShedErrors } from './errors.js';
 import {
+  coversRevision,
   getShedRevisionFilesFolder,
   type InstalledShedRepository,
   InstalledShedRepositoryStore,
@@ -27,12 +28,14 @@ import {
   formatRepositoryLabel,
   getShedRepositoryKey,
   requireAllowedShed,
+  shedHost,
   type ToolShedRevision,
   type ToolShedRevisionSelector,
 } from './names.js';
 import { fetchRevisionFiles, type ToolShedFetchOptions } from './repository-files.js';
 import { installShedDataTables } from './repository-tables.js';
 import { ToolShedClient, type ToolShedRevisionInfo } from './shed-client.js';
+import { SupersededRevisionFinder } from './supersession.js';
 
 export type ToolShedInstallerDeps = MercurialDeps & Pick<ToolboxDeps, 'datatypes'>;
 
@@ -63,6 +66,8 @@ export interface ToolShedInstallResult {
   wanted: ToolShedRevision;
   /** The newly installed revisions. Empty if all were already installed. */
   added: NewlyInstalledShedRepository[];
+  /** The revisions, new or not, that have now taken the place of superseded ones. */
+  corrected: InstalledShedRepository[];
   /** Set if members of a suite could not be installed. The others were, and a repetition tries these again. */
   failure?: Error;
 }
@@ -78,18 +83,21 @@ interface StagedRevision {
 interface InstallPlan {
   wanted: ToolShedRevision;
   missing: ToolShedRevisionInfo[];
+  /** Each has installed revisions, and the one that supersedes them. */
+  corrections: { successor: ToolShedRevision; older: InstalledShedRepository[] }[];
   failures: string[];
   /** Adds a failure to `failures` if the revision is a member of a suite, which has no tools that need it. Else throws. */
   tolerate(member: ToolShedRevision, error: unknown): void;
 }
 
-const MEMBER_FAILURES = new Set(['shed/unreachable', 'shed/bad-answer', 'shed/no-revision', 'shed/no-files']);
+const MEMBER_FAILURES = /^shed\/(unreachable|bad-answer|no-revision|no-files|deprecated)$/;
 const REPOSITORIES_MAX = 500;
 const INSTALL_TIMEOUT_MS = 60 * 60 * 1000;
 
 export class ToolShedInstaller {
   readonly folder: InstalledShedRepositoryStore;
   readonly client: ToolShedClient;
+  private readonly superseded: SupersededRevisionFinder;
 
   constructor(
     private readonly deps: ToolShedInstallerDeps,
@@ -97,6 +105,7 @@ export class ToolShedInstaller {
   ) {
     this.folder = new InstalledShedRepositoryStore(options.tools);
     this.client = new ToolShedClient(deps);
+    this.superseded = new SupersededRevisionFinder({ clock: deps.clock, client: this.client });
   }
 
   /**
@@ -107,13 +116,15 @@ export class ToolShedInstaller {
     const { signal, cancel } = startDeadline(this.deps.clock, INSTALL_TIMEOUT_MS, fetching.signal);
     let staging: string | undefined;
     try {
-      const { wanted, missing, tolerate, failures } = await this.plan(request, signal);
-      const finish = (added: NewlyInstalledShedRepository[]) => {
+      const { wanted, missing, corrections, tolerate, failures } = await this.plan(request, { ...fetching, signal });
+      const finish = async (committed: NewlyInstalledShedRepository[]) => {
+        const corrected = await this.replaceSuperseded(corrections, fetching);
+        const added = committed.map((one) => ({ ...one, ...corrected.find(({ files }) => files === one.files) }));
         const reasons = failures.join(' ');
         const failure = toolShedErrors('incomplete', { repository: formatRepositoryLabel(wanted), reasons });
-        return { wanted, added, ...(reasons && { failure }) };
+        return { wanted, added, corrected, ...(reasons && { failure }) };
       };
-      if (missing.length === 0) return finish([]);
+      if (missing.length === 0) return await finish([]);
       staging = await this.folder.aside();
       const staged: StagedRevision[] = [];
       for (const [index, info] of missing.entries()) {
@@ -128,7 +139,7 @@ export class ToolShedInstaller {
       signal.throwIfAborted();
       const added: NewlyInstalledShedRepository[] = [];
       for (const one of staged) added.push(...(await this.commit(one)));
-      return finish(added);
+      return await finish(added);
     } catch (cause) {
       if (!signal.aborted || fetching.signal.aborted) throw cause;
       throw toolShedErrors(
@@ -145,17 +156,19 @@ export class ToolShedInstaller {
   /**
    * Lists the revisions that are not yet installed, dependencies first. Each revision is visited once, so cycles end.
    */
-  private async plan(request: ToolShedInstallRequest, signal: AbortSignal): Promise<InstallPlan> {
+  private async plan(request: ToolShedInstallRequest, fetching: ToolShedFetchOptions): Promise<InstallPlan> {
+    const { signal } = fetching;
     const { shed, owner, name } = request;
     const seen = new Set<string>();
     const isNew = (one: ToolShedRevision) => seen.size < seen.add(`${getShedRepositoryKey(one)}@${one.revision}`).size;
     const missing: ToolShedRevisionInfo[] = [];
+    const corrections: InstallPlan['corrections'] = [];
     const failures: string[] = [];
     // An installed repository stays, so its missing dependencies cannot make anything worse.
     let isSuite: boolean | undefined;
     const tolerate = (member: ToolShedRevision, error: unknown) => {
       const isOwn = getShedRepositoryKey(member) === getShedRepositoryKey(request);
-      if (!isSuite || isOwn || !isDomainError(error) || !MEMBER_FAILURES.has(error.code)) throw error;
+      if (!isSuite || isOwn || !isDomainError(error) || !MEMBER_FAILURES.test(error.code)) throw error;
       failures.push(`${formatRepositoryLabel(member)}: ${error.message}`);
     };
     const visit = async (requested: ToolShedRevision): Promise<string> => {
@@ -164,21 +177,32 @@ export class ToolShedInstaller {
         throw toolShedErrors('too-many', { repository: formatRepositoryLabel(request), max: REPOSITORIES_MAX });
       }
       const installed = await this.folder.revisionsOf(requested);
-      const findInstalled = (revision: string) => installed.find((one) => one.revision === revision);
-      const found = findInstalled(requested.revision) ?? (await this.client.info(requested, signal));
+      const successors = await this.superseded.find(requested, installed, fetching);
+      const findInstalled = (revision: string) => installed.find((one) => coversRevision(one, revision));
+      const held = findInstalled(requested.revision);
+      const revision = (held && successors.get(held)) ?? requested.revision;
+      const found = findInstalled(revision) ?? (await this.client.info({ ...requested, revision }, signal));
       isSuite ??= !('tools' in found) || found.tools.length === 0;
       if (found.revision !== requested.revision && !isNew(found)) return found.revision;
+      const isMissing = 'tools' in found && findInstalled(found.revision) === undefined;
+      if (isMissing && found.isDeprecated) {
+        const repository = formatRepositoryLabel({ owner: found.owner, name: found.name });
+        throw toolShedErrors('deprecated', { shed: shedHost(found.shed), repository });
+      }
       for (const need of request.withDependencies ? found.needs : []) {
         const member = { ...need, shed: requireAllowedShed(need.shed, [shed, ...this.options.sheds]) };
         await visit(member).catch((error: unknown) => tolerate(member, error));
       }
-      if ('tools' in found && findInstalled(found.revision) === undefined) missing.push(found);
+      if (isMissing) missing.push(found);
+      const older = installed.filter((one) => successors.get(one) === found.revision);
+      if (older.length > 0) corrections.push({ successor: found, older });
       return found.revision;
     };
     const requested = request.revision ?? (await this.client.choose(request, signal));
     return {
       wanted: { shed, owner, name, revision: await visit({ shed, owner, name, revision: requested }) },
       missing,
+      corrections,
       failures,
       tolerate,
     };
@@ -199,21 +223,49 @@ export class ToolShedInstaller {
     const installed = { installedAt: this.deps.clock.now(), fetchedBy, ...(earlier.length > 0 && { isUpdate: true }) };
     const record = { shed, owner, name, revision, number, ...installed, section, needs };
     writeDurably(folder, SHED_INSTALL_RECORD_FILE, `${JSON.stringify(record, null, 2)}\n`);
-    const toolbox = await createToolbox(
-      { datatypes: this.deps.datatypes, log: silentLogger },
-      { folders: [], bundled: false, repositories: [{ ...record, files }] },
-    );
+    const toolbox = await this.loadRevision({ ...record, files });
     const tools = toolbox.tools().map(({ id }) => id);
     const problems = toolbox.problems().map(({ message }) => message.replaceAll(`${files}/`, ''));
     // Fail only for the requested repository: one unloadable dependency must not block the rest of a suite.
     if (tools.length === 0 && problems.length > 0 && getShedRepositoryKey(info) === getShedRepositoryKey(request)) {
       throw toolShedErrors('no-tool-loads', { repository: formatRepositoryLabel(info), reason: problems[0] });
     }
-    const notes = [
-      ...(info.isDeprecated ? ["The repository's owner has marked it as deprecated."] : []),
-      ...problems.map((message) => `Skipped: ${message}`),
-    ];
-    return { folder, record, paths, tools, notes };
+    return { folder, record, paths, tools, notes: problems.map((message) => `Skipped: ${message}`) };
+  }
+
+  private loadRevision(one: InstalledShedRepository) {
+    const deps = { datatypes: this.deps.datatypes, log: silentLogger };
+    return createToolbox(deps, { folders: [], bundled: false, repositories: [one] });
+  }
+
+  /**
+   * Lets each installed correction replace the revisions that it supersedes. Until then both are listed, and the
+   * correction's wrappers already take precedence. A revision stays if workflows could need a tool that only it has.
+   */
+  private async replaceSuperseded(
+    corrections: InstallPlan['corrections'],
+    { say }: ToolShedFetchOptions,
+  ): Promise<InstalledShedRepository[]> {
+    const listToolIds = async (one: InstalledShedRepository) =>
+      new Set((await this.loadRevision(one)).tools().map(({ id }) => id));
+    const corrected: InstalledShedRepository[] = [];
+    for (const { successor, older } of corrections) {
+      const installed = (await this.folder.revisionsOf(successor)).find((one) => one.revision === successor.revision);
+      if (installed === undefined) continue;
+      const offered = await listToolIds(installed);
+      const replaced: InstalledShedRepository[] = [];
+      for (const one of older) {
+        const [label, [lost]] = [formatRepositoryLabel(one), (await listToolIds(one)).difference(offered)];
+        if (lost === undefined) replaced.push(one);
+        say(
+          lost === undefined
+            ? `The revision ${installed.revision} replaces ${label}.`
+            : `${label} stays installed, because its correction lacks ${lost}. To remove it, run \`galaxy-node tool remove ${label}\`.`,
+        );
+      }
+      if (replaced.length > 0) corrected.push(this.folder.replace(replaced, installed));
+    }
+    return corrected;
   }
 
   /**

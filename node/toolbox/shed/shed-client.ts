@@ -20,6 +20,7 @@ import {
   type ToolShedRevision,
   type ToolShedRevisionSelector,
 } from './names.js';
+import { shedRevisionStatusSchema, type ToolShedRevisionStatus } from './revision-status.js';
 
 export interface ToolShedRevisionInfo extends ToolShedRevision {
   number: number;
@@ -107,6 +108,21 @@ export class ToolShedClient {
       needs: getDirectDependencies(found[5] ?? {}),
       tools: (tools ?? []).map(({ id, version }) => ({ id, version: version ?? '1.0.0' })),
     };
+  }
+
+  /**
+   * Asks whether a revision has a correction or a successor, and whether its repository is deprecated.
+   * @throws `shed/no-repository`, `shed/unreachable`, `shed/bad-answer`
+   */
+  async status(
+    { shed, owner, name, revision }: ToolShedRevision,
+    signal: AbortSignal,
+  ): Promise<ToolShedRevisionStatus> {
+    const query = { name, owner, changeset_revision: revision, hexlify: 'false' };
+    // The response for an unknown repository is an empty object.
+    const found = await this.request(shed, 'updates', query, shedRevisionStatusSchema.partial(), signal);
+    if (found?.revision_update) return { ...found, revision_update: found.revision_update };
+    throw toolShedErrors('no-repository', { shed: shedHost(shed), repository: formatRepositoryLabel({ owner, name }) });
   }
 
   /**

@@ -278,10 +278,10 @@ it('applies changes to Tool Sheds, data tables and the metrics token', async () 
   const { sheds, tables } = serverDeps.domain;
   const shed = await FakeToolShed.start();
   onTestFinished(() => shed.stop());
-  const newest = async () => sheds.newest({ shed: shed.url, owner: 'ada', name: 'none', revision: '0123456789ab' });
-  await expect(newest()).rejects.toMatchObject({ code: 'shed/not-listed' });
+  const wanted = { shed: shed.url, owner: 'ada', name: 'none', revision: '0123456789ab', withDependencies: false };
+  await expect(sheds.install(wanted)).rejects.toMatchObject({ code: 'shed/not-listed' });
   await set('tools.sheds', [shed.url]);
-  await expect(newest()).rejects.toMatchObject({ code: 'shed/no-repository' });
+  await expect(sheds.install(wanted)).rejects.toMatchObject({ code: 'shed/no-revision' });
 
   const theirs = write('tables.xml', '<tables><table name="theirs"><columns>value</columns></table></tables>');
   expect(tables.names()).not.toContain('theirs');

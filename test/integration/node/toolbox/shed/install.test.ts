@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -17,6 +17,8 @@ import {
 } from '../../../../../node/toolbox/shed/names.js';
 import { ToolShedInstallService } from '../../../../../node/toolbox/shed/shed-service.js';
 import { parseEphemerisToolList, serializeEphemerisToolList } from '../../../../../node/toolbox/shed/tool-list-file.js';
+import type { Tool } from '../../../../../node/toolbox/tool.js';
+import { computeNodeSpecificToolDigest } from '../../../../../node/toolbox/tool-digest.js';
 import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
@@ -86,7 +88,7 @@ describe('a repository', () => {
     expect(matched.map(({ version }) => version)).toEqual(['1.10', '1.9']);
   });
 
-  it('installs its dependencies despite a cycle, and reinstalling sends no request', async () => {
+  it('installs its dependencies despite a cycle, and can be installed again without the Tool Shed', async () => {
     const revision = shed.publish('ada/suite', { files: { README: 'all' }, needs: ['ada/hen', 'ada/egg', 'ada/odd'] });
     shed.publish('ada/hen', { files: one('hen'), needs: ['ada/egg'] });
     shed.publish('ada/egg', { files: one('egg'), needs: ['ada/hen'] });
@@ -96,13 +98,23 @@ describe('a repository', () => {
     expect(added.map(({ name }) => name)).toEqual(['egg', 'hen', 'odd']);
     expect(added[2]?.notes).toEqual([expect.stringMatching(/^Skipped: .*odd\.xml.*<action>/)]);
     const requests = shed.asked.length;
-    expect((await install('ada/suite', { revision })).added).toEqual([]);
-    expect(shed.asked).toHaveLength(requests);
+    shed.failRequest = () => 403;
+    const said: string[] = [];
+    const again = await installer().install(installRequest('ada/suite', { revision }), {
+      ...quiet,
+      say: (line) => said.push(line),
+    });
+    expect([again.added, again.failure, said]).toEqual([
+      [],
+      undefined,
+      [expect.stringContaining('not checked for corrections')],
+    ]);
+    expect(shed.asked).toHaveLength(requests + 1);
   });
 
   it('whose revision was superseded is installed once at the newer one, even by concurrent requests', async () => {
     const revision = shed.publish('ada/mended', { files: one('mended') });
-    const later = shed.publish('ada/mended', { files: one('mended'), replaces: true });
+    const later = shed.publish('ada/mended', { files: one('mended') });
     const both = await Promise.all([install('ada/mended', { revision }), install('ada/mended', { revision })]);
     expect(both.flatMap(({ added }) => added)).toMatchObject([{ revision: later }]);
     expect((await install('ada/mended', { revision })).added).toEqual([]);
@@ -191,6 +203,99 @@ describe('a repository', () => {
     expect([meanwhile, await service.list()]).toMatchObject([[{ status: 'Cloning' }], [{ status: 'Installed' }]]);
     expect(await service.get(getShedRevisionApiId(gone))).toMatchObject({ status: 'Error' });
   });
+});
+
+describe('a correction that keeps the version', () => {
+  const withScript = (word: string) => ({
+    'say.xml': buildEchoToolWrapper('say', '1', '<!-- say.sh -->'),
+    'say.sh': word,
+  });
+  const listRevisions = async () => (await installer().folder.all()).map(({ revision }) => revision);
+  const findTool = async () => (await toolbox()).tool('say') as Tool;
+  const readScript = ({ file }: Tool) => readFileSync(join(file, '../say.sh'), 'utf8');
+
+  it('replaces the revision whichever is requested, misses the job cache, and leaves running jobs their files', async () => {
+    const first = shed.publish('ada/say', { files: withScript('wrong') });
+    const suite = shed.publish('ada/all', { files: { README: 'all' }, needs: ['ada/say'] });
+    await install('ada/all');
+    const running = await findTool();
+    const digests = new Set([computeNodeSpecificToolDigest(running)]);
+    const requests = [
+      () => install('ada/say', { revision: first }),
+      () => install('ada/say'),
+      () => install('ada/all'),
+    ];
+    for (const [index, request] of requests.entries()) {
+      const revision = shed.publish('ada/say', { files: withScript(`right ${index}`) });
+      expect((await request()).added).toMatchObject([{ revision }]);
+      expect([await listRevisions(), readScript(await findTool())]).toEqual([[suite, revision], `right ${index}`]);
+      digests.add(computeNodeSpecificToolDigest(await findTool()));
+    }
+    expect([digests.size, readScript(running)]).toEqual([4, 'wrong']);
+    expect((await install('ada/say', { revision: first })).added).toEqual([]);
+    for (const held of await installer().folder.all()) await installer().folder.remove(held);
+    expect([await listRevisions(), existsSync(running.file)]).toEqual([[], false]);
+  });
+
+  it('replaces a revision beside which it was installed earlier, but not one with another version', async () => {
+    const older = shed.publish('ada/both', { files: one('say', '0.9') });
+    await install('ada/both');
+    shed.publish('ada/both', { files: withScript('wrong') });
+    const [{ files = '' } = {}] = (await install('ada/both')).added;
+    const second = shed.publish('ada/both', { files: withScript('right') });
+    renameSync(join(files, '..'), join(folder, 'away'));
+    await install('ada/both');
+    renameSync(join(folder, 'away'), join(files, '..'));
+    expect(await listRevisions()).toHaveLength(3);
+    expect(await install('ada/both')).toMatchObject({ added: [], corrected: [{ revision: second }] });
+    expect(await listRevisions()).toEqual([older, second]);
+  });
+
+  it('leaves the revision installed if it lacks one of its tools, or does not load', async () => {
+    const first = shed.publish('ada/fewer', { files: { ...withScript('wrong'), ...one('other') } });
+    await install('ada/fewer');
+    shed.publish('ada/fewer', { files: { 'say.xml': buildEchoToolWrapper('say', '1', '<action/>') } });
+    await expect(install('ada/fewer')).rejects.toMatchObject({ code: 'shed/no-tool-loads' });
+    const third = shed.publish('ada/fewer', { files: withScript('right') });
+    await install('ada/fewer', { revision: first });
+    expect([await listRevisions(), readScript(await findTool())]).toEqual([[first, third], 'right']);
+    expect((await toolbox()).tool('other')).toBeDefined();
+  });
+
+  it("is announced by the Tool Shed's status, and keeps the id of its record", async () => {
+    const open = () =>
+      new ToolShedInstallService({ ...deps(), toolbox: { reload: async () => {} }, log: silentLogger }, options());
+    const revision = shed.publish('ada/checked', { files: withScript('wrong') });
+    const request = { ...installRequest('ada/checked'), revision };
+    const [before] = await open().install(request);
+    // These statuses are those of the Tool Shed 26.1.
+    const current = { latest_installable_revision: 'True', repository_deprecated: 'False', revision_update: 'False' };
+    expect(before?.shedStatus).toEqual({ ...current, revision_upgrade: 'False' });
+    const second = shed.publish('ada/checked', { files: withScript('right') });
+    const gone = { ...request, name: 'gone' };
+    expect(await open().checkForUpdates([gone, request])).toEqual({
+      newer: [`ada/checked@${second}`],
+      failures: [expect.stringContaining('ada/gone')],
+    });
+    expect((await open().list())[0]?.shedStatus).toEqual({ ...current, revision_update: 'True' });
+    await open().install(request);
+    expect(await open().list()).toMatchObject([
+      { id: before?.id, revision: second, firstRevision: revision, shedStatus: current },
+    ]);
+  });
+});
+
+it('a deprecated repository is rejected for that reason, and fails neither its suite nor an installed copy', async () => {
+  const revision = shed.publish('ada/kept', { files: one('kept') });
+  await install('ada/kept');
+  shed.publish('ada/retired', { files: one('retired') });
+  shed.publish('ada/old_suite', { files: { README: 'all' }, needs: ['ada/retired', 'ada/kept'] });
+  for (const name of ['ada/retired', 'ada/kept']) shed.deprecate(name);
+  await expect(install('ada/retired')).rejects.toMatchObject({ code: 'shed/deprecated' });
+  expect(shed.asked.filter((path) => path.startsWith('/repos/ada/retired'))).toEqual([]);
+  expect(await install('ada/kept')).toMatchObject({ wanted: { revision }, added: [] });
+  const { added, failure } = await install('ada/old_suite');
+  expect([added.length, failure?.message]).toEqual([1, expect.stringContaining('ada/retired is deprecated')]);
 });
 
 describe('an archive', () => {
@@ -338,6 +443,7 @@ describe('a Tool Shed that fails for some requests', () => {
     expect(await installFlaky('suite')).toEqual({
       wanted: first.wanted,
       added: [expect.objectContaining({ name: 'bad' })],
+      corrected: [],
     });
   });
 
