@@ -229,6 +229,8 @@ it('proxies ranges as opaque bytes, for signed-in users and under the address ru
   for (let count = 0; count < 20; count++) {
     expect((await send(proxied(site.url), { method: 'HEAD' })).headers.get('content-length')).toBe('11');
   }
+  expect((await send(proxied(site.url), { method: 'HEAD' })).headers.get('content-type')).toBe('text/html');
+  expect((await send(proxied(`${site.url}/a\tb`))).status).toBe(400);
   expect((await fetch(url + proxied(site.url))).status).toBe(403);
   expect((await send(proxied(site.url), { headers: { 'sec-fetch-site': 'cross-site' } })).ok).toBe(false);
 

@@ -4,7 +4,11 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { createDatasetLineToRowConverter, DATASET_ROW_PROVIDER_NAMES } from '../../data/datasets/data-providers.js';
+import {
+  computeColumnStatistics,
+  createDatasetLineToRowConverter,
+  DATASET_ROW_PROVIDER_NAMES,
+} from '../../data/datasets/data-providers.js';
 import type { OpenedDatasetContent } from '../../data/datasets/dataset-reader.js';
 import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
 import { type DatasetRowReader, datasetRowErrors } from '../../data/datasets/row-reader.js';
@@ -38,6 +42,21 @@ const rawQuery = z.object({
   provide_blank: booleanParam.default(false),
 });
 
+const STATISTICS_ROWS_MAX = 30_000;
+/** Bounds the response, whose size is the product of its rows and columns. */
+const STATISTICS_COLUMNS_MAX = 100;
+const statisticsQuery = z.object({
+  columns: z
+    .string()
+    .max(1000)
+    .regex(/^\[ *\d+ *(, *\d+ *)*\]$/, 'must be a JSON list of column numbers, such as [0,2]')
+    .transform((text) => text.slice(1, -1).split(',').map(Number))
+    .pipe(z.array(z.number()).max(STATISTICS_COLUMNS_MAX)),
+  start_val: count.default(0),
+  max_vals: count.default(STATISTICS_ROWS_MAX),
+  skip_comments: booleanParam.default(true),
+});
+
 const CHUNK_BYTES = 2 ** 16;
 const chunkQuery = z.object({
   provider: z.enum(['chunk', 'chunk64']),
@@ -62,7 +81,12 @@ export async function readRawDatasetRows(
     if ((request.query as Record<string, unknown>)[parameter] === undefined) continue;
     throw apiErrors('bad-parameter', { parameter, reason: 'is not supported; filter the dataset with a tool instead' });
   }
-  if (/^chunk(64)?$/.test(String((request.query as Record<string, unknown>).provider))) {
+  const { provider, columns: chosen } = request.query as Record<string, unknown>;
+  if (provider === 'column_with_stats' || (provider === undefined && chosen !== undefined)) {
+    const query = parseRequestInput(statisticsQuery, request.query);
+    return readColumnsWithStatistics(query, rows, facts, await datasets.open(view, facts.id));
+  }
+  if (/^chunk(64)?$/.test(String(provider))) {
     return { data: await readChunk(parseRequestInput(chunkQuery, request.query), await datasets.open(view, facts.id)) };
   }
   const query = parseRequestInput(rawQuery, request.query);
@@ -93,6 +117,31 @@ export async function readRawDatasetRows(
   });
   const isWhole = query.indeces === undefined && query.offset === 0;
   return { data: lines.map((line, index) => shape(line, isWhole && index === 0)) };
+}
+
+/** Returns the values of each column, and their statistics. `start_val` counts comment lines too. */
+async function readColumnsWithStatistics(
+  query: z.output<typeof statisticsQuery>,
+  rows: DatasetRowReader,
+  { metadata, record: { name }, extension }: ComputedDatasetState,
+  open: OpenedDatasetContent,
+) {
+  const width = Number(metadata.columns) || 0;
+  const toRow = createDatasetLineToRowConverter('dataset-column', metadata, { indices: query.columns, parsed: true });
+  if (width === 0 || !open.mimetype.startsWith('text/') || toRow === undefined)
+    throw datasetRowErrors('no-text', { name, extension });
+  const outside = query.columns.find((column) => column >= width);
+  if (outside !== undefined)
+    throw apiErrors('bad-parameter', {
+      parameter: 'columns',
+      reason: `names column ${outside}, but "${name}" has only 0 to ${width - 1}`,
+    });
+  const offset = Math.max(query.start_val, (query.skip_comments && Number(metadata.comment_lines)) || 0);
+  const limit = Math.min(query.max_vals, STATISTICS_ROWS_MAX);
+  const lines = await rows.read(open, { offset, limit, comment: '', blankLines: true });
+  const table = lines.map((line) => toRow(line, false) as JsonValue[]);
+  const data = query.columns.map((_, index) => table.map((row) => row[index] ?? null));
+  return { data, meta: data.map(computeColumnStatistics) };
 }
 
 /** Reads one of the equal parts of a file, as text or as base64. A part beyond the end is empty. */

@@ -5,6 +5,7 @@ import type { ExportRecord } from '../../../protocol/account/kinds/export.js';
 import { listRecordGroup, type RecordGrouping } from '../../../protocol/account/record-groups.js';
 import type { AccountView, HistoryRecord, JobRecord } from '../../../protocol/account/records.js';
 import { computeHistoryDigest } from '../../data/exports/history-digest.js';
+import type { PreparedDownload } from '../../data/exports/recent-downloads.js';
 import { decodeExportId } from '../../data/model-store/exports.js';
 import { EXPORT_HISTORY_TOOL_ID } from '../../data/model-store/import-job.js';
 import type { ApiDeps } from '../http/context.js';
@@ -72,22 +73,16 @@ export async function serializeExportRecords(
   });
 }
 
-/** A download that a user has asked for. */
-export interface PreparedHistoryDownload {
-  id: string;
-  createdAt: number;
-}
-
 /** How long the client offers a download. Without a duration, it would take it for a copy that allows purging. */
 const DOWNLOAD_SHOWN_SECONDS = 24 * 3600;
 
 /** Serialises a download as the record from which Galaxy's wizard takes its button. */
 export function serializeDownloadRecord(
-  { id, createdAt }: PreparedHistoryDownload,
+  { id, item, createdAt }: PreparedDownload,
   { problem, isCurrent }: { problem: string | undefined; isCurrent: boolean },
 ): Schemas['ObjectExportTaskResponse'][] {
   const wanted = decodeExportId(id);
-  if (wanted.of !== 'history') return [];
+  if (wanted.of !== 'history' && wanted.of !== 'invocation') return [];
   const payload = {
     short_term_storage_request_id: id,
     duration: DOWNLOAD_SHOWN_SECONDS,
@@ -96,7 +91,7 @@ export function serializeDownloadRecord(
     include_deleted: wanted.includeDeleted,
     include_hidden: wanted.includeHidden,
   } as const;
-  const request = { object_id: wanted.history, object_type: 'history', payload } as const;
+  const request = { object_id: item, object_type: wanted.of, payload } as const;
   const ready = problem === undefined;
   const state = { ready, preparing: false, up_to_date: ready && isCurrent, create_time: formatGalaxyTime(createdAt) };
   const result = ready ? { success: true } : { success: false, error: problem };

@@ -17,7 +17,7 @@ import { reads } from '../http/route-rules.js';
 import { entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
 import { serializeHistoryItem } from './contents.js';
 import { type HistoryImportDepKeys, loadModelStoreFromBody, modelStoreImportRequestSchema } from './history-import.js';
-import { type PreparedDownloadDeps, prepareDownload } from './prepared-downloads.js';
+import { type PreparedDownloadDeps, prepareDownload, serializeOwnDownloads } from './prepared-downloads.js';
 import {
   type ArchivePlanDeps,
   type ArchivePlanOptions,
@@ -75,7 +75,12 @@ export const historyItemImportExportRoutes: ApiRouteRegistrar<Uses> = (app, deps
     const recent = [...view.list('export')].filter(
       ({ of, createdAt }) => (of === 'history' || of === 'invocation') && createdAt >= since,
     );
-    return serializeExportRecords(deps, view, recent.reverse().slice(0, limit ?? undefined));
+    const downloads = deps.archiveExports.downloads.list(view.account).filter(({ createdAt }) => createdAt >= since);
+    const records = [
+      ...(await serializeOwnDownloads(deps, view, downloads.reverse().slice(0, limit ?? undefined))),
+      ...(await serializeExportRecords(deps, view, recent.reverse().slice(0, limit ?? undefined))),
+    ];
+    return records.sort((a, b) => b.create_time.localeCompare(a.create_time)).slice(0, limit ?? undefined);
   });
 
   for (const [path, kind] of Object.entries(KINDS)) {

@@ -5,7 +5,6 @@ import { z } from 'zod';
 import { isAccountReadOnly } from '../../../protocol/account/read-only.js';
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { requirePopulated } from '../../data/collections/new-collection.js';
 import { sanitizePathSegment } from '../../data/datasets/archive-paths.js';
 import { ArchiveOmissions, requireUnpurged } from '../../data/exports/omissions.js';
@@ -16,12 +15,7 @@ import { type ArchiveExportRequest, decodeExportId, encodeExportId } from '../..
 import type { PreparedContents } from '../../data/model-store/prepared-contents.js';
 import { getSharingLinkKey, type UserRequestingDataAccess } from '../../data/sharing/access.js';
 import { getOwnerView } from '../../data/sharing/owner-view.js';
-import {
-  listItemExports,
-  type PreparedHistoryDownload,
-  serializeDownloadRecord,
-  serializeExportRecords,
-} from '../exports/export-records.js';
+import { listItemExports, serializeExportRecords } from '../exports/export-records.js';
 import { acceptWriteStore, requestExport } from '../exports/export-requests.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
@@ -39,7 +33,13 @@ import {
 } from '../workflows/invocation-archives.js';
 import { loadAndSendCollectionZip } from './archives.js';
 import { sendHistoryItemArchive } from './content-stores.js';
-import { catchDownloadProblem, checkDownload, type DownloadSource, prepareDownload } from './prepared-downloads.js';
+import {
+  catchDownloadProblem,
+  checkDownload,
+  type DownloadSource,
+  prepareDownload,
+  serializeOwnDownloads,
+} from './prepared-downloads.js';
 import {
   type ArchivePlanDeps,
   type ArchivePlanOptions,
@@ -67,7 +67,6 @@ const OMITTED_ITEMS_WARNING =
 /** The media type by which clients ask for the exports to file sources. */
 const EXPORT_RECORDS_TYPE = 'application/vnd.galaxy.task.export+json';
 
-const DOWNLOADS_MAX = 1000;
 const [SHORT_TERM, PERMANENT] = [{ isShortTerm: true }, { isShortTerm: false }];
 
 const requestId = z.object({ id: z.string().regex(/^[0-9a-f]{8}(-?[0-9a-f]{4}){4}[0-9a-f]{8}$/i, 'must be a UUID') });
@@ -78,8 +77,6 @@ export const historyExportRoutes: ApiRouteRegistrar<
   InvocationArchiveDepKeys | 'options' | 'identity' | 'archiveExports'
 > = (app, deps) => {
   const { histories } = deps;
-  /** The last download that each history's owner asked for. After a restart, the user asks again. */
-  const downloads = new LruCache<string, PreparedHistoryDownload>(DOWNLOADS_MAX);
 
   const toSource = (reader: UserRequestingDataAccess, view: AccountView): DownloadSource => ({
     view,
@@ -123,7 +120,8 @@ export const historyExportRoutes: ApiRouteRegistrar<
     const { view } = await histories.readableOrNotFound(reader, id);
     const wanted = { of: 'history', history: id, ...parseArchiveExportRequest(request.body) } as const;
     const name = await prepareDownload(deps, toSource({ ...reader, admin: false }, view), wanted);
-    if (view.account === request.caller.account) downloads.set(id, { id: name, createdAt: deps.clock.now() });
+    if (view.account === request.caller.account)
+      deps.archiveExports.downloads.add(view.account, { id: name, item: id, createdAt: deps.clock.now() });
     return { ...toPreparedDownload(name), ...(await warnOfOmittedItems(view, name)) };
   });
 
@@ -188,12 +186,6 @@ export const historyExportRoutes: ApiRouteRegistrar<
     return problem === undefined ? offer : { ...offer, ready: false, up_to_date: false, error: problem };
   };
 
-  const serializeDownload = async (view: AccountView, download: PreparedHistoryDownload) => {
-    const check = checkDownload(deps, { view, mayRead: undefined }, download.id, SHORT_TERM);
-    const { result, problem } = await catchDownloadProblem(check);
-    return serializeDownloadRecord(download, { problem, isCurrent: !result?.later.size });
-  };
-
   // Clients poll this route, without a body, until the export is ready. On this node it is ready immediately.
   app.put('/api/histories/:id/exports', async (request, reply) => {
     const { view } = requireUserOrAnonymousAccount(request);
@@ -236,11 +228,14 @@ export const historyExportRoutes: ApiRouteRegistrar<
     const { view } = requireUserOrAnonymousAccount(request);
     const history = histories.own(view, id);
     if (wantsRecords) {
-      const download = downloads.get(history.id);
+      const last = deps.archiveExports.downloads
+        .list(view.account)
+        .filter(({ item }) => item === history.id)
+        .slice(-1);
       const { limit, offset = 0 } = parseRequestInput(z.object(pagingQuerySchemas), request.query);
       const records = [
         ...(await serializeExportRecords(deps, view, listItemExports(view, history.id))),
-        ...(download ? await serializeDownload(view, download) : []),
+        ...(await serializeOwnDownloads(deps, view, last)),
       ].reverse();
       records.sort((a, b) => b.create_time.localeCompare(a.create_time));
       return records.slice(offset).slice(0, limit);

@@ -7,6 +7,7 @@ import type { ComputedDatasetState, ComputedHistoryItemState } from '../../data/
 import { preloadCollectionElements } from '../../data/datasets/long-lists.js';
 import { exportErrors } from '../../data/exports/errors.js';
 import { labelHistoryItem, requireNotLost, requireUnpurged } from '../../data/exports/omissions.js';
+import type { PreparedDownload } from '../../data/exports/recent-downloads.js';
 import type { FilteredHistoryExportOptions } from '../../data/model-store/export.js';
 import { listRequestedItems } from '../../data/model-store/export-selection.js';
 import {
@@ -28,6 +29,7 @@ import { isCopyOpen } from '../../data/sharing/copy-control.js';
 import { getOwnerView } from '../../data/sharing/owner-view.js';
 import { isIncludedInExport, listInvocationItems } from '../../workflows/invocations/archive.js';
 import type { ResolvedWorkflowInvocation } from '../../workflows/invocations/progress.js';
+import { serializeDownloadRecord } from '../exports/export-records.js';
 import type { ApiDeps } from '../http/context.js';
 
 export type PreparedDownloadDeps = Pick<ApiDeps, 'datasets' | 'collections' | 'invocations'>;
@@ -100,6 +102,21 @@ export function catchDownloadProblem<T>(work: Promise<T>): Promise<{ result?: T;
       return { problem: error.message };
     },
   );
+}
+
+/** Returns the export records of the owner's downloads, which say whether each can still be sent. */
+export async function serializeOwnDownloads(
+  deps: PreparedDownloadDeps,
+  view: AccountView,
+  downloads: readonly PreparedDownload[],
+) {
+  const records: ReturnType<typeof serializeDownloadRecord> = [];
+  for (const download of downloads) {
+    const check = checkDownload(deps, { view, mayRead: undefined }, download.id, { isShortTerm: true });
+    const { result, problem } = await catchDownloadProblem(check);
+    records.push(...serializeDownloadRecord(download, { problem, isCurrent: !result?.later.size }));
+  }
+  return records;
 }
 
 /** Returns the readable items of a run, and which of them the options select. */

@@ -57,6 +57,7 @@ interface SearchableFields {
   tags?: readonly string[] | undefined;
   username: string;
   type?: string;
+  pageType?: 'standalone' | 'history_attached';
   marks: {
     published?: boolean | undefined;
     importable?: boolean | undefined;
@@ -79,6 +80,7 @@ export function getSearchableFields(
     tags,
     username: ownerOf(view),
     ...('type' in record ? { type: record.type } : {}),
+    ...('title' in record && !('type' in record) && { pageType: record.history ? 'history_attached' : 'standalone' }),
     marks: {
       published,
       importable,
@@ -148,10 +150,10 @@ function parseSearch(search: string | null | undefined) {
   }));
 }
 
-/** Compiles Galaxy's search syntax into a predicate: free words, plus `title:`, `slug:`, `tag:`, `user:` and `is:`. */
+/** Compiles Galaxy's search syntax into a predicate: free words, plus `title:`, `slug:`, `tag:`, `user:`, `type:` and `is:`. */
 export function createSearchPredicate(search: string | null | undefined): (one: SearchableFields) => boolean {
   const wanted = parseSearch(search);
-  return ({ title, slug, tags = [], username, type = '', marks }) => {
+  return ({ title, slug, tags = [], username, type = '', pageType, marks }) => {
     const fields: Record<string, readonly string[]> = {
       title: [title],
       name: [title],
@@ -164,6 +166,7 @@ export function createSearchPredicate(search: string | null | undefined): (one: 
     const everywhere = [title, slug ?? '', username, type, ...tags];
     return wanted.every(({ whole, field, value, isExact }) => {
       if (field === 'is') return marks[value as keyof typeof marks] ?? (value === 'shared_with_me' && marks.shared);
+      if (field === 'type' && pageType) return value.split(',').some((one) => one === pageType || one === 'all');
       const texts = (fields[field] ?? everywhere).map((text) => text.toLowerCase());
       if (isExact && field in fields) return texts.includes(value);
       return texts.some((text) => text.includes(field in fields || field === '' ? value : whole));

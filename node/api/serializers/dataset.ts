@@ -88,7 +88,7 @@ export function serializeDatasetDetails(
       hda_ldda: 'hda',
       accessible: !facts.isClosed,
       annotation: escapeActiveMarkup(record.annotation ?? null),
-      copied_from_history_dataset_association_id: record.copiedFrom ?? null,
+      copied_from_history_dataset_association_id: (!record.isFromLibrary && record.copiedFrom) || null,
       copied_from_library_dataset_dataset_association_id: getLibraryOriginalId(facts),
       created_from_basename: content?.createdFrom ?? null,
       creating_job: facts.job?.id ?? record.job ?? '',

@@ -151,6 +151,7 @@ function common({ view, library, folder }: LibraryDataset, facts: ComputedDatase
   const metadata = Object.entries(facts.metadata).map(([name, value]) => [`metadata_${name}`, value] as const);
   return {
     ...Object.fromEntries(metadata),
+    metadata_dbkey: facts.genomeBuild,
     id: facts.id,
     name: escapeActiveMarkup(record.name),
     state: getShownState(facts),

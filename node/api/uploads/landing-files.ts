@@ -99,10 +99,15 @@ function element(one: z.output<typeof file>, name: string | null | undefined): J
   });
 }
 
+const urlSourceSchema = z.object({ src: z.literal('url'), url: z.string() });
+
 /** Sets both `url` and `location` on a URL input: scripts read the first, and Galaxy's client the second and `ext`. */
 export function withUrlFieldAliases(value: JsonValue): JsonValue {
   const { data } = urlDataInputSchema.safeParse(value);
-  if (data === undefined) return value;
+  if (data === undefined) {
+    const byUrl = urlSourceSchema.safeParse(value).data;
+    return byUrl ? { ...(value as JsonObject), location: byUrl.url } : value;
+  }
   const both = (one: UrlDataInput): JsonObject => {
     if (one.class === 'Collection') return { ...(one as unknown as JsonObject), elements: one.elements.map(both) };
     const { filetype, ...rest } = one;

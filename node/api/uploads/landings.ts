@@ -118,7 +118,7 @@ export const landingRequestRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
   for (const [name, handler] of Object.entries(creators)) {
     app.options(`/api/${name}`, { config: { public: true } }, async (_request, reply) =>
       reply
-        .code(204)
+        .code(200)
         .headers({
           'access-control-allow-origin': '*',
           'access-control-allow-methods': 'POST',
@@ -137,6 +137,8 @@ export const landingRequestRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
   const kinds: Record<LandingRequestKind, string> = { tool: 'tool_landings', workflow: 'workflow_landings' };
   for (const [runs, name] of Object.entries(kinds) as [LandingRequestKind, string][]) {
     app.get(`/api/${name}/:uuid`, reads(), async (request, reply) => {
+      // Only a user can run a workflow.
+      if (runs === 'workflow') requireSignedInUser(request);
       const uuid = uuidIn(request);
       const { content, isClaimed } = await landings.get(request.caller, runs, uuid);
       return serializeLanding(

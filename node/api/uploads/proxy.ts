@@ -1,7 +1,7 @@
 /**
  * /api/proxy lets Galaxy's client read parts of a remote ZIP archive, which the same-origin policy forbids it to do
  * directly. The remote server gets no header of the request except the range. Its response appears under this node's
- * origin, so it is always an opaque download, whatever type, cookies or status the server gave it.
+ * origin, so its body is always an opaque download, whatever type, cookies or status the server gave it.
  */
 import { Readable } from 'node:stream';
 import { z } from 'zod';
@@ -20,7 +20,9 @@ import { parseRequestInput } from '../http/validation.js';
 const REQUEST_MS = 10 * 60_000;
 const OPEN_PER_ACCOUNT_MAX = 16;
 const PASSED_STATUSES = [200, 206, 416];
-const PASSED_HEADERS = ['content-length', 'content-range', 'content-encoding', 'accept-ranges'];
+const PASSED_HEADERS = ['content-range', 'content-encoding'];
+/** As in Galaxy, only a response without a body describes the file. A browser has nothing of it to render. */
+const PASSED_HEAD_HEADERS = [...PASSED_HEADERS, 'content-length', 'content-type', 'accept-ranges'];
 const OPAQUE = {
   'content-type': 'application/octet-stream',
   'content-disposition': 'attachment',
@@ -29,7 +31,14 @@ const OPAQUE = {
   'cache-control': 'no-store',
 };
 
-const query = z.object({ url: z.url({ protocol: /^https?$/ }).max(10_000) });
+const query = z.object({
+  url: z
+    .string()
+    .max(10_000)
+    // Parsing would drop some of these, and so fetch another address than the one that was given.
+    .regex(/^\P{Cc}*$/u, 'must not contain control characters')
+    .pipe(z.url({ protocol: /^https?$/ })),
+});
 const requestHeaders = z.object({
   range: z
     .string()
@@ -79,7 +88,8 @@ export const remoteUrlProxyRoutes: ApiRouteRegistrar<'options' | 'clock'> = (app
         throw urlError(`it is larger than ${bytesMax} bytes`);
 
       reply.code(statusCode).headers(OPAQUE);
-      for (const name of PASSED_HEADERS) if (headers[name] !== undefined) reply.header(name, headers[name]);
+      for (const name of isHead ? PASSED_HEAD_HEADERS : PASSED_HEADERS)
+        if (headers[name] !== undefined) reply.header(name, headers[name]);
       return reply.send(isHead ? undefined : Readable.from(limited(response, bytesMax), { objectMode: false }));
     },
   });

@@ -124,7 +124,7 @@ export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'
     const given = { title: title?.trim() || historyName, slug, annotation, history, invocation, unsharedIds };
     const format = report === undefined ? (rest.content_format ?? 'html') : 'markdown';
     checkEmbeddedItems(format, rest.content ?? '');
-    const text = { text: report ?? rest.content ?? '', format, source: rest.edit_source };
+    const text = { text: report ?? rest.content ?? '', format };
     return serializePageDetails(
       view,
       await pages.create(account, omitNullish(given), omitNullish(text) as GalaxyPageContent),

@@ -109,7 +109,10 @@ export const invocationArchiveRoutes: ApiRouteRegistrar<
     const input = parseRequestInput(body, request.body ?? {});
     const format = FORMATS[input.model_store_format ?? 'tar.gz'];
     const wanted = { of: 'invocation', invocation: record.id, format, ...toExportOptions(input) } as const;
-    return toPreparedDownload(await prepareDownload(deps, { view, mayRead }, wanted));
+    const name = await prepareDownload(deps, { view, mayRead }, wanted);
+    if (mayRead === undefined)
+      deps.archiveExports.downloads.add(view.account, { id: name, item: record.id, createdAt: deps.clock.now() });
+    return toPreparedDownload(name);
   });
 
   app.get(

@@ -94,6 +94,7 @@ const FIELDS: ListFilterAndSortFields<HistoryIndexRow> = {
   extension: {
     kind: 'text',
     of: (row) => (row.kind === 'dataset' ? row.extension : row.facts().extensions.join(',')),
+    each: (row) => (row.kind === 'dataset' ? [row.extension] : row.facts().extensions),
     order: 'asc',
   },
   genome_build: { kind: 'text', of: ofDataset((row) => row.genomeBuild, '?') },

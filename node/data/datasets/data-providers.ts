@@ -75,6 +75,28 @@ export function createDatasetLineToRowConverter(
   };
 }
 
+export interface DatasetColumnStatistics {
+  /** The number of rows, with or without a value. */
+  count: number;
+  min: number | null;
+  max: number | null;
+  sum: number;
+  /** Absent if the column has no number. */
+  mean?: number;
+  median?: number;
+}
+
+/** Summarises the numbers among a column's values. */
+export function computeColumnStatistics(values: readonly JsonValue[]): DatasetColumnStatistics {
+  const numbers = Float64Array.from(values.filter((value) => typeof value === 'number')).sort();
+  const sum = numbers.reduce((total, number) => total + number, 0);
+  const at = (index: number) => numbers[Math.floor(index)] ?? 0;
+  const { length } = numbers;
+  if (length === 0) return { count: values.length, min: null, max: null, sum };
+  const median = (at((length - 1) / 2) + at(length / 2)) / 2;
+  return { count: values.length, min: at(0), max: at(length - 1), sum, mean: sum / length, median };
+}
+
 function indicesOf(
   { indices, count, names }: DatasetColumnSelection,
   metadata: JsonObject,

@@ -2,6 +2,7 @@
  * Exports histories, workflow runs and single items as archives. An export is a record in the account log, which is
  * unfinished until it has an outcome. Whichever node is the account's home writes the unfinished ones, from the start.
  */
+
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { ExportOutcome, ExportRecord, ExportRequest } from '../../../protocol/account/kinds/export.js';
@@ -18,6 +19,7 @@ import type { JobStateSource } from '../datasets/job-state.js';
 import { clipText } from '../datasets/outcome-size.js';
 import { formatFileSourceUri } from '../file-sources/file-sources.js';
 import { exportErrors, INTERNAL_EXPORT_ERROR } from './errors.js';
+import { RecentDownloads } from './recent-downloads.js';
 import type { ExportedFile, ExportStatus, ExportTransfers } from './transfers.js';
 
 export interface PlannedArchive extends Pick<ExportOutcome, 'message' | 'digest' | 'isWhole'> {
@@ -64,6 +66,7 @@ const RECHECK_MS = 60_000;
 const SEALED_RETRY_MS = 1000;
 
 export class ArchiveExports implements LifecycleService {
+  readonly downloads = new RecentDownloads();
   private readonly active = new Map<string, ActiveExport>();
   private readonly background: BackgroundTasks;
   private readonly subscriptions: (() => void)[] = [];

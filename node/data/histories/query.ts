@@ -7,7 +7,12 @@ import { historyErrors } from './errors.js';
 export type FilterOperator = 'eq' | 'ne' | 'contains' | 'like' | 'in' | 'ge' | 'gt' | 'le' | 'lt' | 'exact' | 'name';
 
 type FieldAccessor<T> =
-  | { kind: 'text'; of: (item: T) => string | null | undefined }
+  | {
+      kind: 'text';
+      of: (item: T) => string | null | undefined;
+      /** For an item with several values, all of which must be among those of an `in` filter. */
+      each?: (item: T) => readonly string[];
+    }
   | { kind: 'texts'; of: (item: T) => readonly string[] }
   | { kind: 'flag'; of: (item: T) => boolean }
   | { kind: 'number'; of: (item: T) => number }
@@ -18,6 +23,7 @@ export type ListFilterAndSortField<T> = FieldAccessor<T> & {
   values?: readonly string[];
   /** Default sort direction. If absent, the field is not sortable. */
   order?: 'asc' | 'dsc';
+  sortsWithoutCase?: true;
 };
 
 export type ListFilterAndSortFields<T> = Record<string, ListFilterAndSortField<T>>;
@@ -94,6 +100,8 @@ function compileOne<T>(fields: ListFilterAndSortFields<T>, filter: string, value
       return (item) => compare(operation, field.of(item), [at]);
     }
     case 'text':
+      if (field.each && operation === 'in')
+        return (item) => field.each?.(item).every((one) => wanted.includes(one)) === true;
       return (item) => matches(operation, field.of(item) ?? '', wanted);
     case 'texts': {
       // Tags are matched case-insensitively.
@@ -200,8 +208,8 @@ export function compileOrder<T>(fields: ListFilterAndSortFields<T>, order: strin
 function compareField<T>(field: ListFilterAndSortField<T>, a: T, b: T): number {
   switch (field.kind) {
     case 'text': {
-      const left = field.of(a) ?? '';
-      const right = field.of(b) ?? '';
+      const read = (item: T) => (field.sortsWithoutCase ? field.of(item)?.toLowerCase() : field.of(item)) ?? '';
+      const [left, right] = [read(a), read(b)];
       return left < right ? -1 : left > right ? 1 : 0;
     }
     case 'texts':

@@ -95,7 +95,7 @@ export function isQueryBySize({ q = [], order = '' }: HistoryListQuery): boolean
 function fieldsWith(activity: LiveJobStates): ListFilterAndSortFields<HistoryWithOwner> {
   return {
     id: { kind: 'text', of: ({ record }) => record.id },
-    name: { kind: 'text', of: ({ record }) => record.name, order: 'asc' },
+    name: { kind: 'text', of: ({ record }) => record.name, order: 'asc', sortsWithoutCase: true },
     annotation: { kind: 'text', of: ({ record }) => record.annotation },
     slug: { kind: 'text', of: ({ record }) => record.slug },
     genome_build: { kind: 'text', of: ({ record }) => record.genomeBuild },

@@ -88,7 +88,8 @@ export class GalaxyPageService {
       throw pageErrors('too-many-ids', { max: PAGE_UNSHARED_IDS_MAX });
     const { view } = await this.deps.log.append(account, (now) => {
       if (countRecordGroup(now, ACTIVE, '') >= PAGES_MAX) throw pageErrors('too-many', { max: PAGES_MAX });
-      const address = this.shown.fields(now, { id }, title, { slug: given.slug ?? undefined }, true);
+      // As in Galaxy, a history's page needs no slug until it is shared.
+      const address = this.shown.fields(now, { id }, title, { slug: given.slug ?? undefined }, !given.history);
       const payload = { ...definedFields(given), id, title, ...address, createdAt: this.deps.clock.now() };
       return [{ type: 'page.created', payload }, ...this.revision(id, title, text)];
     });

@@ -40,8 +40,9 @@ export function needsSecretSlug(
   return Boolean(before.published || (change.importable && !before.importable));
 }
 
+/** Letters of any script are allowed, but only in one spelling, so that two slugs do not merely look equal. */
 export function isSlug(text: string): boolean {
-  return /^[a-z0-9]+(-[a-z0-9]+)*$/.test(text);
+  return /^[\p{L}\p{N}]+(-[\p{L}\p{N}]+)*$/u.test(text) && text === text.normalize('NFKC').toLowerCase();
 }
 
 /**

@@ -68,6 +68,13 @@ const ONE_BEHAVIOUR = [
   { request: /^PUT .*\/exports$/, changes: ['status 200 became 202'], note: 'The first request starts the export.' },
   { request: /^GET \/api\/workflows\/menu$/, changes: ['.workflows is reordered'], note: 'The menu is sorted.' },
   { request: /^GET \/api\/pages(\?|$)/, changes: ['the body is reordered'], note: 'The oldest page comes first.' },
+  { request: /\/api\/pages/, changes: [/(\[\])?\.edit_source was "user" .*/], note: 'No source was sent.' },
+  {
+    request: /^GET \/api\/tool_data\/all_fasta$/,
+    callers: ['other', 'owner'],
+    changes: ['status 403 became 200'],
+    note: "Users read a table's labels.",
+  },
   {
     request: /\/objectstore_usage$/,
     changes: ['[].object_store_id was "default" and is "blobs"'],

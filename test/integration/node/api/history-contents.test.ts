@@ -266,3 +266,57 @@ it('gzipped text is decompressed up to the limit', async () => {
   const { body } = await ana.get(`/api/datasets/${upload.outputs[0].id}/get_content_as_text`);
   expect(body).toMatchObject({ item_data: 'ACGT\n'.repeat(200_000), truncated: true });
 });
+
+it('gives columns with their statistics, which skip the values that are no numbers', async () => {
+  const { ana, history } = await setUp();
+  const text = '#n\tx\tname\n12\t2\ta b\n4\t\tc\n6\t9\td\n2\t4\te\n';
+  const { id } = (await ana.paste(history, text, { file_type: 'tabular' })).body.outputs[0];
+  const read = (query: string) => ana.get(`/api/datasets/${id}?data_type=raw_data&${query}`);
+  expect((await read('provider=column_with_stats&columns=[0,1,2]')).body).toEqual({
+    data: [
+      [12, 4, 6, 2],
+      [2, null, 9, 4],
+      ['a b', 'c', 'd', 'e'],
+    ],
+    meta: [
+      { count: 4, min: 2, max: 12, sum: 24, mean: 6, median: 5 },
+      { count: 4, min: 2, max: 9, sum: 15, mean: 5, median: 4 },
+      { count: 4, min: null, max: null, sum: 0 },
+    ],
+  });
+  expect((await read('columns=[0]&start_val=2&max_vals=2')).body).toMatchObject({ data: [[4, 6]] });
+  for (const query of ['columns=[3]', 'columns=[-1]', 'columns=x', 'provider=column_with_stats'])
+    expect((await read(query)).status, query).toBe(400);
+});
+
+it('finds a collection by `extension-in` if all its datatypes are listed', async () => {
+  const { ana, history, contents, one } = await setUp();
+  const two = (await ana.paste(history, 'b\t2\n', { file_type: 'tabular' })).body.outputs[0].id;
+  await ana.put(`${contents}/${one}`, { name: 'alpha' });
+  await ana.put(`${contents}/${two}`, { name: 'Zeta' });
+  const elements = [one, two].map((id, index) => ({ name: `e${index}`, src: 'hda', id }));
+  const list = { name: 'mixed', collection_type: 'list', history_id: history, copy_elements: false };
+  await ana.post('/api/dataset_collections', { ...list, element_identifiers: elements });
+  const find = async (types: string) =>
+    (await ana.get(`${contents}?v=dev&order=hid-asc&q=extension-in&qv=${types}`)).body.map(({ name }) => name);
+  expect([await find('txt'), await find('tabular,txt')]).toEqual([['alpha'], ['alpha', 'Zeta', 'mixed']]);
+});
+
+it('sorts histories by name without regard to case', async () => {
+  const { ana } = await setUp();
+  for (const name of ['Zeta', 'alpha', 'Beta']) await ana.post('/api/histories', { name });
+  const { body } = await ana.get('/api/histories?sort_by=name&sort_desc=false&search=a');
+  expect(body.map(({ name }) => name)).toEqual(['alpha', 'Beta', 'reads', 'Zeta']);
+});
+
+it("gives a library dataset its build as metadata, and its copy no history's dataset as the original", async () => {
+  const api = await setUp();
+  const admin = await api.user('curator', { admin: true });
+  const history = (await admin.post('/api/histories', {})).body.id;
+  const { id } = (await admin.paste(history, 'a\n', { file_type: 'txt', dbkey: 'hg38' })).body.outputs[0];
+  const { root_folder_id: folder } = (await admin.post('/api/libraries', { name: 'Open' })).body;
+  const added = (await admin.post(`/api/folders/${folder}/contents`, { from_hda_id: id })).body;
+  expect((await admin.get(`/api/libraries/datasets/${added.id}`)).body).toMatchObject({ metadata_dbkey: 'hg38' });
+  const copy = (await admin.post(`/api/histories/${history}/contents`, { source: 'library', content: added.id })).body;
+  expect(copy).toMatchObject({ copied_from_history_dataset_association_id: null, copied_from_ldda_id: added.id });
+});

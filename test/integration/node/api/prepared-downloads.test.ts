@@ -228,3 +228,17 @@ it('names every item that an archive or a zip file lacks', async () => {
     for (const pattern of patterns) expect(note, link).toMatch(pattern);
   }
 });
+
+it('lists the downloads that a user has prepared among the exports, newest first and only for that user', async () => {
+  const cleo = await api.user('cleo');
+  const ids = [];
+  for (const name of ['first', 'second']) {
+    const { id } = (await cleo.post('/api/histories', { name })).body;
+    await prepare(`/api/histories/${id}/prepare_store_download`, cleo);
+    ids.unshift(id);
+  }
+  const records = ids.map((id) => ({ ready: true, export_metadata: { request_data: { object_id: id } } }));
+  expect((await cleo.get('/api/exports')).body).toMatchObject(records);
+  expect((await cleo.get('/api/exports?limit=1')).body).toMatchObject(records.slice(0, 1));
+  expect((await bob.get('/api/exports')).text).not.toContain(ids[0]);
+});

@@ -161,6 +161,25 @@ it('imports a workflow from a TRS registry or a URL into the user’s account on
   expect((await site.post('/api/workflow_landings', wrong)).status).toBe(400);
 });
 
+it('shows a workflow’s public request only to users, with the `location` that the run form reads', async () => {
+  const state = { Reads: { src: 'url', url: LINK, ext: 'txt' } };
+  const left = {
+    workflow_id: `${address}/tutorial.ga`,
+    workflow_target_type: 'url',
+    public: true,
+    request_state: state,
+  };
+  const { body } = await anna.get(
+    `/api/workflow_landings/${(await site.post('/api/workflow_landings', left)).body.uuid}`,
+  );
+  expect(body.request_state).toEqual({ Reads: { ...state.Reads, location: LINK } });
+  const sent = { inputs: { ...Object.values(body.request_state) }, inputs_by: 'step_index', new_history_name: 'run' };
+  expect((await anna.post(`/api/workflows/${body.workflow_id}/invocations`, sent)).status).toBe(200);
+  const stored = { workflow_id: body.workflow_id, workflow_target_type: 'stored_workflow', public: true };
+  const { uuid } = (await site.post('/api/workflow_landings', stored)).body;
+  expect((await site.get(`/api/workflow_landings/${uuid}`)).status).toBe(403);
+});
+
 it('requests expire, and one address cannot use all of the storage', async () => {
   const [clock, store] = [new ManualClock(), new MemoryStore()];
   const log = { append: () => Promise.reject(new Error('nothing is claimed')) };

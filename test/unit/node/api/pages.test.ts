@@ -29,6 +29,21 @@ it('stores every revision and reverts to an earlier one', async () => {
   expect((await user.get(`/api/pages/${page.id}`)).body).toMatchObject({ content: '# One', title: 'Phages' });
 });
 
+it('finds pages by their type, and gives a history’s page a slug only when it is published', async () => {
+  const history = (await user.post('/api/histories', {})).body.id;
+  const { body: alone } = await write({ title: 'Typed', slug: 'rapport-d-exécution' });
+  const { body: attached } = await write({ title: 'Typed', history_id: history, edit_source: 'user' });
+  expect([alone, attached]).toMatchObject([{ slug: 'rapport-d-exécution' }, { slug: null, edit_source: null }]);
+  const find = async (types: string) =>
+    (await user.get(`/api/pages?search=typed type:${types}`)).body.map(({ id }) => id).sort();
+  expect([await find('standalone'), await find('history_attached')]).toEqual([[alone.id], [attached.id]]);
+  for (const types of ['all', 'standalone,history_attached']) expect(await find(types)).toHaveLength(2);
+  await user.put(`/api/pages/${attached.id}/publish`, {});
+  expect((await user.get(`/api/pages/${attached.id}`)).body).toMatchObject({ slug: 'typed' });
+  for (const { id } of [alone, attached]) await user.delete(`/api/pages/${id}`);
+  for (const slug of ['É', 'e\u0301', 'a/b']) expect((await write({ slug })).status, slug).toBe(400);
+});
+
 it('stores a long text in full, and rejects one over the limit', async () => {
   const text = 'Ωx🧬\n'.repeat(50_000);
   const { body: page } = await write({ title: 'Long', content: text });
