@@ -268,9 +268,15 @@ it('gzipped text is decompressed up to the limit', async () => {
 });
 
 it('gives columns with their statistics, which skip the values that are no numbers', async () => {
-  const { ana, history } = await setUp();
+  const { ana, history, jobs } = await setUp();
   const text = '#n\tx\tname\n12\t2\ta b\n4\t\tc\n6\t9\td\n2\t4\te\n';
-  const { id } = (await ana.paste(history, text, { file_type: 'tabular' })).body.outputs[0];
+  jobs.endsUploads = false;
+  const upload = (await ana.paste(history, text, { file_type: 'tabular' })).body;
+  const metadata = { columns: 3, column_types: ['int', 'int', 'str'], comment_lines: 1, data_lines: 4 };
+  await jobs.finish(ana.account, upload.jobs[0].id, { output0: text }, undefined, {
+    output0: { extension: 'tabular', metadata },
+  });
+  const { id } = upload.outputs[0];
   const read = (query: string) => ana.get(`/api/datasets/${id}?data_type=raw_data&${query}`);
   expect((await read('provider=column_with_stats&columns=[0,1,2]')).body).toEqual({
     data: [
