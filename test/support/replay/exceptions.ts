@@ -68,12 +68,28 @@ const ONE_BEHAVIOUR = [
   { request: /^PUT .*\/exports$/, changes: ['status 200 became 202'], note: 'The first request starts the export.' },
   { request: /^GET \/api\/workflows\/menu$/, changes: ['.workflows is reordered'], note: 'The menu is sorted.' },
   { request: /^GET \/api\/pages(\?|$)/, changes: ['the body is reordered'], note: 'The oldest page comes first.' },
-  { request: /\/api\/pages/, changes: [/(\[\])?\.edit_source was "user" .*/], note: 'No source was sent.' },
+  { request: /\/api\/pages/, changes: [/(\[\])?\.edit_source was string and is null/], note: 'No source was sent.' },
   {
-    request: /^GET \/api\/tool_data\/all_fasta$/,
-    callers: ['other', 'owner'],
-    changes: ['status 403 became 200'],
-    note: "Users read a table's labels.",
+    request: /^GET \/api\/exports$/,
+    callers: ['owner'],
+    changes: ['the body also has "<id>"'],
+    note: 'Prepared downloads are listed.',
+  },
+  {
+    request: /^GET \/api\/workflow_landings\//,
+    callers: ['anonymous'],
+    changes: ['.err_code was 403002 and is 403001'],
+    note: 'A visitor must sign in first.',
+  },
+  {
+    request: /^POST \/api\/histories\/\$otherHistory\/contents$/,
+    changes: ['.copied_from_history_dataset_association_id was string and is null'],
+    note: "A library dataset's copy names only the library's dataset.",
+  },
+  {
+    request: /\/api\/tool_shed_repositories/,
+    changes: [/(\[\])?\.tool_shed_status was null and is \{"revision_update".*/],
+    note: "The Tool Shed's verdict on the revision is known.",
   },
   {
     request: /\/objectstore_usage$/,
