@@ -51,7 +51,7 @@ export async function* findBlockedWorkflows(
       const ownTools = steps.some(({ tool }) => tool?.uuid) ? await readOwnTools(context, Number(owner)) : [];
       for (const step of steps) {
         if (!step.tool?.uuid || !ownTools.includes(step.tool.uuid)) causes.push(...listMissingParts(tools, step));
-        else if (options['tools.userTools'] !== 'everyone')
+        else if (!(await mayUseOwnTools(context, options['tools.userTools'], Number(owner))))
           causes.push('tools.userTools forbids its user-defined tool');
       }
       causes.push(...(await slices.run(generateObstacles(tools, definition))));
@@ -66,6 +66,19 @@ async function readOwnTools({ database }: GalaxyImportContext, user: number) {
   const links = await database.select('user_dynamic_tool_association', { user_id: user });
   const tools = await database.select('dynamic_tool', { id: listNumbers(links, 'dynamic_tool_id') }, ['uuid']);
   return tools.map(({ uuid }) => readUuid(uuid));
+}
+
+/** No imported user is an administrator, so under `admins` only a role counts, held directly or through a group. */
+async function mayUseOwnTools({ database }: GalaxyImportContext, who: string, user: number): Promise<boolean> {
+  if (who !== 'admins') return who === 'everyone';
+  const roles = await database.query(
+    `SELECT r.id AS id FROM role r WHERE r.type = 'user_tool_execute' AND r.deleted IS NOT TRUE AND r.id IN (
+      SELECT role_id FROM user_role_association WHERE user_id = ?
+      UNION SELECT a.role_id FROM group_role_association a JOIN galaxy_group g ON g.id = a.group_id
+        JOIN user_group_association m ON m.group_id = g.id WHERE m.user_id = ? AND g.deleted IS NOT TRUE)`,
+    [user, user],
+  );
+  return roles.length > 0;
 }
 
 function listMissingParts(

@@ -270,3 +270,26 @@ it('explains why a loopback address in galaxy.yml is not enough', async () => {
   expect((await run({ mode: 'dry-run' })).warnings).toContainEqual(warning);
   expect((await run({ mode: 'dry-run', hosts: ['old.example'] })).warnings).not.toContainEqual(warning);
 });
+
+it("forecasts that a workflow with a user's own tool runs once a group gives the user the role for that", async () => {
+  const tables = { user_dynamic_tool_association: 'user_id dynamic_tool_id hidden:flag active:flag=true' };
+  const { galaxy, rows, run } = await openScene({ tables }, undefined, { 'tools.userTools': 'admins' });
+  const own = { user_id: rows.ada.id };
+  const tool = await galaxy.insert('dynamic_tool', {
+    uuid: '7d4448409dc041d1b2455ffdce74fad2',
+    value: { class: 'GalaxyUserTool', id: 'count', name: 'Count' },
+  });
+  await galaxy.insert('user_dynamic_tool_association', { ...own, dynamic_tool_id: tool });
+  const stored = await galaxy.insert('stored_workflow', { ...own, name: 'Own' });
+  const version = await galaxy.insert('workflow', { stored_workflow_id: stored, name: 'Own' });
+  await galaxy.update('stored_workflow', stored, { latest_workflow_id: version });
+  const step = { type: 'tool', order_index: 0, tool_inputs: {}, tool_id: 'count', dynamic_tool_id: tool };
+  await galaxy.insert('workflow_step', { ...step, workflow_id: version });
+  const isForbidden = async () => (await run({ mode: 'dry-run' })).text.join().includes('tools.userTools forbids');
+  const role = await galaxy.insert('role', { name: 'Authors', type: 'user_tool_execute' });
+  const group = await galaxy.insert('galaxy_group', { name: 'Lab' });
+  await galaxy.insert('group_role_association', { group_id: group, role_id: role });
+  expect(await isForbidden()).toBe(true);
+  await galaxy.insert('user_group_association', { ...own, group_id: group });
+  expect(await isForbidden()).toBe(false);
+});
