@@ -50,7 +50,7 @@ export class MissedLibraryImporter {
     const { deps, context, account } = this;
     const { isDryRun, report } = this.terms;
     if ((await context.database.query('SELECT id FROM library LIMIT 1')).length === 0) return this.added;
-    if (!deps.isErased(account)) await bringAccountHome(deps, account);
+    if (!isDryRun && !deps.isErased(account)) await bringAccountHome(deps, account);
     const record = deps.isErased(account) ? undefined : (await deps.log.view(account)).get('account', account);
     if (record === undefined || record.deleted || record.purged) {
       report({

@@ -22,6 +22,8 @@ export interface SetupChange {
   current: string;
   wanted: string;
   bytes: number;
+  /** Whether the place holds a line, file or value that it would lose. */
+  isLossy?: boolean;
   /** What the administrator can do to get the imported value, if the place is kept. */
   remedy?: string;
   /** Set if the place is an option. */
@@ -64,11 +66,13 @@ export function digestOf(content: string | Uint8Array): string {
 export async function planFile(dataFolder: string, path: string, text: string, mode = 0o644): Promise<SetupChange> {
   const file = join(dataFolder, path);
   const present = await readIfPresent(file);
+  const lines = new Set(['', ...text.split('\n')]);
   return {
     key: path,
     current: present === undefined ? ABSENT : digestOf(present),
     wanted: digestOf(text),
     bytes: Buffer.byteLength(text),
+    isLossy: (present?.toString().split('\n') ?? []).some((line) => !lines.has(line)),
     apply: () => writeFileDurably(file, text, mode),
   };
 }
@@ -106,6 +110,7 @@ export function planOption(config: GalaxySetupDeps['config'], name: string, want
     current: isSet ? digest(value) : ABSENT,
     wanted: digest(wanted),
     bytes: 0,
+    isLossy: isSet && [value].flat().some((one) => ![wanted].flat().includes(one)),
     option: { name, value: wanted },
     remedy: formatConfigCommand(name, wanted),
     apply: async () => !(await config.set(name, wanted, 'import')).taken,

@@ -31,6 +31,8 @@ const SETTING = 'tool_data_table_config_path';
 const TABLES = TOOL_PATHS_IN_DATA_FOLDER.tables;
 const BUILDS = '__dbkeys__';
 const HERE = '$__HERE__';
+/** Galaxy's sample fills a table from this public list, so the server holds none of its rows. */
+const SAMPLE_TABLE_URL = 'http://igv.broadinstitute.org/genomes/genomes.txt';
 
 /** Files on CVMFS are read-only, outlive the server and get new rows, so the node reads them in place. */
 const isShared = (file: string) => file.startsWith('/cvmfs/');
@@ -129,9 +131,9 @@ async function readOldTables(
       if (adopted.includes(file)) return;
       const failed = (error: unknown) => {
         // Galaxy's sample defines refgenie tables, which are empty unless refgenie is configured.
-        const isEmpty =
-          getErrorMessage(error).includes('"refgenie"') && !isWritten(context.settings, 'refgenie_config_file');
-        if (!isEmpty) context.report('table-left-out', setting, getErrorMessage(error));
+        const message = getErrorMessage(error);
+        const isEmpty = message.includes('"refgenie"') && !isWritten(context.settings, 'refgenie_config_file');
+        if (!isEmpty && !message.includes(SAMPLE_TABLE_URL)) context.report('table-left-out', setting, message);
       };
       for (const table of readDataTableConfig(file, failed, undefined, (given) => locateFile(context, given))) {
         const before = tables.get(table.name);
@@ -151,13 +153,16 @@ async function readOldTables(
 function locateFile({ settings }: GalaxySetupContext, { attributes, file, line }: XmlElement): string {
   const { path: written, from_config: setting, url } = attributes;
   const path = written ?? (setting === undefined || url ? undefined : settings.paths(setting)[0]);
+  if (!path && url === SAMPLE_TABLE_URL) throw new Error(`${file}:${line}: ${url} is not read.`);
   if (!path) throw new Error(`${file}:${line}: Only a <file> with a path is supported.`);
   if (path.search(DATA_TABLE_HERE_VARIABLE_PATTERN) >= 0) {
     return join(path.replace(DATA_TABLE_HERE_VARIABLE_PATTERN, () => dirname(file)));
   }
   const exact = resolveServerPath(settings, path);
   const byName = join(settings.paths('tool_data_path')[0] ?? settings.root, basename(path));
-  return (path.startsWith('/') ? undefined : [exact, byName, `${byName}.sample`].find(mayExist)) ?? exact;
+  if (path.startsWith('/')) return exact;
+  // Galaxy's sample names absent files in `tool-data/`, a folder that only a source tree has.
+  return [exact, byName, `${byName}.sample`].find(mayExist) ?? (dirname(path) === 'tool-data' ? byName : exact);
 }
 
 /** Reads a file's rows, with the paths that they have from this machine. Galaxy treats a missing file as empty. */

@@ -17,6 +17,7 @@ import {
   planOption,
   readSetupRecord,
   type SetupChange,
+  type SetupRecord,
   writeFileDurably,
 } from './changes.js';
 import { readConfigXml, readEachFile } from './config-files.js';
@@ -136,11 +137,13 @@ async function plan(deps: GalaxySetupDeps, source: GalaxySetupSource) {
   const layout = buildPanelLayout(configuration.items, idOf, integrated);
   if (layout.sections.length > 0) {
     const path = join(TOOL_PATHS_IN_DATA_FOLDER.installed, TOOL_PANEL_LAYOUT_FILE);
-    context.propose(await planFile(deps.dataFolder, path, formatToolPanelLayout(layout)));
+    // A tool that the layout no longer names is still offered.
+    context.propose({ ...(await planFile(deps.dataFolder, path, formatToolPanelLayout(layout))), isLossy: false });
   }
   const condaEnvironments = await planConda(context);
   const site = source.isLimitedToTools ? { hasJobRules: false, hasWelcomePage: false } : await planSite(context);
   if (deps.config.inForce().options.rehearsal?.value) limitToRehearsal(context, changes);
+  if (source.isLimitedToTools) limitToAdditions(context, changes, record);
 
   const inState = (state: string) => [...changes.values()].filter((one) => decideSetupChange(one, record) === state);
   for (const { key, remedy } of inState('kept')) {
@@ -181,6 +184,19 @@ async function planSite(context: GalaxySetupContext) {
   await planRemoteUser(context);
   planBrand(context);
   return { hasJobRules: rules !== undefined, hasWelcomePage };
+}
+
+/** Long after the switch, the old server may have lost files, or the run may lack a --path. Jobs rely on the copies. */
+function limitToAdditions(
+  { report }: GalaxySetupContext,
+  changes: Map<string, SetupChange>,
+  record: SetupRecord,
+): void {
+  for (const change of changes.values()) {
+    if (!change.isLossy || decideSetupChange(change, record) !== 'due') continue;
+    changes.delete(change.key);
+    report('missed-setup-differs', 'setup', change.key);
+  }
 }
 
 function limitToRehearsal({ config, propose, report }: GalaxySetupContext, changes: Map<string, SetupChange>): void {

@@ -25,7 +25,7 @@ export interface GalaxySetupSource {
   installDatabase: Pick<GalaxyDatabase, 'select'>;
   /** The main database, in which the datasets of a datatype are counted. */
   database?: Pick<GalaxyDatabase, 'query'>;
-  /** Set for a node in use, whose ways to sign in, job rules, file sources and welcome page must not change. */
+  /** Set for a node in use, which only gains tools and tables. Its other settings and its welcome page stay. */
   isLimitedToTools?: boolean;
   now: number;
   signal: AbortSignal;

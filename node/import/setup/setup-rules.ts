@@ -4,6 +4,8 @@ export const SETUP_IMPORT_RULES = {
     'A file that the configuration names cannot be read or used, so what it describes is left out. Correct the file or give --path, and run the import again.',
   'setup-kept':
     'The node already has another value or file, or its administrator changed or removed the imported one. It stays as it is.',
+  'missed-setup-differs':
+    'With --missed: the node has rows, files or values here that the old server now lacks or has in another form. Its copy stays, and gets nothing new. Check that the run has the same --path and --root as the import.',
   'setup-not-rehearsed': 'A rehearsal leaves out an option that reaches beyond its node. The real import sets it.',
   'setup-failed': 'Copying or setting this failed. The next run tries again.',
   'repository-inactive':

@@ -93,10 +93,12 @@ export async function planTree(
     string,
   ];
   const clean = () => Promise.all([staged, replaced].map((one) => rm(one, { recursive: true, force: true })));
+  const [held, wanted] = [await listFileDigests(present ?? new Map()), await listFileDigests(tree)];
   return {
     key: path,
-    current: present === undefined ? ABSENT : await digestTree(present),
-    wanted: await digestTree(tree),
+    current: present === undefined ? ABSENT : digestOf(held.join('\n')),
+    wanted: digestOf(wanted.join('\n')),
+    isLossy: !new Set(held).isSubsetOf(new Set(wanted)),
     bytes: sumTreeBytes(tree),
     async apply() {
       await createFoldersDurably(dirname(target), 0o700);
@@ -114,12 +116,13 @@ export async function planTree(
   };
 }
 
-async function digestTree(tree: FileTree): Promise<string> {
+/** Returns a line for each file, with its path and digest, in a fixed order. */
+async function listFileDigests(tree: FileTree): Promise<string[]> {
   const lines: string[] = [];
   for (const [path, file] of tree) {
     const hash = createHash('sha256');
     for await (const chunk of 'content' in file ? [file.content] : createReadStream(file.source)) hash.update(chunk);
     lines.push(JSON.stringify([path, hash.digest('hex')]));
   }
-  return digestOf(lines.sort().join('\n'));
+  return lines.sort();
 }

@@ -163,7 +163,9 @@ it('adds what a finished import has missed, and undoes nothing that was done sin
   renameSync(lateFile, `${lateFile}.away`);
   await expect(run()).rejects.toMatchObject({ code: 'import/finished' });
   const expected = { isMatched: false, added: { datasets: 3 }, findings: { 'missed-place-deleted': 2 } };
+  const away = vi.spyOn(node.parts.accounts.remote, 'has');
   expect(await run({ missed: true, mode: 'dry-run' })).toMatchObject(expected);
+  expect(away, 'a dry run fetches no account home').not.toHaveBeenCalled();
   expect([await listFolder(scene, 'bob', course.root), node.parts.toolbox.tool(TOOL)]).toEqual([
     ['renamed'],
     undefined,

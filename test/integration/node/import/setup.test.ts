@@ -304,6 +304,40 @@ describe('data tables', () => {
   });
 });
 
+it('only adds to the tables and wrappers of a node in use, even if the old server has lost files', async () => {
+  const table = (name: string) =>
+    `<table name="${name}"><columns>value</columns><file path="tool-data/${name}.loc"/></table>`;
+  const { at, write, apply, deps, readSource, tables, toolbox } = await createSetupFixture({
+    'old/config/tool_data_table_conf.xml': `<tables>${table('lost')}${table('grown')}</tables>`,
+    'old/config/tool_conf.xml': '<toolbox><tool file="site/a.xml"/><tool file="site/b.xml"/></toolbox>',
+    ...{ 'old/tool-data/lost.loc': 'yeast\n', 'old/tool-data/grown.loc': 'fly\n' },
+    ...{ 'old/tools/site/a.xml': buildWrapper('a'), 'old/tools/site/b.xml': buildWrapper('b') },
+  });
+  await apply();
+  for (const path of ['old/tool-data/lost.loc', 'old/tools/site/b.xml']) rmSync(at(path));
+  write('old/tool-data/grown.loc', 'fly\nworm\n');
+  const { findings } = await applyGalaxySetup(deps, { ...(await readSource()), isLimitedToTools: true });
+  expect(['lost', 'grown'].map((name) => tables.table(name)?.rows)).toEqual([[['yeast']], [['fly'], ['worm']]]);
+  expect(toolbox.tool('b')).toBeDefined();
+  expect(findings.filter(({ rule }) => rule === 'missed-setup-differs')).toHaveLength(2);
+});
+
+it("reports no loss for the tables of Galaxy's sample that have no file on the server", async () => {
+  const table = (name: string, file: string) => `<table name="${name}"><columns>value</columns><file ${file}/></table>`;
+  const { plan } = await createSetupFixture({
+    'old/config/galaxy.yml': 'galaxy:\n  tool_data_path: @ROOT@/data/tool-data',
+    'old/data/tool-data/shared/README': '',
+    'old/config/tool_data_table_conf.xml': `<tables>
+      ${table('blastdb', 'path="tool-data/blastdb.loc"')}
+      ${table('igv_broad_genomes', 'url="http://igv.broadinstitute.org/genomes/genomes.txt"')}
+      ${table('unmounted', 'path="mount/own.loc"')}
+    </tables>`,
+  });
+  expect((await plan()).findings).toMatchObject([
+    { rule: 'table-left-out', detail: expect.stringContaining('own.loc') },
+  ]);
+});
+
 describe('programs', () => {
   it("come from the old conda environments, while new ones go to the node's own folder", async () => {
     const needing = (id: string, version: string) =>
