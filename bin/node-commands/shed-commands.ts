@@ -142,14 +142,16 @@ export function addShedCommands(tool: Command, optionsOf: OptionsResolver<NodeOp
       runInterruptible(
         async (signal) => {
           const { place, installer } = await openShedInstaller(optionsOf(flags));
-          const { findInstalledRevisions, buildShedUpdateRequests, listToolsWithOwnPrograms } = await loadAdmin();
+          const { findInstalledRevisions, buildShedUpdateRequests, addCorrections, listToolsWithOwnPrograms } =
+            await loadAdmin();
           const host = flags.shed === undefined ? undefined : shedHost(parseShedOrigin(flags.shed));
           const all = (await installer.folder.all()).filter(({ shed }) => (host ?? shedHost(shed)) === shedHost(shed));
           const chosen =
             names.length === 0 ? all : names.flatMap((name) => findInstalledRevisions(all, name, undefined));
           const requests = buildShedUpdateRequests(chosen, flags.dependencies);
           if (flags.check) return checkUpdates(installer, requests, flags, signal);
-          const entries = requests.map((request) => ({ wish: request }));
+          const withCorrections = await addCorrections(installer, requests, createShedDownloadProgressPrinter(signal));
+          const entries = withCorrections.map((request) => ({ wish: request }));
           const supplied = flags.programs === undefined ? await listToolsWithOwnPrograms(place) : undefined;
           return installAll(installer, entries, { place, flags, signal, supplied, isUpdate: true });
         },
@@ -370,9 +372,7 @@ async function checkUpdates(
   const failed: string[] = [];
   for (const request of requests) {
     try {
-      const revision = await installer.client.choose(request, signal);
-      const held = await installer.folder.revisionsOf(request);
-      if (!held.some((one) => one.revision === revision)) newer.push(formatRepositoryLabel({ ...request, revision }));
+      newer.push(...(await installer.listUpdates(request, createShedDownloadProgressPrinter(signal))));
     } catch (error) {
       signal.throwIfAborted();
       failed.push(`${formatRepositoryLabel(request)}: ${describeError(error)}`);

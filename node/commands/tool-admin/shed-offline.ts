@@ -229,3 +229,20 @@ export function buildShedUpdateRequests(
     return { shed, owner, name, section, withDependencies };
   });
 }
+
+/** Adds a request for each correction of an older version, which a request for the newest revision does not bring. */
+export async function addCorrections(
+  installer: Pick<ToolShedInstaller, 'listCorrections' | 'client'>,
+  requests: readonly ToolShedInstallRequest[],
+  fetching: ToolShedFetchOptions,
+): Promise<ToolShedInstallRequest[]> {
+  const all: ToolShedInstallRequest[] = [];
+  for (const request of requests) {
+    const corrections = await installer.listCorrections(request, fetching);
+    // A failure is reported when the newest revision is requested.
+    const newest = corrections.length > 0 && (await installer.client.choose(request, fetching.signal).catch(() => {}));
+    for (const revision of corrections) if (revision !== newest) all.push({ ...request, revision });
+    all.push(request);
+  }
+  return all;
+}

@@ -29,6 +29,7 @@ import {
   getShedRepositoryKey,
   requireAllowedShed,
   shedHost,
+  type ToolShedRepository,
   type ToolShedRevision,
   type ToolShedRevisionSelector,
 } from './names.js';
@@ -151,6 +152,24 @@ export class ToolShedInstaller {
       cancel();
       if (staging !== undefined) await rm(staging, { recursive: true, force: true });
     }
+  }
+
+  /** Lists the corrections that supersede installed revisions of a repository, whether or not they are installed. */
+  async listCorrections(repository: ToolShedRepository, fetching: ToolShedFetchOptions): Promise<string[]> {
+    const successors = await this.superseded.find(repository, await this.folder.revisionsOf(repository), fetching);
+    return [...new Set(successors.values())];
+  }
+
+  /**
+   * Lists what an update would fetch, as `OWNER/NAME@REVISION`: the corrections of installed revisions, and the newest.
+   * @throws a `shed` error
+   */
+  async listUpdates({ shed, owner, name }: ToolShedRepository, fetching: ToolShedFetchOptions): Promise<string[]> {
+    const repository = { shed, owner, name };
+    const newest = await this.client.choose(repository, fetching.signal);
+    const offered = new Set([...(await this.listCorrections(repository, fetching)), newest]);
+    for (const { revision } of await this.folder.revisionsOf(repository)) offered.delete(revision);
+    return Array.from(offered, (revision) => formatRepositoryLabel({ owner, name, revision }));
   }
 
   /**

@@ -43,7 +43,7 @@ export interface ToolShedInstallStatus extends ToolShedRevision {
 }
 
 export interface ToolShedUpdateCheck {
-  /** The newest revisions that are not installed, as `OWNER/NAME@REVISION`. */
+  /** The corrections and newest revisions that are not installed, as `OWNER/NAME@REVISION`. */
   newer: string[];
   /** A sentence for each repository that could not be checked. */
   failures: string[];
@@ -156,7 +156,6 @@ export class ToolShedInstallService implements LifecycleService {
 
   /** Asks the Tool Sheds about the given revisions, and stores their statuses. One that fails does not stop the others. */
   async checkForUpdates(revisions: readonly ToolShedRevision[]): Promise<ToolShedUpdateCheck> {
-    const { folder, client } = this.installer;
     const outdated = new Map<string, ToolShedRevision>();
     const failures = await this.refreshStatuses(revisions, (one, status) => {
       if (status.revision_update === 'True' || status.revision_upgrade === 'True')
@@ -165,9 +164,7 @@ export class ToolShedInstallService implements LifecycleService {
     const newer: string[] = [];
     failures.push(
       ...(await this.askAboutEach([...outdated.values()], async (one) => {
-        const revision = await client.choose(one, this.stopping.signal);
-        if (!(await folder.revisionsOf(one)).some((held) => held.revision === revision))
-          newer.push(formatRepositoryLabel({ ...one, revision }));
+        newer.push(...(await this.installer.listUpdates(one, { signal: this.stopping.signal, say: () => {} })));
       })),
     );
     return { newer, failures };

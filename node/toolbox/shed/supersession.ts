@@ -23,7 +23,7 @@ export class SupersededRevisionFinder {
   /**
    * Returns the revision that has taken the place of each superseded one among a repository's installed revisions.
    * Finds none if the Tool Shed cannot be asked, so that a list of installed revisions can be applied again offline.
-   * A correction that is marked as malicious does not count.
+   * A correction does not count if it is marked as malicious, or cannot be fetched because its repository is deprecated.
    */
   async find(
     repository: ToolShedRepository,
@@ -42,7 +42,9 @@ export class SupersededRevisionFinder {
         const next = await client.info({ ...one, shed }, fetching.signal).catch((error: unknown) => {
           if (!isDomainError(error, 'shed/no-revision') && !isDomainError(error, 'shed/malicious')) throw error;
         });
-        if (next && next.revision !== one.revision) successors.set(one, next.revision);
+        if (!next || next.revision === one.revision) continue;
+        if (!next.isDeprecated || installed.some(({ revision }) => revision === next.revision))
+          successors.set(one, next.revision);
       }
     } catch (error) {
       fetching.signal.throwIfAborted();

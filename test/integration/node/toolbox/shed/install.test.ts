@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { isToolShedReference } from '../../../../../bin/node-commands/shed-commands.js';
-import { installShedRepositories } from '../../../../../node/commands/tool-admin/shed-offline.js';
+import { addCorrections, installShedRepositories } from '../../../../../node/commands/tool-admin/shed-offline.js';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
 import { TpvToolIdPattern } from '../../../../../node/jobs/routing/id-pattern.js';
 import { unpackToolShedArchive } from '../../../../../node/toolbox/shed/archive.js';
@@ -260,6 +260,26 @@ describe('a correction that keeps the version', () => {
     await install('ada/fewer', { revision: first });
     expect([await listRevisions(), readScript(await findTool())]).toEqual([[first, third], 'right']);
     expect((await toolbox()).tool('other')).toBeDefined();
+  });
+
+  it('is listed and fetched by an update, although a new version has followed it', async () => {
+    shed.publish('ada/passed', { files: withScript('wrong') });
+    await install('ada/passed');
+    const later = [withScript('right'), one('say', '2')].map((files) => shed.publish('ada/passed', { files }));
+    const request = installRequest('ada/passed');
+    expect(await installer().listUpdates(request, quiet)).toEqual(later.map((revision) => `ada/passed@${revision}`));
+    for (const each of await addCorrections(installer(), [request], quiet)) await installer().install(each, quiet);
+    expect([await listRevisions(), await installer().listUpdates(request, quiet)]).toEqual([later, []]);
+  });
+
+  it('does not block the tools that need the installed revision, if its repository is deprecated', async () => {
+    const revision = shed.publish('ada/base', { files: withScript('wrong') });
+    await install('ada/base');
+    shed.publish('ada/user', { files: one('user'), needs: ['ada/base'] });
+    shed.publish('ada/base', { files: withScript('right') });
+    shed.deprecate('ada/base');
+    expect(await install('ada/base', { revision })).toMatchObject({ wanted: { revision }, added: [] });
+    expect((await install('ada/user')).added).toMatchObject([{ name: 'user' }]);
   });
 
   it("is announced by the Tool Shed's status, and keeps the id of its record", async () => {
