@@ -17,6 +17,7 @@ import {
   isScalar,
   Lexer,
   Parser,
+  type ScalarTag,
   stringify,
   type Tags,
   visit,
@@ -38,6 +39,16 @@ const OPTIONS = {
 
 /** Numbers of YAML 1.2 that are texts in YAML 1.1, such as `1e3` and `09`. */
 const NEWER_NUMBER = /^[-+]?(?:\d+[eE].*|[\d.]+[eE]\d+|0o.*|0[0-7]*[89]\d*)$|^[-+]\.\d/;
+
+/** Writes `1e-7` as `1.0e-7`, because YAML 1.1 takes an exponent without a decimal point for a text. */
+const EXPONENT_WITH_POINT: ScalarTag = {
+  tag: 'tag:yaml.org,2002:float',
+  default: true,
+  test: /^-?\d\.0e[-+]\d+$/,
+  identify: (value) => typeof value === 'number' && /^-?\de/.test(String(value)),
+  resolve: Number,
+  stringify: ({ value }) => String(value).replace('e', '.0e'),
+};
 
 type Fail = (message: string, offset: number | undefined) => never;
 
@@ -77,7 +88,8 @@ export function stringifyYamlWithJsonFallback(value: object): string {
   const json = JSON.stringify(value);
   const isLarge =
     json.length > WRITTEN_CHARS_MAX || json.split(/[,[{]|\\n/, WRITTEN_LINES_MAX).length === WRITTEN_LINES_MAX;
-  return isLarge ? `${json}\n` : stringify(value, { lineWidth: 0, compat: 'yaml-1.1' });
+  if (isLarge) return `${json}\n`;
+  return stringify(value, { lineWidth: 0, compat: 'yaml-1.1', customTags: (tags) => [EXPONENT_WITH_POINT, ...tags] });
 }
 
 function* tokensOf(text: string, budget: UntrustedInputLimitTracker): Generator<CST.Token> {

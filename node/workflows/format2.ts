@@ -96,6 +96,7 @@ function workflow(given: Fields, graph: Graph, depth: number): object {
       ),
     ),
   ];
+  const anonymous = written.map(indexAnonymousOutputs);
   for (const { key, fields } of toEntries(outputs, 'outputSource')) {
     const { outputSource, source = outputSource, label: shown, uuid } = fields;
     const subject = `the output "${key}"`;
@@ -109,7 +110,7 @@ function workflow(given: Fields, graph: Graph, depth: number): object {
       throw createBadStepError(id, undefined, 'has "workflow_outputs" that are not a list');
     const isNamed = key !== undefined && !key.startsWith('_anonymous_output_');
     marked.workflow_outputs.push({
-      output_name: findAnonymousOutput(written[id], output_name) ?? output_name,
+      output_name: anonymous[id]?.get(output_name) ?? output_name,
       label: shown ?? (isNamed ? key : undefined),
       uuid,
       ...(!isNamed && { key }),
@@ -124,16 +125,16 @@ function workflow(given: Fields, graph: Graph, depth: number): object {
   };
 }
 
-/** Returns the `step:output` of a subworkflow's unlabelled output, which Galaxy's downloads call by its generated key. */
-function findAnonymousOutput({ subworkflow }: Fields = {}, name: string): string | undefined {
-  if (!name.startsWith('_anonymous_output_') || !isObject(subworkflow) || !Array.isArray(subworkflow.steps))
-    return undefined;
+/** Returns the `step:output` of a subworkflow's unlabelled outputs, by the generated keys that Galaxy's downloads use. */
+function indexAnonymousOutputs({ subworkflow }: Fields): Map<unknown, string> {
+  const found = new Map<unknown, string>();
+  if (!isObject(subworkflow) || !Array.isArray(subworkflow.steps)) return found;
   for (const [index, step] of subworkflow.steps.entries()) {
     const outputs: unknown[] = isObject(step) && Array.isArray(step.workflow_outputs) ? step.workflow_outputs : [];
-    const found = outputs.filter(isObject).find(({ key }) => key === name);
-    if (found) return `${index}:${found.output_name}`;
+    for (const { key, output_name: name } of outputs.filter(isObject))
+      if (!found.has(key)) found.set(key, `${index}:${name}`);
   }
-  return undefined;
+  return found;
 }
 
 /**

@@ -6,23 +6,34 @@ import { decodeJsonParameterGroup } from '../../toolbox/parameters/group-values.
 import { checkParameterValue } from '../../toolbox/parameters/parameter-value.js';
 import { findActiveCaseIndex } from '../../toolbox/parameters/parameters.js';
 import type { ToolParameter } from '../../toolbox/tool.js';
-import type { WorkflowStep } from '../definition.js';
+import type { StepConnection, WorkflowStep } from '../definition.js';
 import { isConnectedOrRuntimeValue } from '../step-parameters.js';
 
 /** The values that belong to a group of parameters, by their paths below it. */
 type ValuesByPath = [path: string, value: JsonValue][];
 
-/** Values that the step does not set stay unset, and those without a parameter stay as they are. */
+/** The mark of a connection that may bring no value. A run then uses the step's own, so the mark does not replace it. */
+const OPTIONAL_CONNECTION = { __class__: 'ConnectedValue' };
+
+/**
+ * Values that the step does not set stay unset, and those without a parameter stay as they are.
+ * @param optional The connections whose source is a parameter that a run may omit
+ */
 export function buildExportedToolState(
   inputs: readonly ToolParameter[],
   { state, connections }: Pick<WorkflowStep, 'state' | 'connections'>,
+  optional: ReadonlySet<StepConnection>,
 ): JsonObject {
   const flat = Object.entries(state).filter(([path]) => path.includes('|'));
-  const connected: ValuesByPath = connections.map(({ input }) => [input, { __class__: 'ConnectedValue' }]);
+  const connected: ValuesByPath = connections.map((one) => [
+    one.input,
+    optional.has(one) ? OPTIONAL_CONNECTION : { __class__: 'ConnectedValue' },
+  ]);
   const placed = new Set<string>();
   const nested = completeGroup(inputs, state, [...flat, ...connected], '', placed);
   // A connection that only feeds the step's condition has no value, and Galaxy would take its mark for null.
-  const isStray = (path: string) => !placed.has(path) && connections.some(({ input }) => input === path);
+  const connectedPaths = new Set(connections.map(({ input }) => input));
+  const isStray = (path: string) => !placed.has(path) && connectedPaths.has(path);
   const isLeftOver = ([path, value]: ValuesByPath[number]) =>
     path.includes('|') ? placed.has(path) : isConnectedOrRuntimeValue(value) && isStray(path);
   return Object.fromEntries(Object.entries(nested).filter((entry) => !isLeftOver(entry)));
@@ -61,7 +72,9 @@ function completeGroup(
     } else {
       const found = own.findLast(([one]) => one === path);
       if (found === undefined) continue;
-      state[name] = found[1];
+      const value = own.findLast(([one, mark]) => one === path && mark !== OPTIONAL_CONNECTION)?.[1] ?? stored;
+      const isFallback = found[1] === OPTIONAL_CONNECTION && value != null && !isConnectedOrRuntimeValue(value);
+      state[name] = isFallback ? value : found[1];
       placed.add(path);
     }
   }

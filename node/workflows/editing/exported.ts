@@ -3,8 +3,9 @@ import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { isInputStepType } from '../check.js';
 import { renumberFramedFirstComment } from '../comments.js';
-import { mapWorkflowSteps, type WorkflowDefinition, type WorkflowStep } from '../definition.js';
+import { mapWorkflowSteps, type StepConnection, type WorkflowDefinition, type WorkflowStep } from '../definition.js';
 import { orderSubworkflowsAsGalaxy } from '../galaxy-order.js';
+import { getInputConstraints } from '../invocations/input-rules.js';
 import { resolveStepTool, type WorkflowEditorStepModelDeps } from '../step-model.js';
 import { buildExportedToolState } from './exported-state.js';
 
@@ -19,11 +20,13 @@ export interface WorkflowExportDeps extends Pick<WorkflowEditorStepModelDeps, 't
  */
 export function prepareWorkflowForExport(definition: WorkflowDefinition, deps: WorkflowExportDeps): WorkflowDefinition {
   const withComments = (one: WorkflowDefinition) => ({ ...one, comments: renumberFramedFirstComment(one.comments) });
-  return mapWorkflowSteps(withComments(orderSubworkflowsAsGalaxy(definition)), (step) => {
+  const ordered = orderSubworkflowsAsGalaxy(definition);
+  const optional = new Set(listOptionalConnections(ordered));
+  return mapWorkflowSteps(withComments(ordered), (step) => {
     if (step.subworkflow) return { ...step, subworkflow: withComments(step.subworkflow) };
     const { tool, change } = resolveStepTool(step, deps);
     const given = (list: JsonValue | undefined) => (Array.isArray(list) && list.length > 0 ? list : undefined);
-    const state = tool && !change ? buildExportedToolState(tool.inputs, step) : step.state;
+    const state = tool && !change ? buildExportedToolState(tool.inputs, step, optional) : step.state;
     const inputs = given(step.rest.inputs) ?? getRuntimeInputs({ ...step, state }, tool?.name ?? step.tool?.id ?? '');
     const outputs =
       given(step.rest.outputs) ?? (tool?.outputs ?? []).map(({ name, format }) => ({ name, type: format }));
@@ -56,4 +59,12 @@ function getRuntimeInputs({ type, label, annotation, state }: WorkflowStep, tool
   return Object.entries(state)
     .filter(([, value]) => hasRuntimeValue(value))
     .map(([name]) => ({ name, description: `runtime parameter for tool ${tool}` }));
+}
+
+/** Lists the connections, at any depth, whose source is an optional parameter of their workflow. */
+function listOptionalConnections({ steps }: WorkflowDefinition): StepConnection[] {
+  const isOptional = steps.map((step) => step.type === 'parameter_input' && getInputConstraints(step).optional);
+  return steps.flatMap(({ connections, subworkflow }) =>
+    subworkflow ? listOptionalConnections(subworkflow) : connections.filter(({ from }) => isOptional[from.step]),
+  );
 }

@@ -4,6 +4,7 @@ import { parse } from 'yaml';
 import type { ToolParameter } from '../../../../node/toolbox/tool.js';
 import { renumberFramedFirstComment } from '../../../../node/workflows/comments.js';
 import { flattenWorkflowSteps } from '../../../../node/workflows/definition.js';
+import { prepareWorkflowForExport, type WorkflowExportDeps } from '../../../../node/workflows/editing/exported.js';
 import { buildExportedToolState } from '../../../../node/workflows/editing/exported-state.js';
 import { toFormat2, toFormat2Yaml } from '../../../../node/workflows/format2-write.js';
 import { parseGaWorkflow } from '../../../../node/workflows/ga.js';
@@ -99,6 +100,13 @@ describe('Format 2', () => {
     expect(toFormat2(workflow).inputs).toMatchObject({ count: { min: 1, max: 5 } });
   });
 
+  it('writes very small and large numbers so that they are read as numbers', () => {
+    const state = { limits: [1e-10, -2e21, 1.5e-8, 0.5, 3, '1.0e-7'] };
+    const text = toFormat2Yaml(readWorkflow(format2({ steps: { join: join('text', { state }) } })));
+    expect(text).toContain('- 1.0e-10\n');
+    expect(readWorkflow(text).steps[1]?.state).toMatchObject(state);
+  });
+
   it('keeps the texts that Galaxy writes without quotes', () => {
     const yaml =
       'class: GalaxyWorkflow\ninputs: {p: {type: float, default: 1e-5}}\nsteps: [{tool_id: a, state: {x: [1e3, 09, 1.5]}}]';
@@ -185,10 +193,27 @@ it("marks the connections and the chosen cases in a tool's exported state", () =
     input,
     from: { step: 0, output: 'output' },
   }));
-  expect(buildExportedToolState(inputs, { state, connections })).toEqual({
+  expect(buildExportedToolState(inputs, { state, connections }, new Set())).toEqual({
     more: [{ __index__: 0, other: { __class__: 'ConnectedValue' } }],
     ending: { has: true, __current_case__: 1, word: { __class__: 'ConnectedValue' } },
     options: { count: 3 },
     'no|parameter': 1,
   });
+});
+
+it('exports the value that a step uses when a run omits the optional parameter that is connected to it', () => {
+  const inputs = ['lines', 'width', 'depth'].map((name) => ({ name, type: 'integer' }));
+  const tool = { id: 'head', version: '1', name: 'Head', inputs, outputs: [] };
+  const deps = { toolbox: { tool: () => tool }, ownTool: () => undefined, representationOf: () => undefined };
+  const workflow = readWorkflow(
+    format2({
+      inputs: { maybe: { type: 'int', optional: true }, always: 'int' },
+      steps: [
+        { tool_id: 'head', state: { lines: 5, width: 6 }, in: { lines: 'maybe', width: 'always', depth: 'maybe' } },
+      ],
+    }),
+  );
+  const connected = { __class__: 'ConnectedValue' };
+  const { steps } = prepareWorkflowForExport(workflow, deps as unknown as WorkflowExportDeps);
+  expect(steps[2]?.state).toEqual({ lines: 5, width: connected, depth: connected });
 });
