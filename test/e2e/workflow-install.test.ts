@@ -89,8 +89,8 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')('galaxy-node workf
     addCachedCondaPackages(at('channel'), PACKAGES);
     shed = await FakeToolShed.start();
     revision = await shed.publishByMercurial('ada/text', FILES, at('repository'));
-    // A later revision with the same versions must not be chosen.
-    shed.publish('ada/text', { files: FILES });
+    // A later revision that also has these versions must not be chosen. Without a new tool, it would be a correction.
+    shed.publish('ada/text', { files: { ...FILES, 'added.xml': wrapper('added', { sed: '4.8' }) } });
     // Like the system service's user, this node has no writable home folder.
     const environment = { HOME: '/dev/null', GALAXY_NODE_MASTER_API_KEY: MASTER_KEY };
     const node = await startStandaloneTestNode({
