@@ -1,6 +1,6 @@
 /**
- * Routes for tool data tables: /api/tool_data. Anyone may list the names. Users may read the rows without the server's folders.
- * Only administrators may read whole rows and files, except of the genome tables, which users' genome browsers need.
+ * Routes for tool data tables: /api/tool_data. Anyone may list the names. Only administrators may read the contents,
+ * except for the genome tables, which users' genome browsers need.
  */
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
@@ -23,8 +23,6 @@ import { getRouteRules, reads, withRules } from '../http/route-rules.js';
 import { parseRequestInput } from '../http/validation.js';
 
 const MODEL = 'TabularToolDataTable';
-/** The columns by which forms offer a row. Any other may hold a path or a credential. */
-const LABEL_COLUMNS = ['value', 'name', 'dbkey'];
 
 const tableParams = z.object({ table: z.string().max(1024) });
 const fieldParams = tableParams.extend({ field: z.string().max(4096) });
@@ -59,18 +57,14 @@ export const toolDataRoutes: ApiRouteRegistrar<'tables'> = (parent, { tables }) 
 
   app.get('/api/tool_data', reads(), async () => tables.names().map((name) => ({ name, model_class: MODEL })));
 
-  app.get('/api/tool_data/:table', reads(), async (request) => {
-    if (!request.caller.admin) requireSignedInUser(request);
-    const table = tableOf(request.params);
-    return serializeTable(request.caller.admin || isGenomeTable(table.name) ? table : withoutPrivateCells(table));
-  });
-
   // Table files are re-read whenever they change, so a reload only brings the next check forward.
-  app.get('/api/tool_data/:table/reload', reads(), async (request) => {
-    requireReader(request);
-    await tables.refresh?.(true);
-    return serializeTable(tableOf(request.params));
-  });
+  for (const path of ['/api/tool_data/:table', '/api/tool_data/:table/reload']) {
+    app.get(path, reads(), async (request) => {
+      requireReader(request);
+      if (path.endsWith('/reload')) await tables.refresh?.(true);
+      return serializeTable(tableOf(request.params));
+    });
+  }
 
   app.delete('/api/tool_data/:table', async (request) => {
     requireAdmin(request);
@@ -104,21 +98,9 @@ export const toolDataRoutes: ApiRouteRegistrar<'tables'> = (parent, { tables }) 
   });
 };
 
-function isGenomeTable(name: string): boolean {
-  return (GENOME_DATA_TABLES as readonly string[]).includes(name);
-}
-
-/** Reduces a path to the file's name, as Galaxy does, and empties the cells that are not labels. */
-function withoutPrivateCells(table: DataTable): DataTable {
-  const columns = columnNames(table);
-  const show = (cell: string, column = '') =>
-    column === 'path' ? basename(cell) : LABEL_COLUMNS.includes(column) ? cell : '';
-  return { ...table, rows: table.rows.map((row) => row.map((cell, index) => show(cell, columns[index]))) };
-}
-
 function requireReader(request: FastifyRequest): void {
   const { table } = request.params as { table: string };
-  if (isGenomeTable(table)) requireSignedInUser(request);
+  if ((GENOME_DATA_TABLES as readonly string[]).includes(table)) requireSignedInUser(request);
   else requireAdmin(request);
 }
 

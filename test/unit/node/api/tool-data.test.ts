@@ -22,14 +22,10 @@ beforeAll(async () => {
 });
 afterAll(closeTestApis);
 
-it('lists the tables for all users, and shows their folders only to administrators', async () => {
+it('lists the tables for all users, and shows their entries only to administrators', async () => {
   const { body } = await user.get('/api/tool_data');
   expect(body).toContainEqual({ name: 'all_fasta', model_class: 'TabularToolDataTable' });
-  expect((await user.get('/api/tool_data/all_fasta')).body).toMatchObject({
-    fields: ['phage', 'other'].map((name) => [name, name, `The ${name}`, 'phage.fa']),
-  });
-  for (const path of ['reload', 'fields/phage', 'fields/phage/files/phage.fa'])
-    expect((await user.get(`/api/tool_data/all_fasta/${path}`)).status).toBe(403);
+  expect((await user.get('/api/tool_data/all_fasta')).status).toBe(403);
   for (const path of ['/api/tool_data/all_fasta', '/api/tool_data/all_fasta/reload']) {
     expect((await admin.get(path)).body).toMatchObject({
       name: 'all_fasta',
