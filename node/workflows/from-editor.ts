@@ -43,7 +43,9 @@ export function restoreNonEditorFields(saved: WorkflowDefinition, before: Workfl
     const old = opened.get(step.uuid);
     if (old === undefined || old.type !== step.type) return step;
     const rest: JsonObject = {};
-    for (const name of old.tool?.id === step.tool?.id ? ['tool_shed_repository', 'tool_representation'] : []) {
+    // An edited user-defined tool keeps its id, but has another UUID and definition.
+    const isSameTool = old.tool?.id === step.tool?.id && old.tool?.uuid === step.tool?.uuid;
+    for (const name of isSameTool ? ['tool_shed_repository', 'tool_representation'] : []) {
       if (old.rest[name]) rest[name] = old.rest[name];
     }
     const defaults = getStepDefaults(old).filter(

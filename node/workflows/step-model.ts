@@ -214,10 +214,11 @@ export function resolveStepTool(
   if (named === undefined) return { tool: undefined };
   const own = named.uuid === undefined ? undefined : (ownTool(named.uuid) ?? toolbox.tool(named.uuid));
   if (own) return { tool: own };
-  const wanted = named.version || parseShedToolId(named.id)?.version;
+  const address = parseShedToolId(named.id);
+  // Users choose the ids and versions of their own tools freely, so an installed tool with both may do something else.
+  if (named.uuid !== undefined && address === undefined) return { tool: undefined };
+  const wanted = named.version || address?.version;
   const exact = wanted ? toolbox.tool(named.id, wanted) : toolbox.tool(named.id);
-  // Users choose the ids of their own tools freely, so an installed tool with such an id may do something else.
-  if (named.uuid !== undefined && parseShedToolId(named.id) === undefined) return { tool: exact };
   const installed = exact ?? toolbox.tool(named.id);
   const tool = findSubstituteTool(named, installed, toolbox) ?? installed;
   if (tool === undefined || !wanted || tool === exact || tool.version === wanted) return { tool };
@@ -344,7 +345,7 @@ function nestedOutline(
 
 /** Returns the tools that a workflow or its subworkflows need and that are not installed on this node. */
 export function findMissingWorkflowTools(
-  { steps }: WorkflowDefinition,
+  { steps }: Pick<WorkflowDefinition, 'steps'>,
   deps: Pick<WorkflowEditorStepModelDeps, 'toolbox' | 'ownTool'>,
 ): { id: string; version: string }[] {
   const missing = new Map<string, { id: string; version: string }>();

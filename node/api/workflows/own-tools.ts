@@ -18,38 +18,66 @@ import { apiErrors } from '../http/errors.js';
 type Deps = Pick<ApiDeps, 'toolbox' | 'userTools'>;
 type Caller = UserToolCaller & { account: string; view: AccountView };
 
+export interface EmbeddedUserTools {
+  /** Whether the step's tool is one of those to be copied. */
+  has(step: WorkflowStep): boolean;
+  /**
+   * Gives the caller a private copy of each, and returns the workflow that names the copies. A copy from an earlier import
+   * is used again, so that repeated imports do not fill the account.
+   */
+  copy(): Promise<WorkflowDefinition>;
+}
+
 /**
- * Gives the caller a private copy of each embedded user-defined tool that the caller lacks. A copy from an earlier import
- * is used again, so that repeated imports do not fill the account.
- * @throws `toolbox/user-tools-off`, and the errors of a faulty definition, before any tool is created
+ * Checks the embedded user-defined tools that the caller lacks, and creates nothing.
+ * @param before The stored version, whose steps are accepted as they are
+ * @throws `toolbox/user-tools-off`, and the errors of a faulty definition
  */
+export async function findEmbeddedUserTools(
+  { toolbox, userTools }: Deps,
+  caller: Caller,
+  definition: WorkflowDefinition,
+  before?: WorkflowDefinition,
+): Promise<EmbeddedUserTools> {
+  const active = userTools.list(caller.view, true);
+  const own = new Set([...active, ...userTools.list(caller.view, false)].map(({ uuid }) => uuid));
+  const isPresent = (uuid = '') => own.has(uuid) || toolbox.tool(uuid) !== undefined;
+  const keyOf = ({ tool, rest }: WorkflowStep) => JSON.stringify([tool, rest.tool_representation]);
+  // A user who may not add tools must still be able to save a workflow that already lacks one.
+  const kept = new Set(before && !userTools.mayUse(caller) ? flattenWorkflowSteps(before).map(keyOf) : []);
+  const findAbsent = (step: WorkflowStep): JsonObject | undefined => {
+    const written = step.rest.tool_representation;
+    if (!step.tool || !isObject(written) || written.class !== 'GalaxyUserTool') return undefined;
+    return isPresent(step.tool.uuid) || kept.has(keyOf(step)) ? undefined : written;
+  };
+  const wanted = new Map<string, JsonObject>();
+  for (const written of flattenWorkflowSteps(definition).map(findAbsent))
+    if (written) wanted.set(JSON.stringify(written), written);
+  for (const representation of wanted.values()) await userTools.read(caller, representation);
+  const copy = async () => {
+    if (wanted.size === 0) return definition;
+    const copies = new Map<string, WorkflowStepToolRef>();
+    for (const [text, representation] of wanted) {
+      const { uuid } =
+        active.find(({ record }) => record.hidden && isDeepStrictEqual(record.representation, representation)) ??
+        (await userTools.create(caller.account, caller, { representation, active: true, hidden: true }));
+      const tool = toolbox.ofUser?.(uuid, representation);
+      if (tool) copies.set(text, toStepTool(tool));
+    }
+    return mapWorkflowSteps(definition, (step) => {
+      const tool = copies.get(JSON.stringify(findAbsent(step)));
+      return tool ? { ...step, tool } : step;
+    });
+  };
+  return { has: (step) => findAbsent(step) !== undefined, copy };
+}
+
 export async function copyEmbeddedUserTools(
   deps: Deps,
   caller: Caller,
   definition: WorkflowDefinition,
 ): Promise<WorkflowDefinition> {
-  const { toolbox, userTools } = deps;
-  const active = userTools.list(caller.view, true);
-  const isPresent = (uuid = '') => active.some((one) => one.uuid === uuid) || toolbox.tool(uuid) !== undefined;
-  const findAbsent = ({ tool, rest: { tool_representation: written } }: WorkflowStep): JsonObject | undefined =>
-    tool && !isPresent(tool.uuid) && isObject(written) && written.class === 'GalaxyUserTool' ? written : undefined;
-  const wanted = new Map<string, JsonObject>();
-  for (const written of flattenWorkflowSteps(definition).map(findAbsent))
-    if (written) wanted.set(JSON.stringify(written), written);
-  if (wanted.size === 0) return definition;
-  for (const representation of wanted.values()) await userTools.read(caller, representation);
-  const copies = new Map<string, WorkflowStepToolRef>();
-  for (const [text, representation] of wanted) {
-    const { uuid } =
-      active.find(({ record }) => record.hidden && isDeepStrictEqual(record.representation, representation)) ??
-      (await userTools.create(caller.account, caller, { representation, active: true, hidden: true }));
-    const tool = toolbox.ofUser?.(uuid, representation);
-    if (tool) copies.set(text, toStepTool(tool));
-  }
-  return mapWorkflowSteps(definition, (step) => {
-    const tool = copies.get(JSON.stringify(findAbsent(step)));
-    return tool ? { ...step, tool } : step;
-  });
+  return (await findEmbeddedUserTools(deps, caller, definition)).copy();
 }
 
 /**

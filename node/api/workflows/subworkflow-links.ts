@@ -2,7 +2,7 @@
 import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { INLINE_BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
-import { markAsForeign } from '../../workflows/authorship.js';
+import { getWorkflowSelectors, markAsForeign } from '../../workflows/authorship.js';
 import type { WorkflowDefinition } from '../../workflows/definition.js';
 import { workflowErrors } from '../../workflows/errors.js';
 import type { SubworkflowResolver } from '../../workflows/ga.js';
@@ -31,15 +31,17 @@ class SubworkflowNotFetchedError extends Error {
 
 /**
  * @param findStored Resolves the ids of the caller's own workflows. A fetched file can never name those.
+ * @param options.isUpdate Whether the result becomes a later version of a stored workflow
  * @throws `workflows/bad-step`, `api/bad-parameter`, and the errors of `read`
  */
 export function readWithLinkedSubworkflows(
   deps: Deps,
   read: Reader,
   findStored: SubworkflowResolver | undefined,
+  { isUpdate = false } = {},
 ): Promise<WorkflowDefinition> {
   return runWithTimeout(deps.clock, ALL_LINKS_MS, undefined, async (signal) => {
-    const linker = new Linker(deps, signal);
+    const linker = new Linker(deps, signal, isUpdate);
     const definition = await linker.read(read, findStored);
     // Anybody may have written what an address gives.
     return linker.byAddress.size > 0 ? markAsForeign(definition) : definition;
@@ -54,6 +56,7 @@ class Linker {
   constructor(
     private readonly deps: Deps,
     private readonly signal: AbortSignal,
+    private readonly isUpdate: boolean,
   ) {}
 
   async read(read: Reader, findStored?: SubworkflowResolver): Promise<WorkflowDefinition> {
@@ -86,7 +89,16 @@ class Linker {
     await yieldToEventLoop();
     const text = await this.fetchText(address, step);
     const inner = await this.read((find) => readWorkflow(text, find));
-    const linked = { ...inner, rest: { ...inner.rest, source_metadata: toSourceMetadata(address) } };
+    // Only a workflow's first version can be foreign, so the ids in a later one would act with the user's rights.
+    if (this.isUpdate && getWorkflowSelectors(inner).size > 0)
+      throw reject(
+        'links to a workflow that names datasets or file sources. Import that workflow first, and use its id',
+      );
+    const { source_metadata: _, ...rest } = inner.rest;
+    const origin = toSourceMetadata(address);
+    // The origin omits a URL's password and query, without which the URL may give another workflow.
+    const isWhole = !isSubworkflowUrl(address) || origin?.url === address;
+    const linked = { ...inner, rest: isWhole ? { ...rest, source_metadata: origin } : rest };
     this.byAddress.set(address, linked);
     this.known.fetched.add(linked);
   }

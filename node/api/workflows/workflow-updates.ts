@@ -8,7 +8,7 @@ import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { findNewestTool } from '../../toolbox/parameters/former.js';
 import { stripToolIdVersion } from '../../toolbox/tool-address.js';
 import { applySourceInstitution } from '../../workflows/default-sources.js';
-import type { WorkflowDefinition } from '../../workflows/definition.js';
+import { flattenWorkflowSteps, type WorkflowDefinition } from '../../workflows/definition.js';
 import { prepareWorkflowForExport } from '../../workflows/editing/exported.js';
 import { toFormat2 } from '../../workflows/format2-write.js';
 import {
@@ -32,7 +32,7 @@ import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { sendTextAsQuotedJson } from '../http/text.js';
 import { acceptJsonString, booleanParam, integerParam, parseRequestInput } from '../http/validation.js';
 import { generateWorkflowForEditor, serializeWorkflowDetails } from '../serializers/workflow.js';
-import { copyEmbeddedUserTools, nameOwnTools } from './own-tools.js';
+import { findEmbeddedUserTools, nameOwnTools } from './own-tools.js';
 import { readWithLinkedSubworkflows } from './subworkflow-links.js';
 import {
   createEditorStepModelDeps,
@@ -80,19 +80,20 @@ export const workflowUpdateRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (parent,
       throw apiErrors('bad-parameter', { parameter: 'workflow', reason: 'is missing: send the fields to update' });
     }
     const institution = await deps.fileSourceCatalog.places?.findImporterInstitution(view.account);
-    let definition = hasContent
+    const definition = hasContent
       ? applySourceInstitution(await buildUpdatedDefinition(deps, view, found.definition, sent), institution)
       : undefined;
-    if (definition && !options.dry_run && deps.userTools.mayUse(request.caller))
-      definition = await copyEmbeddedUserTools(deps, requireSignedInUser(request), definition);
+    const embedded =
+      definition && (await findEmbeddedUserTools(deps, requireSignedInUser(request), definition, found.definition));
     if (definition && !options.allow_missing_tools) {
-      const missing = findMissingWorkflowTools(definition, createEditorStepModelDeps(deps, request.caller));
+      const steps = flattenWorkflowSteps(definition).filter((step) => step.tool && !embedded?.has(step));
+      const missing = findMissingWorkflowTools({ steps }, createEditorStepModelDeps(deps, request.caller));
       const reason = `uses tools that are not installed: ${missing.map(({ id }) => id).join(', ')}. Replace them, or set allow_missing_tools`;
       if (missing.length > 0) throw apiErrors('bad-parameter', { parameter: 'The workflow', reason });
     }
     if (options.dry_run) return serializeWorkflowDetails(view, stored, found);
     const { account, id } = await requireOwnWorkflow(deps, request);
-    const changed = await workflows.update(account, id, changeOf(sent), definition);
+    const changed = await workflows.update(account, id, changeOf(sent), await embedded?.copy());
     return serializeWorkflowDetails(view, changed, workflows.definition(view, id));
   });
 
@@ -184,6 +185,7 @@ async function buildUpdatedDefinition(
     deps,
     (find) => readWorkflow({ ...base, ...sent, uuid: undefined }, find),
     createSubworkflowResolver(view, before),
+    { isUpdate: true },
   );
   const isFromEditor = isWorkflowEditorPayload(sent);
   // The editor marks a faulty input, and must be able to save unfinished work.

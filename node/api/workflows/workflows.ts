@@ -247,12 +247,14 @@ export function createWorkflowExportDeps(
   { toolbox, dynamicTools, userTools }: Pick<ApiDeps, 'toolbox' | 'dynamicTools' | 'userTools'>,
   { view }: Pick<ApiCaller, 'view'>,
 ): WorkflowExportDeps {
+  // Editing a tool deactivates it, but a workflow goes on running that definition.
+  const listOwnTools = () => (view ? [true, false].flatMap((active) => userTools.list(view, active)) : []);
   return {
     toolbox,
     ownTool: () => undefined,
     representationOf: (uuid) =>
       dynamicTools.list().find((one) => one.uuid === uuid)?.representation ??
-      (view && userTools.list(view, true).find((one) => one.uuid === uuid)?.record.representation),
+      listOwnTools().find((one) => one.uuid === uuid)?.record.representation,
   };
 }
 

@@ -134,8 +134,8 @@ export function withoutWorkflowSecrets(document: JsonValue, tools = NO_TOOLS): J
     const { steps, parameter } = parseWorkflowPath(path);
     const outer = { subworkflow: opened } as JsonValue | undefined;
     const step = steps.reduce((one, key) => getField(one, 'subworkflow', 'steps', key), outer);
-    // A tool with a UUID may be a user's own, with any id.
-    if (parameter === undefined || !isObject(step) || step.tool_uuid) return false;
+    // A tool with a UUID or an embedded definition may be a user's own, with any id.
+    if (parameter === undefined || !isObject(step) || step.tool_uuid || step.tool_representation) return false;
     const state = getField(step, 'tool_state', OPENED_STATE);
     return createFixedValueCheck(
       tools,

@@ -45,7 +45,7 @@ export function prepareWorkflowForExport(definition: WorkflowDefinition, deps: W
         ...step,
         state,
         tool: { id: String(id), version: step.tool.version },
-        rest: { ...rest, tool_uuid: null },
+        rest: { ...rest, tool_representation: representation, tool_uuid: null },
       };
     }
     return { ...step, state, rest };

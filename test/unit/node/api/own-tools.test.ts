@@ -114,3 +114,52 @@ it('an extracted workflow runs such a tool', async () => {
   expect(await getStep(user, id)).toMatchObject({ tool_id: 'copy', tool_uuid: uuid });
   expect([(await extract({})).status, (await extract({ hda_ids: [text.id, text.id] })).status]).toEqual([400, 400]);
 });
+
+it('an installed tool with the same id and version does not stand in for such a tool', async () => {
+  const [author, reader] = [await createAuthor('gail'), await createAuthor('hugo')];
+  const namesake = { ...TOOL, id: 'twin', shell_command: 'echo other > out.txt' };
+  expect((await root.post('/api/dynamic_tools', { representation: namesake })).status).toBe(200);
+  const tool_uuid = readJson(await author.add({ id: 'twin' })).uuid;
+  const { id } = (await author.user.post('/api/workflows', { workflow: workflowOf({ tool_uuid }) })).body;
+  await author.user.put(`/api/workflows/${id}/publish`, {});
+  const request = { history_id: reader.history_id, inputs: { 0: reader.text } };
+  expect(await reader.user.post(`/api/workflows/${id}/invocations`, request)).toMatchObject({
+    status: 400,
+    body: { err_msg: expect.stringContaining('twin') },
+  });
+
+  const file = readJson(await author.user.get(`/api/workflows/${id}/download`));
+  const plain = await api.user('iris');
+  const empty = (await plain.post('/api/workflows', { workflow: { ...workflowOf({}), steps: {} } })).body.id;
+  expect((await plain.put(`/api/workflows/${empty}`, { workflow: file })).status).toBe(403);
+});
+
+it('a download embeds the definition that the step runs, also after the tool was edited', async () => {
+  const { user, add } = await createAuthor('jane');
+  const { id } = (await user.post('/api/workflows', { workflow: workflowOf({ run: TOOL }) })).body;
+  const shell_command = "sort '$(inputs.text.path)' > out.txt";
+  const tool_uuid = readJson(await add({ shell_command })).uuid;
+  const workflow = readJson(await user.get(`/api/workflows/${id}/download?style=editor`));
+  workflow.steps[1].tool_uuid = tool_uuid;
+  expect((await user.put(`/api/workflows/${id}`, { workflow })).status).toBe(200);
+  await user.put(`/api/workflows/${id}/publish`, {});
+  const getEmbedded = async (caller: TestUser) =>
+    readJson(await caller.get(`/api/workflows/${id}/download`)).steps[1].tool_representation?.shell_command;
+  expect([await getEmbedded(user), await getEmbedded(root)]).toEqual([shell_command, undefined]);
+  await user.delete(`/api/unprivileged_tools/${tool_uuid}`);
+  expect(await getEmbedded(user)).toBe(shell_command);
+});
+
+it('an update copies an embedded tool only if it is saved', async () => {
+  const { user, uuid } = await createAuthor('kim');
+  const { id } = (await user.post('/api/workflows', { workflow: workflowOf({ tool_uuid: uuid }) })).body;
+  const update = async (steps: object, options = {}) => {
+    const workflow = { yaml_content: JSON.stringify({ ...workflowOf({}), steps }) };
+    const { status } = await user.put(`/api/workflows/${id}`, { workflow, ...options });
+    return [status, readJson(await user.get('/api/unprivileged_tools')).length];
+  };
+  const one = { run: { ...TOOL, id: 'new' }, in: { text: 'text' } };
+  expect(await update({ one, two: { tool_id: 'absent' } })).toEqual([400, 1]);
+  expect(await update({ one }, { dry_run: true })).toEqual([200, 1]);
+  expect(await update({ one })).toEqual([200, 2]);
+});

@@ -14,6 +14,8 @@ let site: string;
 const server = createServer(({ url }, response) => {
   const files: Record<string, object> = {
     '/inner': INNER,
+    '/inner?id=5': INNER,
+    '/fixed': { ...INNER, steps: { cat: { tool_id: 'cat1', state: { input1: { src: 'hda', id: 'a'.repeat(16) } } } } },
     '/loop': nest(`${site}/loop`),
     [`${TRS}/GALAXY/descriptor`]: { content: JSON.stringify(INNER) },
   };
@@ -73,4 +75,19 @@ it('rejects a link that is circular or broken, and an input that no value could 
   ] as const) {
     expect(await create(workflow)).toMatchObject({ status: 400, body: { err_msg: expect.stringContaining(reason) } });
   }
+});
+
+it('keeps the copy if the link cannot be given back whole', async () => {
+  expect((await download(nest(`${site}/inner?id=5`), KEEP)).steps[1]).toHaveProperty('subworkflow');
+});
+
+it('an update takes no link to a workflow with fixed ids, which would count as the user’s own', async () => {
+  const { id } = (await create(INNER)).body;
+  const update = (path: string) =>
+    ada.put(`/api/workflows/${id}`, { workflow: nest(site + path), allow_missing_tools: true });
+  expect((await update('/inner')).status).toBe(200);
+  expect(await update('/fixed')).toMatchObject({
+    status: 400,
+    body: { err_msg: expect.stringContaining('Import that workflow first') },
+  });
 });

@@ -123,6 +123,17 @@ it("keeps a parameter that its tool's version shows not to be free text, and nam
     return { steps: { 1: { subworkflow: { steps: { 2: { ...step, in: { tokens_token: { default: 'a' } } } } } } } };
   };
   expect(withoutWorkflowSecrets(nest(params), tools)).toEqual(nest(kept));
+  const namesake = (tokens_token: string) => ({
+    steps: {
+      1: {
+        tool_id: 'submit',
+        tool_version: '1',
+        tool_representation: {},
+        tool_state: JSON.stringify({ tokens_token }),
+      },
+    },
+  });
+  expect(withoutWorkflowSecrets(namesake('a'), tools)).toEqual(namesake(''));
   expect(listEmptiedWorkflowParameters(nest(params), nest(kept))).toEqual(
     emptied.map((name) => ({ step: '2.3', name })),
   );
