@@ -52,6 +52,11 @@ export const toolErrors = defineErrors('toolbox', {
     say: 'You are not allowed to add or run user-defined tools on this node.',
     mend: 'Ask the administrator for a role of the type user_tool_execute, or to change the option tools.userTools.',
   },
+  'repeat-gaps': {
+    kind: 'bad-request',
+    say: 'The inputs skip more than {max} numbers among the entries of repeats.',
+    mend: 'Number the entries of each repeat from 0, without a gap.',
+  },
   'user-tool-help': {
     kind: 'bad-request',
     say: 'The help of a user-defined tool cannot be reStructuredText.',

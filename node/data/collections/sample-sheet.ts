@@ -31,7 +31,14 @@ export function validateSampleSheet(
   // The size is checked first, because it bounds the work of the validators.
   const sheet = { columns, rows: Object.fromEntries(Object.entries(rows ?? {}).filter(([name]) => names.has(name))) };
   checkSheetSize(sheet);
-  if (columns.length === 0) return sheet;
+  if (columns.length === 0) {
+    // Galaxy allows an element without a row. If a row is left over too, its name is mistyped and its values would be lost.
+    const lacking = names.values().find((name) => !Object.hasOwn(sheet.rows, name));
+    const unused = Object.keys(rows ?? {}).find((name) => !names.has(name));
+    if (lacking !== undefined && unused !== undefined)
+      throw badCollection(`there is no row for "${lacking}", and no element for the row "${unused}"`);
+    return sheet;
+  }
   const validations = names.size * columns.flatMap(({ validators }) => validators ?? []).length;
   if (validations > VALIDATIONS_MAX) {
     throw badCollection(`its rows need ${validations} validator checks, but the limit is ${VALIDATIONS_MAX}`);

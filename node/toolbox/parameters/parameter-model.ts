@@ -5,6 +5,7 @@
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { type FindConverter, NO_CONVERTERS } from '../conversions.js';
+import { toolErrors } from '../errors.js';
 import type { LoadedToolParameter } from '../loaded.js';
 import type { ToolParameterDataLookup } from '../tool.js';
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
@@ -27,9 +28,13 @@ import {
   getSubmittedNestedParameters,
   getSubmittedValue,
   indexSubmittedInputs,
+  listRepeatGaps,
   type SubmittedToolParameterValues,
 } from './parameters.js';
 import { resolveCollectionReference, ToolParameterScope } from './scope.js';
+
+/** One short path such as `a_999|b_999|c` stands for many blank entries, so a form limits their total. */
+const REPEAT_GAPS_MAX = 1000;
 
 const MODEL_CLASSES: Record<LoadedToolParameter['type'], string> = {
   data: 'DataToolParameter',
@@ -71,6 +76,7 @@ export class ToolFormParameterModelBuilder {
   private readonly offers: DataOfferFinder;
   private readonly scope = new ToolParameterScope();
   private referencedNames: ReadonlySet<string> | undefined;
+  private repeatGaps = 0;
 
   constructor(private readonly deps: ToolFormParameterModelDeps) {
     this.offers = getDataOfferFinder(deps.context);
@@ -150,15 +156,16 @@ export class ToolFormParameterModelBuilder {
 
   private repeat(parameter: LoadedToolParameter, given: SubmittedToolParameterValues, path: string): JsonObject {
     const { min = 0, max, inputs = [] } = parameter;
+    const instances = getRepeatInstances(given, parameter);
+    this.repeatGaps += listRepeatGaps(instances, parameter).length;
+    if (this.repeatGaps > REPEAT_GAPS_MAX) throw toolErrors('repeat-gaps', { max: REPEAT_GAPS_MAX });
     return {
       title: parameter.label,
       min,
       max: max ?? null,
       default: getDefaultRepeatCount(parameter),
       inputs: this.blank(inputs, `${path}_0|`),
-      cache: getRepeatInstances(given, parameter).map((instance, index) =>
-        this.group(inputs, instance, `${path}_${index}|`),
-      ),
+      cache: instances.map((instance, index) => this.group(inputs, instance, `${path}_${index}|`)),
     };
   }
 

@@ -125,6 +125,17 @@ export function getRepeatInstances(
   return getSubmittedRepeats(given, parameter.name) ?? Array.from({ length: count }, (_, index) => blank(index));
 }
 
+/** Returns the numbers of the instances that exist only because a later one was submitted. */
+export function listRepeatGaps(
+  instances: readonly SubmittedToolParameterValues[],
+  parameter: LoadedToolParameter,
+): number[] {
+  const defaults = getDefaultRepeatCount(parameter);
+  return instances.flatMap(({ nested, groups, prefix }, index) =>
+    index < defaults || nested || groups.has(prefix) ? [] : [index],
+  );
+}
+
 /** Returns the index of the `<when>` that matches the conditional's test value, or undefined. */
 export function findActiveCaseIndex(conditional: LoadedToolParameter, value: JsonValue): number | undefined {
   const test = conditional.test;
@@ -321,10 +332,8 @@ class Resolver {
     const { min = 0, max = REPEATS_MAX } = parameter;
     const instances = getRepeatInstances(given, parameter);
     // A workflow stores no entry whose values are all defaults, but in a request a gap is a mistake in the numbers.
-    const gap = instances.findIndex(
-      ({ nested, prefix }, index) => index >= getDefaultRepeatCount(parameter) && !nested && !given.groups.has(prefix),
-    );
-    if (gap >= 0 && !this.request.isWorkflowStep) {
+    const [gap] = this.request.isWorkflowStep ? [] : listRepeatGaps(instances, parameter);
+    if (gap !== undefined) {
       this.errors[path] ??= `There is no value for ${path}_${gap}. Number the entries from 0, without a gap.`;
       return [];
     }

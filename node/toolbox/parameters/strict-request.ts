@@ -26,6 +26,9 @@ export function findStrictRequestErrors(
       const [parameter, ...others] = find(path);
       const expected = parameter && others.length === 0 && TYPE_NAMES[parameter.type];
       if (parameter === undefined) errors.set(path.slice(0, 200), 'The tool has no such parameter.');
+      // A run reads a path only at the top of the inputs, and a repeat's entry only from its list or from such paths.
+      else if ((prefix !== '' && name.includes('|')) || parameter.name !== name.split('|').at(-1))
+        errors.set(path, 'Nest each group as an object and each repeat as a list, or give whole paths such as a_0|b.');
       else if (expected && typeof value === 'string')
         errors.set(path, `The value must be ${expected}, without quotes.`);
       else if (parameter.type === 'repeat' && Array.isArray(value)) {

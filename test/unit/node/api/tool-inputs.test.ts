@@ -18,6 +18,8 @@ const wrappers = {
     <section name="more" title="More"><param name="n" type="integer" value="1" min="0" max="9"/></section>
     <repeat name="rows" title="Row" min="1"><param name="word" type="text" value="none"/></repeat>
   </inputs>${OUT}`,
+  nested: `<command>true</command><inputs><repeat name="a" title="A">
+    <repeat name="b" title="B"><param name="c" type="text"/></repeat></repeat></inputs>${OUT}`,
   sample: `<command>echo $reads.element_identifier $reads.collection_type $reads.unpaired.name</command>
     <inputs><param name="reads" type="data_collection" collection_type="paired_or_unpaired" format="txt"/></inputs>
     <outputs><collection name="out" structured_like="reads" format="txt"/></outputs>`,
@@ -176,4 +178,30 @@ it('the job cache tells empty lists apart by their names', async () => {
   const digests = [await digestOf('x'), await digestOf('y'), await digestOf('x', 'a'), await digestOf('x', 'b')];
   expect(new Set(digests).size).toBe(4);
   expect(await digestOf('x', 'a')).toBe(digests[2]);
+});
+
+it.each([
+  [{ a_0: { b: [{ c: 'x' }] } }, 'a_0'],
+  [{ a: [{ 'b_0|c': 'x' }] }, 'a_0|b_0|c'],
+  [{ 'a_0|b_0': { c: 'x' } }, 'a_0|b_0'],
+])('POST /api/jobs rejects %j, which a run would not read', async (inputs, path) => {
+  expect(await ada.post('/api/jobs', { tool_id: 'nested', history_id, inputs })).toMatchObject({
+    status: 400,
+    body: { err_data: { [path]: expect.stringContaining('Nest each group') } },
+  });
+});
+
+it('limits the blank entries that a form shows for skipped numbers', async () => {
+  const build = async (inputs: object) => (await ada.post('/api/tools/nested/build', { history_id, inputs })).status;
+  expect(await build({ 'a_2|b_2|c': 'x' })).toBe(200);
+  expect(await build({ 'a_0|b_999|c': 'x', 'a_1|b_999|c': 'x' })).toBe(400);
+});
+
+it('rejects a mistyped row of a sample sheet without column definitions', async () => {
+  const { id } = (await ada.paste(history_id, 'a\n', { file_type: 'txt' })).body.outputs[0];
+  const element_identifiers = ['liver', 'lung'].map((name) => ({ name, src: 'hda', id }));
+  const sheet = { history_id, name: 's', collection_type: 'sample_sheet', element_identifiers };
+  const create = (rows: object) => ada.post('/api/dataset_collections', { ...sheet, rows });
+  expect((await create({ liver: [1] })).status).toBe(200);
+  expect((await create({ liver: [1], lnug: [2] })).body).toMatchObject({ err_msg: expect.stringContaining('"lnug"') });
 });
