@@ -29,7 +29,7 @@ export async function archiveWithExport(
   }
   if (!outcome.isWhole) {
     const remedy =
-      'Delete its failed datasets. Then, on the page "Export History to File", export it with its files and its hidden datasets.';
+      'On the page "Export History to File", export it with its files and its hidden datasets. First delete any failed dataset whose file is lost.';
     throw reject('it lacks datasets that purging would destroy', remedy);
   }
   if ((await archiveExports.transfers.findWritten(view.account, record)) !== outcome.size) {

@@ -252,7 +252,7 @@ it('purges an archived history only if its export is whole, current and still th
   expect((await ana.put(`${historyPath}/archive/restore`)).status).toBe(400);
 });
 
-it('purges no history at a temporary home, or with the output of a failed job', async () => {
+it('purges no history at a temporary home, and one with the output of a failed job only if the archive has it', async () => {
   const { api, historyPath, write } = scene;
   const purge = async (name: string) => {
     const { id } = await write(historyPath, `${OUT}/${name}`);
@@ -264,7 +264,14 @@ it('purges no history at a temporary home, or with the output of a failed job', 
   api.jobs.endsUploads = false;
   const job = (await ana.paste(scene.history, 'x')).body.jobs[0].id;
   await api.jobs.finish(ana.account, job, { output0: 'half a result\n' }, { message: 'no' });
-  expect(await purge('2')).toContain('Delete its failed datasets');
+  const allItems = api.datasets.allItems.bind(api.datasets);
+  const lost = vi
+    .spyOn(api.datasets, 'allItems')
+    .mockImplementation(async (...args) => (await allItems(...args)).map((item) => ({ ...item, isLost: true })));
+  expect(await purge('2')).toContain('lacks datasets that purging would destroy');
+  lost.mockRestore();
+  expect(JSON.parse(await purge('3'))).toMatchObject({ purged: true });
+  expect(gunzipSync(await readFile(join(folder, '3'))).includes('half a result')).toBe(true);
 });
 
 it('exports a workflow run once, when its last job has finished', async () => {
