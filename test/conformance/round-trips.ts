@@ -67,8 +67,8 @@ async function playAll(environment: string, first: number, last: number): Promis
       startNode(join(scratch.path, 'node'), getLoopbackAddress(21, 3), shedUrl),
     ]);
     const servers = { galaxy, node, shedUrl };
+    for (const server of [galaxy, node]) await installTools(server, shed);
     for (const [index, server] of [galaxy, node].entries()) {
-      await installTools(server, shed);
       const problems = await checkPlanemoRun(python, servers, server, join(scratch.path, `planemo-${index}`)).catch(
         toProblems,
       );
