@@ -7,6 +7,7 @@ import { mapWorkflowSteps, type StepConnection, type WorkflowDefinition, type Wo
 import { orderSubworkflowsAsGalaxy } from '../galaxy-order.js';
 import { getInputConstraints } from '../invocations/input-rules.js';
 import { resolveStepTool, type WorkflowEditorStepModelDeps } from '../step-model.js';
+import { addConnectedRepeats } from './connected-repeats.js';
 import { buildExportedToolState } from './exported-state.js';
 
 export interface WorkflowExportDeps extends Pick<WorkflowEditorStepModelDeps, 'toolbox' | 'ownTool'> {
@@ -26,7 +27,7 @@ export function prepareWorkflowForExport(definition: WorkflowDefinition, deps: W
     if (step.subworkflow) return { ...step, subworkflow: withComments(step.subworkflow) };
     const { tool, change } = resolveStepTool(step, deps);
     const given = (list: JsonValue | undefined) => (Array.isArray(list) && list.length > 0 ? list : undefined);
-    const state = tool && !change ? buildExportedToolState(tool.inputs, step, optional) : step.state;
+    const state = tool && !change ? buildExportedToolState(tool.inputs, step, optional) : addConnectedRepeats(step);
     const inputs = given(step.rest.inputs) ?? getRuntimeInputs({ ...step, state }, tool?.name ?? step.tool?.id ?? '');
     const outputs =
       given(step.rest.outputs) ?? (tool?.outputs ?? []).map(({ name, format }) => ({ name, type: format }));

@@ -3,6 +3,8 @@ import type { InvocationInput } from '../../../protocol/account/records.js';
 import { sanitizePathSegment } from '../../data/datasets/archive-paths.js';
 import type { ArchiveExportOptions, ExportArchiveFile, InvocationExportData } from '../../data/model-store/export.js';
 import { isInputStepType } from '../check.js';
+import { mapWorkflowSteps } from '../definition.js';
+import { addConnectedRepeats } from '../editing/connected-repeats.js';
 import { toFormat2Yaml } from '../format2-write.js';
 import { serializeGaWorkflow } from '../ga.js';
 import { orderAsGalaxy } from '../galaxy-order.js';
@@ -68,9 +70,10 @@ export function buildWorkflowArchiveMembers(
   };
   const [main, ...others] = listArchivedRuns(invocation).flatMap(({ workflow, order }) => {
     const original = findUnreadableOriginal(order.definition);
+    const completed = mapWorkflowSteps(order.definition, (step) => ({ ...step, state: addConnectedRepeats(step) }));
     return [
       member(`${workflow}.ga`, JSON.stringify(serializeGaWorkflow(markOwnOrder(order)), null, 2)),
-      member(`${workflow}.gxwf.yml`, toFormat2Yaml(order.definition)),
+      member(`${workflow}.gxwf.yml`, toFormat2Yaml(completed)),
       ...(original ? [member(`${workflow}.original.ga`, JSON.stringify(original, null, 2))] : []),
     ];
   });

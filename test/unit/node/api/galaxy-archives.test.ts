@@ -233,3 +233,16 @@ it('shows the UUIDs that 0.6.0 stored as version 4, and finds a workflow and its
     expect(await getJson(`/api/invocations?workflow_id=${uuid(named, 0)}`)).toHaveLength(earlier + 1);
   }
 });
+
+it("writes the connected instances of a missing tool's repeats, without which Galaxy drops those inputs", async () => {
+  const step = {
+    tool_id: 'missing',
+    in: { 'more_1|other': 'text', 'more_0|other': 'text', 'extra|parts_0|file': 'text' },
+  };
+  const workflow = { class: 'GalaxyWorkflow', inputs: { text }, steps: { step } };
+  const { id } = (await anna.post('/api/workflows', { workflow })).body;
+  expect(JSON.parse((await getJson(`/api/workflows/${id}/download`)).steps[1].tool_state)).toEqual({
+    more: [{ __index__: 0 }, { __index__: 1 }],
+    extra: { parts: [{ __index__: 0 }] },
+  });
+});
