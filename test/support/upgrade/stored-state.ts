@@ -10,6 +10,14 @@ import type { UpgradeTestUser } from './user.js';
 /** Fields that change without a user's action. The institution's copying of a library changes `update_time`. */
 const CHANGING_FIELDS = /^(generate_time|generate_version|create_time_pretty|update_time)$/;
 
+/** Applies the changes that the changelog lists: a workflow's UUIDs have version 4, and a finished run is `completed`. */
+function toPresentForm(path: string, key: string, value: unknown): unknown {
+  const isRun = path.startsWith('/api/invocations/');
+  if (isRun && key === '') return { ...(value as object), state: 'completed' };
+  const isOfWorkflow = isRun ? key === 'workflow_step_uuid' : path.startsWith('/api/workflows/') && key === 'uuid';
+  return isOfWorkflow && typeof value === 'string' ? value.replace(/(?<=^.{14})8/, '4') : value;
+}
+
 /** The responses of an earlier release, which later versions must repeat. They may add fields. */
 export class RememberedResponses {
   private readonly responses: { user: UpgradeTestUser; path: string; body: object }[] = [];
@@ -17,7 +25,9 @@ export class RememberedResponses {
   async remember(user: UpgradeTestUser, ...paths: string[]): Promise<void> {
     for (const path of paths) {
       const text = JSON.stringify(await user.script.api(path));
-      const body = JSON.parse(text, (key, value) => (CHANGING_FIELDS.test(key) ? undefined : value));
+      const body = JSON.parse(text, (key, value) =>
+        CHANGING_FIELDS.test(key) ? undefined : toPresentForm(path, key, value),
+      );
       expect(Object.keys(body), path).not.toEqual([]);
       this.responses.push({ user, path, body });
     }
