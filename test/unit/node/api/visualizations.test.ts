@@ -209,7 +209,7 @@ describe('/api/tool_data', () => {
     for (const file of ['secret', '..%2Fgenomes%2Fsecret', '%2Fetc%2Fpasswd', 'phage.fa%00']) {
       expect([file, (await ada.get(`${files}/${file}`)).status]).toEqual([file, 404]);
     }
-    expect((await ada.get('/api/tool_data/all_fasta/fields/phage/files/phage.fa')).status).toBe(403);
+    expect((await ada.get('/api/tool_data/all_fasta')).status).toBe(403);
     expect((await api.anonymous.get('/api/tool_data/fasta_indexes')).status).toBe(403);
   });
 });
