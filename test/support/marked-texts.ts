@@ -172,8 +172,7 @@ async function markHistory(user: SimulatedUser, history: string, dataset: string
   });
   const [, ofUnknownType] = await user.contents(history);
   const directives = [
-    // An archive's unknown datatype is named in the Info.
-    `history_dataset_info(history_dataset_id=${ofUnknownType?.id})`,
+    `history_dataset_type(history_dataset_id=${ofUnknownType?.id})`,
     ...['name', 'info', 'peek', 'type', 'display'].map(
       (part) => `history_dataset_${part}(history_dataset_id=${dataset})`,
     ),
@@ -185,12 +184,14 @@ async function markHistory(user: SimulatedUser, history: string, dataset: string
     'data',
     markdown('pageText') + directives.map((one) => formatMarkdownCell('galaxy', one)).join(''),
   );
-  const first = '#center .content-item[data-hid="1"] .content-title';
+  const title = (hid: number) => `#center .content-item[data-hid="${hid}"] .content-title`;
   return [
     { path: '/histories/list_published', shows: ['historyName', 'historyAnnotation'] },
     { path: '/histories/list_shared', shows: ['historyName', 'historyAnnotation'] },
-    { path: page, shows: ['pageText', 'datasetName', 'blurb', 'peek', 'element', 'extension'] },
-    { path: `/histories/view?id=${history}`, clicks: [first], shows: ['collectionName', 'info', 'peek'] },
+    { path: page, shows: ['pageText', 'datasetName', 'blurb', 'peek', 'element'] },
+    { path: `/histories/view?id=${history}`, clicks: [title(1)], shows: ['collectionName', 'info', 'peek'] },
+    // An archive's unknown datatype is named in the Info.
+    { path: `/histories/view?id=${history}`, clicks: [title(2)], shows: ['extension'] },
     { path: `/jobs/${jobs[0]?.id}/view`, shows: ['parameter'] },
     { path: `/datasets/${dataset}/details`, shows: ['datasetName', 'dbkey'] },
     { path: `/histories/sharing?id=${history}`, shows: ['historyName'], viewer: 'author' },
