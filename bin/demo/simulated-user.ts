@@ -37,7 +37,7 @@ export class SimulatedUser extends GalaxyApiClient {
     return response;
   }
 
-  private async csrf(): Promise<string> {
+  protected async csrf(): Promise<string> {
     const page = await this.open('/login/start');
     const token = /"session_csrf_token":\s*"([^"]+)"/.exec(page.body.toString('utf8'))?.[1];
     if (token === undefined) throw new GalaxyApiRequestError(page, 'the page contains no session_csrf_token');

@@ -11,6 +11,12 @@ export class BrowserSession extends SimulatedUser {
     return session;
   }
 
+  /** Galaxy's pages do not contain the token. */
+  protected override async csrf(): Promise<string> {
+    await this.open('/login/start');
+    return (await this.get<{ session_csrf_token: string }>('/context')).session_csrf_token;
+  }
+
   override fetch(path: string, options: GalaxyApiRequestOptions = {}) {
     const headers = { ...this.originHeader(), referer: `${this.base}/`, 'sec-fetch-site': 'same-origin' };
     return super.fetch(path, { ...options, headers: { ...headers, ...options.headers } });
