@@ -17,7 +17,8 @@ export interface Difference {
  * The inputs in a default name, also as a download's name has them. Items have other numbers once one server has made
  * a hidden dataset more, so the panel's order is compared instead.
  */
-const INPUT_LIST = /\b(?:data|collection) \d+(?:,? (?:and )?(?:(?:data|collection) \d+|others))*/g;
+const INPUT_LIST =
+  /\b(?:dataset|data|collection) \d+(?:(?:-|,? (?:and )?)(?:(?:dataset |data |collection )?\d+|others))*/g;
 
 const SERVER_ERROR = /^\w+ \S+: 5\d\d /;
 
