@@ -50,10 +50,26 @@ export interface WorkflowStepToolRef {
   /** Tool id as written in the workflow: a short id, or a full Tool Shed id. */
   id: string;
   version: string;
-  /** UUID of a user-defined tool. */
+  /** UUID of a user-defined tool, or `ABSENT_TOOL_UUID`. */
   uuid?: string;
   /** Set for steps stored by 0.2.0. A bundled tool that accepts this state and these connections may be substituted. */
   standInFor?: Pick<WorkflowStep, 'state' | 'connections' | 'when'>;
+}
+
+/** The UUID of a step that embeds a user-defined tool and names none. No tool has it, so no namesake runs instead. */
+export const ABSENT_TOOL_UUID = '00000000-0000-4000-8000-000000000000';
+
+/** Returns the UUID of the tool of a step in a .ga file. */
+export function readStepToolUuid(step: Readonly<Record<string, unknown>>): string | undefined {
+  if (typeof step.tool_uuid === 'string' && step.tool_uuid !== '') return step.tool_uuid;
+  const isUserTool = (step.tool_representation as JsonObject | null | undefined)?.class === 'GalaxyUserTool';
+  return isUserTool && (step.tool_id || step.content_id) ? ABSENT_TOOL_UUID : undefined;
+}
+
+/** Returns the `tool_uuid` that is written for a step. `ABSENT_TOOL_UUID` is left out if the embedded tool implies it. */
+export function getWrittenToolUuid({ tool, rest }: Pick<WorkflowStep, 'tool' | 'rest'>): string | undefined {
+  const implied = readStepToolUuid({ tool_id: tool?.id, tool_representation: rest.tool_representation });
+  return tool?.uuid === implied ? undefined : tool?.uuid;
 }
 
 /** Galaxy's name for both ends of a connection that carries no data, and only makes one step wait for another. */

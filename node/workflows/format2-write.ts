@@ -8,12 +8,7 @@ import { stringifyYamlWithJsonFallback } from '../formats/yaml.js';
 import { isObject } from '../toolbox/parameters/data-reference.js';
 import { isInputStepType } from './check.js';
 import { writeFormat2Comments } from './comments.js';
-import {
-  ORDER_ONLY_CONNECTION,
-  type StepConnection,
-  type WorkflowDefinition,
-  type WorkflowStep,
-} from './definition.js';
+import { getWrittenToolUuid, ORDER_ONLY_CONNECTION, type StepConnection, type WorkflowDefinition, type WorkflowStep } from './definition.js';
 import { FORMAT2_OUTPUT_ACTIONS } from './format2-actions.js';
 import { serializePostJobActions } from './ga.js';
 import { reorderWorkflow } from './order.js';
@@ -168,7 +163,7 @@ function writeStep(step: WorkflowStep, steps: readonly WorkflowStep[], names: re
   return {
     ...(type === 'tool' && !run ? { tool_id: tool?.id || null, tool_version: tool?.version || null } : {}),
     ...(run ? { run } : {}),
-    ...(tool?.uuid ? { tool_uuid: tool.uuid } : {}),
+    ...(tool?.uuid && getWrittenToolUuid(step) ? { tool_uuid: tool.uuid } : {}),
     ...(type === 'pause' || type === 'pick_value' ? { type } : {}),
     ...(annotation ? { doc: annotation } : {}),
     uuid: step.uuid,

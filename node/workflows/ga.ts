@@ -26,7 +26,7 @@ import type {
   WorkflowStep,
   WorkflowStepType,
 } from './definition.js';
-import { ORDER_ONLY_CONNECTION } from './definition.js';
+import { getWrittenToolUuid, ORDER_ONLY_CONNECTION, readStepToolUuid } from './definition.js';
 import { workflowErrors } from './errors.js';
 import { normalizeInputStepState } from './input-state.js';
 import { type StepRenumbering, sortStepsTopologically } from './order.js';
@@ -257,11 +257,8 @@ function readStep(given: StepFields, index: number, context: ParseContext, depth
     const id = given.tool_id || given.content_id || given.tool_uuid;
     const isWritten = given.rest !== undefined || given.tool_representation !== undefined;
     if (!id && !isWritten) throw createBadStepError(index, getRawLabel(given), 'does not specify a tool');
-    step.tool = {
-      id: id ?? '',
-      version: given.tool_version ?? '',
-      ...(given.tool_uuid ? { uuid: given.tool_uuid } : {}),
-    };
+    const toolUuid = readStepToolUuid(given);
+    step.tool = { id: id ?? '', version: given.tool_version ?? '', ...(toolUuid ? { uuid: toolUuid } : {}) };
   }
   if (type === 'subworkflow') {
     if (depth >= SUBWORKFLOW_DEPTH_MAX)
@@ -374,7 +371,7 @@ function writeStep(step: WorkflowStep, id: number): JsonObject {
       : {}),
     ...(subworkflow ? { subworkflow: serializeGaWorkflow(subworkflow) } : {}),
     tool_id: toolId,
-    ...(tool?.uuid ? { tool_uuid: tool.uuid } : {}),
+    ...(tool?.uuid && getWrittenToolUuid(step) ? { tool_uuid: tool.uuid } : {}),
     tool_state: JSON.stringify(step.state),
     tool_version: tool?.version || null,
     type,

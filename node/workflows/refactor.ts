@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import type { JsonObject } from '../../protocol/account/entry.js';
 import { createBadStepError, formatStepName } from './check.js';
-import type { WorkflowDefinition, WorkflowStep } from './definition.js';
+import { readStepToolUuid, type WorkflowDefinition, type WorkflowStep } from './definition.js';
 import { WorkflowStepRefactorer } from './editing/step-changes.js';
 import { workflowErrors } from './errors.js';
 import { convertFormat2Input } from './format2-inputs.js';
@@ -98,7 +98,10 @@ export function* generateRefactoredFile(
     });
   };
   const at = (wanted: z.output<typeof step>) => steps[indexOf(wanted)] as JsonObject;
-  const isOwnTool = ({ tool_uuid: uuid }: JsonObject) => typeof uuid === 'string' && !deps.tools?.toolbox.tool(uuid);
+  const isOwnTool = (one: JsonObject) => {
+    const uuid = readStepToolUuid(one);
+    return uuid !== undefined && !deps.tools?.toolbox.tool(uuid);
+  };
   const upgrade = (one: JsonObject, to?: string | null, content?: string | null) => {
     if (one.type === 'subworkflow') {
       const embedded = before.steps[Number(one.id)]?.subworkflow;

@@ -14,7 +14,7 @@ import { createParameterFinder } from '../toolbox/parameters/finder.js';
 import type { Tool, Toolbox, ToolParameterDataLookup } from '../toolbox/tool.js';
 import { parseShedToolId, shortToolId } from '../toolbox/tool-address.js';
 import { isInputStepType } from './check.js';
-import type { WorkflowDefinition, WorkflowStep, WorkflowStepType } from './definition.js';
+import { ABSENT_TOOL_UUID, type WorkflowDefinition, type WorkflowStep, type WorkflowStepType } from './definition.js';
 import { inferStepOutputTypes } from './editing/output-types.js';
 import { buildInputStepForm, buildPickStepForm } from './input-form.js';
 import { getPickState, sortPickInputs } from './pick-value.js';
@@ -211,7 +211,7 @@ export function resolveStepTool(
   { tool: named }: Pick<WorkflowStep, 'tool'>,
   { toolbox, ownTool }: { toolbox: Pick<Toolbox, 'tool'>; ownTool: WorkflowEditorStepModelDeps['ownTool'] },
 ): { tool: Tool | undefined; change?: string } {
-  if (named === undefined) return { tool: undefined };
+  if (named === undefined || named.uuid === ABSENT_TOOL_UUID) return { tool: undefined };
   const own = named.uuid === undefined ? undefined : (ownTool(named.uuid) ?? toolbox.tool(named.uuid));
   if (own) return { tool: own };
   const address = parseShedToolId(named.id);

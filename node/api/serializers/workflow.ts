@@ -11,7 +11,7 @@ import {
 import { INLINE_BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
 import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { isInputStepType } from '../../workflows/check.js';
-import type { WorkflowDefinition, WorkflowStep } from '../../workflows/definition.js';
+import { getWrittenToolUuid, type WorkflowDefinition, type WorkflowStep } from '../../workflows/definition.js';
 import { serializePostJobActions } from '../../workflows/ga.js';
 import { parseTrsUrl } from '../../workflows/registries.js';
 import {
@@ -137,7 +137,7 @@ function stepDetails(step: WorkflowStep, id: number): JsonObject {
     ...common,
     tool_id: tool?.id || null,
     tool_version: tool?.version || null,
-    tool_uuid: tool?.uuid ?? null,
+    tool_uuid: getWrittenToolUuid(step) ?? null,
     tool_inputs: state,
   };
 }

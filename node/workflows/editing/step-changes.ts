@@ -9,7 +9,7 @@ import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { createParameterFinder } from '../../toolbox/parameters/finder.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { getSubworkflowInputs, getSubworkflowOutputs } from '../check.js';
-import { ORDER_ONLY_CONNECTION, type WorkflowDefinition } from '../definition.js';
+import { readStepToolUuid, ORDER_ONLY_CONNECTION, type WorkflowDefinition } from '../definition.js';
 import { workflowErrors } from '../errors.js';
 import { parseStepToolState } from '../ga.js';
 import { getStepValueAtPath, setStepValueAtPath } from '../step-defaults.js';
@@ -198,13 +198,15 @@ export class WorkflowStepRefactorer {
     });
   }
 
-  private toolOf({ type, tool_id: id, tool_version: version, tool_uuid: uuid }: JsonObject): {
+  private toolOf(step: JsonObject): {
     tool?: Tool | undefined;
     change?: string;
   } {
+    const { type, tool_id: id, tool_version: version } = step;
+    const uuid = readStepToolUuid(step);
     if (type !== 'tool' || this.deps === undefined) return {};
     return resolveStepTool(
-      { tool: { id: String(id), version: String(version ?? ''), ...(uuid ? { uuid: String(uuid) } : {}) } },
+      { tool: { id: String(id), version: String(version ?? ''), ...(uuid ? { uuid } : {}) } },
       this.deps,
     );
   }

@@ -2,7 +2,10 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
+import type { Tool } from '../../../../node/toolbox/tool.js';
 import { createToolbox } from '../../../../node/toolbox/toolbox.js';
+import { parseGaWorkflow, serializeGaWorkflow } from '../../../../node/workflows/ga.js';
+import { findStepTool } from '../../../../node/workflows/invocations/step-tool.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 import { createInThreadIsolate } from '../../../fixtures/node/toolbox/user-tool/in-thread-isolate.js';
@@ -162,4 +165,20 @@ it('an update copies an embedded tool only if it is saved', async () => {
   expect(await update({ one, two: { tool_id: 'absent' } })).toEqual([400, 1]);
   expect(await update({ one }, { dry_run: true })).toEqual([200, 1]);
   expect(await update({ one })).toEqual([200, 2]);
+});
+
+it.each(['cat1', 'shed.example/repos/iuc/cat/cat1/1.0'])('a stored step that embeds %s without a UUID runs no namesake', (id) => {
+  const toolbox = { tool: (name: string) => (name === id ? ({ id, version: '1.0' } as Tool) : undefined) };
+  const read = (step: object) =>
+    parseGaWorkflow({ a_galaxy_workflow: 'true', steps: { 0: { id: 0, type: 'tool', tool_id: id, ...step } } });
+  const findTool = (step: object) => {
+    const named = read(step).steps[0]?.tool;
+    return named && findStepTool(toolbox, undefined, named);
+  };
+  const embedded = { tool_uuid: null, tool_representation: { ...TOOL, id } };
+  // The editor's "Save As" sends the UUID that it was given, but not the embedded tool.
+  const savedAs = { tool_uuid: read(embedded).steps[0]?.tool?.uuid };
+  expect([findTool({})?.id, findTool(embedded), findTool(savedAs)]).toEqual([id, undefined, undefined]);
+  expect(JSON.stringify(serializeGaWorkflow(read(embedded)))).not.toContain('tool_uuid');
+  expect(JSON.stringify(serializeGaWorkflow(read(savedAs)))).toContain('tool_uuid');
 });
