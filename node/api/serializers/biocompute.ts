@@ -32,6 +32,8 @@ interface ExecutedStep {
   job: JobRecord;
   /** The tool id as written in the workflow. */
   tool: string;
+  /** The tool's own id. The job names a user-defined tool by its UUID. */
+  name: string;
   outputs: InvocationInput[];
 }
 
@@ -64,11 +66,11 @@ export function buildBioComputeObject(
     description_domain: {
       keywords: definition.tags,
       platform: ['Galaxy'],
-      pipeline_steps: executed.map(({ job, outputs }, index) => {
+      pipeline_steps: executed.map(({ job, name, outputs }, index) => {
         const tool = findToolForJob(toolbox, job);
         return {
           step_number: index + 1,
-          name: tool?.name ?? job.tool,
+          name: tool?.name ?? name,
           description: tool?.description ?? '',
           version: job.toolVersion,
           prerequisite: [],
@@ -114,18 +116,19 @@ function listExecutedSteps(invocation: ResolvedWorkflowInvocation): ExecutedStep
   return invocation.definition.steps.flatMap(({ tool }, index) => {
     const [first = ''] = getExistingStepJobs(invocation, index);
     const job = getDescribedJob(invocation.view, first);
-    return job
-      ? [{ job, tool: tool?.id ?? job.tool, outputs: [...(getToolStepOutputs(invocation, index)?.values() ?? [])] }]
-      : [];
+    if (!job) return [];
+    const name = (tool?.uuid === job.tool && tool.id) || job.tool;
+    const outputs = [...(getToolStepOutputs(invocation, index)?.values() ?? [])];
+    return [{ job, tool: tool?.id ?? job.tool, name, outputs }];
   });
 }
 
 /** Lists each tool version once. Tool Shed tools are identified by their Tool Shed URL. */
 function prerequisites(executed: readonly ExecutedStep[]): JsonObject[] {
   const known = new Map<string, JsonObject>();
-  for (const { job, tool } of executed) {
+  for (const { job, tool, name } of executed) {
     const uri = parseShedToolId(tool) ? `https://${tool}` : `gxstocktools://${encodeURIComponent(job.tool)}`;
-    known.set(`${job.tool} ${job.toolVersion}`, { name: job.tool, version: job.toolVersion, uri: { uri } });
+    known.set(`${job.tool} ${job.toolVersion}`, { name, version: job.toolVersion, uri: { uri } });
   }
   return [...known.values()];
 }

@@ -34,6 +34,7 @@ export function* generateWorkflowRunForm(
   { record, versions }: WorkflowWithVersions,
   { version, definition }: { version: number; definition: WorkflowDefinition },
   given: WorkflowEditorStepModelDeps & { datatypes: Pick<Datatypes, 'all' | 'accepts' | 'get'> },
+  { isForClient }: { isForClient: boolean },
 ): Generator<void, { steps: LazyJsonValue<JsonObject>[]; [field: string]: unknown }> {
   const { steps } = definition;
   const deps = { ...given, context: withSharedDataOffers(given.context) };
@@ -62,7 +63,10 @@ export function* generateWorkflowRunForm(
       const inputs = yield* connected.getRuntimeFields(step);
       getForm = () => ({ inputs });
     }
-    shown.push(new LazyJsonValue(() => ({ ...getForm(), ...describeRunFormStep(steps, index, outline) })));
+    // The client rebuilds a step's form by its id, and only the UUID finds a user-defined tool.
+    const declaredId = isForClient ? undefined : outline.tool?.declaredId;
+    const naming: JsonObject = declaredId && step.tool?.uuid ? { id: declaredId, uuid: step.tool.uuid } : {};
+    shown.push(new LazyJsonValue(() => ({ ...getForm(), ...naming, ...describeRunFormStep(steps, index, outline) })));
   }
   return {
     id: record.id,

@@ -171,7 +171,8 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys | 'jobs'> = (pare
           });
         }
         const tools = createEditorStepModelDeps(deps, request.caller, history);
-        return runFormsInSlices(generateWorkflowRunForm(view, workflow, found, { ...tools, advise }));
+        const options = { isForClient: isWebClient(request) };
+        return runFormsInSlices(generateWorkflowRunForm(view, workflow, found, { ...tools, advise }, options));
       }
       case 'preview':
         return {

@@ -15,7 +15,7 @@ import type { Toolbox } from '../../toolbox/tool.js';
 import { parseShedToolId } from '../../toolbox/tool-address.js';
 import { GALAXY_VERSION } from '../../version.js';
 import { isInputStepType } from '../check.js';
-import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
+import type { WorkflowDefinition, WorkflowStep, WorkflowStepToolRef } from '../definition.js';
 import { getInputConstraints } from './input-rules.js';
 import {
   getAllInvocationJobs,
@@ -127,7 +127,7 @@ class RunWriter {
       if (step.type !== 'tool' && step.type !== 'subworkflow') continue;
       const does = step.subworkflow
         ? this.workflow(step.subworkflow, innerWorkflowId(id, index), WORKFLOW)
-        : this.tool(step.tool?.id ?? '', step.tool?.version ?? '');
+        : this.tool(step.tool ?? { id: '', version: '' });
       crate.link(id, 'hasPart', does);
       const planned = crate.add(stepId(id, index), 'HowToStep', {
         name: step.label ?? step.subworkflow?.name ?? step.tool?.id ?? '',
@@ -201,7 +201,7 @@ class RunWriter {
     this.jobsLeft -= ids.length;
     return ids.flatMap((id) => {
       const job = getDescribedJob(this.view, id);
-      return job ? [this.job(job, this.tool(step.tool?.id ?? job.tool, step.tool?.version ?? job.toolVersion))] : [];
+      return job ? [this.job(job, this.tool(step.tool ?? { id: job.tool, version: job.toolVersion }))] : [];
     });
   }
 
@@ -227,11 +227,13 @@ class RunWriter {
     return action;
   }
 
-  private tool(named: string, version: string): RoCrateEntityRef {
-    const tool = this.toolbox.tool(named, version) ?? this.toolbox.tool(named);
+  private tool({ id: named, version, uuid }: WorkflowStepToolRef): RoCrateEntityRef {
     const isAddress = parseShedToolId(named) !== undefined;
+    // A user-defined tool can have the id of an installed tool, or of another user-defined one.
+    const key = isAddress ? named : (uuid ?? named);
+    const tool = this.toolbox.tool(key, version) ?? this.toolbox.tool(key);
     return this.crate.add(
-      isAddress ? `https://${named}` : `#tool-${pathToRoCrateId(`${named}/${version}`)}`,
+      isAddress ? `https://${named}` : `#tool-${pathToRoCrateId(`${key}/${version}`)}`,
       'SoftwareApplication',
       {
         name: tool?.name ?? named,

@@ -182,3 +182,14 @@ it.each(['cat1', 'shed.example/repos/iuc/cat/cat1/1.0'])('a stored step that emb
   expect(JSON.stringify(serializeGaWorkflow(read(embedded)))).not.toContain('tool_uuid');
   expect(JSON.stringify(serializeGaWorkflow(read(savedAs)))).toContain('tool_uuid');
 });
+
+it("a script's run form and a BioCompute Object name such a tool by its id", async () => {
+  const { user, history_id, text, uuid } = await createAuthor('lena');
+  const { id } = (await user.post('/api/workflows', { workflow: workflowOf({ tool_uuid: uuid }) })).body;
+  const form = readJson(await user.get(`/api/workflows/${id}/download?style=run&history_id=${history_id}`));
+  expect(form.steps[1]).toMatchObject({ id: 'copy', uuid });
+  const run = (await user.post(`/api/workflows/${id}/invocations`, { history_id, inputs: { 0: text } })).body.id;
+  await expect
+    .poll(async () => readJson(await user.get(`/api/invocations/${run}/biocompute`)).execution_domain)
+    .toMatchObject({ software_prerequisites: [{ name: 'copy' }] });
+});
