@@ -9,6 +9,8 @@ export const invocationErrors = defineErrors('invocations', {
     say: 'The workflow cannot be run: {reason}.',
     mend: 'Correct this in the run form or the workflow editor, then run the workflow again.',
   },
+  // The workflow's author wrote the message for its users, so nothing is added to it.
+  'rejected-value': { kind: 'bad-request', say: '{label}: {message}', mend: '' },
   'foreign-data': {
     kind: 'bad-request',
     say: 'The workflow cannot be run: {place} names data that you did not choose, and you did not write that part of the workflow.',

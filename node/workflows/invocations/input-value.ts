@@ -23,11 +23,15 @@ export function validateWorkflowInputValue(value: JsonValue, rules: WorkflowInpu
   return createWorkflowInputValidator(rules, name)(value);
 }
 
-/** Creates a reusable validator for a workflow input parameter. `effort` limits the regex work of a whole request. */
+/**
+ * Creates a reusable validator for a workflow input parameter. `effort` limits the regex work of a whole request.
+ * With the input's `label`, a message of the workflow's author is thrown as `invocations/rejected-value`.
+ */
 export function createWorkflowInputValidator(
   rules: WorkflowInputConstraints,
   name: string,
   effort = createToolRequestInterpreterBudget(),
+  label?: string,
 ): (value: JsonValue) => JsonValue {
   const invalid = (reason: string) => invocationErrors('cannot-run', { reason: `the input ${name} ${reason}` });
   assertCompiledRegexSizeWithinLimit(rules.validators ?? [], `The input ${name}`);
@@ -36,7 +40,8 @@ export function createWorkflowInputValidator(
     const attributes = Object.fromEntries(set.map(([key, one]) => [key, String(one)]));
     if (!VALIDATORS.includes(attributes.type ?? ''))
       throw invalid(`has an unsupported validator; the supported types are ${VALIDATORS.join(', ')}`);
-    return parseValidator({ name: 'validator', attributes, children: [], file: `the input ${name}`, line: 1 });
+    const element = { name: 'validator', attributes, children: [], file: `the input ${name}`, line: 1 };
+    return { validator: parseValidator(element), hasMessage: Boolean(attributes.message?.trim()) };
   });
   const check = (value: JsonValue): JsonValue => {
     if (isObject(value)) throw invalid('is a parameter, so it needs a plain value instead of an object');
@@ -47,10 +52,11 @@ export function createWorkflowInputValidator(
     // A form sends an empty field as an empty string.
     if (value === '' && rules.optional) return rules.type === 'text' ? '' : null;
     const typed = typedValue(value, rules, invalid);
-    for (const validator of validators) {
+    for (const { validator, hasMessage } of validators) {
       const problem = validator.on === 'value' ? validator.check(typed, undefined, effort) : undefined;
-      if (problem !== undefined)
-        throw invalid(`is "${String(value).slice(0, 100)}": ${problem.slice(0, 500).replace(/\.$/, '')}`);
+      if (problem === undefined) continue;
+      if (label && hasMessage) throw invocationErrors('rejected-value', { label, message: problem.slice(0, 500) });
+      throw invalid(`is "${String(value).slice(0, 100)}": ${problem.slice(0, 500).replace(/\.$/, '')}`);
     }
     return typed;
   };

@@ -36,7 +36,7 @@ const DEFAULT_INPUTS_BY = 'step_index|step_uuid';
 
 /**
  * Validates an invocation request and expands it into one run for each batch value.
- * @throws `invocations/cannot-run`
+ * @throws `invocations/cannot-run`, `invocations/rejected-value`
  */
 export function expandInvocationRequest(
   definition: WorkflowDefinition,
@@ -56,7 +56,7 @@ export function expandInvocationRequest(
   const effort = createToolRequestInterpreterBudget();
   const checkers = definition.steps.map((step, index) =>
     step.type === 'parameter_input'
-      ? createWorkflowInputValidator(getInputConstraints(step), nameOf(index, step), effort)
+      ? createWorkflowInputValidator(getInputConstraints(step), nameOf(index, step), effort, step.label)
       : undefined,
   );
   return expandBatches(withCurrentUuids(request.inputs ?? {}), parameters).map(
@@ -73,7 +73,8 @@ export function expandInvocationRequest(
         if (value === undefined || value === null) {
           const { optional, default: fallback } = getInputConstraints(step);
           if (fallback === undefined && !optional) {
-            throw cannotRun(`the input ${nameOf(index, step)} is not optional and no input provided`);
+            const label = step.label ? ` (${step.label})` : '';
+            throw cannotRun(`the input of step ${index + 1}${label} is not optional and no input provided`);
           }
           if (value === undefined) delete inputs[index];
           else inputs[index] = value;

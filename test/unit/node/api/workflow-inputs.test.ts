@@ -91,7 +91,7 @@ it('enforces input validators, including those of a subworkflow', async () => {
     workflow({ name, count: { type: 'int', min: 1, default: 1 } }, [{ run: inner, in: { count: 'count' } }]),
   );
   const getError = async (inputs: object) => (await anna.post(`${path}/invocations`, { inputs })).body.err_msg;
-  expect(await getError({ 0: 'a1' })).toContain('Letters only');
+  expect(await getError({ 0: 'a1' })).toBe('name: Letters only');
   expect(await getError({ 1: 0 })).toContain('"count" is "0"');
   const getFinalState = async (inputs: object) =>
     (await anna.get(`/api/invocations/${await run(path, { inputs })}`)).body.state;
