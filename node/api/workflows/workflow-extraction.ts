@@ -126,7 +126,7 @@ export async function extractWorkflowByHids(
 
 /**
  * Creates a workflow from jobs and inputs. `mapped` has the ids of implicit collections, each standing for its jobs.
- * @throws `api/not-found` for items that the caller does not own
+ * @throws `api/not-found` for jobs, and `api/bad-parameter` for inputs, that are unknown or another user's
  */
 async function extract(
   deps: Pick<ApiDeps, 'workflows' | 'toolbox'>,
@@ -138,7 +138,7 @@ async function extract(
   for (const id of jobs) if (view.get('job', id) === undefined) throw absent('job', id);
   for (const { id } of selection.inputs) {
     if ((view.get('dataset', id) ?? view.get('collection', id)) === undefined)
-      throw absent('dataset or collection', id);
+      throw apiErrors('bad-parameter', { parameter: `The input ${id}`, reason: 'is not a dataset or collection of yours' });
   }
   const chosen = new Set(jobs);
   const first = mapped.map((id) => {

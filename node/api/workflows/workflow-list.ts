@@ -113,6 +113,11 @@ async function listWorkflows(
       reason: 'must be true to search for is:shared_with_me',
     });
   }
+  const [personal] = /\bis:(?:bookmarked|shared_with_me)\b/.exec(query.search ?? '') ?? [];
+  if (personal && caller.account === undefined) {
+    const reason = "needs a user. Sign in, or send a user's API key";
+    throw apiErrors('bad-parameter', { parameter: `A search for ${personal}`, reason });
+  }
   const shown = await listVisibleShareables(caller, workflows.shown, {
     show_own: true,
     show_published: query.show_published ?? caller.view === undefined,

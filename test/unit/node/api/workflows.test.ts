@@ -435,4 +435,15 @@ it('extracts a workflow from a history, with datasets as inputs and jobs as conn
   const { body: short } = await user.post('/api/workflows/extract', ids);
   expect(await types(short.id)).toEqual(['data_input', 'tool']);
   expect((await other.post('/api/workflows/extract', ids)).status).toBe(404);
+  const extractInput = async (id: string) => {
+    const { status, text } = await other.post('/api/workflows/extract', { workflow_name: 'x', hda_ids: [id] });
+    return [status, text.replace(id, 'ID')];
+  };
+  const [, unknown] = await extractInput('f'.repeat(16));
+  expect(await extractInput(one.outputs[0].id)).toEqual([400, unknown]);
+});
+
+it.each(['is:bookmarked', 'is:shared_with_me'])('only a user can search for %s', async (search) => {
+  const path = `/api/workflows?search=${search}`;
+  expect([(await api.anonymous.get(path)).status, (await user.get(path)).status]).toEqual([400, 200]);
 });
