@@ -92,6 +92,7 @@ it('a public request stays available to all users after one has claimed it', asy
   const { uuid } = (await site.post('/api/tool_landings', { tool_id: 'sleeper', public: true })).body;
   const path = `/api/tool_landings/${uuid}`;
   expect((await anna.post(`${path}/claim`)).body).toMatchObject({ state: 'claimed', request_state: {} });
+  expect((await other.post(`${path}/claim`)).status).toBe(403);
   for (const user of [other, site]) expect((await user.get(path)).body.state).toBe('unclaimed');
 });
 
