@@ -15,7 +15,7 @@ import {
   getExistingStepJobs,
   type ResolvedWorkflowInvocation,
 } from '../../workflows/invocations/progress.js';
-import { buildInvocationReport, type MappedJobsNaming } from '../../workflows/invocations/report.js';
+import { listReportErrors, buildInvocationReport, type MappedJobsNaming } from '../../workflows/invocations/report.js';
 import { blankForeignReportIds } from '../../workflows/invocations/report-ids.js';
 import { getLatestWorkflowVersionIds, WORKFLOW_UUID_PATTERN } from '../../workflows/versions.js';
 import { requireAccountOrMasterKey, requireAuthenticated, requireSignedInUser } from '../http/auth.js';
@@ -312,7 +312,7 @@ async function report(invocation: ResolvedWorkflowInvocation, isForClient: boole
     history_datasets: {},
     history_dataset_collections: {},
     jobs: {},
-    errors: [],
+    errors: listReportErrors(definition),
     generate_version: GALAXY_VERSION.major,
     generate_time: formatGalaxyTime(getLastChangeTime(record)),
   };

@@ -3,6 +3,7 @@ import type { JobRecord } from '../../../protocol/account/kinds/job.js';
 
 type ReportJob = Pick<JobRecord, 'id' | 'inputs' | 'outputs' | 'outputCollections'>;
 
+const BLOCK = /```galaxy[ \t]*\r?\n[\s\S]*?(```|$)/g;
 /** A directive on its own line. The closing bracket is optional, so that no line is scanned twice. */
 const DIRECTIVE = /^([ \t]*)(\w+)\(([^)\n]*)(\)?)/gm;
 const LABEL = /\b(input|output)\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s,]+))/;
@@ -12,9 +13,18 @@ const JOB_DIRECTIVES = new Set(['job_metrics', 'job_parameters', 'tool_stderr', 
 export function resolveToolReport(markdown: string, job: ReportJob): string {
   const resolveDirective = (whole: string, indent: string, name: string, given: string, end: string) =>
     end === '' ? whole : `${indent}${name}(${resolveArguments(job, name, given)})`;
-  return markdown.replace(/```galaxy[ \t]*\r?\n[\s\S]*?(```|$)/g, (block) =>
-    block.replace(DIRECTIVE, resolveDirective),
-  );
+  return markdown.replace(BLOCK, (block) => block.replace(DIRECTIVE, resolveDirective));
+}
+
+/** Returns the first argument, such as `output=plot`, that a resolved report still has because its label is unknown. */
+export function findUnresolvedLabel(resolved: string): string | undefined {
+  for (const [block] of resolved.matchAll(BLOCK)) {
+    for (const [, , , given = '', end] of block.matchAll(DIRECTIVE)) {
+      const [argument] = (end && !/_id\s*=/.test(given) && LABEL.exec(given)) || [];
+      if (argument !== undefined) return argument;
+    }
+  }
+  return undefined;
 }
 
 function resolveArguments(job: ReportJob, directive: string, given: string): string {

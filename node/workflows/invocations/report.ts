@@ -5,7 +5,7 @@
 import type { InvocationInput } from '../../../protocol/account/records.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { isInputStepType } from '../check.js';
-import type { WorkflowStep } from '../definition.js';
+import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
 import { listWorkflowVersions } from '../versions.js';
 import {
   getExistingStepJobs,
@@ -119,6 +119,39 @@ function resolveChartData(invocation: ResolvedWorkflowInvocation, block: string)
 
 /** Matches a directive argument that refers to a label: `output="mapped"`, `step='map'`, `input=reads`. */
 const NAMED = /\b(input|output|step)\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s,)]+))/;
+
+const REPORT_ERRORS_MAX = 20;
+/** Matches a directive on its own line. The closing bracket is not needed, so that no line is scanned twice. */
+const DIRECTIVE_LINE = /^[ \t]*\w+\(([^)\n]*).*/gm;
+
+/**
+ * Lists the directives of a report that no run can resolve, because of an unknown label or a malformed id. A well-formed
+ * id is not looked up, so the list does not reveal whether an item exists.
+ */
+export function listReportErrors({
+  report = '',
+  steps,
+}: Pick<WorkflowDefinition, 'report' | 'steps'>): { error: string; line: string }[] {
+  const stepLabels = new Set(steps.map(({ label }) => label));
+  const outputLabels = new Set(steps.flatMap(({ outputs }) => outputs.map(({ label }) => label)));
+  const describeProblem = (given: string) => {
+    const [, id] = /_id\s*=\s*['"]?([^\s,'"]*)/.exec(given) ?? [];
+    if (id !== undefined) return /^[0-9a-f]{16,}$/.test(id) ? undefined : `"${id.slice(0, 100)}" is not a valid id.`;
+    const [, kind, ...spellings] = NAMED.exec(given) ?? [];
+    const label = spellings.find((one) => one !== undefined);
+    if (label === undefined || (kind === 'output' ? outputLabels : stepLabels).has(label)) return undefined;
+    return `The workflow has no ${kind} with the label "${label.slice(0, 100)}".`;
+  };
+  return report
+    .matchAll(/```galaxy[ \t]*\n([\s\S]*?)```/g)
+    .flatMap(([, text = '']) => text.matchAll(DIRECTIVE_LINE))
+    .flatMap(([line, given = '']) => {
+      const error = describeProblem(given);
+      return error ? [{ error, line: line.trim().slice(0, 500) }] : [];
+    })
+    .take(REPORT_ERRORS_MAX)
+    .toArray();
+}
 
 /** Repeats each block that names a mapped step, once for each of its jobs. */
 function repeatForMappedJobs(invocation: ResolvedWorkflowInvocation, markdown: string): string {

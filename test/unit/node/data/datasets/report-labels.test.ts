@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { resolveToolReport } from '../../../../../node/data/datasets/report-labels.js';
+import { findUnresolvedLabel, resolveToolReport } from '../../../../../node/data/datasets/report-labels.js';
 
 const JOB = {
   id: 'j1',
@@ -34,4 +34,12 @@ it.each([
 it("a tool's report keeps the text outside its blocks", () => {
   const text = `${toBlock('generate_time()')}\ntool_stdout()\n`;
   expect(resolveToolReport(text, JOB)).toBe(text);
+});
+
+it.each([
+  ['history_dataset_peek(output=other)', 'output=other'],
+  ['history_dataset_peek(output=plot)', undefined],
+  ['history_dataset_as_table(output=plot, title="input=all")', undefined],
+])('the unknown label of %s is %s', (written, unknown) => {
+  expect(findUnresolvedLabel(resolveToolReport(toBlock(written), JOB))).toBe(unknown);
 });
