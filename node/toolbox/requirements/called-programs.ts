@@ -1,7 +1,7 @@
 /** Lists the programs that a script calls. It reads only enough of the syntax to find where commands begin. Pure. */
 
 const REDIRECTION = String.raw`\d*(?:[<>]&|&?>>?|<{1,3})`;
-const SEPARATOR = String.raw`;;|[$<>]\(|[;&|()\n\x60]`;
+const SEPARATOR = String.raw`;;|\([ \t]*\)|[$<>]\(|[;&|()\n\x60]`;
 const ARITHMETIC = String.raw`\(\((?:[^()]|\([^()]*\))*\)\)`;
 const WORD = String.raw`(?:'[^']*'|"(?:[^"\\]|\\.)*"|\$${ARITHMETIC}|\\.|\$(?!\()|[^\s;&|()<>\x60'"\\$])+`;
 const TOKEN = new RegExp(
@@ -13,6 +13,9 @@ const ARITHMETIC_SUBSTITUTION = /(\$\((?!\()[^()]*|`[^`]*`)/g;
 /** Words after which a command still follows. A program that `which` locates counts as called. */
 const PREFIX = /^(?:if|then|elif|else|while|until|do|time|exec|command|which|-[pvV]|[!{]|\w+=.*)$/s;
 const LOCATOR = /^\s*(?:which|command -v) [\w.+-]+\s*[)`]/;
+/** Captures a name that is looked up on PATH even if a function has it. */
+const FUNCTION_BYPASS = /\b(?:command|exec|which)(?: +-\w+){0,5} +['"\\]?([\w.+-]+)/g;
+const EMPTY_PARENTHESES = /^\([ \t]*\)$/;
 /** Stands for a program whose name another command prints. */
 const COMPUTED_PROGRAM = '$(…)';
 
@@ -20,6 +23,8 @@ export interface ProgramCall {
   /** Without quotes, but otherwise as written, so it may be a path or a variable. */
   program: string;
   firstArgument?: string;
+  /** Set if the script defines a shell function of this name, and never asks for the program instead. */
+  isFunction?: true;
 }
 
 interface OpenParenthesis {
@@ -32,6 +37,7 @@ export function listProgramCalls(script: string): ProgramCall[] {
   const calls: ProgramCall[] = [];
   let current: ProgramCall | undefined;
   const open: OpenParenthesis[] = [];
+  const functions = new Set<string>();
   let isFileName = false;
   let isCasePattern = false;
   /** Where the last word or substitution ended. What starts there belongs to the same word. */
@@ -44,7 +50,13 @@ export function listProgramCalls(script: string): ProgramCall[] {
       current = undefined;
       continue;
     }
-    if (separator === ')' || (separator === '`' && open.at(-1)?.opener === '`')) {
+    if (EMPTY_PARENTHESES.test(separator ?? '')) {
+      // A function's name and the parentheses are followed by its body. Without a name, they are an empty array.
+      if (current && current.firstArgument === undefined) {
+        functions.add(current.program);
+        current = undefined;
+      }
+    } else if (separator === ')' || (separator === '`' && open.at(-1)?.opener === '`')) {
       const closed = open.pop();
       current = closed?.outer;
       if (closed && closed.opener !== '(') wordEnd = end;
@@ -62,7 +74,9 @@ export function listProgramCalls(script: string): ProgramCall[] {
     }
     isFileName = redirection !== undefined;
   }
-  return calls;
+  if (functions.size === 0) return calls;
+  for (const [, name = ''] of script.matchAll(FUNCTION_BYPASS)) functions.delete(name);
+  return calls.map((call) => (functions.has(call.program) ? { ...call, isFunction: true } : call));
 }
 
 /** Returns the command to which the word belongs, and adds it to `calls` if the word begins it. */

@@ -65,12 +65,16 @@ export async function identifyPrograms(job: JobPrograms): Promise<string[] | { u
   );
   const condaFolders = prefixes.map((prefix) => join(prefix, 'bin'));
   const folders = job.searchPath?.split(delimiter).filter(isAbsolute) ?? [];
+  const functions = new Set(job.calls.filter(({ isFunction }) => isFunction).map(({ program }) => program));
   for (const name of [...new Set([...declared.keys(), ...called])].sort()) {
     if (findProgram(condaFolders, name)) continue;
     const packageName = declared.get(name);
     const isOpaque = LAUNCHER.test(name) || !/^\w[\w.+-]*$/.test(name);
     if (isOpaque && job.isBundled) continue;
     const file = isOpaque ? undefined : findProgram(folders, name);
+    // A function's definition may not be reached, so a program of its name counts. That needs a PATH to search.
+    const isSearched = !isOpaque && job.searchPath !== undefined;
+    if (functions.has(name) && isSearched && file === undefined && packageName === undefined) continue;
     const identity = file && (await remember(file, () => identifyFile(file, packageName ?? name), packageName));
     if (!identity) return { unknown: basename(name) };
     lines.push(`${name} ${identity}`);
