@@ -18,6 +18,8 @@ import type { JobService, JobSubmission } from '../job.js';
 
 /** Each renders a command. The jobs beyond are compared after the response. */
 const COMPARISONS_PER_REQUEST_MAX = 200;
+/** Number of skipped jobs on the same data whose parameters are compared with a skipped submission. */
+const SKIPPED_CANDIDATES_MAX = 20;
 
 /**
  * Computes the digests of a job's tool and inputs. A run records them when its command is rendered, so that the job
@@ -75,11 +77,44 @@ export async function applyJobCache(
     return submission;
   };
   const all: JobSubmission[] = [];
-  for (const submission of submissions) {
+  for (const submission of await linkSkippedJobs(view, submissions)) {
     const own = await reusing(submission);
     all.push(own.known ? own : { ...own, useCached: true });
   }
   return all;
+}
+
+/**
+ * Marks each skipped submission as the repetition of an equal skipped job. Its outputs then count as copies, so that the
+ * jobs which read them can be reused.
+ */
+async function linkSkippedJobs(
+  view: AccountView,
+  submissions: readonly JobSubmission[],
+): Promise<readonly JobSubmission[]> {
+  const isSkipped = ({ known }: JobSubmission) => known?.state === 'skipped';
+  const tools = [...new Set(submissions.filter(isSkipped).map(({ tool }) => tool))];
+  if (tools.length === 0) return submissions;
+  const isOriginal = (job: JobRecord) =>
+    job.outcome?.state === 'skipped' &&
+    job.copiedFrom === undefined &&
+    !isSuspectJob(view, job) &&
+    areAllJobOutputsUndeleted(view, job);
+  const slices = new EventLoopYielder('searching the job cache');
+  const jobsByInputs = new Map<string, JobRecord[]>();
+  await slices.each(await findJobsByTool(view, tools, isOriginal), (job) => {
+    const inputs = computeInputsDigest(view, job.params);
+    if (jobsByInputs.get(inputs)?.push(job) === undefined) jobsByInputs.set(inputs, [job]);
+  });
+  const linked: JobSubmission[] = [];
+  await slices.each(submissions, (one) => {
+    const candidates = isSkipped(one) ? jobsByInputs.get(computeInputsDigest(view, one.state)) : undefined;
+    const earlier = candidates
+      ?.slice(-SKIPPED_CANDIDATES_MAX)
+      .find((job) => job.tool === one.tool && job.toolVersion === one.toolVersion && hasIdenticalInputs(view, job, one.state));
+    linked.push(earlier ? { ...one, copiedFrom: earlier.id } : one);
+  });
+  return linked;
 }
 
 /** Placeholder datatypes that are only resolved when the job runs. */
