@@ -8,7 +8,13 @@ import { stringifyYamlWithJsonFallback } from '../formats/yaml.js';
 import { isObject } from '../toolbox/parameters/data-reference.js';
 import { isInputStepType } from './check.js';
 import { writeFormat2Comments } from './comments.js';
-import { getWrittenToolUuid, ORDER_ONLY_CONNECTION, type StepConnection, type WorkflowDefinition, type WorkflowStep } from './definition.js';
+import {
+  getWrittenToolUuid,
+  ORDER_ONLY_CONNECTION,
+  type StepConnection,
+  type WorkflowDefinition,
+  type WorkflowStep,
+} from './definition.js';
 import { FORMAT2_OUTPUT_ACTIONS } from './format2-actions.js';
 import { serializePostJobActions } from './ga.js';
 import { reorderWorkflow } from './order.js';

@@ -15,7 +15,7 @@ import {
   getExistingStepJobs,
   type ResolvedWorkflowInvocation,
 } from '../../workflows/invocations/progress.js';
-import { listReportErrors, buildInvocationReport, type MappedJobsNaming } from '../../workflows/invocations/report.js';
+import { buildInvocationReport, listReportErrors, type MappedJobsNaming } from '../../workflows/invocations/report.js';
 import { blankForeignReportIds } from '../../workflows/invocations/report-ids.js';
 import { getLatestWorkflowVersionIds, WORKFLOW_UUID_PATTERN } from '../../workflows/versions.js';
 import { requireAccountOrMasterKey, requireAuthenticated, requireSignedInUser } from '../http/auth.js';

@@ -138,7 +138,10 @@ async function extract(
   for (const id of jobs) if (view.get('job', id) === undefined) throw absent('job', id);
   for (const { id } of selection.inputs) {
     if ((view.get('dataset', id) ?? view.get('collection', id)) === undefined)
-      throw apiErrors('bad-parameter', { parameter: `The input ${id}`, reason: 'is not a dataset or collection of yours' });
+      throw apiErrors('bad-parameter', {
+        parameter: `The input ${id}`,
+        reason: 'is not a dataset or collection of yours',
+      });
   }
   const chosen = new Set(jobs);
   const first = mapped.map((id) => {

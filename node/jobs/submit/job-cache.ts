@@ -111,7 +111,10 @@ async function linkSkippedJobs(
     const candidates = isSkipped(one) ? jobsByInputs.get(computeInputsDigest(view, one.state)) : undefined;
     const earlier = candidates
       ?.slice(-SKIPPED_CANDIDATES_MAX)
-      .find((job) => job.tool === one.tool && job.toolVersion === one.toolVersion && hasIdenticalInputs(view, job, one.state));
+      .find(
+        (job) =>
+          job.tool === one.tool && job.toolVersion === one.toolVersion && hasIdenticalInputs(view, job, one.state),
+      );
     linked.push(earlier ? { ...one, copiedFrom: earlier.id } : one);
   });
   return linked;

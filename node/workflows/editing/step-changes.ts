@@ -9,7 +9,7 @@ import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { createParameterFinder } from '../../toolbox/parameters/finder.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { getSubworkflowInputs, getSubworkflowOutputs } from '../check.js';
-import { readStepToolUuid, ORDER_ONLY_CONNECTION, type WorkflowDefinition } from '../definition.js';
+import { ORDER_ONLY_CONNECTION, readStepToolUuid, type WorkflowDefinition } from '../definition.js';
 import { workflowErrors } from '../errors.js';
 import { parseStepToolState } from '../ga.js';
 import { getStepValueAtPath, setStepValueAtPath } from '../step-defaults.js';

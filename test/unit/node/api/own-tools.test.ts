@@ -167,21 +167,24 @@ it('an update copies an embedded tool only if it is saved', async () => {
   expect(await update({ one })).toEqual([200, 2]);
 });
 
-it.each(['cat1', 'shed.example/repos/iuc/cat/cat1/1.0'])('a stored step that embeds %s without a UUID runs no namesake', (id) => {
-  const toolbox = { tool: (name: string) => (name === id ? ({ id, version: '1.0' } as Tool) : undefined) };
-  const read = (step: object) =>
-    parseGaWorkflow({ a_galaxy_workflow: 'true', steps: { 0: { id: 0, type: 'tool', tool_id: id, ...step } } });
-  const findTool = (step: object) => {
-    const named = read(step).steps[0]?.tool;
-    return named && findStepTool(toolbox, undefined, named);
-  };
-  const embedded = { tool_uuid: null, tool_representation: { ...TOOL, id } };
-  // The editor's "Save As" sends the UUID that it was given, but not the embedded tool.
-  const savedAs = { tool_uuid: read(embedded).steps[0]?.tool?.uuid };
-  expect([findTool({})?.id, findTool(embedded), findTool(savedAs)]).toEqual([id, undefined, undefined]);
-  expect(JSON.stringify(serializeGaWorkflow(read(embedded)))).not.toContain('tool_uuid');
-  expect(JSON.stringify(serializeGaWorkflow(read(savedAs)))).toContain('tool_uuid');
-});
+it.each(['cat1', 'shed.example/repos/iuc/cat/cat1/1.0'])(
+  'a stored step that embeds %s without a UUID runs no namesake',
+  (id) => {
+    const toolbox = { tool: (name: string) => (name === id ? ({ id, version: '1.0' } as Tool) : undefined) };
+    const read = (step: object) =>
+      parseGaWorkflow({ a_galaxy_workflow: 'true', steps: { 0: { id: 0, type: 'tool', tool_id: id, ...step } } });
+    const findTool = (step: object) => {
+      const named = read(step).steps[0]?.tool;
+      return named && findStepTool(toolbox, undefined, named);
+    };
+    const embedded = { tool_uuid: null, tool_representation: { ...TOOL, id } };
+    // The editor's "Save As" sends the UUID that it was given, but not the embedded tool.
+    const savedAs = { tool_uuid: read(embedded).steps[0]?.tool?.uuid };
+    expect([findTool({})?.id, findTool(embedded), findTool(savedAs)]).toEqual([id, undefined, undefined]);
+    expect(JSON.stringify(serializeGaWorkflow(read(embedded)))).not.toContain('tool_uuid');
+    expect(JSON.stringify(serializeGaWorkflow(read(savedAs)))).toContain('tool_uuid');
+  },
+);
 
 it("a script's run form and a BioCompute Object name such a tool by its id", async () => {
   const { user, history_id, text, uuid } = await createAuthor('lena');

@@ -232,3 +232,17 @@ it.each([
   await api.datasets.update(anna.account, id, { extension: 'tabular' });
   expect((await anna.get(path)).body).toMatchObject({ validated_state: 'unknown' });
 });
+
+it('links a skipped job to an equal earlier one, if the job cache is on', async () => {
+  const step = { tool_id: 'map', in: { seed: 'seed', when: 'go' }, when: '$(inputs.when)' };
+  const path = await add(workflow({ seed: 'int', go: 'boolean' }, [step]));
+  const skip = async (seed: number, use_cached_job: boolean) => {
+    const id = await run(path, { inputs: { 0: seed, 1: false }, use_cached_job });
+    const { steps } = JSON.parse((await anna.get(`/api/invocations/${id}`)).text);
+    return (await anna.get(`/api/jobs/${steps[2].job_id}`)).body;
+  };
+  const first = await skip(1, true);
+  expect([first, await skip(1, true), await skip(2, true), await skip(1, false)]).toMatchObject(
+    [null, first.id, null, null].map((copied_from_job_id) => ({ state: 'skipped', copied_from_job_id })),
+  );
+});

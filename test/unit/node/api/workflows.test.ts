@@ -445,5 +445,5 @@ it('extracts a workflow from a history, with datasets as inputs and jobs as conn
 
 it.each(['is:bookmarked', 'is:shared_with_me'])('only a user can search for %s', async (search) => {
   const path = `/api/workflows?search=${search}`;
-  expect([(await api.anonymous.get(path)).status, (await user.get(path)).status]).toEqual([400, 200]);
+  expect([(await anonymous.get(path)).status, (await user.get(path)).status]).toEqual([400, 200]);
 });
