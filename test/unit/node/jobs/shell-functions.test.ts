@@ -11,6 +11,11 @@ it.each([
   ['run() { "$@" ; } && run bwa', { unknown: '$@' }],
   ['all=() bwa mem', { unknown: 'bwa' }],
 ])('the programs of %j are %j', async (script, programs) => {
-  const job = { resolution: { packages: [] }, calls: listProgramCalls(script), searchPath: '', isBundled: false };
+  const job = {
+    resolution: { packages: [], container: undefined },
+    calls: listProgramCalls(script),
+    searchPath: '',
+    isBundled: false,
+  };
   expect(await identifyPrograms(job)).toEqual(programs);
 });
