@@ -97,6 +97,8 @@ export function serializeInvocationDetails(
       inputs[index] = { id: given.id, src: srcOf(given), label: step.label ?? null, ...place };
     } else if (step.type === 'parameter_input') {
       const value = given?.kind === 'value' ? given.value : (getInputConstraints(step).default ?? null);
+      // A rerun sends these values back, and null would clear a parameter that an omitted input leaves at its default.
+      if (given === undefined && value === null) continue;
       const label = step.label ?? String(index);
       // The client draws the value as HTML. The owner's scripts compare it, so only other readers get it escaped.
       const shown = invocation.view.unfiltered

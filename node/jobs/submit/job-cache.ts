@@ -110,7 +110,7 @@ async function linkSkippedJobs(
   await slices.each(submissions, (one) => {
     const candidates = isSkipped(one) ? jobsByInputs.get(computeInputsDigest(view, one.state)) : undefined;
     const earlier = candidates
-      ?.slice(-SKIPPED_CANDIDATES_MAX)
+      ?.slice(0, SKIPPED_CANDIDATES_MAX)
       .find(
         (job) =>
           job.tool === one.tool && job.toolVersion === one.toolVersion && hasIdenticalInputs(view, job, one.state),

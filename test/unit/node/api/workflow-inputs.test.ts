@@ -246,3 +246,10 @@ it('links a skipped job to an equal earlier one, if the job cache is on', async 
     [null, first.id, null, null].map((copied_from_job_id) => ({ state: 'skipped', copied_from_job_id })),
   );
 });
+
+it('lists an optional input that was given as null, but not one that was omitted', async () => {
+  const optional = { type: 'int', optional: true };
+  const id = await run(await add(workflow({ cleared: optional, omitted: optional }, [])), { inputs: { 0: null } });
+  const { input_step_parameters: listed } = JSON.parse((await anna.get(`/api/invocations/${id}`)).text);
+  expect(Object.keys(listed)).toEqual(['cleared']);
+});
