@@ -242,7 +242,7 @@ it('the UUID identifies the node that stores the request', async () => {
 it('erasing an account deletes the private requests that it claimed, and releases the public ones', async () => {
   const landings = new LandingRequests({
     ...{ store: new MemoryStore(), log: api.core.log, secrets: undefined, ids: { nodeNumber: 1 } },
-    ...{ random: systemRandom, clock: new ManualClock(), elsewhere: () => standaloneNetworkClient },
+    ...{ random: systemRandom, clock: new ManualClock(), elsewhere: () => standaloneNetworkClient.accountCalls },
   });
   const content = { runs: 'tool', target: 'sleeper', state: {} } as const;
   const claim = (uuid: string, { account }: TestUser) => landings.answer({ uuid, runs: 'tool', account, claim: {} });
