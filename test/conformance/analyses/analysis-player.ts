@@ -94,10 +94,10 @@ export class AnalysisPlayer {
 
   async change(target: ItemReference, method: string, json: object): Promise<undefined> {
     const { src, id } = await this.resolve(target);
-    await this.session.api(`${this.contents}/${src === 'hda' ? 'datasets' : 'dataset_collections'}/${id}`, {
-      method,
-      json,
-    });
+    const path = `${this.contents}/${src === 'hda' ? 'datasets' : 'dataset_collections'}/${id}`;
+    // Galaxy answers a deletion without a body.
+    const response = await this.session.fetch(path, { method, json });
+    if (response.status >= 400) throw new GalaxyApiRequestError(response, `${method} ${path}`);
   }
 
   private async collect({ name, type, elements, hides }: Step<'collect'>): Promise<MadeItems> {

@@ -24,6 +24,9 @@ const SERVER_ERROR = /^\w+ \S+: 5\d\d /;
 
 const toText = (value: unknown) => JSON.stringify(value ?? null).replace(INPUT_LIST, 'INPUTS');
 export const isSameText = (one: unknown, other: unknown) => toText(one) === toText(other);
+/** Whether the second name is the first, but with the inputs after the tool. */
+export const isSameNameWithInputs = (bare: unknown, name: unknown) =>
+  toText(bare) === toText(name).replace(' on INPUTS', '');
 /** The servers replace different characters in a file's name. */
 const toWords = (file: string) => file.replace(/^Galaxy\d+/, '').replace(/[^a-z\d.]+/gi, ' ');
 

@@ -1,5 +1,5 @@
 /** Recognises the differences from Galaxy that stay. Each has a row in docs/reference/collections.md. Pure. */
-import { type Difference, isSameText } from './differences.js';
+import { type Difference, isSameNameWithInputs, isSameText } from './differences.js';
 import { type HistoryView, type ItemView, listLeaves } from './history-view.js';
 import { type AnalysisStep, type DataChoice, listNamedItems, listSourceSteps } from './steps.js';
 
@@ -15,7 +15,9 @@ export interface DifferenceInContext extends Difference {
 /** Each rule also checks that the node shows what the manual says, so that it cannot excuse a fault. */
 export const LISTED_DIFFERENCES: Record<string, (difference: DifferenceInContext) => boolean> = {
   'element-names': ({ field, path, node, galaxy }) =>
-    field === 'element name' && node === path.at(-1) && /^(?:Mirror|Halve) on /.test(String(galaxy)),
+    field === 'element name' && node === path.at(-1) && /^(?:Mirror|Halve)(?: on |$)/.test(String(galaxy)),
+
+  'named-inputs': ({ field, galaxy, node }) => /^(?:element )?name$/.test(field) && isSameNameWithInputs(galaxy, node),
 
   'mapped-names': (one) =>
     one.field === 'name' &&
@@ -23,11 +25,12 @@ export const LISTED_DIFFERENCES: Record<string, (difference: DifferenceInContext
     listMadeLeaves(one).every(({ name }) => isSameText(name, one.node)),
 
   'harmonized-name': ({ field, item, step, before, node }) => {
-    if (field !== 'name' || !item.endsWith('.output2') || step.action !== 'tool') return false;
+    if (field !== 'name' || step.action !== 'tool' || step.tool !== '__HARMONIZELISTS__') return false;
     const [first, second] = [step.inputs.input1, step.inputs.input2].map(
       (one) => before.items[(one as DataChoice).item],
     );
-    return isSameText(node, `${second?.name} (harmonized with ${first?.name})`);
+    const [own, other] = item.endsWith('.output1') ? [first, second] : [second, first];
+    return isSameText(node, `${own?.name} (harmonized with ${other?.name})`);
   },
 
   'renamed-reduction': (one) => {
