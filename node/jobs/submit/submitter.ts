@@ -158,7 +158,7 @@ export class JobSubmitter {
         reason: `this request would create ${submissions.length} jobs instead of one.`,
       });
     }
-    // Release 0.6.0 would run such a job as if it had no input.
+    // Release 0.6.0 would run such a job as if it had no input, or without the level that the tool expects.
     if (submissions.some(({ state }) => hasUnpairedDataset(state)))
       await this.deps.releaseGate.require('Giving single datasets to a "paired or unpaired" input');
     await this.deps.requireRoom(account);

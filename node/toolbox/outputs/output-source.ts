@@ -3,7 +3,7 @@
  * `list[0]`, `a.b`.
  */
 import { hasUnpairedDataset } from '../parameters/data-reference.js';
-import { followToolStatePath, resolveCollectionReference } from '../parameters/scope.js';
+import { followToolStatePath, resolveJobCollection } from '../parameters/scope.js';
 import type {
   ExpandedJobParameters,
   ToolInputCollectionElement,
@@ -45,7 +45,7 @@ export function findInputCollectionForOutput(
   if (first === undefined) return undefined;
   const isUnpaired = hasUnpairedDataset(followToolStatePath(job.state, path.split('|')) ?? null);
   const src = first.kind === 'collection' ? 'hdca' : 'hda';
-  const found = resolveCollectionReference({ src, id: first.id, isUnpaired }, context);
+  const found = resolveJobCollection({ src, id: first.id, isUnpaired }, context);
   return found && { collectionType: found.collectionType, leaves: flatten(found.tree ?? found.elements, []) };
 }
 

@@ -26,3 +26,8 @@ export function getAcceptedCollectionTypes(declared: readonly string[] = []): st
     ),
   ];
 }
+
+/** Whether a collection has single datasets where an input expects `paired_or_unpaired` collections. */
+export function lacksUnpairedLevel(type: string, declared: readonly string[] = []): boolean {
+  return !declared.includes(type) && declared.includes(`${type}:paired_or_unpaired`);
+}

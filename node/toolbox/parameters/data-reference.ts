@@ -13,7 +13,7 @@ export interface DataInputReference {
   elementIdentifier?: string;
   /** The subcollection type that each job receives when the collection is mapped over. */
   mapOver?: string;
-  /** Whether the dataset stands for a `paired_or_unpaired` collection of which it is the only element. */
+  /** Whether the dataset, or each one in the collection, stands for a `paired_or_unpaired` collection of only itself. */
   isUnpaired?: boolean;
 }
 
@@ -50,7 +50,7 @@ export function parseDataReferences(raw: JsonValue | undefined, depth = 0): Pars
         id,
         ...(typeof identifier === 'string' ? { elementIdentifier: identifier } : {}),
         ...(typeof mapOver === 'string' && mapOver !== '' ? { mapOver } : {}),
-        ...(src === 'hda' && raw.is_unpaired === true ? { isUnpaired: true } : {}),
+        ...(raw.is_unpaired === true ? { isUnpaired: true } : {}),
       },
     ],
   };
@@ -101,11 +101,11 @@ export function serializeDataReference({ src, id, elementIdentifier, isUnpaired 
   };
 }
 
-/** Whether a tool state has a dataset that stands for a collection. */
+/** Whether a tool state has a dataset that stands for a collection, also inside a list. */
 export function hasUnpairedDataset(state: JsonValue): boolean {
   if (typeof state !== 'object' || state === null) return false;
   return (
-    (isObject(state) && state.src === 'hda' && state.is_unpaired === true) ||
+    (isObject(state) && typeof state.src === 'string' && state.is_unpaired === true) ||
     Object.values(state).some(hasUnpairedDataset)
   );
 }

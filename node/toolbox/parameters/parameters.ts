@@ -14,7 +14,7 @@ import type {
   ToolRequestExpansion,
   ToolRequestExpansionOptions,
 } from '../tool.js';
-import { getAcceptedCollectionTypes } from './collection-type.js';
+import { getAcceptedCollectionTypes, lacksUnpairedLevel } from './collection-type.js';
 import { countColumns } from './column-choices.js';
 import {
   type DataInputReference,
@@ -449,6 +449,7 @@ class Resolver {
       ...(element && { elementIdentifier: element.identifier }),
       ...only,
       id: collection.id,
+      isUnpaired: lacksUnpairedLevel(type, parameter.collectionTypes),
     });
   }
 

@@ -4,7 +4,12 @@
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { PythonInterpreterStepBudget } from '../cheetah/pattern.js';
-import type { ToolInputCollection, ToolInputDataset, ToolParameterDataLookup } from '../tool.js';
+import type {
+  ToolInputCollection,
+  ToolInputCollectionElement,
+  ToolInputDataset,
+  ToolParameterDataLookup,
+} from '../tool.js';
 import { type DataInputReference, isObject, parseDataReferences } from './data-reference.js';
 
 /** Looks up a group's submitted value for a parameter that has not been resolved yet. */
@@ -118,4 +123,26 @@ export function resolveCollectionReference(
   if (found || src !== 'dce') return found;
   const element = context.element?.(id);
   return element && !('dataset' in element) ? context.collection(element.id) : undefined;
+}
+
+/** Resolves a reference in a job's state to the collection as the tool sees it, with each level that its input declares. */
+export function resolveJobCollection(
+  reference: DataInputReference,
+  context: ToolParameterDataLookup,
+): ToolInputCollection | undefined {
+  const found = resolveCollectionReference(reference, context);
+  if (!found || reference.src === 'hda' || !reference.isUnpaired) return found;
+  const tree = (found.tree ?? found.elements).map(toUnpaired);
+  return { ...found, collectionType: `${found.collectionType}:paired_or_unpaired`, tree };
+}
+
+/** Puts each dataset into a `paired_or_unpaired` collection of its own. */
+function toUnpaired(element: ToolInputCollectionElement): ToolInputCollectionElement {
+  if (!('dataset' in element)) {
+    const collectionType = `${element.collectionType}:paired_or_unpaired`;
+    return { ...element, collectionType, elements: element.elements.map(toUnpaired) };
+  }
+  const { identifier, dataset } = element;
+  const elements = [{ identifier: 'unpaired', dataset }];
+  return { identifier, id: dataset.record.id, collectionType: 'paired_or_unpaired', elements };
 }

@@ -123,10 +123,11 @@ class ValueSerializer {
         const identifier = reference.isUnpaired ? 'unpaired' : reference.elementIdentifier;
         return dataset ? [this.file(dataset, [identifier ?? dataset.record.name])] : [];
       }
+      const level = reference.isUnpaired && parameter.type === 'data_collection' ? ['unpaired'] : [];
       const collection = resolveCollectionReference(reference, this.context);
       return collection
         ? getInputCollectionLeaves(collection.id, this.context).map(({ dataset, identifiers }) =>
-            this.file(dataset, identifiers),
+            this.file(dataset, [...identifiers, ...level]),
           )
         : [];
     });

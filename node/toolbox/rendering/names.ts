@@ -14,7 +14,7 @@ import {
   sanitizeDatasetName,
   type ToolParameterSanitizer,
 } from '../parameters/sanitizer.js';
-import { resolveCollectionReference, ToolParameterScope } from '../parameters/scope.js';
+import { resolveJobCollection, ToolParameterScope } from '../parameters/scope.js';
 import { getActiveCaseInputs } from '../parameters/state-map.js';
 import type {
   ExpandedJobParameters,
@@ -174,7 +174,7 @@ class Builder {
       case 'hidden_data':
         return this.data(parameter, stored);
       case 'data_collection':
-        return this.collection(parameter, stored);
+        return this.collection(stored);
       default:
         return this.options.purpose === 'filter'
           ? bare(parameter, stored, this.deps.context)
@@ -227,20 +227,14 @@ class Builder {
     );
   }
 
-  private collection({ collectionTypes = [] }: LoadedToolParameter, stored: JsonValue): PyValue {
+  private collection(stored: JsonValue): PyValue {
     const read = parseDataReferences(stored);
     const [reference] = 'references' in read ? read.references : [];
-    const collection = reference && resolveCollectionReference(reference, this.deps.context);
+    const collection = reference && resolveJobCollection(reference, this.deps.context);
     if (!collection) return this.options.purpose === 'filter' ? null : new CheetahOmittedCollectionInput();
     const { name, hid, collectionType: type, sheet } = collection;
     const info = { name, hid, type, sheet, identifier: reference?.elementIdentifier };
-    const given = collection.tree ?? collection.elements;
-    const lacksLevel = !collectionTypes.includes(type) && collectionTypes.includes(`${type}:paired_or_unpaired`);
-    return new TemplateInputCollection(
-      info,
-      this.elements(lacksLevel ? given.map(toUnpaired) : given, hid),
-      this.clean,
-    );
+    return new TemplateInputCollection(info, this.elements(collection.tree ?? collection.elements, hid), this.clean);
   }
 
   private elements(elements: readonly ToolInputCollectionElement[], hid: number): TemplateCollectionElement[] {
@@ -252,14 +246,6 @@ class Builder {
       return { identifier, value: new TemplateInputCollection(info, this.elements(element.elements, hid), this.clean) };
     });
   }
-}
-
-/** Puts each dataset into a `paired_or_unpaired` collection of its own, which a template of that input expects. */
-function toUnpaired(element: ToolInputCollectionElement): ToolInputCollectionElement {
-  if (!('dataset' in element)) return { ...element, elements: element.elements.map(toUnpaired) };
-  const { identifier, dataset } = element;
-  const elements = [{ identifier: 'unpaired', dataset }];
-  return { identifier, id: dataset.record.id, collectionType: 'paired_or_unpaired', elements };
 }
 
 /** Returns a parameter's raw value for output filters. It needs no sanitising, because no shell reads it. */

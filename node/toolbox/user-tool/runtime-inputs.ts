@@ -6,7 +6,7 @@ import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { getEffectiveExtension } from '../dataset-attributes.js';
 import type { LoadedToolParameter } from '../loaded.js';
 import { parseDataReferences } from '../parameters/data-reference.js';
-import { resolveCollectionReference } from '../parameters/scope.js';
+import { resolveJobCollection } from '../parameters/scope.js';
 import { transformToolStateValues } from '../parameters/state-map.js';
 import type {
   ExpandedJobParameters,
@@ -80,7 +80,7 @@ class ValueConverter {
   private collection(stored: JsonValue): JsonValue {
     const read = parseDataReferences(stored);
     const [reference] = 'references' in read ? read.references : [];
-    const found = reference && resolveCollectionReference(reference, this.options.context);
+    const found = reference && resolveJobCollection(reference, this.options.context);
     if (!found) return null;
     return this.collected(found.name, found.collectionType, found.tree ?? found.elements, found.tags ?? []);
   }

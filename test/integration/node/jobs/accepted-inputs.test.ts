@@ -51,9 +51,9 @@ it("a data manager job for another node's tables is paused", async () => {
   });
 });
 
-it('a dataset given as an unpaired collection is refused while older nodes could run the job', async () => {
+it.each(['hda', 'hdca'])('an unpaired %s is refused while older nodes could run the job', async (src) => {
   const fixture = await (await JobManagerFixture.create()).open();
-  const state = { reads: { src: 'hda', id: nextId(), is_unpaired: true } };
+  const state = { reads: { src, id: nextId(), is_unpaired: true } };
   await expect(fixture.jobs.submit(ANNA_ACCOUNT_ID, [{ ...buildShellSubmission(''), state }])).rejects.toMatchObject({
     code: 'release/needs-gate',
   });

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { computeInputsDigest } from '../../../../node/data/datasets/same-inputs.js';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import { createToolParameterDataLookup } from '../../../../node/jobs/submit/tool-context.js';
+import { hasUnpairedDataset } from '../../../../node/toolbox/parameters/data-reference.js';
 import type { Tool, Toolbox } from '../../../../node/toolbox/tool.js';
 import { createCollectionToolbox, removeCollectionTools } from '../../../fixtures/node/api/collection-tools.js';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
@@ -24,7 +25,8 @@ const wrappers = {
     <inputs><param name="reads" type="data_collection" collection_type="paired_or_unpaired" format="txt"/></inputs>
     <outputs><collection name="out" structured_like="reads" format="txt"/></outputs>`,
   samples: `<command>echo #for $one in $reads# $one.element_identifier:$one.has_single_item:$one.single_item.name #end for#</command>
-    <inputs><param name="reads" type="data_collection" collection_type="list:paired_or_unpaired"/></inputs>${OUT}`,
+    <inputs><param name="reads" type="data_collection" collection_type="list:paired_or_unpaired"/></inputs>
+    <outputs><collection name="out" structured_like="reads" format="txt"/></outputs>`,
   by_build: `<command>true</command><inputs><param name="reads" type="data" format="txt"/>
     <param name="index" type="select"><options>
       <filter type="add_value" value="hg19"/><filter type="data_meta" ref="reads" key="dbkey" column="0"/>
@@ -115,7 +117,10 @@ it('maps a paired_or_unpaired input over the single datasets of a list, in a req
 });
 
 it('gives a whole list to an input for a list of paired or unpaired samples', async () => {
-  const { jobs } = (await run('samples', { reads: list })).body;
+  const { jobs, output_collections: outputs } = (await run('samples', { reads: list })).body;
+  expect(outputs).toMatchObject([{ collection_type: 'list:paired_or_unpaired' }]);
+  const view = await api.core.log.view(ada.account);
+  expect(hasUnpairedDataset(view.get('job', jobs[0].id)?.params ?? null)).toBe(true);
   expect(await Promise.all(jobs.map(({ id }) => render(id)))).toEqual(['echo liver:True:liver.txt lung:True:lung.txt']);
 });
 
