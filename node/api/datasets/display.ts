@@ -15,7 +15,7 @@ import type { OpenedDatasetContent } from '../../data/datasets/dataset-reader.js
 import { coalesceChunks } from '../../formats/archives/coalesce.js';
 import { streamZipArchive } from '../../formats/archives/zip-writer.js';
 import { readBamAsText } from '../../formats/datatypes/bam-text.js';
-import { isCompositeDatatype } from '../../formats/datatypes/composite.js';
+import { isCompositeDatatype, isDirectoryDatatype } from '../../formats/datatypes/composite.js';
 import { getBaseExtension } from '../../formats/datatypes/datatypes.js';
 import { getPreviewKind, isBamDatatype } from '../../formats/datatypes/preview-kind.js';
 import { decodeFileStartAsText } from '../../formats/datatypes/text-encoding.js';
@@ -115,7 +115,8 @@ export async function sendDatasetContent(
   named?: string,
 ): Promise<unknown> {
   const query = parseRequestInput(displayQuery, request.query);
-  const file = named ?? query.filename;
+  // A leading slash stands for the dataset's own folder.
+  const file = named ?? query.filename?.replace(/^\/(?=.)/, '');
   const view = deps.datasets.held(await deps.histories.holderOf(request.caller, id), id);
   if ('history' in (request.params as object)) entityIdParam(request.params, 'history');
   const { staysAt, record } = deps.datasets.get(view, id);
@@ -138,12 +139,14 @@ export async function sendDatasetContent(
       return readBamChunk(open, query.offset, query.ck_size ?? BAM_CHUNK_LINES);
     return readChunk(open, query.offset, query.ck_size ?? CHUNK_BYTES_MAX);
   }
-  const isZip = !file && !query.raw && wantsZip(getBaseExtension(deps.datatypes, extension), query.to_ext);
+  const base = getBaseExtension(deps.datatypes, extension);
+  const isZip = !file && !query.raw && wantsZip(base, query.to_ext);
   const extra = isZip ? listExtraZipEntries(deps, view, id, '', signal) : [];
   if (extra.length > 0) {
     const name = sanitizePathSegment(record.name);
-    const path = `${name}_${extension}.${isCompositeDatatype(getBaseExtension(deps.datatypes, extension)) ? 'html' : extension}`;
-    const zip = streamZipArchive([{ path, size: open.size, open: () => open.stream() }, ...extra]);
+    const path = `${name}_${extension}.${isCompositeDatatype(base) ? 'html' : extension}`;
+    const hasPrimary = open.size > 0 || !isDirectoryDatatype(base);
+    const zip = streamZipArchive(hasPrimary ? [{ path, size: open.size, open: () => open.stream() }, ...extra] : extra);
     reply.type('application/zip').header('content-disposition', formatContentDisposition(`${name}.zip`));
     return reply.send(
       request.method === 'HEAD' ? undefined : Readable.from(coalesceChunks(zip), { objectMode: false }),

@@ -60,12 +60,18 @@ export function compositeFiles(extension: string): readonly CompositeDatatypeFil
 }
 
 /** Datatypes that only tools create, and whose data is also in the extra files. */
-const TOOL_MADE =
-  /^(b?lastdb|spalndb|anvio_|bowtie_|bwa_|neostore)|^(directory|(ome_)?zarr|trackhub|obfs|ludwig_model)$/;
+const TOOL_MADE = /^(b?lastdb|spalndb|anvio_|bowtie_|bwa_|neostore)|^(trackhub|obfs|ludwig_model)$/;
+
+const DIRECTORY = /^(directory|(ome_)?zarr|bwa_(mem2_)?index|egapx_local_cache|lexicmap_index|kmindex)$/;
+
+/** Whether a datatype is a folder, which consists of only its extra files. */
+export function isDirectoryDatatype(extension: string): boolean {
+  return DIRECTORY.test(extension);
+}
 
 /** Whether a datatype's primary file is useless without the extra files. */
 export function isCompositeDatatype(extension: string): boolean {
-  return KNOWN.has(extension) || TOOL_MADE.test(extension);
+  return KNOWN.has(extension) || TOOL_MADE.test(extension) || isDirectoryDatatype(extension);
 }
 
 /** Returns the base name that Galaxy gives a composite dataset's files if the user chooses none. */

@@ -1,4 +1,5 @@
 /** Tests further dataset and collection endpoints: copying, updating by id, validation and extra files. */
+import { Readable } from 'node:stream';
 import { afterEach, expect, it } from 'vitest';
 import { createDraftEntry } from '../../../../protocol/account/entries.js';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
@@ -108,8 +109,24 @@ it('serves an extra file by its path, with range support', async () => {
   expect((await ana.get(url)).headers['content-security-policy']).toMatch(/^sandbox/);
   expect(await ana.get(url, { range: 'bytes=7-8' })).toMatchObject({ status: 206, text: 'of' });
   expect((await bob.get(url)).status).toBe(403);
+  expect((await ana.get(`/api/datasets/${id}/display?filename=/images/a%20b.svg`)).text).toBe('<svg/> of it');
   for (const none of ['none.txt', '../../main', '']) {
     expect((await ana.get(`/api/datasets/${id}/extra_files/raw/${none}`)).status, none).toBe(404);
   }
   expect((await ana.get(`/api/datasets/${ids[0]}/extra_files/raw/images/a%20b.svg`)).status).toBe(404);
+});
+
+it.each(['kmindex', 'ome_zarr'])('downloads a %s directory as a zip archive of only its files', async (extension) => {
+  const { ana, core, history } = await withDatasets('a');
+  const put = async (role: 'primary' | 'extra', path: string) => {
+    const { blob, size } = await core.blobs.put(Readable.from([Buffer.from(path)]));
+    return { role, path, blob, size };
+  };
+  const files = [await put('primary', ''), await put('extra', 'part.bin')];
+  const content = { state: 'ok' as const, extension, files, size: 0, peek: '', blurb: '', info: '', metadata: {} };
+  const payload = { id: 'a'.repeat(16), history, hid: 9, uuid: 'u', createdAt: 1, name: 'index', extension, content };
+  await core.log.append(ana.account, () => [createDraftEntry('dataset.created', payload)]);
+  const { text } = await ana.get(`/api/datasets/${payload.id}/display?to_ext=${extension}`);
+  expect(text).toContain('part.bin');
+  expect(text).not.toContain('index_');
 });
