@@ -270,6 +270,8 @@ export interface ToolParameterDataLookup {
   markIncomplete?: ((cause: 'limit') => void) | undefined;
   /** The target history's visible collections, offered as choices in the form. */
   collections?(): ToolInputCollection[];
+  /** Its hidden collections, which only an input for collections offers. */
+  hiddenCollections?(): ToolInputCollection[];
   /** Looks up a collection element by the id that the client sends (`dce`). */
   element?(id: string): ToolInputCollectionElement | undefined;
   /** Returns the first lines of a text dataset, or all up to a limit, if its content is on this node. */

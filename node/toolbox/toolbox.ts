@@ -194,6 +194,13 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     return chooseDefaultVersion(catalogue.versions.get(getVersionlessToolId(newest)) ?? [newest], deps.programs);
   };
   const converterFor = createConverterFinder(deps.datatypes, isInstalled);
+  const listVersions = (tool: Tool) => {
+    const all = (catalogue.versions.get(getVersionlessToolId(tool)) ?? [tool]).toReversed();
+    return {
+      versions: all.map(({ version }) => version),
+      hidden_versions: all.filter(({ hidden }) => hidden).map(({ version }) => version),
+    };
+  };
   const conversions = (tool: Tool, job: ExpandedJobParameters, context: ToolParameterDataLookup) => {
     const rule = createInputRule({ datatypes: deps.datatypes, converterFor }, tool, job.state, context);
     return findRequiredConversions(loaded(tool).inputs, job, context, rule);
@@ -306,19 +313,17 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
       if (userCommand) await checkUserToolExpressionSyntax(isolate, userCommand);
     },
     form: (tool, context, inputs) => {
-      const versions = (catalogue.versions.get(getVersionlessToolId(tool)) ?? [tool]).map(({ version }) => version);
       const { datatypes } = deps;
-      const form = buildToolForm(
-        loaded(tool),
-        { datatypes, converterFor, context, versions: versions.reverse() },
-        inputs,
-      );
-      return addMissingSoftwareNotice(form, deps.programs?.lacks(tool));
+      const form = buildToolForm(loaded(tool), { datatypes, converterFor, context }, inputs);
+      return addMissingSoftwareNotice({ ...form, ...listVersions(tool) }, deps.programs?.lacks(tool));
     },
     definitions: (tool) => buildParameterDefinitions(loaded(tool).inputs),
     icon: readToolIcon,
     describe: (tool, shown) =>
-      addMissingSoftwareNotice(serializeToolForApi(loaded(tool), deps, shown), deps.programs?.lacks(tool)),
+      addMissingSoftwareNotice(
+        { ...serializeToolForApi(loaded(tool), deps, shown), ...listVersions(tool) },
+        deps.programs?.lacks(tool),
+      ),
   };
 }
 

@@ -42,6 +42,7 @@ import { serializeItemForCaller } from '../serializers/item-for-caller.js';
 import { buildJobParametersDisplay, serializeJobMetrics } from '../serializers/job.js';
 import { serializeLibraryAssociation } from '../serializers/library.js';
 import { serializeCollectionLazily } from '../serializers/long-collection.js';
+import { listUserToolOutputLabels } from '../serializers/output-labels.js';
 import { withToolReport } from '../serializers/tool-report.js';
 import { readRawDatasetRows } from './raw-data.js';
 
@@ -222,6 +223,7 @@ export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' |
       visible,
       job && (await histories.items.shownJob(request.caller, view, job)),
       deps.toolbox,
+      listUserToolOutputLabels(deps.toolbox, request.caller.account, view, job),
     );
   });
 

@@ -169,7 +169,8 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys | 'datasets' 
   app.get('/api/histories/most_recently_used', reads(), async (request, reply) => {
     const { view } = request.caller;
     const record = view && histories.mostRecent(view);
-    return view && record ? respond(reply, view, record) : null;
+    if (!view || !record) throw apiErrors('no-history');
+    return respond(reply, view, record);
   });
 
   app.post('/api/histories', async (request, reply) => {

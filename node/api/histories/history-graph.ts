@@ -13,7 +13,7 @@ type Schemas = components['schemas'];
 const NODES_MAX = 1000;
 
 const query = z.object({
-  limit: integerParam({ min: 1, max: 1_000_000_000 })
+  limit: integerParam({ min: 1, max: 2000 })
     .transform((limit) => Math.min(limit, NODES_MAX))
     .default(500),
   include_deleted: booleanParam.default(false),

@@ -103,6 +103,7 @@ export const apiErrors = defineErrors('api', {
     say: 'This job used {tool}, which {node} does not have. {where}.',
     mend: 'If another node has the tool, you can choose it as your preferred node. {advice}',
   },
+  'no-history': { kind: 'not-found', say: 'You have no history.', mend: 'Create one with POST /api/histories.' },
   'no-such': { kind: 'not-found', say: 'There is no {what} "{id}" on this node.', mend: '' },
   'no-endpoint': { kind: 'not-found', say: 'The endpoint {method} {path} does not exist on this node.', mend: '' },
   'no-impersonation': {
@@ -153,7 +154,7 @@ export function requireDeleted(what: string, item: { name: string; deleted: bool
 
 export interface GalaxyErrorResponse {
   status: number;
-  body: { err_msg: string; err_code: number; validation_errors?: unknown };
+  body: { err_msg: string; err_code: number; validation_errors?: string[] };
   /** Value of the `Retry-After` header, in seconds. */
   retryAfter?: number;
   /** Whether the error is a server fault, which is logged with its cause. */
@@ -217,7 +218,11 @@ export function toGalaxyErrorResponse(error: unknown): GalaxyErrorResponse {
     const internal = error.kind === 'internal' || error.kind === 'corrupt' || error.kind === 'doubtful';
     return {
       status,
-      body: { err_msg: error.kind === 'internal' ? INTERNAL : describeError(error), err_code: code },
+      body: {
+        err_msg: error.kind === 'internal' ? INTERNAL : describeError(error),
+        err_code: code,
+        ...listValidationErrors(error),
+      },
       ...(galaxy.retryAfter !== undefined ? { retryAfter: galaxy.retryAfter } : {}),
       internal,
     };
@@ -232,6 +237,14 @@ export function toGalaxyErrorResponse(error: unknown): GalaxyErrorResponse {
     );
   }
   return { status: 500, body: { err_msg: INTERNAL, err_code: 500001 }, internal: true };
+}
+
+/** Names the invalid parameter for programs. As in Galaxy, each entry is a JSON text. */
+function listValidationErrors({ code, data, message }: DomainError): { validation_errors?: string[] } {
+  if (code !== 'api/bad-parameter' && code !== 'api/missing-parameter') return {};
+  const type = code === 'api/missing-parameter' ? 'missing' : 'value_error';
+  const loc = String(data.parameter).slice(0, 200).split('.');
+  return { validation_errors: [JSON.stringify({ type, loc, msg: message })] };
 }
 
 /** Builds a Galaxy error body from a status and message chosen by another protocol, such as TUS or HTTP ranges. */

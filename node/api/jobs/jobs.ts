@@ -58,6 +58,7 @@ import {
   serializeJobWaitInfo,
   serializeReusedFrom,
 } from '../serializers/job.js';
+import { listUserToolOutputLabels } from '../serializers/output-labels.js';
 import { isVisitorPageRequest } from '../site/visitor-pages.js';
 import { serializeJobCredentialsContext } from '../users/tool-credentials.js';
 
@@ -259,7 +260,12 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
 
   app.get('/api/jobs/:id/parameters_display', reads(), async (request) => {
     const { view, record } = await facts(request);
-    return buildJobParametersDisplay(histories.items.visibleTo(request.caller, view), record, toolbox);
+    return buildJobParametersDisplay(
+      histories.items.visibleTo(request.caller, view),
+      record,
+      toolbox,
+      listUserToolOutputLabels(toolbox, request.caller.account, view, record),
+    );
   });
 
   app.get('/api/jobs/:id/destination_params', reads(), async (request) => {
@@ -358,7 +364,7 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
           ? chooseRerunHistory(view, record, histories.pickCurrent(view)?.id)
           : (await histories.current(view.account)).id;
     const history = view.get('history', id);
-    if (history) await preloadToolFormDataOptions(view, history, deps);
+    if (history) await preloadToolFormDataOptions(view, history, deps, tool);
     await toolbox.loadChoices?.(tool);
     const state = await buildRerunParams(owner, record, view, id);
     await deps.datasets.refreshMetadata(view, state);

@@ -208,6 +208,7 @@ export function buildJobParametersDisplay(
   view: Pick<AccountView, 'get'>,
   record: JobRecord | undefined,
   toolbox: Pick<Toolbox, 'tool'>,
+  outputLabels: ReadonlyMap<string, string>,
 ): ParametersDisplay {
   if (record === undefined) return { parameters: [], has_parameter_errors: false, outputs: {} };
   const tool = findToolForJob(toolbox, record);
@@ -220,10 +221,13 @@ export function buildJobParametersDisplay(
     parameters,
   );
   const outputs = Object.fromEntries([
-    ...Object.entries(record.outputs).map(([name, id]) => [name, [{ label: null, value: { id, src: 'hda' } }]]),
+    ...Object.entries(record.outputs).map(([name, id]) => [
+      name,
+      [{ label: outputLabels.get(name) ?? null, value: { id, src: 'hda' } }],
+    ]),
     ...Object.entries(record.outputCollections ?? {})
       .filter(([, id]) => view.get('collection', id)?.parent === undefined)
-      .map(([name, id]) => [name, [{ label: null, value: { id, src: 'hdca' } }]]),
+      .map(([name, id]) => [name, [{ label: outputLabels.get(name) ?? null, value: { id, src: 'hdca' } }]]),
   ]);
   return { parameters, has_parameter_errors: false, outputs };
 }

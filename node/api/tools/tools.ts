@@ -378,7 +378,7 @@ async function buildForm(
   const history = body.history_id ? histories.own(view, body.history_id) : histories.pickCurrent(view);
   const landing = body.landing_uuid && (await deps.landings.get(request.caller, 'tool', body.landing_uuid)).content;
   const inputs = landing ? landing.state : parseJsonField(body.inputs ?? {}, 'inputs');
-  if (history) await preloadToolFormDataOptions(view, history, deps);
+  if (history) await preloadToolFormDataOptions(view, history, deps, tool);
   await toolbox.loadChoices?.(tool);
   const state = parseRequestInput(inputsSchema, inputs);
   const lookUp = () => createToolParameterDataLookup(view, history?.id ?? '', deps, request.caller);

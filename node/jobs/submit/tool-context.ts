@@ -34,9 +34,11 @@ import { getEffectiveExtension } from '../../toolbox/dataset-attributes.js';
 import { isSampleSheetType, sampleSheetToListType } from '../../toolbox/parameters/collection-type.js';
 import type {
   DatasetLines,
+  Tool,
   ToolInputCollection,
   ToolInputCollectionElement,
   ToolInputDataset,
+  ToolParameter,
   ToolParameterDataLookup,
 } from '../../toolbox/tool.js';
 import { hasEmptyRecords } from './empty-records.js';
@@ -73,12 +75,14 @@ export async function preloadToolFormDataOptions(
       longPage(view: AccountView, history: string, query: HistoryContentsQuery): Promise<LazyHistoryContentsPage>;
     };
   },
+  tool?: Pick<Tool, 'inputs'>,
 ): Promise<void> {
+  const offersHidden = tool?.inputs.some(takesCollection);
   await deps.histories.catchUp(view, [history]);
   const slices = new EventLoopYielder('loading tool form options');
   await slices.each((await deps.datasets.longPage(view, history.id, CHOICES)).items, () => {});
   for (const record of iterateHistoryRecords(view, history.id, 'collection')) {
-    if (isOffered(record)) await preloadCollectionElements(view, record, slices);
+    if (isOffered(record) || (offersHidden && isHidden(record))) await preloadCollectionElements(view, record, slices);
   }
 }
 
@@ -91,6 +95,14 @@ function listChoiceQueries(search: string | undefined): HistoryContentsQuery[] {
 
 function isOffered({ deleted, visible }: CollectionRecord): boolean {
   return !deleted && visible !== false;
+}
+
+function isHidden({ deleted, visible, parent }: CollectionRecord): boolean {
+  return !deleted && visible === false && parent === undefined;
+}
+
+function takesCollection({ type, inputs = [], cases = [] }: ToolParameter): boolean {
+  return type === 'data_collection' || [...inputs, ...cases.flatMap((one) => one.inputs)].some(takesCollection);
 }
 
 export function createToolParameterDataLookup(
@@ -173,6 +185,15 @@ export function createToolParameterDataLookup(
     described.set(record, cached);
     return cached;
   };
+  const listCollections = (isWanted: (record: CollectionRecord) => boolean) => {
+    const offered = view
+      .items(historyId)
+      .collections.filter(isWanted)
+      .filter((record) => getPopulatedState(view, record).is === 'ok' && !hasClosedElement(record))
+      .sort((a, b) => getHistoryItemNumber(b) - getHistoryItemNumber(a));
+    if (offered.length > CHOICES_MAX) markIncomplete?.('limit');
+    return offered.slice(0, CHOICES_MAX).map(collectionOf);
+  };
   const read = new LruCache<string, DatasetLines>(DATASETS_WITH_LINES_MAX);
   const account = view.get('account', view.account);
   const readLines = (id: string, extent: keyof typeof LINES_BYTES_MAX, metadataFile?: string) => {
@@ -237,15 +258,8 @@ export function createToolParameterDataLookup(
         item.kind === 'dataset' && !item.isClosed ? describe(item.record) : [],
       );
     },
-    collections() {
-      const offered = view
-        .items(historyId)
-        .collections.filter(isOffered)
-        .filter((record) => getPopulatedState(view, record).is === 'ok' && !hasClosedElement(record))
-        .sort((a, b) => getHistoryItemNumber(b) - getHistoryItemNumber(a));
-      if (offered.length > CHOICES_MAX) markIncomplete?.('limit');
-      return offered.slice(0, CHOICES_MAX).map(collectionOf);
-    },
+    collections: () => listCollections(isOffered),
+    hiddenCollections: () => listCollections(isHidden),
     lines: (id, extent = 'start') => readLines(id, extent),
     metadataLines: (id, name) => readLines(id, 'all', name),
   };

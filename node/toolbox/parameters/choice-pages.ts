@@ -3,6 +3,7 @@ import { z } from 'zod';
 
 /** Maximum number of datasets or collections that one response offers for one parameter. */
 const PAGE_CHOICES_MAX = 500;
+const DEFAULT_PAGE_CHOICES = 50;
 
 const pageSchema = z.object({
   offset: z.number().int().min(0).default(0),
@@ -10,7 +11,7 @@ const pageSchema = z.object({
     .number()
     .int()
     .min(1)
-    .default(PAGE_CHOICES_MAX)
+    .default(DEFAULT_PAGE_CHOICES)
     .transform((limit) => Math.min(limit, PAGE_CHOICES_MAX)),
   search: z.string().trim().max(1024).nullish(),
 });
@@ -22,7 +23,8 @@ export type ChoicePage = z.output<typeof pageSchema>;
 export type ChoicePagesByPath = z.output<typeof choicePagesSchema>;
 export type ChoicePages = ChoicePagesByPath[string];
 
-export const FIRST_CHOICE_PAGE: ChoicePage = { offset: 0, limit: PAGE_CHOICES_MAX };
+export const FIRST_CHOICE_PAGE: ChoicePage = { offset: 0, limit: DEFAULT_PAGE_CHOICES };
+export const LARGEST_CHOICE_PAGE: ChoicePage = { offset: 0, limit: PAGE_CHOICES_MAX };
 
 /** Whether an item's name contains the search text, or its number equals it. */
 export function matchesChoiceSearch(
@@ -32,11 +34,17 @@ export function matchesChoiceSearch(
   return name.toLowerCase().includes(search.toLowerCase()) || String(hid) === search;
 }
 
-/** Reads a page from `choices`, and only one choice beyond it. `meta` is Galaxy's `options_meta`. */
-export function takeChoicePage<T>(choices: Iterable<T>, { offset, limit }: ChoicePage) {
+/**
+ * Reads a page from `choices`, and only one choice beyond it. `meta` is Galaxy's `options_meta`, whose estimate is the
+ * number of `candidates`, suitable or not.
+ */
+export function takeChoicePage<T>(choices: Iterable<T>, { offset, limit }: ChoicePage, candidates: number) {
   const read = Iterator.from(choices)
     .drop(offset)
     .take(limit + 1)
     .toArray();
-  return { choices: read.slice(0, limit), meta: { offset, limit, has_more: read.length > limit } };
+  return {
+    choices: read.slice(0, limit),
+    meta: { offset, limit, total_estimate: candidates, has_more: read.length > limit },
+  };
 }

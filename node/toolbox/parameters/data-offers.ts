@@ -5,7 +5,14 @@
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { LoadedToolParameter } from '../loaded.js';
 import type { ToolInputCollection, ToolInputDataset, ToolParameterDataLookup } from '../tool.js';
-import { type ChoicePages, FIRST_CHOICE_PAGE, matchesChoiceSearch, takeChoicePage } from './choice-pages.js';
+import {
+  type ChoicePages,
+  FIRST_CHOICE_PAGE,
+  LARGEST_CHOICE_PAGE,
+  matchesChoiceSearch,
+  takeChoicePage,
+} from './choice-pages.js';
+import { getAcceptedCollectionTypes } from './collection-type.js';
 import {
   type DatatypeMatchDeps,
   iterateCompatibleDatasets,
@@ -19,6 +26,10 @@ export interface DataOffer {
   datasets: JsonObject[];
   collections: JsonObject[];
   ids: ReadonlySet<unknown>;
+  /** Hidden collections are offered, but never selected for the user. */
+  hiddenIds: ReadonlySet<unknown>;
+  /** The history's datasets that a form can offer, on any page. */
+  listed: readonly ToolInputDataset[];
   /** Says for each source which page this is, and whether more follow. */
   meta: JsonObject;
 }
@@ -30,7 +41,12 @@ export class DataOfferFinder {
   private history: { datasets: ToolInputDataset[]; collections: readonly ToolInputCollection[] } | undefined;
   private readonly offers = new Map<DatatypeMatchDeps['converterFor'], Map<string, DataOffer>>();
 
-  constructor(private readonly context: ToolParameterDataLookup | undefined) {}
+  private hidden: readonly ToolInputCollection[] | undefined;
+
+  constructor(
+    private readonly context: ToolParameterDataLookup | undefined,
+    private readonly firstPage = FIRST_CHOICE_PAGE,
+  ) {}
 
   find(
     parameter: LoadedToolParameter,
@@ -53,19 +69,24 @@ export class DataOfferFinder {
     parameter: LoadedToolParameter,
     deps: DatatypeMatchDeps,
     source: DynamicOptionsContext,
-    { hda = FIRST_CHOICE_PAGE, hdca = FIRST_CHOICE_PAGE }: ChoicePages = {},
+    { hda = this.firstPage, hdca = this.firstPage }: ChoicePages = {},
   ): DataOffer {
     // List the history lazily, so that forms without data parameters do not read it.
     this.history ??= { datasets: this.listDatasets(), collections: this.context?.collections?.() ?? [] };
-    const candidates = hda.search ? this.listDatasets(hda.search) : this.history.datasets;
+    const takesDatasets = parameter.type !== 'data_collection';
+    const candidates = !takesDatasets ? [] : hda.search ? this.listDatasets(hda.search) : this.history.datasets;
     const datasets = takeChoicePage(
-      parameter.type === 'data_collection' ? [] : iterateCompatibleDatasets(parameter, candidates, deps, source),
+      iterateCompatibleDatasets(parameter, candidates, deps, source),
       hda,
+      candidates.length,
     );
-    const fitting = this.history.collections
+    const hidden = takesDatasets ? [] : this.listHidden(parameter);
+    const fitting = [...this.history.collections, ...hidden]
+      .sort((a, b) => b.hid - a.hid)
       .filter((one) => !hdca.search || matchesChoiceSearch(one, hdca.search))
       .filter(({ sheetType, sheet }) => !sheetType || !describeColumnMismatch(parameter.sheetColumns, sheet?.columns));
-    const compatible = takeChoicePage(listCompatibleCollections(parameter, fitting, deps), hdca);
+    const matches = listCompatibleCollections(parameter, fitting, deps);
+    const compatible = takeChoicePage(matches, hdca, matches.length);
     const collections = compatible.choices.map(({ collection, mapOver }) =>
       toCollectionFormOption(collection, mapOver),
     );
@@ -74,8 +95,20 @@ export class DataOfferFinder {
       datasets: datasets.choices,
       collections,
       ids: new Set([...datasets.choices, ...collections].map(({ id }) => id)),
+      hiddenIds: new Set(hidden.map(({ id }) => id)),
+      listed: this.history.datasets,
       meta: { hda: datasets.meta, hdca: compatible.meta },
     };
+  }
+
+  /** As in Galaxy, a hidden collection is offered only where it needs no mapping over. */
+  private listHidden({ collectionTypes }: LoadedToolParameter): ToolInputCollection[] {
+    this.hidden ??= this.context?.hiddenCollections?.() ?? [];
+    const accepted = getAcceptedCollectionTypes(collectionTypes);
+    return this.hidden.filter(
+      ({ collectionType, sheetType = collectionType }) =>
+        accepted.length === 0 || accepted.includes(collectionType) || accepted.includes(sheetType),
+    );
   }
 
   private listDatasets(search?: string): ToolInputDataset[] {
@@ -85,10 +118,13 @@ export class DataOfferFinder {
 
 const sharedFinders = new WeakMap<ToolParameterDataLookup, DataOfferFinder>();
 
-/** Returns a context whose forms all offer the history's items as the first form found them. Use it for one response. */
+/**
+ * Returns a context whose forms all offer the history's visible items as the first form found them, in the largest page.
+ * Use it for one response.
+ */
 export function withSharedDataOffers(context: ToolParameterDataLookup): ToolParameterDataLookup {
   const shared = { ...context };
-  sharedFinders.set(shared, new DataOfferFinder(context));
+  sharedFinders.set(shared, new DataOfferFinder({ ...context, hiddenCollections: () => [] }, LARGEST_CHOICE_PAGE));
   return shared;
 }
 
@@ -96,20 +132,30 @@ export function getDataOfferFinder(context: ToolParameterDataLookup | undefined)
   return (context && sharedFinders.get(context)) ?? new DataOfferFinder(context);
 }
 
-/** Groups a parameter's options by source. Selected items that are not offered, such as hidden ones, are added. */
+/**
+ * Groups a parameter's options by source. Selected datasets of another page are `pinned`. Other selected items that are
+ * not offered, such as hidden datasets, are added to the options.
+ */
 export function groupDataOptions(
-  { datasets, collections, ids }: DataOffer,
+  { datasets, collections, ids, listed }: DataOffer,
   selected: readonly JsonObject[],
-): JsonObject {
-  const kept = selected.filter(({ id, src }) => src === 'dce' || !ids.has(id));
+): { options: JsonObject; pinned: JsonObject } {
+  const absent = selected.filter(({ id, src }) => src === 'dce' || !ids.has(id));
+  const listedIds = new Set<unknown>(absent.length > 0 ? listed.map(({ record }) => record.id) : []);
+  const { pinned = [], kept = [] } = Object.groupBy(absent, ({ id, src }) =>
+    src === 'hda' && listedIds.has(id) ? 'pinned' : 'kept',
+  );
   const withKept = (src: string, offered: JsonObject[] = []) => {
     const added = kept.filter((one) => one.src === src).map((one) => ({ ...one, keep: true }));
     return added.length === 0 ? offered : [...offered, ...added];
   };
   return {
-    hda: withKept('hda', datasets),
-    hdca: withKept('hdca', collections),
-    dce: withKept('dce'),
-    ldda: withKept('ldda'),
+    options: {
+      hda: withKept('hda', datasets),
+      hdca: withKept('hdca', collections),
+      dce: withKept('dce'),
+      ldda: withKept('ldda'),
+    },
+    pinned: { hda: pinned.map((one) => ({ ...one, keep: true })), hdca: [], dce: [], ldda: [] },
   };
 }

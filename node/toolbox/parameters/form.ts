@@ -14,7 +14,6 @@ export function buildToolForm(
   tool: LoadedTool,
   deps: Pick<ToolFormParameterModelDeps, 'datatypes' | 'converterFor'> & {
     context: ToolParameterDataLookup;
-    versions: string[];
   },
   inputs: JsonObject,
 ): JsonObject {
@@ -33,7 +32,6 @@ export function buildToolForm(
     sharable_url: null,
     message: '',
     warnings: '',
-    versions: deps.versions,
     errors: models.errors,
     tool_errors: null,
     state_inputs: flattenFormState(parameters),

@@ -265,7 +265,8 @@ export class ToolFormParameterModelBuilder {
     const isCollection = parameter.type === 'data_collection';
     const { datatypes, converterFor = NO_CONVERTERS, context } = this.deps;
     const offer = this.offers.find(parameter, { datatypes, converterFor }, source, context?.choicePages?.[path]);
-    const { datasets, collections: offered } = offer;
+    const { datasets, collections, hiddenIds } = offer;
+    const offered = collections.filter(({ id }) => !hiddenIds.has(id));
     const [first] = isCollection ? [offered.find((one) => one.map_over_type === null) ?? offered[0]] : datasets;
     const values = this.chosen(parameter, submitted, path) ?? (parameter.optional || !first ? [] : [first]);
     const batch = batchKeys(submitted);
@@ -281,7 +282,7 @@ export class ToolFormParameterModelBuilder {
         edam: this.edam(formats),
         multiple: parameter.multiple ?? false,
         tag: parameter.attributes.tag ?? null,
-        options: groupDataOptions(offer, values),
+        ...groupDataOptions(offer, values),
         options_meta: offer.meta,
         min: parameter.min ?? null,
         max: parameter.max ?? null,

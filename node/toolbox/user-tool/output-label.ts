@@ -6,19 +6,23 @@ import type { ExpandedJobParameters, ToolParameterDataLookup } from '../tool.js'
 
 const REFERENCE = /\$\((?:runtime\.on_string|inputs((?:\.\w+)+))\)/g;
 
+export interface LabelledItemLookup extends Pick<ToolParameterDataLookup, 'dataset'> {
+  collection(id: string): { name: string } | undefined;
+}
+
 /** `inputNames` is the text for `$(runtime.on_string)`. A reference that names no text stays as it is written. */
 export function fillOutputLabel(
   label: string,
   job: ExpandedJobParameters,
-  context: ToolParameterDataLookup,
-  inputNames: string,
+  context: LabelledItemLookup,
+  inputNames?: string,
 ): string {
   return label.replace(REFERENCE, (written, path: string | undefined) =>
-    path === undefined ? inputNames : (readInput(path.slice(1).split('.'), job, context) ?? written),
+    path === undefined ? (inputNames ?? written) : (readInput(path.slice(1).split('.'), job, context) ?? written),
   );
 }
 
-function readInput(keys: string[], job: ExpandedJobParameters, context: ToolParameterDataLookup): string | undefined {
+function readInput(keys: string[], job: ExpandedJobParameters, context: LabelledItemLookup): string | undefined {
   const path = keys.slice(0, -1).join('|');
   let value: JsonValue | undefined = job.state;
   for (const [depth, key] of keys.entries()) {

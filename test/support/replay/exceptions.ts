@@ -66,6 +66,12 @@ const ONE_BEHAVIOUR = [
     note: 'A collection is populated once its elements are known.',
   },
   { request: /^PUT .*\/exports$/, changes: ['status 200 became 202'], note: 'The first request starts the export.' },
+  {
+    request: /^GET \/api\/histories\/most_recently_used$/,
+    callers: ['anonymous'],
+    changes: ['status 200 became 404'],
+    note: 'A caller without a history gets an error instead of null.',
+  },
   { request: /^GET \/api\/workflows\/menu$/, changes: ['.workflows is reordered'], note: 'The menu is sorted.' },
   { request: /^GET \/api\/pages(\?|$)/, changes: ['the body is reordered'], note: 'The oldest page comes first.' },
   {

@@ -600,7 +600,9 @@ describe('the tool form', () => {
       ['unspecified (?)', '?', expect.any(Boolean)],
       ['Phage lambda', 'lambda', expect.any(Boolean)],
     ]);
-    expect(findInput(form, 'samples').options).toMatchObject({ hdca: [{ id: list, name: 'a list', src: 'hdca' }] });
+    expect(findInput(form, 'samples').options).toMatchObject({
+      hdca: [{ id: hidden.body.id }, { id: list, name: 'a list', src: 'hdca' }],
+    });
     expect(findInput(form, 'group').options).toMatchObject([['treated', 'treated', expect.any(Boolean)]]);
     expect(form.errors).toEqual({});
   });

@@ -78,7 +78,11 @@ describe('the edit forms', () => {
     expect((await anonymous.put('/dataset/set_edit', body)).status).toBe(403);
     expect((await ana.get(`/dataset/get_edit?dataset_id=${UNKNOWN_ID}`)).status).toBe(404);
     expect((await ana.get('/dataset/get_edit?dataset_id=x')).body.err_code).toBe(400009);
-    expect((await ana.get('/dataset/get_edit')).body).toEqual({ err_msg: 'dataset_id is missing.', err_code: 400007 });
+    expect((await ana.get('/dataset/get_edit')).body).toEqual({
+      err_msg: 'dataset_id is missing.',
+      err_code: 400007,
+      validation_errors: ['{"type":"missing","loc":["dataset_id"],"msg":"dataset_id is missing."}'],
+    });
     const unknownOperation = await ana.put('/dataset/set_edit', { ...body, operation: 'shred' });
     expect([unknownOperation.status, unknownOperation.body.err_msg]).toEqual([
       400,

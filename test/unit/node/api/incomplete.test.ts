@@ -71,10 +71,10 @@ it('a missing library counts only for those who may see it', async () => {
   expect(await markOf(ben, '/api/libraries')).toBeUndefined();
 });
 
-it('a form is marked from its 501st choice on', async () => {
+it('a form is marked from its 51st choice on', async () => {
   const { history, copy } = await createDataset();
   const form = `/api/tools/cat1/build?history_id=${history}`;
-  await copy(499);
+  await copy(49);
   expect(await markOf(ada, form)).toBeUndefined();
   await copy(1);
   expect(await markOf(ada, form)).toBe('limit');
@@ -95,6 +95,15 @@ it('a form offers the choices beyond its first 500 by page, by name and by numbe
   expect(await choose({ offset: 500, limit: 500 })).toEqual([[2, 1], false]);
   expect(await choose({ search: ' LIVER' })).toEqual([[1], false]);
   expect(await choose({ search: '2' })).toEqual([[2], false]);
+});
+
+it('a form pins the selected dataset of another page', async () => {
+  const { history, record, copy } = await createDataset();
+  await copy(59);
+  const request = { history_id: history, inputs: { input1: { src: 'hda', id: record.id } } };
+  const [input] = JSON.parse((await ada.post('/api/tools/cat1/build', request)).text).inputs;
+  expect(input.options.hda).toHaveLength(50);
+  expect(input).toMatchObject({ pinned: { hda: [{ id: record.id }] }, options_meta: { hda: { total_estimate: 60 } } });
 });
 
 it('a library copy that a purge interrupts says how far it got', async () => {

@@ -75,10 +75,13 @@ it('fills in the references of a label, and evaluates nothing', async () => {
   const run = async (given: object) =>
     (await user.post('/api/tools', { tool_uuid, history_id, inputs: { text: given } })).body;
   const rest = ' n=7 [] $(inputs.text.path) $n';
-  expect(await run(text)).toMatchObject({
+  const single = await run(text);
+  expect(single).toMatchObject({
     outputs: [{ name: `reads.txt${rest}` }],
     output_collections: [{ name: 'dataset 1' }],
   });
+  const shown = await user.get(`/api/jobs/${single.jobs[0].id}/parameters_display`);
+  expect(shown.text).toContain(`"label":"reads.txt${rest}"`);
 
   const element_identifiers = ['liver', 'lung'].map((name) => ({ name, ...text }));
   const list = { history_id, name: 'organs', collection_type: 'list', element_identifiers };

@@ -210,3 +210,13 @@ it('rejects a mistyped row of a sample sheet without column definitions', async 
   expect((await create({ liver: [1] })).status).toBe(200);
   expect((await create({ liver: [1], lnug: [2] })).body).toMatchObject({ err_msg: expect.stringContaining('"lnug"') });
 });
+
+it('offers a hidden collection only to an input that takes it whole, and does not select it', async () => {
+  const history = (await ada.post('/api/histories', { name: 'hidden' })).body.id;
+  const copy = { source: 'hdca', type: 'dataset_collection', content: list.id };
+  const { id } = (await ada.post(`/api/histories/${history}/contents`, copy)).body;
+  await ada.put(`/api/dataset_collections/${id}`, { visible: false });
+  const build = async (tool: string) => (await ada.get(`/api/tools/${tool}/build?history_id=${history}`)).body;
+  expect(await build('samples')).toMatchObject({ inputs: [{ value: null, options: { hdca: [{ id }] } }] });
+  expect(await build('sample')).toMatchObject({ inputs: [{ options: { hdca: [] } }] });
+});

@@ -25,6 +25,17 @@ const wrapper = (version: string) => `<tool id="first" name="First lines" versio
     <output name="out" file="b.txt" lines_diff="2"><assert_contents><has_text text="x"/></assert_contents></output>
   </test></tests></tool>`;
 
+it("lists a tool's versions, and which of them are hidden", async () => {
+  writeFileSync(join(folder, 'old.xml'), wrapper('1.0').replace('<tool ', '<tool hidden="true" '));
+  writeFileSync(join(folder, 'new.xml'), wrapper('2.0'));
+  const { user } = await openToolApi(folder);
+  const ana = await user('ana');
+  expect((await ana.get('/api/tools/first')).body).toMatchObject({
+    versions: ['1.0', '2.0'],
+    hidden_versions: ['1.0'],
+  });
+});
+
 it('returns test cases with inputs, files and expected outputs, for all versions with tool_version=*', async () => {
   writeFileSync(join(folder, 'old.xml'), wrapper('1.0'));
   writeFileSync(join(folder, 'new.xml'), wrapper('2.0'));
