@@ -15,6 +15,7 @@ interface ApiDataset {
   visible: boolean;
   deleted: boolean;
   creating_job: string | null;
+  copied_from_history_dataset_association_id: string | null;
   sources: { source_uri: string }[];
 }
 
@@ -39,6 +40,7 @@ interface ApiInvocation {
   steps: {
     order_index: number;
     workflow_step_label: string | null;
+    workflow_step_uuid: string;
     subworkflow_invocation_id: string | null;
     jobs: { tool_id: string; state: string }[];
     outputs: Links;
@@ -84,10 +86,13 @@ export class DataReader {
       given ?? (await this.server.get<GaFile>(`workflows/${run.workflow_id}/download?style=ga&instance=true`));
     const byName = <T>(entries: [number | string, T][]) =>
       Object.fromEntries(entries.map(([index, value]) => [file.steps[index]?.annotation, value]));
+    // A node's download may number the steps of a subworkflow as Galaxy will, unlike its run.
+    const findIndex = (one: ApiInvocation['steps'][number]) =>
+      Object.entries(file.steps).find(([, { uuid }]) => uuid === one.workflow_step_uuid)?.[0] ?? one.order_index;
     const steps = await mapValues<ApiInvocation['steps'][number]>(
-      byName(run.steps.map((one) => [one.order_index, one])),
+      byName(run.steps.map((one) => [findIndex(one), one])),
       async (one) => {
-        const step = file.steps[one.order_index];
+        const step = file.steps[findIndex(one)];
         const inner = one.subworkflow_invocation_id;
         const outputs = Object.entries(await this.readLinks(one));
         return {
@@ -149,6 +154,14 @@ export class DataReader {
     return { type, columns: columns?.map((one) => `${one.name}: ${one.type}`), elements: read };
   }
 
+  /** A node's archive parts a copy from its original if either is deleted, so Galaxy does not find the copy's job. */
+  private async isPartedCopy({
+    deleted,
+    copied_from_history_dataset_association_id: from,
+  }: ApiDataset): Promise<boolean> {
+    return Boolean(from) && (deleted || (await this.server.get<ApiDataset>(`datasets/${from}`)).deleted);
+  }
+
   private readDataset(id: string): Promise<object> {
     return this.datasets.getOrInsertComputed(id, async () => {
       const found = await this.server.get<ApiDataset>(`datasets/${id}`);
@@ -158,7 +171,9 @@ export class DataReader {
       const content = { state, extension, bytes: bytes?.toString('latin1') };
       if (this.isContentOnly) return content;
       const job =
-        found.creating_job && (await this.server.get<{ tool_id: string; state: string }>(`jobs/${found.creating_job}`));
+        found.creating_job &&
+        !(await this.isPartedCopy(found)) &&
+        (await this.server.get<{ tool_id: string; state: string }>(`jobs/${found.creating_job}`));
       return {
         ...{ ...content, name, visible, deleted, build: build ?? '?', annotation: annotation || undefined },
         // Galaxy stores some tags twice.
