@@ -437,7 +437,7 @@ it('extracts a workflow from a history, with datasets as inputs and jobs as conn
   expect((await other.post('/api/workflows/extract', ids)).status).toBe(404);
   const extractInput = async (id: string) => {
     const { status, text } = await other.post('/api/workflows/extract', { workflow_name: 'x', hda_ids: [id] });
-    return [status, text.replace(id, 'ID')];
+    return [status, text.replaceAll(id, 'ID')];
   };
   const [, unknown] = await extractInput('f'.repeat(16));
   expect(await extractInput(one.outputs[0].id)).toEqual([400, unknown]);
