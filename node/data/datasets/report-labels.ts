@@ -16,15 +16,18 @@ export function resolveToolReport(markdown: string, job: ReportJob): string {
   return markdown.replace(BLOCK, (block) => block.replace(DIRECTIVE, resolveDirective));
 }
 
+/** Yields each complete directive of a report, with the text between its brackets. */
+export function* iterateReportDirectives(markdown: string): Generator<{ line: string; given: string }> {
+  for (const [block] of markdown.matchAll(BLOCK))
+    for (const [line, , , given = '', end] of block.matchAll(DIRECTIVE)) if (end) yield { line: line.trim(), given };
+}
+
 /** Returns the first argument, such as `output=plot`, that a resolved report still has because its label is unknown. */
 export function findUnresolvedLabel(resolved: string): string | undefined {
-  for (const [block] of resolved.matchAll(BLOCK)) {
-    for (const [, , , given = '', end] of block.matchAll(DIRECTIVE)) {
-      const [argument] = (end && !/_id\s*=/.test(given) && LABEL.exec(given)) || [];
-      if (argument !== undefined) return argument;
-    }
-  }
-  return undefined;
+  return iterateReportDirectives(resolved)
+    .filter(({ given }) => !/_id\s*=/.test(given))
+    .map(({ given }) => LABEL.exec(given)?.[0])
+    .find((argument) => argument !== undefined);
 }
 
 function resolveArguments(job: ReportJob, directive: string, given: string): string {

@@ -2,7 +2,9 @@
  * Builds an invocation's Markdown report from the workflow's template, or from Galaxy's default one. References to the
  * invocation and to labelled inputs, outputs and steps are replaced by the ids that the client needs. No I/O.
  */
+
 import type { InvocationInput } from '../../../protocol/account/records.js';
+import { iterateReportDirectives } from '../../data/datasets/report-labels.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { isInputStepType } from '../check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
@@ -121,8 +123,6 @@ function resolveChartData(invocation: ResolvedWorkflowInvocation, block: string)
 const NAMED = /\b(input|output|step)\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s,)]+))/;
 
 const REPORT_ERRORS_MAX = 20;
-/** Matches a directive on its own line. The closing bracket is not needed, so that no line is scanned twice. */
-const DIRECTIVE_LINE = /^[ \t]*\w+\(([^)\n]*).*/gm;
 
 /**
  * Lists the directives of a report that no run can resolve, because of an unknown label or a malformed id. A well-formed
@@ -142,12 +142,10 @@ export function listReportErrors({
     if (label === undefined || (kind === 'output' ? outputLabels : stepLabels).has(label)) return undefined;
     return `The workflow has no ${kind} with the label "${label.slice(0, 100)}".`;
   };
-  return report
-    .matchAll(/```galaxy[ \t]*\n([\s\S]*?)```/g)
-    .flatMap(([, text = '']) => text.matchAll(DIRECTIVE_LINE))
-    .flatMap(([line, given = '']) => {
+  return iterateReportDirectives(report)
+    .flatMap(({ line, given }) => {
       const error = describeProblem(given);
-      return error ? [{ error, line: line.trim().slice(0, 500) }] : [];
+      return error ? [{ error, line: line.slice(0, 500) }] : [];
     })
     .take(REPORT_ERRORS_MAX)
     .toArray();
