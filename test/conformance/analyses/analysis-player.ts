@@ -3,6 +3,7 @@ import { GalaxyApiRequestError } from '../../../bin/node-commands/api-client.js'
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { eventually } from '../../support/stand-alone.js';
 import type { BrowserSession } from './browser-session.js';
+import { BUNDLED_OUTPUT } from './bundled-tools.js';
 import { type ApiItem, type HistoryItem, HistoryReader, type HistoryView, toHistoryItem } from './history-view.js';
 import { buildChainWorkflow, buildUploadTarget, type FormField, readFormValues } from './request-bodies.js';
 import type { AnalysisStep, CollectedElement, DataChoice, ItemReference, ToolInputs } from './steps.js';
@@ -207,7 +208,7 @@ export class AnalysisPlayer {
       if (step.order_index === 0) continue;
       const src = Object.keys(step.output_collections).length > 0 ? 'hdca' : 'hda';
       for (const [name, output] of Object.entries(src === 'hda' ? step.outputs : step.output_collections))
-        made[`${name}${step.order_index}`] = { id: output.id, src };
+        made[`${name.replace(BUNDLED_OUTPUT, 'out')}${step.order_index}`] = { id: output.id, src };
     }
     return made;
   }

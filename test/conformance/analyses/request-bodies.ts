@@ -1,5 +1,6 @@
 /** Builds the larger requests of an analysis. Pure. */
-import type { UploadedElement, WorkflowLink } from './steps.js';
+import { BUNDLED_OUTPUT } from './bundled-tools.js';
+import type { ToolInputs, UploadedElement, WorkflowLink } from './steps.js';
 
 export interface FormField {
   name: string;
@@ -49,16 +50,16 @@ export function buildChainWorkflow(type: string | undefined, links: readonly Wor
     tool_state: JSON.stringify({ collection_type: type }),
     input_connections: {},
   };
-  const tools = links.map(({ tool, actions }, index) => ({
+  const outputs = ['output', ...links.map(({ reads }) => (reads ? BUNDLED_OUTPUT : 'out'))];
+  const tools = links.map(({ tool, actions, reads = ['input'], settings = {} }, index) => ({
     type: 'tool',
     tool_id: tool,
-    tool_version: '1.0',
-    tool_state: JSON.stringify(tool === 'check' ? { lenient: true } : {}),
-    input_connections: { input: { id: index, output_name: index === 0 ? 'output' : 'out' } },
+    tool_state: JSON.stringify(tool === 'check' ? { lenient: true } : toToolState(reads, settings)),
+    input_connections: Object.fromEntries(reads.map((name) => [name, { id: index, output_name: outputs[index] }])),
     post_job_actions: Object.fromEntries(
       actions.map((one) => [
-        `${one.type}out`,
-        { action_type: one.type, output_name: 'out', action_arguments: one.arguments },
+        `${one.type}${outputs[index + 1]}`,
+        { action_type: one.type, output_name: outputs[index + 1], action_arguments: one.arguments },
       ]),
     ),
   }));
@@ -70,4 +71,16 @@ export function buildChainWorkflow(type: string | undefined, links: readonly Wor
     annotation: '',
     steps: Object.fromEntries(steps),
   };
+}
+
+/** Nests the form's values of a tool whose repeats have one block. */
+function toToolState(reads: readonly string[], settings: ToolInputs): object {
+  const state: Record<string, unknown> = {};
+  const connected = reads.map((name) => [name, { __class__: 'ConnectedValue' }] as const);
+  for (const [key, value] of [...connected, ...Object.entries(settings)]) {
+    const [name = '', inner] = key.split('_0|');
+    const [block] = (state[name] ?? []) as object[];
+    state[name] = inner === undefined ? value : [{ ...block, [inner]: value }];
+  }
+  return state;
 }

@@ -1,12 +1,22 @@
 /** Chooses the next steps of a random analysis, from the items that its history has. Has no side effects but its draws. */
 import type { SimRandom } from '../../sim/random.js';
+import { countColumns, drawBundledRun } from './bundled-tools.js';
 import { type CollectionView, type DatasetView, type ItemView, listLeaves } from './history-view.js';
-import type { AnalysisAction, ItemReference, ToolInputs, UploadedElement, WorkflowLink } from './steps.js';
+import {
+  type AnalysisAction,
+  type ItemReference,
+  listNamedItems,
+  type ToolInputs,
+  type UploadedElement,
+  type WorkflowLink,
+} from './steps.js';
 
 const SAMPLES = ['liver', 'heart 2', 'Lung', 'lung.b', '10', '9'];
 const TAGS = ['name:control', 'name:treated', 'name:day1', 'group:a', 'group:b', 'plain'];
 const BUILDS = ['hg19', 'mm10'];
 const DATATYPES = ['txt', 'tabular'];
+/** How often an upload is a table, which the bundled tools need. */
+const TABLE_SHARE = 0.85;
 const TYPES = ['list', 'list', 'list:paired', 'list:list', 'paired'];
 /** Keeps a mapped step from starting more jobs than a small server ends in some seconds. */
 const DATASETS_MAX = 8;
@@ -34,13 +44,14 @@ export class StepChooser {
       [3, () => this.upload()],
       [4, () => this.edit()],
       [2, () => this.collect()],
-      [8, () => this.runTool()],
+      [6, () => this.runTool()],
+      [8, () => this.runBundledTool()],
       [6, () => this.operate()],
       [3, () => this.rerun()],
       [6, () => this.repair()],
       [1, () => ({ action: 'copy', target: this.anyItem(), copiesElements: this.random.is(0.5) })],
       [1, () => ({ action: 'delete', target: this.anyItem(), isRecursive: this.random.is(0.3) })],
-      [2, () => this.runWorkflow()],
+      [3, () => this.runWorkflow()],
       [2, () => this.extract()],
       [1, () => ({ action: this.pick(['copy-history', 'export-import'] as const) })],
     ];
@@ -97,9 +108,11 @@ export class StepChooser {
 
   private buildFile(name: string): UploadedElement {
     const word = this.random.is(0.15) ? 'bad' : 'good';
-    const text = `${name}\t${this.random.int(100, 999)}\n${word}\t${this.nextId}\n`;
+    const genes = Array.from({ length: 3 }, () => `gene${this.random.int(1, 4)}\t${this.random.int(1, 20)}\n`);
+    const text = `${name}\t${this.random.int(100, 999)}\n${word}\t${this.nextId}\n${genes.join('')}`;
     const build = this.random.is(0.3) && { dbkey: this.pick(BUILDS) };
-    return { name, text, ext: this.pick(DATATYPES), tags: this.drawTags(), ...build };
+    const ext = this.random.is(TABLE_SHARE) ? 'tabular' : 'txt';
+    return { name, text, ext, tags: this.drawTags(), ...build };
   }
 
   private upload(): AnalysisAction {
@@ -157,6 +170,27 @@ export class StepChooser {
     ];
     const [tool, choose] = this.pick(choices);
     return { action: 'tool', tool, inputs: choose() };
+  }
+
+  /** Picks a table or a collection of them. Later items are likelier, so that chains grow. */
+  private tables() {
+    const fitting = this.listItems().flatMap((one) => {
+      const leaves = listLeaves(one);
+      const columns = countColumns(leaves.map(({ download }) => download?.text ?? ''));
+      const fits = leaves.length <= DATASETS_MAX && leaves.every(({ datatype }) => datatype === 'tabular');
+      const each = 'type' in one && { each: 'dataset' as const };
+      return fits && leaves.length > 0 && columns > 0 ? { ...one, columns, choice: { ...one.at, ...each } } : [];
+    });
+    return this.pick([...fitting, ...fitting.slice(-2), ...fitting.slice(-1)]);
+  }
+
+  private runBundledTool(): AnalysisAction {
+    const [first, other] = [this.tables(), this.tables()];
+    // Two different collections rarely match.
+    const second = 'type' in first && 'type' in other ? first : other;
+    const { tool, reads, settings } = drawBundledRun(this.random, Math.min(first.columns, second.columns));
+    const data = reads.map((name, index) => [name, (index === 0 ? first : second).choice]);
+    return { action: 'tool', tool, inputs: { ...Object.fromEntries(data), ...settings } };
   }
 
   private operate(): AnalysisAction[] {
@@ -245,6 +279,11 @@ export class StepChooser {
         { type: 'ChangeDatatypeAction', arguments: { newtype: this.pick(DATATYPES) } },
         { type: 'HideDatasetAction', arguments: {} },
       ].filter(() => this.random.is(0.3)) as WorkflowLink['actions'];
+    if (this.random.is(0.5)) {
+      const { at, columns } = this.tables();
+      const links = [drawBundledRun(this.random, columns), { tool: 'stamp' }];
+      return { action: 'workflow', input: at, links: links.map((link) => ({ ...link, actions: drawActions() })) };
+    }
     const input = this.random.is(0.7) ? this.collection() : undefined;
     // A workflow would wait for ever for a paused input.
     if (input && listLeaves(input).some(({ state }) => state !== 'ok')) throw new NoChoiceError();
@@ -256,11 +295,15 @@ export class StepChooser {
   private extract(): AnalysisAction {
     const { at } = this.pick(this.listResults().filter(({ state }) => state === 'ok'));
     const step = this.history.find(({ id }) => at.item.startsWith(`${id}.`));
-    const given = step?.action === 'tool' && step.tool !== 'couple' ? step.inputs.input : undefined;
+    const given =
+      step?.action === 'tool' && listNamedItems(step).length === 1 ? Object.values(step.inputs)[0] : undefined;
     if (typeof given !== 'object' || !('item' in given)) throw new NoChoiceError();
     const source = this.pick(this.listItems().filter((one) => one.at.item === given.item));
     const input = 'type' in source ? this.collection(new RegExp(`^${source.type}$`)) : undefined;
     if (input && listLeaves(input).some(({ state }) => state !== 'ok')) throw new NoChoiceError();
+    // A bundled tool's settings name columns, which another input may lack.
+    if (step?.action === 'tool' && Object.keys(step.inputs).length > 1 && step.tool !== 'check')
+      return { action: 'extract', source: source.at, target: at, input: source.at };
     return { action: 'extract', source: source.at, target: at, input: input?.at ?? this.dataset() };
   }
 }

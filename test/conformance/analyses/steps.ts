@@ -28,6 +28,9 @@ export type CollectedElement = { name: string } & ({ from: ItemReference } | { e
 /** A tool in a workflow, which reads the output of the one before. */
 export interface WorkflowLink {
   tool: string;
+  /** Only for a bundled tool: its data inputs, and its other values. */
+  reads?: string[];
+  settings?: ToolInputs;
   actions: { type: string; arguments: Record<string, string> }[];
 }
 
