@@ -20,7 +20,7 @@ type Outputs = { id: string; output_name: string }[];
 const ACTIVE_STATES = new Set(['new', 'upload', 'waiting', 'queued', 'running', 'ready', 'setting_metadata']);
 /** Galaxy spends more on frequent polls than on the jobs. */
 const POLL_MS = 200;
-const SETTLE_MS = 60_000;
+const SETTLE_MS = 180_000;
 
 /** A step names an item that this history lacks, as happens while an analysis is shrunk. */
 export class MissingItemError extends Error {}
@@ -50,8 +50,7 @@ export class AnalysisPlayer {
       if (!(error instanceof GalaxyApiRequestError)) throw error;
       rejection = error.message;
     }
-    await this.settle();
-    return { ...(await this.reader.read(this.history, this.items)), ...(rejection && { rejection }) };
+    return { ...(await this.reader.read(await this.settle(), this.items)), ...(rejection && { rejection }) };
   }
 
   private get contents(): string {
@@ -88,8 +87,7 @@ export class AnalysisPlayer {
   private async upload({ file, type }: Step<'upload'>): Promise<MadeItems> {
     const request = { history_id: this.history, targets: [buildUploadTarget(file, type)] };
     await this.session.post('/api/tools/fetch', request);
-    await this.settle();
-    const made = (await this.reader.listContents(this.history)).findLast(({ visible }) => visible);
+    const made = (await this.settle()).findLast(({ visible }) => visible);
     return made ? { out: toHistoryItem(made) } : {};
   }
 
@@ -277,17 +275,18 @@ export class AnalysisPlayer {
     return { id: current.id, src: 'hda' };
   }
 
-  private async settle(): Promise<void> {
-    const isBusy = async (path: string, ignored = '') =>
-      (await this.session.get<{ state: string }[]>(path)).some(
-        ({ state }) => state !== ignored && ACTIVE_STATES.has(state),
-      );
-    const isSettled = async () => {
+  /** Waits until all jobs have ended or paused, and returns the history's items. */
+  private settle(): Promise<ApiItem[]> {
+    const listIfSettled = async () => {
       await sleep(systemClock, POLL_MS);
-      if (await isBusy(`/api/jobs?history_id=${this.history}`)) return false;
+      const jobs = await this.session.get<{ state: string }[]>(`/api/jobs?history_id=${this.history}`);
+      if (jobs.some(({ state }) => ACTIVE_STATES.has(state))) return false;
+      const contents = await this.reader.listContents(this.history);
       // Galaxy leaves some outputs of a failed job new for ever.
-      return !(await isBusy(`${this.contents}?v=dev&q=deleted&qv=false`, 'new'));
+      return (
+        !contents.some(({ state, deleted }) => !deleted && state !== 'new' && ACTIVE_STATES.has(state)) && contents
+      );
     };
-    await eventually('all jobs have ended or paused', isSettled, SETTLE_MS);
+    return eventually('all jobs have ended or paused', listIfSettled, SETTLE_MS);
   }
 }

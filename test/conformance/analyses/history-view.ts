@@ -80,8 +80,7 @@ export class HistoryReader {
     return this.session.get(`/api/dataset_collections/${id}?instance_type=history`);
   }
 
-  async read(history: string, named: ReadonlyMap<string, HistoryItem>): Promise<HistoryView> {
-    const contents = await this.listContents(history);
+  async read(contents: readonly ApiItem[], named: ReadonlyMap<string, HistoryItem>): Promise<HistoryView> {
     const getKey = ({ src, id }: HistoryItem) => `${src} ${id}`;
     const listed = new Map(contents.map((one) => [getKey(toHistoryItem(one)), one]));
     const items: HistoryView['items'] = {};
