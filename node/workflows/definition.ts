@@ -22,6 +22,14 @@ export interface WorkflowDefinition {
 export type WorkflowStepType =
   'data_input' | 'data_collection_input' | 'parameter_input' | 'tool' | 'subworkflow' | 'pause' | 'pick_value';
 
+export const BUILT_IN_STEP_TITLES: Record<Exclude<WorkflowStepType, 'tool' | 'subworkflow'>, string> = {
+  data_input: 'Input dataset',
+  data_collection_input: 'Input dataset collection',
+  parameter_input: 'Input parameter',
+  pause: 'Pause for dataset review',
+  pick_value: 'Pick Value',
+};
+
 export interface WorkflowStep {
   type: WorkflowStepType;
   uuid: string;

@@ -16,6 +16,7 @@ import {
   type WorkflowStep,
 } from './definition.js';
 import { FORMAT2_OUTPUT_ACTIONS } from './format2-actions.js';
+import { getUnlabelledInputKey, writePortName } from './format2-ports.js';
 import { serializePostJobActions } from './ga.js';
 import { reorderWorkflow } from './order.js';
 
@@ -64,7 +65,8 @@ function writeWorkflow({
   steps,
 }: WorkflowDefinition): JsonObject {
   const names = steps.map(
-    ({ type, label }, index) => label || `_unlabeled_${isInputStepType(type) ? 'input' : 'step'}_${index}`,
+    ({ type, label }, index) =>
+      label || (isInputStepType(type) ? getUnlabelledInputKey(index) : `_unlabeled_step_${index}`),
   );
   const { version: _version, ...others } = rest;
   const outputs = steps.flatMap((step, index) =>
@@ -177,7 +179,7 @@ function writeStep(step: WorkflowStep, steps: readonly WorkflowStep[], names: re
       [...inputs].map((input): [string, JsonObject] => {
         const all = sources[input];
         return [
-          input,
+          writePortName(step, input),
           { ...(all ? { source: all.length === 1 ? (all[0] as string) : all } : {}), ...defaults?.[input] },
         ];
       }),

@@ -14,6 +14,7 @@ import { ORDER_ONLY_CONNECTION } from './definition.js';
 import { workflowErrors } from './errors.js';
 import { FORMAT2_OUTPUT_ACTIONS } from './format2-actions.js';
 import { convertFormat2Input, isFormat2InputStepType } from './format2-inputs.js';
+import { readPortNames } from './format2-ports.js';
 import { parseStepToolState, SUBWORKFLOW_DEPTH_MAX } from './ga.js';
 import { setStepValueAtPath } from './step-defaults.js';
 import { isSubworkflowUrl } from './subworkflow-links.js';
@@ -60,7 +61,7 @@ export function convertFormat2ToGa(
   return workflow(main, { named, budget }, 0);
 }
 
-function workflow(given: Fields, graph: Graph, depth: number): object {
+function workflow(given: Fields, graph: Graph, depth: number): Fields & { steps: Fields[] } {
   const {
     class: _class,
     id: _id,
@@ -271,7 +272,15 @@ function step(
     const reason = `has the unknown class "${scalarText(inner.class).slice(0, 100)}" under "run"`;
     throw workflowErrors('bad-step', { step: subject, reason });
   }
-  return { ...common, type: 'subworkflow', subworkflow: workflow(inner, graph, depth + 1) };
+  const subworkflow = workflow(inner, graph, depth + 1);
+  const keys = toEntries(inner.inputs, 'type').map(({ key }) => key);
+  return {
+    ...common,
+    type: 'subworkflow',
+    subworkflow,
+    input_connections: readPortNames(common.input_connections, keys, subworkflow.steps),
+    ...(common.in && { in: readPortNames(common.in, keys, subworkflow.steps) }),
+  };
 }
 
 interface Source {

@@ -14,7 +14,7 @@ import { createParameterFinder } from '../toolbox/parameters/finder.js';
 import type { Tool, Toolbox, ToolParameterDataLookup } from '../toolbox/tool.js';
 import { parseShedToolId, shortToolId } from '../toolbox/tool-address.js';
 import { isInputStepType } from './check.js';
-import { ABSENT_TOOL_UUID, type WorkflowDefinition, type WorkflowStep, type WorkflowStepType } from './definition.js';
+import { ABSENT_TOOL_UUID, BUILT_IN_STEP_TITLES, type WorkflowDefinition, type WorkflowStep } from './definition.js';
 import { inferStepOutputTypes } from './editing/output-types.js';
 import { buildInputStepForm, buildPickStepForm } from './input-form.js';
 import { getPickState, sortPickInputs } from './pick-value.js';
@@ -77,21 +77,13 @@ export type SubworkflowInput = Omit<WorkflowEditorStepInput, 'collection_types'>
 /** Replaces the id of an embedded tool in messages about missing tools. */
 export const UNNAMED_EMBEDDED_TOOL = 'an embedded tool that an administrator must import';
 
-const NAMES: Record<Exclude<WorkflowStepType, 'tool' | 'subworkflow'>, string> = {
-  data_input: 'Input dataset',
-  data_collection_input: 'Input dataset collection',
-  parameter_input: 'Input parameter',
-  pause: 'Pause for dataset review',
-  pick_value: 'Pick Value',
-};
-
 /** Returns the display name for a step that has no label. */
 export function getDefaultStepTitle(
   { type, tool, subworkflow }: Pick<WorkflowStep, 'type' | 'tool' | 'subworkflow'>,
   deps: Pick<WorkflowEditorStepModelDeps, 'toolbox' | 'ownTool'>,
 ): string {
   if (type === 'subworkflow') return subworkflow?.name ?? '';
-  return type === 'tool' ? (resolveStepTool({ tool }, deps).tool?.name ?? tool?.id ?? '') : NAMES[type];
+  return type === 'tool' ? (resolveStepTool({ tool }, deps).tool?.name ?? tool?.id ?? '') : BUILT_IN_STEP_TITLES[type];
 }
 
 /** The fields of a workflow step that are needed to build its editor model. */
@@ -140,7 +132,7 @@ export function buildEditorStepModel(
     const nested = outline ?? (runAtOnce(generateStepOutlines([step], deps))[0] as WorkflowStepOutline);
     return { ...nested, state, form: { title: nested.name, inputs: [] } };
   }
-  const name = NAMES[type];
+  const name = BUILT_IN_STEP_TITLES[type];
   if (type === 'pick_value') return { ...plain, name, ...pickModel(step) };
   if (type === 'pause') {
     const input: WorkflowEditorStepInput = {

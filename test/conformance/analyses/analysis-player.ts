@@ -194,6 +194,7 @@ export class AnalysisPlayer {
       history_id: this.history,
       inputs: { 0: input },
       inputs_by: 'step_index',
+      allow_tool_state_corrections: true,
     });
     const getInvocation = async () => {
       const found = await this.session.get<{ state: string; steps: InvocationStep[] }>(

@@ -134,7 +134,9 @@ export class PythonServers {
     args: string[],
     variables: Record<string, string>,
   ): Promise<Server> {
-    const child = this.start('gunicorn', [...args, '--bind', listen, '--timeout', '600'], folder, variables);
+    // By default, an idle connection is closed after two seconds, which can be just as the client reuses it.
+    const limits = ['--timeout', '600', '--keep-alive', '600'];
+    const child = this.start('gunicorn', [...args, '--bind', listen, ...limits], folder, variables);
     const master = new Server(name, `http://${listen}`, MASTER_KEY);
     await waitFor(`${name} responds`, () => {
       if (child.exitCode === null && child.signalCode === null) return master.get('version').catch(() => false);

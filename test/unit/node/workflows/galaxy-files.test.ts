@@ -217,3 +217,27 @@ it('exports the value that a step uses when a run omits the optional parameter t
   const { steps } = prepareWorkflowForExport(workflow, deps as unknown as WorkflowExportDeps);
   expect(steps[2]?.state).toEqual({ lines: 5, width: connected, depth: connected });
 });
+
+it("connects a subworkflow's unlabelled data input by the key that Galaxy makes its label", () => {
+  const file = { class: 'File', location: 'base64://YQo=' };
+  const from = { id: 0, output_name: 'output' };
+  const parameter = { type: 'parameter_input', tool_state: { parameter_type: 'text' } };
+  const workflow = readWorkflow({
+    steps: [
+      { type: 'data_input', label: 'reads' },
+      {
+        type: 'subworkflow',
+        subworkflow: { steps: [{ type: 'data_input' }, { type: 'data_collection_input' }, parameter] },
+        input_connections: { '0:Input dataset': from, '2:Input parameter': from },
+        in: { '1:Input dataset collection': { default: file } },
+      },
+    ],
+  });
+  expect(parse(toFormat2Yaml(workflow)).steps._unlabeled_step_1.in).toEqual({
+    _unlabeled_input_0: { source: 'reads' },
+    _unlabeled_input_1: { default: file },
+    '2:Input parameter': { source: 'reads' },
+  });
+  const { connections, rest } = readWorkflow(toFormat2Yaml(workflow)).steps[1] ?? {};
+  expect([connections, rest?.in]).toEqual([workflow.steps[1]?.connections, workflow.steps[1]?.rest.in]);
+});
