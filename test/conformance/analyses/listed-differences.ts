@@ -1,6 +1,6 @@
 /** Recognises the differences from Galaxy that stay. Each has a row in docs/reference/collections.md. Pure. */
 import { type Difference, isSameNameWithInputs, isSameText } from './differences.js';
-import { type HistoryView, type ItemView, listLeaves } from './history-view.js';
+import { type DatasetView, type HistoryView, type ItemView, listLeaves } from './history-view.js';
 import { type AnalysisStep, type DataChoice, listNamedItems, listSourceSteps } from './steps.js';
 
 export interface DifferenceInContext extends Difference {
@@ -111,6 +111,18 @@ export const LISTED_DIFFERENCES: Record<string, (difference: DifferenceInContext
       !inputs.some((input) => !isPassedOn(input, tag) && hasAllMade(input));
     const lacking = (one.galaxy as string[]).filter((tag) => !(one.node as string[]).includes(tag));
     return !lacking.some(isDue) && hasOnlySharedTags(one, one.galaxy as string[]);
+  },
+
+  'compared-once': ({ field, step, steps, before, galaxy, node }) => {
+    const run = findRepeatedStep(step, steps) ?? step;
+    const tool = run.action === 'workflow' ? run.links[0]?.tool : getTool(run);
+    if (tool !== 'comp1' || !field.endsWith('bytes')) return false;
+    const [theirs, ours] = [galaxy, node].map((text) => String(text).split('\n')) as [string[], string[]];
+    const count = (lines: string[], line: string) => lines.filter((one) => one === line).length;
+    const hasTheirRows = ({ download }: DatasetView) =>
+      ours.every((line) => count(ours, line) === count(download?.text.split('\n') ?? [], line));
+    const inputs = Object.values(before.items).flatMap((one) => listLeaves(one));
+    return isSameText([...new Set(theirs)], [...new Set(ours)]) && inputs.some(hasTheirRows);
   },
 
   'extraction-error': ({ field, step, galaxy, node }) =>

@@ -1,4 +1,4 @@
-/** Replays short analyses in which a node once differed from Galaxy 24.2. The expected items were read from Galaxy. */
+/** Replays short analyses in which a node once differed from Galaxy. The expected items are those of Galaxy 26.1. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
