@@ -7,7 +7,7 @@ import {
 } from '../../../../protocol/trust/wrapped-password.js';
 
 const PASSWORD = 'pässword 1';
-/** Written by `hash_password` of Galaxy 24.2, the second with other constants, and by `hashlib.sha1`. */
+/** Hashes that `check_password` of Galaxy 26.1 accepts: with its default constants, with others, and plain SHA-1. */
 const COLUMNS = [
   'PBKDF2$sha256$100000$s5dRIxqEnbFxQzus$tgITLon9dWgcK6g9rPeZ64C9dUInrfrM',
   'PBKDF2$sha512$10$Jg+OzPdpBeYBYOUo$D+mvSvab9weWVbTz0u0966wko4SsWAPX',

@@ -1,4 +1,4 @@
-/** Rules by which Galaxy 24.2 builds a job. The expected values are Galaxy's, unless a title says otherwise. */
+/** Rules by which Galaxy 26.1 builds a job. The expected values are Galaxy's, unless a title says otherwise. */
 import { describe, expect, it } from 'vitest';
 import { sanitizeDatasetName } from '../../../../../node/toolbox/parameters/sanitizer.js';
 import type { JsonObject } from '../../../../../protocol/account/entry.js';
@@ -41,8 +41,14 @@ describe('defaults', () => {
     [param('color', 'value="#AABBCC"'), '#aabbcc'],
     [param('color', 'value="blue"'), 'blue'],
     [`<param name="x" type="select" optional="true">${options('a')}<validator type="no_options"/></param>`, 'None'],
-    [param('data_column', 'force_select="false"'), 'None'],
+    [
+      `<param name="d" type="data" optional="true"/>${param('data_column', 'data_ref="d" force_select="false"')}`,
+      'None',
+    ],
   ])('of %s', async (inputs, expected) => expect(await render('$x', inputs)).toBe(expected));
+
+  it('include that of a column without data_ref, which Galaxy does not load', async () =>
+    expect(await render('$x', param('data_column', 'force_select="false"'))).toBe('None'));
 
   it('outside their limits let the wrapper load, and fail only a request that keeps them', async () => {
     const wrapper = { command: 'x', inputs: param('integer', 'value="0" min="1"'), attributes: 'profile="23.2"' };
@@ -71,9 +77,16 @@ describe('a parameter in a template', () => {
     [select('', 'a'), '$x.get_display_text()', 'A'],
     [param('text', 'value="a b"'), '$x.get_display_text()', "'a b'"],
     [param('text', 'value="a b"'), '[str($x).isprintable(), "\\t".isprintable()]', '[True, False]'],
-    ['', '[$__user__.extra_preferences.get("a", "b"), $__user__.extra_preferences["a"]]', "['b', None]"],
+    ['', '$__user__.extra_preferences.get("a", "b")', 'b'],
     [param('text', 'value="a"'), '"x" in $searchList[2]', 'True'],
   ])('%s: %s', async (inputs, expression, expected) =>
+    expect(await render(`#echo ${expression}`, inputs)).toBe(expected),
+  );
+
+  it.each([
+    ['', '[$__user__.extra_preferences["a"]]', '[None]'],
+    [select('', 'a'), '$x.upper()', 'A'],
+  ])('%s: %s has a value, where Galaxy fails', async (inputs, expression, expected) =>
     expect(await render(`#echo ${expression}`, inputs)).toBe(expected),
   );
 
@@ -105,7 +118,7 @@ describe('a parameter in a template', () => {
     expect(render(command, param('text', 'label="Title"'), { x })).rejects.toThrow('from “Title” into the command'),
   );
 
-  it('cannot add a setting to a file', async () => {
+  it('cannot add a setting to a file, unlike in Galaxy', async () => {
     const write = (text: string, x: string) => {
       const before = `<configfiles><configfile name="settings">${text}</configfile></configfiles>`;
       return runForOutput({ before, inputs: param('text'), command: "cp '$settings' '$out'" }, { x });
@@ -146,7 +159,7 @@ describe('names', () => {
     ['$tool.c.x', nested('tool', 'c', 'x'), 'a'],
     ['$tool', nested('s', 'c', 'tool'), 'a'],
     ['$c.range $range', nested('s', 'c', 'range'), 'a a'],
-    ['#set $y = $s.c.x;\n#silent $y.upper() ;\n$y', nested('s', 'c', 'x'), 'a'],
+    ['#set $y = str($s.c.x);\n#silent $y.upper() ;\n$y', nested('s', 'c', 'x'), 'a'],
     ['$map $c.map', nested('s', 'c', 'map'), 'a a'],
     ['#set $d = {}\n#silent $d[str($s.c.x)] = 1\n$d', nested('s', 'c', 'x'), "{'a': 1}"],
     ['$varExists("x") #echo len($range(2))', nested('s', 'range', 'x'), 'False 2'],
@@ -171,7 +184,7 @@ describe('names', () => {
   });
 });
 
-describe('sample names, which Galaxy does not escape,', () => {
+describe('sample names, unlike in Galaxy,', () => {
   it('keep their letters and stay distinct', () => {
     for (const name of ['Müller', 'Mo\u0308ller', '样本一', 'проба_2']) expect(sanitizeDatasetName(name)).toBe(name);
     const escaped = Array.from('X&;$%|~`\\\'"#[\n\u00a0\u202e🙂', (char) => sanitizeDatasetName(`a${char}b`));
@@ -198,6 +211,11 @@ describe('outputs', () => {
     expect(await plan(filtered(`not (${filter})`), inputs)).toHaveLength(0);
   });
 
+  it('are filtered by None for a text that is sent as null, but not for an empty one', async () => {
+    expect(await plan(filtered('x is None'), param('text'), { x: null })).toHaveLength(1);
+    expect(await plan(filtered('x is None'), param('text'), { x: '' })).toHaveLength(0);
+  });
+
   it('are always created if a name in their filter has a $', async () => {
     expect(await plan(filtered('$x'), param('boolean'))).toHaveLength(1);
     expect(await plan(filtered('x == "$"'), param('boolean'))).toHaveLength(0);
@@ -214,8 +232,11 @@ describe('outputs', () => {
   it('that a filter excludes leave their name to a parameter', async () => {
     const tool = { outputs: filtered('False'), command: '$out' };
     const inputs = '<section name="s"><param name="out" type="boolean" falsevalue="no"/></section>';
-    expect([await renderTestCommand({ ...tool, inputs }), await renderTestCommand(tool)]).toEqual(['no', 'None']);
+    expect(await renderTestCommand({ ...tool, inputs })).toBe('no');
   });
+
+  it('that a filter excludes print as None, where Galaxy prints XXXX', async () =>
+    expect(await renderTestCommand({ outputs: filtered('False'), command: '$out' })).toBe('None'));
 
   it('in a collection leave their identifier to a parameter, unless they are declared', async () => {
     const tool = { outputs: '<collection name="pair" type="paired"/>', command: '$forward' };

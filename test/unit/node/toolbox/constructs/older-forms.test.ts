@@ -1,4 +1,4 @@
-/** Rare and older forms of parameters and outputs. The expected values are Galaxy 24.2's, unless a title says otherwise. */
+/** Rare and older forms of parameters and outputs. The expected values are Galaxy 26.1's, unless a title says otherwise. */
 import { describe, expect, it } from 'vitest';
 import {
   getRequestErrors,
@@ -25,12 +25,19 @@ describe('an optional boolean', () => {
   });
 });
 
-it.each([
-  [{}, 'None'],
-  [{ x: 'hg19,hg18' }, 'hg19,hg18'],
-])('several builds given as %j print as %s', async (given, expected) => {
-  const inputs = '<param name="x" type="genomebuild" multiple="true"/>';
-  expect(await renderTestCommand({ inputs, command: '$x' }, given)).toBe(expected);
+describe('several builds', () => {
+  const wrapper = { inputs: '<param name="x" type="genomebuild" multiple="true"/>', command: '$x' };
+
+  it.each([
+    [{}, 'None'],
+    [{ x: ['hg19', 'hg18'] }, 'hg19,hg18'],
+  ])('given as %j print as %s', async (given, expected) => {
+    expect(await renderTestCommand(wrapper, given)).toBe(expected);
+  });
+
+  it('may be one text with commas, unlike in Galaxy', async () => {
+    expect(await renderTestCommand(wrapper, { x: 'hg19,hg18' })).toBe('hg19,hg18');
+  });
 });
 
 describe('a workflow step’s input for pairs', () => {
