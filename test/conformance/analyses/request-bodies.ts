@@ -30,7 +30,7 @@ export function readFormValues(fields: readonly FormField[], prefix = ''): Recor
       const chosen = cases.find((one) => one.value === String(test.value));
       return [readFormValues([test, ...(chosen?.inputs ?? [])], `${prefix}${name}|`)];
     }
-    if (!type.startsWith('data') || !value) return [{ [prefix + name]: value }];
+    if (!['data', 'data_collection'].includes(type) || !value) return [{ [prefix + name]: value }];
     // The client keeps only the id and kind of each selected item.
     const values = (value as { values: { id: string; src: string }[] }).values.map(({ id, src }) => ({
       id,
