@@ -3,8 +3,9 @@
  */
 import { buildContentSecurityPolicy, getCspScriptHash } from '../../protocol/runtime/http/content-policy.js';
 
-export function buildWebClientCsp(inlineScripts: readonly string[]): string {
+export function buildWebClientCsp(inlineScripts: readonly string[], { isEmbeddable = false } = {}): string {
   return buildContentSecurityPolicy({
+    ...(isEmbeddable && { 'frame-ancestors': undefined }),
     // Pages embed external images, and the client queries other servers for citations, workflows and genomes.
     'default-src': '* data: blob:',
     // The client does not start without 'unsafe-eval': it compiles its own templates while it loads.

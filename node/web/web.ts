@@ -27,6 +27,7 @@ import {
   type WebClientInstallState,
 } from './client-installer.js';
 import { buildInlineScripts, renderClientPage } from './client-page.js';
+import { isEmbeddablePage } from './embedding.js';
 import type { HomeSectionFacts } from './home-section.js';
 import { PAGE_SCRIPT_NAMES } from './page-scripts.js';
 import {
@@ -122,7 +123,9 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
     const title = `Galaxy | ${deps.options.brand || deps.identity.name}`;
     const hasExpiry = isUseTracked(request.caller?.view);
     const page = { title, csrfToken: context.session_csrf_token, bundle, hasExpiry, ...facts };
-    reply.header(CSP_HEADER, buildWebClientCsp(Object.values(buildInlineScripts(page))));
+    const isEmbeddable = isEmbeddablePage(request);
+    if (isEmbeddable) reply.removeHeader('x-frame-options');
+    reply.header(CSP_HEADER, buildWebClientCsp(Object.values(buildInlineScripts(page)), { isEmbeddable }));
     html(reply, renderClientPage(page));
   };
 

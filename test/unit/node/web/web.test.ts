@@ -56,6 +56,24 @@ describe('the client’s page', () => {
     expect((await browser.get('/')).body).toContain(`"session_csrf_token":"${context.json().session_csrf_token}"`);
   });
 
+  it('lets other sites frame only a published page with embed=true, and only without a session', async () => {
+    const browser = fixture.browser();
+    await browser.signUp({ ...ada, email: 'eve@example.org', username: 'eve' });
+    // The fixture has no published items, so a key takes the place of a visitor's access.
+    const { id } = (await browser.get('/context')).json().user;
+    const key = { 'x-api-key': (await browser.get(`/api/users/${id}/api_key`)).json() };
+    const readFraming = ({ statusCode, headers }: Awaited<ReturnType<typeof page>>) => {
+      const ancestors = /frame-ancestors ([^;]+)/.exec(String(headers['content-security-policy']))?.[1];
+      return [statusCode, headers['x-frame-options'], ancestors];
+    };
+    const embedded = '/published/page?id=0123456789abcdef&embed=true';
+    const restricted = [200, 'SAMEORIGIN', "'self'"];
+    expect(readFraming(await page(embedded, key))).toEqual([200, undefined, undefined]);
+    expect(readFraming(await browser.get(embedded))).toEqual(restricted);
+    for (const url of ['/published/page?id=0123456789abcdef', '/user?embed=true', '/login/start?embed=true'])
+      expect(readFraming(await page(url, key)), url).toEqual(restricted);
+  });
+
   it('loads the node’s scripts as one immutable file, which it pins by its hash', async () => {
     const { body } = await page('/login/start');
     const tags = [...body.matchAll(/<script src="(\/static\/galaxy-node\/[^"]+)" integrity="sha256-([^"]+)"/g)];
