@@ -17,7 +17,7 @@ import { streamZipArchive } from '../../formats/archives/zip-writer.js';
 import { readBamAsText } from '../../formats/datatypes/bam-text.js';
 import { isCompositeDatatype, isDirectoryDatatype } from '../../formats/datatypes/composite.js';
 import { getBaseExtension } from '../../formats/datatypes/datatypes.js';
-import { getPreviewKind, isBamDatatype } from '../../formats/datatypes/preview-kind.js';
+import { isBamDatatype } from '../../formats/datatypes/preview-kind.js';
 import { decodeFileStartAsText } from '../../formats/datatypes/text-encoding.js';
 import { isCompressedFile, PREVIEW_BYTES_MAX } from '../../formats/datatypes/text-preview.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
@@ -28,7 +28,7 @@ import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../htt
 import { isBrowserNavigation } from '../http/web-client.js';
 import { listExtraZipEntries } from './extra-files.js';
 import { sendHtmlPage } from './html-pages.js';
-import { binaryNotice, sendTextPreview, sendTiffPreview } from './previews.js';
+import { binaryNotice, findPreviewKind, sendTextPreview, sendTiffPreview } from './previews.js';
 
 const displayQuery = z.object({
   preview: booleanParam.optional(),
@@ -156,7 +156,7 @@ export async function sendDatasetContent(
   if (type.startsWith('text/html') && !attached && query.framed === undefined && isBrowserNavigation(request))
     return sendHtmlPage(deps, request, reply, view, open);
   if (query.preview && !attached) {
-    const kind = file ? undefined : getPreviewKind(deps.datatypes, extension);
+    const kind = file ? undefined : await findPreviewKind(deps.datatypes, open);
     if (kind === 'tiff' && isBrowserNavigation(request)) return sendTiffPreview(deps.clock, request, reply, open);
     if (kind === 'bam' || (kind === 'text' && (await needsPlainText(request, open))))
       return sendTextPreview(request, reply, open, kind);

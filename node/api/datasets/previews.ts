@@ -5,7 +5,10 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import type { OpenedDatasetContent } from '../../data/datasets/dataset-reader.js';
+import type { Datatypes } from '../../formats/datatypes/datatypes.js';
+import { getPreviewKind, type PreviewKind } from '../../formats/datatypes/preview-kind.js';
 import {
+  isTextFile,
   PREVIEW_BYTES_MAX,
   readBamPreview,
   readTextPreview,
@@ -23,6 +26,15 @@ p{background:#fff3cd;color:#25303d;font:14px/1.5 system-ui,sans-serif;margin:0;p
 pre{margin:1em 8px;overflow-wrap:break-word;white-space:pre-wrap}
 img{display:block;max-width:100%}
 ${TABLE_STYLE}`;
+
+/** Returns how a dataset is shown. The datatype `data` says nothing about the content, so the content decides. */
+export async function findPreviewKind(
+  datatypes: Pick<Datatypes, 'get'>,
+  open: OpenedDatasetContent,
+): Promise<PreviewKind | undefined> {
+  const { extension } = open.facts;
+  return extension === 'data' && (await isTextFile(open)) ? 'text' : getPreviewKind(datatypes, extension);
+}
 
 /** Sends the start of a dataset as text. The caller sets the sandbox headers. */
 export async function sendTextPreview(

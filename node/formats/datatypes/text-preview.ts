@@ -21,6 +21,11 @@ export async function isCompressedFile(file: RangedFile): Promise<boolean> {
   return detectCompression(await readStart(file, COMPRESSION_HEAD_BYTES)) !== undefined;
 }
 
+/** Whether a file starts with uncompressed text. */
+export async function isTextFile(file: RangedFile): Promise<boolean> {
+  return isText(await readStart(file, PREVIEW_BYTES_MAX));
+}
+
 /** Reads plain or compressed text. Returns undefined if the content is not text. */
 export async function readTextPreview(file: RangedFile): Promise<TextPreview | undefined> {
   const compression = detectCompression(await readStart(file, COMPRESSION_HEAD_BYTES));

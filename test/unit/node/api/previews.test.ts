@@ -111,6 +111,13 @@ it('says what cannot be shown, and keeps markup as text', async () => {
   expect((await eye('tiff', read('jpeg.tiff'))).text).toMatch(/This image uses a compression.*Download it/);
 });
 
+it('shows a dataset of the datatype “data” if its content is text', async () => {
+  const preview = async (bytes: string | Buffer) =>
+    ana.get(`/api/datasets/${await store('data', bytes)}/display?preview=True`);
+  expect(await preview('a < b\n')).toMatchObject({ text: 'a < b\n', headers: { 'content-type': PLAIN_TEXT } });
+  expect((await preview(Buffer.alloc(99))).text).toContain('cannot be shown as text');
+});
+
 it('shows a TIFF file to a browser as PNG, and gives scripts the file', async () => {
   const bytes = read('stack-16.tiff');
   expect((await eye('tiff', bytes)).text).toMatch(
