@@ -30,7 +30,7 @@ export class UserDefinedToolCache {
 function load(uuid: string, representation: JsonObject, isFromAdmin: boolean): LoadedTool {
   const source = stringify(representation, { blockQuote: 'literal', aliasDuplicateObjects: false, lineWidth: 0 });
   const { head, body } = readUserTool(source, { file: FILE, check: true, id: uuid, isFromAdmin });
-  if (body.userCommand && getToolContainers(head).length === 0)
+  if (!isFromAdmin && body.userCommand && getToolContainers(head).length === 0)
     throw invalidWrapperError('the tool has no container', { file: FILE, line: 1 });
   return { ...head, ...body, id: uuid, declaredId: head.id, section: SECTION, source, confine: 'sandbox' };
 }

@@ -40,6 +40,13 @@ async function open() {
 type ToolResponse = Record<string, unknown> & { id: string; uuid: string };
 const parseTool = ({ text }: { text: string }) => JSON.parse(text) as ToolResponse;
 
+it('sandboxes a tool with a shell command that names no container', async () => {
+  const { root, toolbox } = await open();
+  const representation = { class: 'GalaxyTool', id: 'bare', version: '1', name: 'Bare', shell_command: 'true' };
+  expect((await root.post('/api/dynamic_tools', { representation })).status).toBe(200);
+  expect(toolbox.tool('bare')).toMatchObject({ confine: 'sandbox' });
+});
+
 it('dynamic tools are sandboxed and available to all users by id and UUID until deleted', async () => {
   const { add, root, ana, toolbox } = await open();
   const added = await add();
@@ -73,7 +80,7 @@ it('only administrators can add or delete dynamic tools, and cannot overwrite a 
   expect((await add({ name: 'Another' })).status).toBe(409);
   expect((await add({ version: '1.1', name: 'Another' }, { hidden: true })).status).toBe(200);
   expect(toolbox.tool('say', '1.0')?.name).toBe('Say it');
-  for (const change of [{ container: null }, { shell_command: '$(' }, { inputs: 1 }]) {
+  for (const change of [{ shell_command: '$(' }, { inputs: 1 }]) {
     expect((await add({ version: '2', ...change })).status).toBe(400);
   }
   expect((await add({}, { src: 'from_path' })).status).toBe(400);
