@@ -87,7 +87,7 @@ export function serializeHistoryWithoutStateIds(
     username,
     username_and_slug: username !== null && slug !== null ? `u/${username}/h/${slug}` : null,
     email_hash: emailHash(owner?.email),
-    state: stats.state,
+    state: stats.readState(),
     state_details: stats.states,
     hid_counter: stats.hidCounter,
     empty: stats.empty,

@@ -11,6 +11,7 @@ import {
   getShownState,
   type LiveJobStates,
 } from '../datasets/item-info.js';
+import { getJobState } from '../datasets/job-state.js';
 import { getOwnerView } from '../sharing/owner-view.js';
 import { getHistoryIndexes, getHistoryRows } from './account-indexes.js';
 import { createEmptyHistoryTotals, type HistoryTotals } from './history-index.js';
@@ -21,7 +22,8 @@ export interface HistoryStats extends HistoryTotals {
   /** Number of items that are not deleted. */
   count: number;
   empty: boolean;
-  state: HistoryState;
+  /** Returns the history's state. It may visit the account's unfinished jobs, so it is computed only on request. */
+  readState(): HistoryState;
   /** Ids of the non-deleted datasets, by state. Computed on access, so read this before the history changes. */
   readonly ids: Partial<Record<DatasetState, string[]>>;
   /**
@@ -55,7 +57,7 @@ export function computeHistoryStats(view: AccountView, history: HistoryRecord, a
     idRuns,
     updatedAt,
     count: active + hidden,
-    state: empty ? 'new' : stateOf(states),
+    readState: () => (empty ? 'new' : stateOf(states, () => findCollectionJobState(view, history.id, activity))),
     unfinished: [...RUNNING, ...WAITING, 'paused' as const].reduce((sum, state) => sum + states[state], 0),
     hidCounter: view.nextHid(history.id),
   };
@@ -111,15 +113,35 @@ function scanItems(view: AccountView, history: HistoryRecord, activity: LiveJobS
 }
 
 /**
- * Derives a history's state from its dataset counts. If all items are deleted it is `ok`, so that scripts stop waiting.
+ * Derives a history's state from its dataset counts and the jobs that fill its collections. If all items are deleted
+ * it is `ok`, so that scripts stop waiting.
  */
-function stateOf(states: Record<DatasetState, number>): HistoryState {
+function stateOf(states: Record<DatasetState, number>, findJobState: () => HistoryState | undefined): HistoryState {
   const any = (names: readonly DatasetState[]) => names.some((name) => states[name] > 0);
   if (any(RUNNING)) return 'running';
   if (any(WAITING)) return 'queued';
+  const filling = findJobState();
+  if (filling !== undefined) return filling;
   if (any(['error', 'failed_metadata'])) return 'error';
   if (any(['paused'])) return 'paused';
   return 'ok';
+}
+
+/**
+ * Returns the state of the unfinished jobs that fill a history's collections, if there are any. An upload of a collection,
+ * or a tool whose elements are discovered, has no dataset until it ends.
+ */
+function findCollectionJobState(view: AccountView, history: string, activity: LiveJobStates): HistoryState | undefined {
+  const isPresent = (id: string) => {
+    const collection = view.get('collection', id);
+    return collection !== undefined && !collection.deleted;
+  };
+  const states = getOwnerView(view)
+    .openJobs()
+    .filter((job) => job.history === history && Object.values(job.outputCollections ?? {}).some(isPresent))
+    .map((job) => getJobState(job, activity.local(job.id)));
+  if (states.includes('running')) return 'running';
+  return states.some((state) => state !== 'paused' && state !== 'deleted') ? 'queued' : undefined;
 }
 
 /** Returns when the history or one of its items last changed on this node. The client polls against this time. */

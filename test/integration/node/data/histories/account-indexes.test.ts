@@ -276,7 +276,8 @@ function expectAgreement(
   const record = view.get('history', id) as HistoryRecord;
   const read = (view: AccountView, by: LiveJobStates) => {
     const changedAt = getHistoryUpdateTime(view, record, by);
-    const { idRuns: _, ids, ...stats } = computeHistoryStats(view, record, by);
+    const { idRuns: _, ids, readState, ...counts } = computeHistoryStats(view, record, by);
+    const stats = { ...counts, state: readState() };
     const lists = [
       listHistoryItems(view, [id], query, by),
       listHistoryItems(view, [id], {}, by),
