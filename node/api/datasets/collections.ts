@@ -211,7 +211,7 @@ export async function createCollection(
   const history = await histories.target(caller.view, body.history_id);
   const holders = new Map<string, AccountView>();
   for (const id of collectSourceIds(body.element_identifiers, 'hdca')) {
-    holders.set(id, (await histories.items.holderIfReadable(caller, 'collection', id)) ?? caller.view);
+    holders.set(id, (await histories.items.collectionHolder(caller, id)) ?? caller.view);
   }
   await collections.waitUntilPopulated(Array.from(holders, ([id, view]) => ({ id, view })));
   let count = 0;
@@ -263,7 +263,7 @@ async function copyOutsideDatasets(
   for (const id of collectSourceIds(body.element_identifiers, 'hda')) {
     if (slices.isDue()) await slices.pause();
     if (caller.view.get('dataset', id)) continue;
-    const view = datasets.held(await histories.items.holderIfReadable(caller, 'dataset', id), id);
+    const view = datasets.held(await histories.items.holderOf(caller, id), id);
     planned.set(id, () => datasets.copy(caller.account, view, id, history, histories.items.readableBy(caller, view)));
   }
   const copies = new Map<string, string>();

@@ -36,6 +36,8 @@ export const customGenomeBuildRoutes: ApiRouteRegistrar<'accounts' | 'histories'
     const { key } = parseRequestInput(buildParams, request.params);
     const { name, 'len|type': type, 'len|value': value } = parseRequestInput(buildBody, request.body);
     const source = type === 'fasta' ? { fasta: parseRequestInput(entityId, value) } : { text: value };
+    // Reports a dataset that the caller may not read as such, instead of as missing.
+    if (source.fasta !== undefined) await histories.holderOf(request.caller, source.fasta);
     await genomeBuilds.add(view, { key, name }, source);
     return reply.code(204).send();
   });

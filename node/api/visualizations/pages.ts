@@ -112,8 +112,9 @@ export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'
       invocation_id: invocation,
       ...rest
     } = parseRequestInput(createBody, request.body);
+    const attached = history ? await histories.changeable({ view, admin: false }, history) : undefined;
     // As in Galaxy 26.1, a page of a history needs no title of its own.
-    const historyName = history ? histories.own(view, history).name.trim() || 'Unnamed history' : '';
+    const historyName = attached ? attached.name.trim() || 'Unnamed history' : '';
     const run =
       invocation && (!rest.content || view.get('invocation', invocation))
         ? invocations.get(view, invocation)

@@ -346,9 +346,7 @@ async function checkDataInputs(
       const reason = wrongKind(caller.view, { src, id: parseRequestInput(entityId, id) }, step?.type);
       if (reason !== undefined) throw apiErrors('bad-parameter', { parameter, reason });
       const { items } = deps.histories;
-      const holder = await (src === 'hdca'
-        ? items.holderIfReadable(caller, 'collection', id)
-        : items.holderOf(caller, id));
+      const holder = await (src === 'hdca' ? items.collectionHolder(caller, id) : items.holderOf(caller, id));
       if (holder === undefined) {
         const what = `${src === 'hdca' ? 'collection' : 'dataset'} for ${parameter.replace('The', 'the')}`;
         throw invocationErrors('not-found', { what, id });

@@ -39,7 +39,7 @@ it('creates a build from the user’s own FASTA dataset, and rejects other sourc
   const text = (await ana.paste(history.id, 'no sequences\n')).body.outputs[0];
   const make = (value: string) => ({ name: 'Mine', 'len|type': 'fasta', 'len|value': value });
   expect((await ana.put(`${url}/mine`, make(text.id))).status).toBe(400);
-  expect((await bob.put(`${url}/mine`, make(fasta.id))).status).toBe(404);
+  expect((await bob.put(`${url}/mine`, make(fasta.id))).status).toBe(403);
   expect((await ana.put(`${url}/mine`, make(fasta.id))).status).toBe(204);
   expect((await ana.get('/api/genomes/mine')).body).toMatchObject({
     chrom_info: [
