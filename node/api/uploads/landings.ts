@@ -7,7 +7,6 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { LandingRequestContent } from '../../../protocol/account/kinds/landing.js';
-import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { LandingRequestKind } from '../../data/landings/landings.js';
 import { findToolStateProblem } from '../../data/landings/tool-state.js';
 import { mapDataReferences } from '../../data/provenance/job-references.js';
@@ -158,11 +157,7 @@ export const landingRequestRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
         const own = landings.own(caller.view, runs, uuid);
         if (own) return serializeLanding(uuid, await prepareForCaller(deps, request, own, signal), true);
       }
-      const content = await landings.claim(caller, runs, uuid, secret ?? undefined).catch(async (error: unknown) => {
-        if (caller.via !== 'session' || !isDomainError(error, 'landings/claimed')) throw error;
-        // A public request opens in every user's browser, also if its link lacks `?public=true`.
-        return (await landings.get(caller, runs, uuid).catch(() => Promise.reject(error))).content;
-      });
+      const content = await landings.claim(caller, runs, uuid, secret ?? undefined);
       const runnable = await prepareForCaller(deps, request, content, signal);
       await landings.keep(caller.account, uuid, content);
       return serializeLanding(uuid, runnable, true);

@@ -135,20 +135,11 @@ export class LandingRequests implements LifecycleService {
     return uuid;
   }
 
-  /** Deletes the landing requests that an erased account had claimed. Public ones become unclaimed instead. */
+  /** Deletes the landing requests that an erased account had claimed. */
   async erase(account: string): Promise<void> {
-    const { store, secrets } = this.deps;
-    for (const [uuid, kept] of [...this.tracked].filter(([, { claimedBy }]) => claimedBy === account)) {
-      const value = await store.get(NODE_DATABASE_NAMESPACES.landings, uuid);
-      const found = value && readRow(value, secrets);
-      if (found?.isPublic) {
-        await this.put(uuid, { ...kept, claimedBy: null }, found);
-        kept.claimedBy = null;
-      } else {
-        await store.commit([{ ns: NODE_DATABASE_NAMESPACES.landings, key: uuid, delete: true }]);
-        this.forget(uuid);
-      }
-    }
+    const claimed = [...this.tracked].filter(([, { claimedBy }]) => claimedBy === account).map(([uuid]) => uuid);
+    await this.deps.store.commit(claimed.map((key) => ({ ns: NODE_DATABASE_NAMESPACES.landings, key, delete: true })));
+    for (const uuid of claimed) this.forget(uuid);
   }
 
   /** Returns a landing request that the view's account has claimed. */
@@ -208,15 +199,14 @@ export class LandingRequests implements LifecycleService {
     if (!found || found.content.runs !== runs) return undefined;
     const isOthers = kept.claimedBy !== null && kept.claimedBy !== account;
     if (claim === undefined) {
-      // Anybody can claim a public request, which must not close its link to the others.
-      if (isOthers && !found.isPublic) throw landingRequestErrors('not-yours', { uuid });
+      if (isOthers) throw landingRequestErrors('not-yours', { uuid });
       if (!found.isPublic) throw landingRequestErrors('must-claim', { uuid });
     } else {
       requireSecret(uuid, found, claim.secret);
       if (isOthers) throw landingRequestErrors('claimed', { uuid });
     }
-    if (claim && account !== undefined && kept.claimedBy === null) await this.markClaimed(uuid, kept, found, account);
     if (found.isPublic) await this.renew(uuid, kept, found);
+    else if (account !== undefined && kept.claimedBy === null) await this.markClaimed(uuid, kept, found, account);
     return found.content;
   }
 
@@ -234,7 +224,7 @@ export class LandingRequests implements LifecycleService {
     // Set before the first await, so that only one of two concurrent claims succeeds.
     kept.claimedBy = account;
     try {
-      await this.put(uuid, kept, found);
+      await this.put(uuid, { ...found, claimedBy: account });
     } catch (error) {
       kept.claimedBy = null;
       throw error;
@@ -245,11 +235,10 @@ export class LandingRequests implements LifecycleService {
     const endsAt = this.deps.clock.now() + LANDING_REQUEST_LIFETIME_MS;
     if (endsAt - kept.endsAt < RENEW_MS) return;
     kept.endsAt = endsAt;
-    await this.put(uuid, kept, found);
+    await this.put(uuid, { ...found, endsAt });
   }
 
-  private put(uuid: string, { claimedBy, endsAt }: IndexEntry, found: Row): Promise<void> {
-    const value = { ...found, claimedBy, endsAt };
+  private put(uuid: string, value: Row): Promise<void> {
     return this.deps.store.commit([{ ns: NODE_DATABASE_NAMESPACES.landings, key: uuid, value: this.formatRow(value) }]);
   }
 
