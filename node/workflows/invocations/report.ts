@@ -4,7 +4,7 @@
  */
 
 import type { InvocationInput } from '../../../protocol/account/records.js';
-import { iterateReportDirectives } from '../../data/datasets/report-labels.js';
+import { findArgument, iterateDirectives, replaceArgument, rewriteDirectives } from '../../data/datasets/report-directives.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { isInputStepType } from '../check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
@@ -63,12 +63,10 @@ export function buildInvocationReport(
   const older = stored ? listWorkflowVersions(view, stored.id).slice(0, -1) : [];
   const version = older.findIndex(({ id }) => id === record.version);
   const markdown = report?.trim() ? report : `# ${title}\n\n${DEFAULT_REPORT}`;
-  // The patterns make the closing bracket optional. Otherwise each unclosed bracket would scan the rest of the text.
   const named = (text: string) =>
-    text.replace(/\b(\w+)\(([^)]*)(\)?)/g, (whole, name: string, given: string, end: string) => {
-      if (end === '') return whole;
+    rewriteDirectives(text, (name, given) => {
       const isVersioned = version >= 0 && /^workflow_(display|image)$/.test(name) && !given.includes('workflow_');
-      return `${name}(${argumentsFor(invocation, name, given.trim(), coversAllJobs)}${isVersioned ? `, workflow_checkpoint=${version}` : ''})`;
+      return `${argumentsFor(invocation, name, given.trim(), coversAllJobs)}${isVersioned ? `, workflow_checkpoint=${version}` : ''}`;
     });
   return (naming === 'each' ? repeatForMappedJobs(invocation, markdown) : markdown)
     .replace(
@@ -119,8 +117,12 @@ function resolveChartData(invocation: ResolvedWorkflowInvocation, block: string)
   return isComplete ? resolved : '*A chart is not shown, because the run has no dataset with the label that it names.*';
 }
 
-/** Matches a directive argument that refers to a label: `output="mapped"`, `step='map'`, `input=reads`. */
-const NAMED = /\b(input|output|step)\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s,)]+))/;
+/** The arguments that refer to a label: `output="mapped"`, `step='map'`, `input=reads`. */
+const NAMED = /^(?:input|output|step)$/;
+/** The arguments that refer to a stored item. A `visualization_id` is a plugin's name. */
+const ITEM_ID = /^(?!visualization_id$)\w+_id$/;
+/** A block of directives, or a directive within a line. The end is optional, so that no text is scanned twice. */
+const DIRECTIVE_PLACE = /```galaxy[ \t]*\r?\n[\s\S]*?(?:```|$)|\$\{galaxy [^}]*/g;
 
 const REPORT_ERRORS_MAX = 20;
 
@@ -135,14 +137,15 @@ export function listReportErrors({
   const stepLabels = new Set(steps.map(({ label }) => label));
   const outputLabels = new Set(steps.flatMap(({ outputs }) => outputs.map(({ label }) => label)));
   const describeProblem = (given: string) => {
-    const [, id] = /_id\s*=\s*['"]?([^\s,'"]*)/.exec(given) ?? [];
+    const id = findArgument(given, ITEM_ID)?.value;
     if (id !== undefined) return /^[0-9a-f]{16,}$/.test(id) ? undefined : `"${id.slice(0, 100)}" is not a valid id.`;
-    const [, kind, ...spellings] = NAMED.exec(given) ?? [];
-    const label = spellings.find((one) => one !== undefined);
-    if (label === undefined || (kind === 'output' ? outputLabels : stepLabels).has(label)) return undefined;
-    return `The workflow has no ${kind} with the label "${label.slice(0, 100)}".`;
+    const label = findArgument(given, NAMED);
+    if (label === undefined || (label.name === 'output' ? outputLabels : stepLabels).has(label.value)) return undefined;
+    return `The workflow has no ${label.name} with the label "${label.value.slice(0, 100)}".`;
   };
-  return iterateReportDirectives(report)
+  return report
+    .matchAll(DIRECTIVE_PLACE)
+    .flatMap(([place]) => iterateDirectives(place))
     .flatMap(({ line, given }) => {
       const error = describeProblem(given);
       return error ? [{ error, line: line.slice(0, 500) }] : [];
@@ -154,10 +157,10 @@ export function listReportErrors({
 /** Repeats each block that names a mapped step, once for each of its jobs. */
 function repeatForMappedJobs(invocation: ResolvedWorkflowInvocation, markdown: string): string {
   let left = REPORT_SECTIONS_MAX;
-  return markdown.replace(/```galaxy[ \t]*\n([\s\S]*?)```/g, (block, text: string) => {
-    const found = /\b\w+_id\s*=/.test(text) ? null : NAMED.exec(text);
-    if (found?.[1] !== 'step') return block;
-    const step = invocation.definition.steps.findIndex(({ label }) => label === (found[2] ?? found[3] ?? found[4]));
+  return markdown.replace(/```galaxy[ \t]*\n[\s\S]*?```/g, (block) => {
+    const found = findArgument(block, ITEM_ID) ? undefined : findArgument(block, NAMED);
+    if (found?.name !== 'step') return block;
+    const step = invocation.definition.steps.findIndex(({ label }) => label === found.value);
     const jobs = getExistingStepJobs(invocation, step);
     if (jobs.length < 2) return block;
     const shown = jobs.slice(0, Math.max(1, Math.min(STEP_SECTIONS_MAX, left)));
@@ -165,7 +168,7 @@ function repeatForMappedJobs(invocation: ResolvedWorkflowInvocation, markdown: s
     const samples = listStepSamples(invocation, step, jobs.length);
     const sections = shown.map((job, index) => {
       const title = [`Job ${index + 1} of ${jobs.length}`, ...samples.slice(index, index + 1)].join(': ');
-      return `**${title}**\n\n${block.replace(found[0], `job_id=${job}`)}`;
+      return `**${title}**\n\n${replaceArgument(block, found, `job_id=${job}`)}`;
     });
     if (shown.length < jobs.length) sections.push('The other jobs are under **Steps** on the page of this run.');
     return `\n${sections.join('\n\n')}\n`;
@@ -190,13 +193,11 @@ function argumentsFor(
   given: string,
   coversAllJobs: boolean,
 ): string {
-  if (/\b\w+_id\s*=/.test(given)) return given;
-  const found = NAMED.exec(given);
-  const id = found
-    ? idOf(invocation, found[1] as Kind, found[2] ?? found[3] ?? found[4] ?? '', coversAllJobs)
-    : undefined;
-  if (found === null || id === undefined) return withFirst(ownId(invocation, name), given);
-  return withFirst(id, given.replace(found[0], ''));
+  if (findArgument(given, /_id$/)) return given;
+  const found = findArgument(given, NAMED);
+  const id = found && idOf(invocation, found.name as Kind, found.value, coversAllJobs);
+  if (found === undefined || id === undefined) return withFirst(ownId(invocation, name), given);
+  return withFirst(id, replaceArgument(given, found, ''));
 }
 
 function withFirst(first: string, others: string): string {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { findUnresolvedLabel, resolveToolReport } from '../../../../../node/data/datasets/report-labels.js';
+import { resolveToolReport } from '../../../../../node/data/datasets/report-labels.js';
 
 const JOB = {
   id: 'j1',
@@ -23,6 +23,10 @@ it.each([
     'history_dataset_collection_display(output=tables)',
     'history_dataset_collection_display(history_dataset_collection_id=c2)',
   ],
+  [
+    'history_dataset_as_table(title="input=all (raw)", output=plot)',
+    'history_dataset_as_table(title="input=all (raw)", history_dataset_id=d2)',
+  ],
   ['tool_stdout()', 'tool_stdout(job_id=j1)'],
   ['job_parameters(footer="All")', 'job_parameters(job_id=j1, footer="All")'],
   ['tool_stdout(job_id=j2)', 'tool_stdout(job_id=j2)'],
@@ -34,12 +38,4 @@ it.each([
 it("a tool's report keeps the text outside its blocks", () => {
   const text = `${toBlock('generate_time()')}\ntool_stdout()\n`;
   expect(resolveToolReport(text, JOB)).toBe(text);
-});
-
-it.each([
-  ['history_dataset_peek(output=other)', 'output=other'],
-  ['history_dataset_peek(output=plot)', undefined],
-  ['history_dataset_as_table(output=plot, title="input=all")', undefined],
-])('the unknown label of %s is %s', (written, unknown) => {
-  expect(findUnresolvedLabel(resolveToolReport(toBlock(written), JOB))).toBe(unknown);
 });
