@@ -17,17 +17,26 @@ export function writePortName({ subworkflow, when }: WorkflowStep, name: string)
   return subworkflow?.steps.some(({ label }) => label === name) ? name : getUnlabelledInputKey(index);
 }
 
-/** Renames the entries of `ports` that have an unlabelled input's key. `keys` and `steps` are the subworkflow's. */
-export function readPortNames<T>(
-  ports: Record<string, T>,
+/**
+ * Renames the inputs of a subworkflow step that have an unlabelled input's key. `keys` and `steps` are the subworkflow's.
+ * One that the step's condition reads keeps its name, and its connections get the input's number instead.
+ */
+export function readPortNames(
+  step: { input_connections: Record<string, unknown>; in?: Record<string, unknown>; when?: unknown },
   keys: readonly (string | undefined)[],
   steps: readonly unknown[],
-): Record<string, T> {
-  const names = new Map<string | undefined, string>();
+): Record<string, unknown> {
+  const ports = new Map<string | undefined, { index: number; name: string }>();
   for (const [index, key] of keys.entries()) {
-    const step = steps[index];
-    if (isObject(step) && isDataInput(step.type) && step.label == null)
-      names.set(key, `${index}:${BUILT_IN_STEP_TITLES[step.type]}`);
+    const input = steps[index];
+    if (isObject(input) && isDataInput(input.type) && input.label == null)
+      ports.set(key, { index, name: `${index}:${BUILT_IN_STEP_TITLES[input.type]}` });
   }
-  return Object.fromEntries(Object.entries(ports).map(([name, value]) => [names.get(name) ?? name, value]));
+  const connections = Object.entries(step.input_connections).map(([key, sources]) => {
+    const port = ports.get(key);
+    if (port === undefined || !String(step.when ?? '').includes(key)) return [port?.name ?? key, sources];
+    return [key, [sources].flat().map((one) => ({ ...(one as object), input_subworkflow_step_id: port.index }))];
+  });
+  const defaults = Object.entries(step.in ?? {}).map(([key, value]) => [ports.get(key)?.name ?? key, value]);
+  return { input_connections: Object.fromEntries(connections), ...(step.in && { in: Object.fromEntries(defaults) }) };
 }

@@ -141,9 +141,10 @@ function withRangeFields(state: JsonObject): JsonObject {
 }
 
 /** Returns a connection's input name in Format 2, where the name alone must identify a subworkflow's input. */
-function inputName({ subworkflow }: WorkflowStep, { input, inner }: StepConnection): string {
+function inputName({ subworkflow, when }: WorkflowStep, { input, inner }: StepConnection): string {
   if (inner === undefined) return input === ORDER_ONLY_CONNECTION ? '$step' : input;
-  return subworkflow?.steps[inner]?.label ?? (input.startsWith(`${inner}:`) ? input : String(inner));
+  const isOwnName = input.startsWith(`${inner}:`) || (input === getUnlabelledInputKey(inner) && when?.includes(input));
+  return subworkflow?.steps[inner]?.label ?? (isOwnName ? input : String(inner));
 }
 
 function writeStep(step: WorkflowStep, steps: readonly WorkflowStep[], names: readonly string[]): JsonObject {
@@ -151,14 +152,16 @@ function writeStep(step: WorkflowStep, steps: readonly WorkflowStep[], names: re
   const sources: { [input: string]: string[] } = Object.create(null);
   for (const connection of step.connections) {
     const { from } = connection;
-    const input = inputName(step, connection);
+    const input = writePortName(step, inputName(step, connection));
     sources[input] ??= [];
     sources[input].push(source(steps[from.step] as WorkflowStep, names[from.step] as string, from.output));
   }
   // A step that embeds no workflow may give the address of one, or a tool's definition.
   const run = subworkflow ? undefined : (rest.content_id ?? rest.tool_representation);
-  const defaults = rest.in as { [input: string]: JsonObject } | undefined;
-  const inputs = new Set([...Object.keys(sources), ...Object.keys(defaults ?? {})]);
+  const defaults = new Map(
+    Object.entries((rest.in ?? {}) as Record<string, JsonObject>).map(([name, one]) => [writePortName(step, name), one]),
+  );
+  const inputs = new Set([...Object.keys(sources), ...defaults.keys()]);
   const out: { [output: string]: JsonObject } = {};
   const counts = new Map<string, number>();
   for (const one of actions) counts.set(one.type + one.output, (counts.get(one.type + one.output) ?? 0) + 1);
@@ -179,8 +182,8 @@ function writeStep(step: WorkflowStep, steps: readonly WorkflowStep[], names: re
       [...inputs].map((input): [string, JsonObject] => {
         const all = sources[input];
         return [
-          writePortName(step, input),
-          { ...(all ? { source: all.length === 1 ? (all[0] as string) : all } : {}), ...defaults?.[input] },
+          input,
+          { ...(all ? { source: all.length === 1 ? (all[0] as string) : all } : {}), ...defaults.get(input) },
         ];
       }),
     ),

@@ -274,13 +274,7 @@ function step(
   }
   const subworkflow = workflow(inner, graph, depth + 1);
   const keys = toEntries(inner.inputs, 'type').map(({ key }) => key);
-  return {
-    ...common,
-    type: 'subworkflow',
-    subworkflow,
-    input_connections: readPortNames(common.input_connections, keys, subworkflow.steps),
-    ...(common.in && { in: readPortNames(common.in, keys, subworkflow.steps) }),
-  };
+  return { ...common, type: 'subworkflow', subworkflow, ...readPortNames(common, keys, subworkflow.steps) };
 }
 
 interface Source {

@@ -241,3 +241,20 @@ it("connects a subworkflow's unlabelled data input by the key that Galaxy makes 
   const { connections, rest } = readWorkflow(toFormat2Yaml(workflow)).steps[1] ?? {};
   expect([connections, rest?.in]).toEqual([workflow.steps[1]?.connections, workflow.steps[1]?.rest.in]);
 });
+
+it('keeps a connection beside a default that names the same unlabelled input in another way', () => {
+  const file = { class: 'File', location: 'base64://YQo=' };
+  const subworkflow = { steps: [{ type: 'data_input' }] };
+  const input_connections = { '0:Input dataset': { id: 0, output_name: 'output' } };
+  const step = { type: 'subworkflow', subworkflow, input_connections, in: { 0: { default: file } } };
+  const written = parse(toFormat2Yaml(readWorkflow({ steps: [{ type: 'data_input', label: 'reads' }, step] })));
+  expect(written.steps._unlabeled_step_1.in).toEqual({ _unlabeled_input_0: { source: 'reads', default: file } });
+});
+
+it('keeps the name of an unlabelled input that the condition of its step reads', () => {
+  const run = format2({ inputs: { _unlabeled_input_0: 'data' }, steps: {} });
+  const step = { run, in: { _unlabeled_input_0: 'reads' }, when: '$(inputs._unlabeled_input_0 != null)' };
+  const workflow = readWorkflow(format2({ inputs: { reads: 'data' }, steps: [step] }));
+  for (const { steps } of [workflow, readWorkflow(toFormat2Yaml(workflow))])
+    expect(steps[1]?.connections).toMatchObject([{ input: '_unlabeled_input_0', inner: 0 }]);
+});
