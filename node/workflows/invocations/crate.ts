@@ -15,7 +15,12 @@ import type { Toolbox } from '../../toolbox/tool.js';
 import { parseShedToolId } from '../../toolbox/tool-address.js';
 import { GALAXY_VERSION } from '../../version.js';
 import { isInputStepType } from '../check.js';
-import type { WorkflowDefinition, WorkflowStep, WorkflowStepToolRef } from '../definition.js';
+import {
+  ABSENT_TOOL_UUID,
+  type WorkflowDefinition,
+  type WorkflowStep,
+  type WorkflowStepToolRef,
+} from '../definition.js';
 import { getInputConstraints } from './input-rules.js';
 import {
   getAllInvocationJobs,
@@ -80,6 +85,11 @@ export function addInvocationToRoCrate(
     result: action,
   });
   crate.link(organized['@id'], 'object', ...writer.controls);
+}
+
+/** A user-defined tool can have the id of an installed tool, or of another user-defined one. */
+export function getCrateToolKey({ id, uuid }: WorkflowStepToolRef): string {
+  return uuid === ABSENT_TOOL_UUID ? `embedded/${id}` : (uuid ?? id);
 }
 
 class RunWriter {
@@ -227,10 +237,10 @@ class RunWriter {
     return action;
   }
 
-  private tool({ id: named, version, uuid }: WorkflowStepToolRef): RoCrateEntityRef {
+  private tool(reference: WorkflowStepToolRef): RoCrateEntityRef {
+    const { id: named, version } = reference;
     const isAddress = parseShedToolId(named) !== undefined;
-    // A user-defined tool can have the id of an installed tool, or of another user-defined one.
-    const key = isAddress ? named : (uuid ?? named);
+    const key = isAddress ? named : getCrateToolKey(reference);
     const tool = this.toolbox.tool(key, version) ?? this.toolbox.tool(key);
     return this.crate.add(
       isAddress ? `https://${named}` : `#tool-${pathToRoCrateId(`${key}/${version}`)}`,

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import type { WorkflowDefinition } from '../../../../node/workflows/definition.js';
+import { ABSENT_TOOL_UUID, type WorkflowDefinition } from '../../../../node/workflows/definition.js';
 import { parseGaWorkflow, serializeGaWorkflow } from '../../../../node/workflows/ga.js';
+import { getCrateToolKey } from '../../../../node/workflows/invocations/crate.js';
 import { EventLoopYielder } from '../../../../protocol/runtime/event-loop-yielder.js';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 import {
@@ -264,6 +265,11 @@ it('imports an invocation with its workflow, jobs and outputs without rerunning 
   expect((await anna.post('/api/invocations/from_store', store)).status).toBe(403);
   const without = await emil.post('/api/invocations/from_store', { history_id: history, store_dict: { datasets: [] } });
   expect(without).toMatchObject({ status: 400, body: { err_msg: expect.stringContaining('invocation') } });
+});
+
+it('tells embedded tools without a UUID from each other, and from an installed namesake', () => {
+  const embedded = ['cat1', 'other'].map((id) => ({ id, version: '1.0.0', uuid: ABSENT_TOOL_UUID }));
+  expect(new Set([tool, ...embedded].map(getCrateToolKey)).size).toBe(3);
 });
 
 it('yields to the event loop while exporting an invocation', async () => {
