@@ -26,8 +26,8 @@ export interface DataOffer {
   datasets: JsonObject[];
   collections: JsonObject[];
   ids: ReadonlySet<unknown>;
-  /** Hidden collections are offered, but never selected for the user. */
-  hiddenIds: ReadonlySet<unknown>;
+  /** The collection to select for the user, from any page. Hidden ones are only offered. */
+  preferred: JsonObject | undefined;
   /** The history's datasets that a form can offer, on any page. */
   listed: readonly ToolInputDataset[];
   /** Says for each source which page this is, and whether more follow. */
@@ -91,11 +91,14 @@ export class DataOfferFinder {
       toCollectionFormOption(collection, mapOver),
     );
     if (datasets.meta.has_more || compatible.meta.has_more) this.context?.markIncomplete?.('limit');
+    const hiddenIds = new Set(hidden.map(({ id }) => id));
+    const visible = matches.filter(({ collection }) => !hiddenIds.has(collection.id));
+    const preferred = visible.find(({ mapOver }) => !mapOver) ?? visible[0];
     return {
       datasets: datasets.choices,
       collections,
       ids: new Set([...datasets.choices, ...collections].map(({ id }) => id)),
-      hiddenIds: new Set(hidden.map(({ id }) => id)),
+      preferred: preferred && toCollectionFormOption(preferred.collection, preferred.mapOver),
       listed: this.history.datasets,
       meta: { hda: datasets.meta, hdca: compatible.meta },
     };

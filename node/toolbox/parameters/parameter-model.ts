@@ -265,9 +265,7 @@ export class ToolFormParameterModelBuilder {
     const isCollection = parameter.type === 'data_collection';
     const { datatypes, converterFor = NO_CONVERTERS, context } = this.deps;
     const offer = this.offers.find(parameter, { datatypes, converterFor }, source, context?.choicePages?.[path]);
-    const { datasets, collections, hiddenIds } = offer;
-    const offered = collections.filter(({ id }) => !hiddenIds.has(id));
-    const [first] = isCollection ? [offered.find((one) => one.map_over_type === null) ?? offered[0]] : datasets;
+    const first = isCollection ? offer.preferred : offer.datasets[0];
     const values = this.chosen(parameter, submitted, path) ?? (parameter.optional || !first ? [] : [first]);
     const batch = batchKeys(submitted);
     const value: JsonValue = values.length > 0 ? { ...batch, values } : null;

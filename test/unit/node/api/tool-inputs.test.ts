@@ -220,3 +220,14 @@ it('offers a hidden collection only to an input that takes it whole, and does no
   expect(await build('samples')).toMatchObject({ inputs: [{ value: null, options: { hdca: [{ id }] } }] });
   expect(await build('sample')).toMatchObject({ inputs: [{ options: { hdca: [] } }] });
 });
+
+it('selects a visible collection that hidden ones have pushed off the first page', async () => {
+  const history = (await ada.post('/api/histories', { name: 'crowded' })).body.id;
+  const copy = { source: 'hdca', type: 'dataset_collection', content: list.id };
+  const add = async () => (await ada.post(`/api/histories/${history}/contents`, copy)).body.id;
+  const visible = await add();
+  await ada.put(`/api/dataset_collections/${await add()}`, { visible: false });
+  const request = { history_id: history, options_pagination: { reads: { hdca: { limit: 1 } } } };
+  const { body } = await ada.post('/api/tools/samples/build', request);
+  expect(body).toMatchObject({ inputs: [{ value: { values: [{ id: visible }] } }] });
+});
