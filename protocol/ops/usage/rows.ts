@@ -53,7 +53,8 @@ type Outcome = NonNullable<JobRecord['outcome']>;
 export function toJobUsageRow(job: JobRecord, context: JobUsageContext): UsageRow<'jobs'> {
   const { outcome } = job;
   const attempts = Object.values(job.attempts).sort((a, b) => a.startedAt - b.startedAt);
-  const isCached = job.copiedFrom !== undefined || outcome?.reusedFrom !== undefined;
+  // A repeated skipped job names the earlier one, but has reused no work.
+  const isCached = (job.copiedFrom ?? outcome?.reusedFrom) !== undefined && outcome?.state !== 'skipped';
   // Ignore a cached job's outcome, which only repeats the times and resources of the original job.
   const ran = isCached ? undefined : outcome;
   const startedAt = attempts[0]?.startedAt ?? ran?.startedAt ?? null;
