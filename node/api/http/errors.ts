@@ -243,7 +243,9 @@ export function toGalaxyErrorResponse(error: unknown): GalaxyErrorResponse {
 function listValidationErrors({ code, data, message }: DomainError): { validation_errors?: string[] } {
   if (code !== 'api/bad-parameter' && code !== 'api/missing-parameter') return {};
   const type = code === 'api/missing-parameter' ? 'missing' : 'value_error';
-  const loc = String(data.parameter).slice(0, 200).split('.');
+  const parameter = String(data.parameter).slice(0, 200);
+  // Some errors describe a part of the request in words.
+  const loc = parameter.includes(' ') ? [] : parameter.split('.');
   return { validation_errors: [JSON.stringify({ type, loc, msg: message })] };
 }
 
