@@ -159,7 +159,10 @@ function writeStep(step: WorkflowStep, steps: readonly WorkflowStep[], names: re
   // A step that embeds no workflow may give the address of one, or a tool's definition.
   const run = subworkflow ? undefined : (rest.content_id ?? rest.tool_representation);
   const defaults = new Map(
-    Object.entries((rest.in ?? {}) as Record<string, JsonObject>).map(([name, one]) => [writePortName(step, name), one]),
+    Object.entries((rest.in ?? {}) as Record<string, JsonObject>).map(([name, one]) => [
+      writePortName(step, name),
+      one,
+    ]),
   );
   const inputs = new Set([...Object.keys(sources), ...defaults.keys()]);
   const out: { [output: string]: JsonObject } = {};

@@ -9,7 +9,9 @@ const JOB_DIRECTIVES = new Set(['job_metrics', 'job_parameters', 'tool_stderr', 
 
 /** A directive with an unknown label is left as it is, and the client reports it. */
 export function resolveToolReport(markdown: string, job: ReportJob): string {
-  return markdown.replace(BLOCK, (block) => rewriteDirectives(block, (name, given) => resolveArguments(job, name, given)));
+  return markdown.replace(BLOCK, (block) =>
+    rewriteDirectives(block, (name, given) => resolveArguments(job, name, given)),
+  );
 }
 
 function resolveArguments(job: ReportJob, directive: string, given: string): string {

@@ -4,7 +4,12 @@
  */
 
 import type { InvocationInput } from '../../../protocol/account/records.js';
-import { findArgument, iterateDirectives, replaceArgument, rewriteDirectives } from '../../data/datasets/report-directives.js';
+import {
+  findArgument,
+  iterateDirectives,
+  replaceArgument,
+  rewriteDirectives,
+} from '../../data/datasets/report-directives.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { isInputStepType } from '../check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';

@@ -19,6 +19,11 @@ export const LISTED_DIFFERENCES: Record<string, (difference: DifferenceInContext
 
   'named-inputs': ({ field, galaxy, node }) => /^(?:element )?name$/.test(field) && isSameNameWithInputs(galaxy, node),
 
+  'concatenate-name': ({ field, galaxy, node }) => {
+    const former = String(galaxy).replace('Concatenate multiple datasets or collections', 'Concatenate datasets');
+    return /^(?:element )?name$/.test(field) && (isSameText(former, node) || isSameNameWithInputs(former, node));
+  },
+
   'mapped-names': (one) =>
     one.field === 'name' &&
     /^Couple across /.test(String(one.galaxy)) &&
