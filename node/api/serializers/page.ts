@@ -53,7 +53,7 @@ export function serializePageDetails(view: AccountView, page: GalaxyPageWithRevi
     content: text,
     content_editor: text,
     content_format: latest.format,
-    edit_source: latest.source ?? 'user',
+    edit_source: latest.source ?? null,
   };
 }
 
@@ -62,7 +62,7 @@ export function serializePageRevisionSummary(revision: PageRevisionRecord): Revi
   return {
     id,
     page_id: page,
-    edit_source: source ?? 'user',
+    edit_source: source ?? null,
     create_time: formatGalaxyTime(createdAt),
     update_time: formatGalaxyTime(getLastChangeTime(revision)),
   };

@@ -74,6 +74,7 @@ const ONE_BEHAVIOUR = [
   },
   { request: /^GET \/api\/workflows\/menu$/, changes: ['.workflows is reordered'], note: 'The menu is sorted.' },
   { request: /^GET \/api\/pages(\?|$)/, changes: ['the body is reordered'], note: 'The oldest page comes first.' },
+  { request: /\/api\/pages/, changes: [/(\[\])?\.edit_source was string and is null/], note: 'No source was sent.' },
   {
     request: /^GET \/api\/exports$/,
     callers: ['owner'],

@@ -10,8 +10,12 @@ import type { UpgradeTestUser } from './user.js';
 /** Fields that change without a user's action. The institution's copying of a library changes `update_time`. */
 const CHANGING_FIELDS = /^(generate_time|generate_version|create_time_pretty|update_time)$/;
 
-/** Applies the changes that the changelog lists: a workflow's UUIDs have version 4, and a finished run is `completed`. */
+/**
+ * Applies the changes that the changelog lists: a workflow's UUIDs have version 4, a finished run is `completed`, and a
+ * page that was saved without an `edit_source` has none.
+ */
 function toPresentForm(path: string, key: string, value: unknown): unknown {
+  if (path.startsWith('/api/pages/') && key === 'edit_source') return null;
   const isRun = path.startsWith('/api/invocations/');
   if (isRun && key === '') return { ...(value as object), state: 'completed' };
   const isOfWorkflow = isRun ? key === 'workflow_step_uuid' : path.startsWith('/api/workflows/') && key === 'uuid';

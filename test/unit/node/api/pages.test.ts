@@ -32,8 +32,8 @@ it('stores every revision and reverts to an earlier one', async () => {
 it('finds pages by their type, and gives a history’s page a slug only when it is published', async () => {
   const history = (await user.post('/api/histories', {})).body.id;
   const { body: alone } = await write({ title: 'Typed', slug: 'rapport-d-exécution' });
-  const { body: attached } = await write({ title: 'Typed', history_id: history });
-  expect([alone, attached]).toMatchObject([{ slug: 'rapport-d-exécution' }, { slug: null }]);
+  const { body: attached } = await write({ title: 'Typed', history_id: history, edit_source: 'user' });
+  expect([alone, attached]).toMatchObject([{ slug: 'rapport-d-exécution' }, { slug: null, edit_source: null }]);
   const find = async (types: string) =>
     (await user.get(`/api/pages?search=typed type:${types}`)).body.map(({ id }) => id).sort();
   expect([await find('standalone'), await find('history_attached')]).toEqual([[alone.id], [attached.id]]);
