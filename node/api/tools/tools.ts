@@ -18,7 +18,7 @@ import { getVersionlessToolId } from '../../toolbox/shed-tools.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { shortToolId, stripToolIdVersion } from '../../toolbox/tool-address.js';
 import { hasYamlExtension } from '../../toolbox/wrapper/wrapper-file.js';
-import { requireAdmin, requireUserOrAnonymousAccount } from '../http/auth.js';
+import { requireAdmin, requireAuthenticated, requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
@@ -226,7 +226,7 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
       case 'citations':
         return serializeCitations(tool.citations);
       case 'raw_tool_source':
-        if (!isToolSourcePublic(tool)) requireAdmin(request);
+        (isToolSourcePublic(tool) ? requireAuthenticated : requireAdmin)(request);
         return reply
           .type('text/plain; charset=utf-8')
           .header('language', hasYamlExtension(tool.file) ? 'yaml' : 'xml')
@@ -298,7 +298,7 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
 };
 
 /**
- * Whether everyone who may run a tool may read its source. A wrapper from the site's own folders can hold secrets. A
+ * Whether every user who may run a tool may read its source. A wrapper from the site's own folders can hold secrets. A
  * confined tool was added through the API, and travels with the workflows that use it.
  */
 function isToolSourcePublic({ bundled, repository, confine }: Tool): boolean {

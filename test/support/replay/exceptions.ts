@@ -72,6 +72,12 @@ const ONE_BEHAVIOUR = [
     changes: ['status 200 became 404'],
     note: 'A caller without a history gets an error instead of null.',
   },
+  {
+    request: /\/raw_tool_source$/,
+    callers: ['anonymous'],
+    changes: ['status 200 became 403'],
+    note: 'A visitor must sign in first.',
+  },
   { request: /^GET \/api\/workflows\/menu$/, changes: ['.workflows is reordered'], note: 'The menu is sorted.' },
   { request: /^GET \/api\/pages(\?|$)/, changes: ['the body is reordered'], note: 'The oldest page comes first.' },
   { request: /\/api\/pages/, changes: [/(\[\])?\.edit_source was string and is null/], note: 'No source was sent.' },

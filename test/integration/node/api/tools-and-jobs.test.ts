@@ -53,7 +53,7 @@ it('shows the source of a wrapper from the site’s own folders only to administ
   };
   expect(await read('ana', false)).toEqual([403, '<tool/>', '<tool/>']);
   expect(await read('root', true)).toEqual(['<tool/>', '<tool/>', '<tool/>']);
-  expect((await api.anonymous.get('/api/tools/own/raw_tool_source')).text).not.toContain('<tool/>');
+  for (const { id } of tools) expect((await api.anonymous.get(`/api/tools/${id}/raw_tool_source`)).status).toBe(403);
 });
 
 it('builds the tool form for the current history with the user’s values', async () => {
