@@ -257,7 +257,13 @@ const invocationFields = {
 export interface ModelStoreInvocationStep {
   order_index: number;
   action?: unknown;
-  outputs?: { dataset?: { encoded_id?: string | number | null | undefined } | null | undefined }[] | null | undefined;
+  outputs?:
+    | {
+        output_name?: string | null | undefined;
+        dataset?: { encoded_id?: string | number | null | undefined } | null | undefined;
+      }[]
+    | null
+    | undefined;
   job?: { encoded_id?: string | number | null | undefined } | null | undefined;
   implicit_collection_jobs?: { encoded_id?: string | number | null | undefined } | null | undefined;
   output_collections?:
@@ -283,7 +289,7 @@ function runAttributes(depth: number): z.ZodType<ModelStoreInvocationWithSteps> 
     steps: ofSteps({
       action: z.unknown().optional(),
       outputs: z
-        .array(z.looseObject({ dataset: named }))
+        .array(z.looseObject({ output_name: z.string().max(255).nullish(), dataset: named }))
         .nullish()
         .catch(undefined),
       job: named,

@@ -17,6 +17,7 @@ import { isInputStepType } from '../check.js';
 import type { WorkflowDefinition } from '../definition.js';
 import type { ReorderedWorkflow, StepRenumbering } from '../order.js';
 import { createWorkflowSizeBudget, readWorkflow } from '../read.js';
+import { withMissingRunDatasets } from './archive-gaps.js';
 import { restoreOwnOrder } from './archive-order.js';
 import { deriveImplicitCollectionId, deriveStepJobId, deriveSubInvocationId } from './progress.js';
 
@@ -114,7 +115,7 @@ export function buildInvocationImportDrafts(
     const { order, stored } = workflowOf(attributes.workflow);
     plan({ id: target.nextId(), attributes, stored }, order.definition, order);
   }
-  const items = buildItemImportDrafts(store, { ...target, decided });
+  const items = buildItemImportDrafts(withMissingRunDatasets(store), { ...target, decided });
   const drafts = runs.flatMap((run) => draftsOf(run, target, items.ids));
   // Invocation entries come last, so that a node with only part of the log never sees an invocation without its
   // results.
@@ -190,6 +191,16 @@ function draftsOf(
       : ['dataset' as const, outputs?.[0]?.dataset];
     const item = ids[`${kind}s`].get(String(link?.encoded_id));
     steps[index] = link ? { jobs: 0, outputs: item === undefined ? {} : { output: { kind, id: item } } } : {};
+  }
+  // A step whose job is not in the archive names its outputs too.
+  for (const { order_index: index, outputs: links } of attributes.steps ?? []) {
+    const progress = steps[index];
+    if (progress?.jobs !== 0 || progress.outputs || progress.implicit) continue;
+    const outputs = (links ?? []).flatMap(({ output_name: name, dataset }) => {
+      const item = ids.datasets.get(String(dataset?.encoded_id));
+      return name && item ? [[name, { kind: 'dataset', id: item }] as const] : [];
+    });
+    if (outputs.length > 0) steps[index] = { jobs: 0, outputs: Object.fromEntries(outputs) };
   }
   return [
     createDraftEntry('invocation.created', {

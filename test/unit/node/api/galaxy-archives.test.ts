@@ -246,3 +246,19 @@ it("writes the connected instances of a missing tool's repeats, without which Ga
     extra: { parts: [{ __index__: 0 }] },
   });
 });
+
+it('shows the hidden input and output that Galaxy has left out of a run as missing', async () => {
+  const link = (encoded_id: string) => ({ dataset: { encoded_id } });
+  const run = {
+    state: 'completed',
+    workflow: 'flow',
+    input_datasets: [{ order_index: 0, ...link('given') }],
+    steps: [{ order_index: 1, job: { encoded_id: 'job' }, outputs: [{ output_name: 'out_file1', ...link('made') }] }],
+  };
+  const members = { 'datasets_attrs.txt': [], 'invocation_attrs.txt': [run], 'workflows/flow.gxwf.yml': INNER };
+  const [{ inputs, outputs }] = await importInvocations(buildArchive(members));
+  for (const { id } of [inputs[0], outputs.made]) {
+    const missing = { state: 'discarded', misc_info: expect.stringContaining('Export the run again') };
+    expect(await getJson(`/api/datasets/${id}`)).toMatchObject(missing);
+  }
+});
