@@ -27,7 +27,7 @@ type FindingLine = Extract<ImportReportLine, { type: 'finding' }>;
 const BUFFER_CHARS = 64 * 1024;
 const MODE = 0o600;
 const SERVER_FOLDER = /^[0-9a-f]{16}$/;
-const REPORT_FILE = /^((report|dry-run|missed)\.(txt|json)|conflicts\.yml)(\.tmp)?$/;
+const REPORT_FILE = /^((report|dry-run|missed|missed-dry-run)\.(txt|json)|conflicts\.yml)(\.tmp)?$/;
 /** A large server has millions of these. All are counted, but of those that need no consent only the first are listed. */
 const BULK_RULES = new Set(['history-without-owner', 'item-without-history', 'job-internal']);
 const BULK_LINES_MAX = 1000;

@@ -46,7 +46,7 @@ export async function fetchMissed(deps: GalaxyImportDeps, started: StartedImport
     }).run();
     const { counts: findings, differences, examples } = report;
     const isMatched = request.acceptDifferences || Object.keys(differences).length === 0;
-    const name = isDryRun ? 'dry-run' : 'missed';
+    const name = isDryRun ? 'missed-dry-run' : 'missed';
     const found = Object.entries(findings).flatMap(([rule, count]) => formatRuleCount(rule, count, examples[rule]));
     const text = [
       `${isDryRun ? 'Would add' : 'Added'} ${pluralise(added.datasets, 'library dataset')}, ${pluralise(added.folders, 'folder')} and ${pluralise(added.libraries, 'library', 'libraries')}, with ${formatBytes(files.totals().bytes)} of files.`,
