@@ -30,7 +30,7 @@ export const jobErrors = defineErrors('jobs', {
   'not-fetched': {
     kind: 'bad-request',
     say: 'Deferred dataset {hid} ({name}) could not be downloaded: {reason}',
-    mend: 'Check that its source is still available, then run the tool again.',
+    mend: 'Check that its source is still available, then run the tool again. An administrator can allow a private host in uploads.privateHosts.',
   },
   'input-not-ready': {
     kind: 'bad-request',

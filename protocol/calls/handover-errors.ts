@@ -35,7 +35,7 @@ export const drainAndReceiptErrors = defineErrors('handover', {
   'no-allowed-home': {
     kind: 'unavailable',
     say: 'No serving node may take over the account {account}: {reason}.',
-    mend: 'Start a node that the placement rules allow, or change the rules.',
+    mend: 'Start a node that the placement rules allow, or change the rules, as with `galaxy-node user local-only ADDRESS off`. To keep serving instead, run `galaxy-node drain --cancel`.',
   },
   'no-new-home': {
     kind: 'unavailable',

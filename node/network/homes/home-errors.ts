@@ -4,7 +4,7 @@ import { defineErrors } from '../../../protocol/runtime/errors.js';
 export const accountHomeErrors = defineErrors('homes', {
   moved: {
     kind: 'moved',
-    say: 'Your account has moved to another node.',
+    say: 'Your account is at another node.',
     mend: "Open the network's address, which takes you to the node that has your account.",
   },
   arriving: {
