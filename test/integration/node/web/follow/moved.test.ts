@@ -69,7 +69,7 @@ describe('an account that moved', () => {
       expect(response.statusCode).toBe(410);
       expect(response.headers['x-galaxy-moved']).toBe(GO_URL);
       expect(response.json()).toEqual({
-        err_msg: expect.stringContaining('has moved to another node'),
+        err_msg: expect.stringContaining('is at another node'),
         err_code: 410001,
         moved: { url: GO_URL },
       });
