@@ -19,6 +19,13 @@ interface ApiDataset {
   sources: { source_uri: string }[];
 }
 
+interface ApiJob {
+  tool_id: string;
+  state: string;
+  outputs: Record<string, { id: string }>;
+  output_collections: object;
+}
+
 interface ApiCollection {
   id: string;
   name?: string;
@@ -155,11 +162,15 @@ export class DataReader {
   }
 
   /** A node's archive parts a copy from its original if either is deleted, so Galaxy does not find the copy's job. */
-  private async isPartedCopy({
-    deleted,
-    copied_from_history_dataset_association_id: from,
-  }: ApiDataset): Promise<boolean> {
-    return Boolean(from) && (deleted || (await this.server.get<ApiDataset>(`datasets/${from}`)).deleted);
+  private async isPartedCopy(dataset: ApiDataset, job: ApiJob): Promise<boolean> {
+    const { id, deleted, copied_from_history_dataset_association_id: from } = dataset;
+    // Only a node names the original of its own copy. Otherwise it is one of the job's outputs.
+    const outputs = Object.values(job.outputs).map((one) => one.id);
+    const isCopy = !outputs.includes(id) && Object.keys(job.output_collections).length === 0;
+    const originals = from ? [from] : isCopy ? outputs : [];
+    const isDeleted = async (original: string) =>
+      deleted || (await this.server.get<ApiDataset>(`datasets/${original}`)).deleted;
+    return (await Promise.all(originals.map(isDeleted))).includes(true);
   }
 
   private readDataset(id: string): Promise<object> {
@@ -170,10 +181,8 @@ export class DataReader {
       const bytes = hasContent ? await this.server.getBytes(`datasets/${id}/display?raw=true`) : undefined;
       const content = { state, extension, bytes: bytes?.toString('latin1') };
       if (this.isContentOnly) return content;
-      const job =
-        found.creating_job &&
-        !(await this.isPartedCopy(found)) &&
-        (await this.server.get<{ tool_id: string; state: string }>(`jobs/${found.creating_job}`));
+      const made = found.creating_job && (await this.server.get<ApiJob>(`jobs/${found.creating_job}`));
+      const job = made && !(await this.isPartedCopy(found, made)) && made;
       return {
         ...{ ...content, name, visible, deleted, build: build ?? '?', annotation: annotation || undefined },
         // Galaxy stores some tags twice.
