@@ -136,20 +136,22 @@ export function getDataOfferFinder(context: ToolParameterDataLookup | undefined)
 }
 
 /**
- * Groups a parameter's options by source. Selected datasets of another page are `pinned`. Other selected items that are
- * not offered, such as hidden datasets, are added to the options.
+ * Groups a parameter's options by source. Selected datasets of another page are `pinned`, and so is the preferred
+ * collection. Other selected items that are not offered, such as hidden datasets, are added to the options.
  */
 export function groupDataOptions(
-  { datasets, collections, ids, listed }: DataOffer,
+  { datasets, collections, ids, listed, preferred }: DataOffer,
   selected: readonly JsonObject[],
 ): { options: JsonObject; pinned: JsonObject } {
   const absent = selected.filter(({ id, src }) => src === 'dce' || !ids.has(id));
   const listedIds = new Set<unknown>(absent.length > 0 ? listed.map(({ record }) => record.id) : []);
   const { pinned = [], kept = [] } = Object.groupBy(absent, ({ id, src }) =>
-    src === 'hda' && listedIds.has(id) ? 'pinned' : 'kept',
+    (src === 'hda' && listedIds.has(id)) || (src === 'hdca' && id === preferred?.id) ? 'pinned' : 'kept',
   );
+  const listKept = (items: JsonObject[], src: string) =>
+    items.filter((one) => one.src === src).map((one) => ({ ...one, keep: true }));
   const withKept = (src: string, offered: JsonObject[] = []) => {
-    const added = kept.filter((one) => one.src === src).map((one) => ({ ...one, keep: true }));
+    const added = listKept(kept, src);
     return added.length === 0 ? offered : [...offered, ...added];
   };
   return {
@@ -159,6 +161,6 @@ export function groupDataOptions(
       dce: withKept('dce'),
       ldda: withKept('ldda'),
     },
-    pinned: { hda: pinned.map((one) => ({ ...one, keep: true })), hdca: [], dce: [], ldda: [] },
+    pinned: { hda: listKept(pinned, 'hda'), hdca: listKept(pinned, 'hdca'), dce: [], ldda: [] },
   };
 }

@@ -229,5 +229,8 @@ it('selects a visible collection that hidden ones have pushed off the first page
   await ada.put(`/api/dataset_collections/${await add()}`, { visible: false });
   const request = { history_id: history, options_pagination: { reads: { hdca: { limit: 1 } } } };
   const { body } = await ada.post('/api/tools/samples/build', request);
-  expect(body).toMatchObject({ inputs: [{ value: { values: [{ id: visible }] } }] });
+  const selected = [{ id: visible }];
+  expect(body).toMatchObject({
+    inputs: [{ value: { values: selected }, pinned: { hdca: selected }, options: { hdca: [{}] } }],
+  });
 });
