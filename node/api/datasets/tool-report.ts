@@ -3,13 +3,13 @@ import { buffer } from 'node:stream/consumers';
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { OpenedDatasetContent } from '../../data/datasets/dataset-reader.js';
-import { resolveToolReport } from '../../data/datasets/report-labels.js';
+import { findUnresolvedLabel, resolveToolReport } from '../../data/datasets/report-labels.js';
 import { findProducingJob } from '../../data/provenance/lineage.js';
 import { decodeFileStartAsText } from '../../formats/datatypes/text-encoding.js';
 import { PREVIEW_BYTES_MAX } from '../../formats/datatypes/text-preview.js';
 import { GALAXY_VERSION } from '../../version.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
-import { toGalaxyErrorResponse } from '../http/errors.js';
+import { apiErrors, toGalaxyErrorResponse } from '../http/errors.js';
 import { reads } from '../http/route-rules.js';
 import { entityIdParam } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
@@ -35,7 +35,15 @@ export const toolReportRoutes: ApiRouteRegistrar<'histories' | 'datasets'> = (ap
       // This job names only items that the caller may read, and the copies in a copied history.
       const records = await histories.items.provenanceFor(request.caller, view, record);
       const job = records.get('job', findProducingJob(view, record)?.job ?? '');
-      return { ...report, content: job ? resolveToolReport(text, job) : text };
+      const content = job ? resolveToolReport(text, job) : text;
+      // The job of another reader, a copy or an import may merely lack an item. The client marks the one directive.
+      const isOriginal = view.account === request.caller.account && record.made && record.copiedFrom === undefined;
+      const unknown = job && isOriginal && !isWebClient(request) ? findUnresolvedLabel(content) : undefined;
+      if (unknown === undefined) return { ...report, content };
+      throw apiErrors('bad-parameter', {
+        parameter: `The report's label "${unknown.slice(0, 200)}"`,
+        reason: 'names nothing that its job read or wrote. Download the dataset to read the report as it is',
+      });
     } catch (error) {
       // After an error response the client shows "Loading" for ever, so it gets the reason as the report's text.
       const { body, internal } = toGalaxyErrorResponse(error);

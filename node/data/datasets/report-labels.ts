@@ -1,10 +1,11 @@
 /** Rewrites the directives of a report that a tool wrote. They name the job's inputs and outputs, but the client needs ids. */
 import type { JobRecord } from '../../../protocol/account/kinds/job.js';
-import { findArgument, replaceArgument, rewriteDirectives } from './report-directives.js';
+import { findArgument, iterateDirectives, replaceArgument, rewriteDirectives } from './report-directives.js';
 
 type ReportJob = Pick<JobRecord, 'id' | 'inputs' | 'outputs' | 'outputCollections'>;
 
 const BLOCK = /```galaxy[ \t]*\r?\n[\s\S]*?(```|$)/g;
+const LABEL = /^(?:input|output)$/;
 const JOB_DIRECTIVES = new Set(['job_metrics', 'job_parameters', 'tool_stderr', 'tool_stdout']);
 
 /** A directive with an unknown label is left as it is, and the client reports it. */
@@ -14,10 +15,19 @@ export function resolveToolReport(markdown: string, job: ReportJob): string {
   );
 }
 
+/** Returns the first label that a resolved report still has, because its job does not know it. */
+export function findUnresolvedLabel(resolved: string): string | undefined {
+  return resolved
+    .matchAll(BLOCK)
+    .flatMap(([block]) => iterateDirectives(block))
+    .map(({ given }) => (findArgument(given, /_id$/) ? undefined : findArgument(given, LABEL)?.value))
+    .find((label) => label !== undefined);
+}
+
 function resolveArguments(job: ReportJob, directive: string, given: string): string {
   if (JOB_DIRECTIVES.has(directive) && !given.includes('job_id'))
     return given.trim() === '' ? `job_id=${job.id}` : `job_id=${job.id}, ${given}`;
-  const label = findArgument(given, /^(?:input|output)$/);
+  const label = findArgument(given, LABEL);
   const id = label && (label.name === 'input' ? findInput : findOutput)(job, label.value);
   return label && id ? replaceArgument(given, label, id) : given;
 }

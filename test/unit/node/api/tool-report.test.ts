@@ -61,4 +61,15 @@ it("resolves a report's labels for its copy too, and hides a private input from 
     const { status, text } = await api.anonymous.get(report);
     expect([status, text.includes(reads)]).toEqual([200, false]);
   }
+
+  // The job in a colleague's copy lacks the private input, which is no fault of the report.
+  const bob = await api.user('bob');
+  const imported = (await bob.post('/api/histories', { history_id: history })).body.id;
+  const [theirs] = (await bob.get(`/api/histories/${imported}/contents`)).body;
+  expect((await bob.get(`/api/datasets/${theirs.id}/report`)).status).toBe(200);
+
+  const faulty = (await api.jobs.submit(ana.account, [submission]))[0]?.job as string;
+  await api.jobs.finish(ana.account, faulty, { out: '```galaxy\nhistory_dataset_display(input=other)\n```\n' });
+  const rejected = await ana.get(`/api/datasets/${(await ana.get(contents)).body.at(-1).id}/report`);
+  expect([rejected.status, rejected.body.err_msg]).toEqual([400, expect.stringContaining('"other"')]);
 });
