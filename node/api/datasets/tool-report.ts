@@ -4,6 +4,7 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { OpenedDatasetContent } from '../../data/datasets/dataset-reader.js';
 import { findUnresolvedLabel, resolveToolReport } from '../../data/datasets/report-labels.js';
+import { isImportedJob } from '../../data/provenance/job-references.js';
 import { findProducingJob } from '../../data/provenance/lineage.js';
 import { decodeFileStartAsText } from '../../formats/datatypes/text-encoding.js';
 import { PREVIEW_BYTES_MAX } from '../../formats/datatypes/text-preview.js';
@@ -37,8 +38,8 @@ export const toolReportRoutes: ApiRouteRegistrar<'histories' | 'datasets'> = (ap
       const job = records.get('job', findProducingJob(view, record)?.job ?? '');
       const content = job ? resolveToolReport(text, job) : text;
       // The job of another reader, a copy or an import may merely lack an item. The client marks the one directive.
-      const isOriginal = view.account === request.caller.account && record.made && record.copiedFrom === undefined;
-      const unknown = job && isOriginal && !isWebClient(request) ? findUnresolvedLabel(content) : undefined;
+      const isOriginal = job && view.account === request.caller.account && !isImportedJob(job);
+      const unknown = isOriginal && !isWebClient(request) ? findUnresolvedLabel(content) : undefined;
       if (unknown === undefined) return { ...report, content };
       throw apiErrors('bad-parameter', {
         parameter: `The report's label "${unknown.slice(0, 200)}"`,

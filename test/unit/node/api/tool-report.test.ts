@@ -70,6 +70,6 @@ it("resolves a report's labels for its copy too, and hides a private input from 
 
   const faulty = (await api.jobs.submit(ana.account, [submission]))[0]?.job as string;
   await api.jobs.finish(ana.account, faulty, { out: '```galaxy\nhistory_dataset_display(input=other)\n```\n' });
-  const rejected = await ana.get(`/api/datasets/${(await ana.get(contents)).body.at(-1).id}/report`);
+  const rejected = await ana.get(`/api/datasets/${(await ana.get(contents)).body.at(-1)?.id}/report`);
   expect([rejected.status, rejected.body.err_msg]).toEqual([400, expect.stringContaining('"other"')]);
 });
