@@ -54,6 +54,14 @@ class Comparison {
         this.findings.push({ kind, listed, difference, steps: [...this.steps], expected });
       if (!(await this.align(difference))) this.ignored.add(difference.item);
     }
+    // What a step has changed at only one server is a consequence of the other's rejection.
+    if (Boolean(expected.rejection) !== Boolean(actual.rejection))
+      for (const { item } of listDifferences(
+        { ...expected, rejection: '' },
+        { ...actual, rejection: '' },
+        this.ignored,
+      ))
+        this.ignored.add(item);
     for (const name of [expected, actual].flatMap(({ items, panel }) => [...Object.keys(items), ...panel]))
       if (![expected, actual].every(({ items }) => name in items)) this.ignored.add(name);
   }

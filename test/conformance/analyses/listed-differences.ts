@@ -21,7 +21,16 @@ export const LISTED_DIFFERENCES: Record<string, (difference: DifferenceInContext
 
   'concatenate-name': ({ field, galaxy, node }) => {
     const former = String(galaxy).replace('Concatenate multiple datasets or collections', 'Concatenate datasets');
+    // The tool `stamp` writes its input's name into its result.
+    if (field.endsWith('bytes')) return isSameText(former, node);
     return /^(?:element )?name$/.test(field) && (isSameText(former, node) || isSameNameWithInputs(former, node));
+  },
+
+  'copied-replacement': ({ field, step, steps, galaxy, node }) => {
+    if (field !== 'rejection' || galaxy !== undefined || step.action !== 'rerun' || !step.replaces) return false;
+    const since = steps.filter(({ id }) => id > Number.parseInt(step.target.item, 10));
+    const hasMoved = since.some(({ action }) => action === 'copy-history' || action === 'export-import');
+    return hasMoved && /it was copied or imported/.test(String(node));
   },
 
   'mapped-names': (one) =>
