@@ -66,7 +66,7 @@ it('elements show their preview and metadata, except to a reader who is denied t
   ]) {
     expect(await bob.get(path), path).toMatchObject({ status: 200, text: expect.not.stringContaining('confidential') });
   }
-  expect((await list([one, secret], 'hda', bob)).status).toBe(404);
+  expect((await list([one, secret], 'hda', bob)).status).toBe(403);
   expect((await bob.get('/api/datasets')).body).toEqual([]);
   expect((await list([one], 'hda', bob)).body.elements).toMatchObject([
     { object: { id: expect.not.stringContaining(one), peek: expect.stringContaining('a\t1') } },
