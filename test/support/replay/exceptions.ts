@@ -78,6 +78,12 @@ const ONE_BEHAVIOUR = [
     changes: ['status 200 became 403'],
     note: 'A visitor must sign in first.',
   },
+  {
+    request: /^POST \/api\/dataset_collections\?when=unshared$/,
+    callers: ['other'],
+    changes: ['status 404 became 403'],
+    note: 'A private element gets the error that reading it gives.',
+  },
   { request: /^GET \/api\/workflows\/menu$/, changes: ['.workflows is reordered'], note: 'The menu is sorted.' },
   { request: /^GET \/api\/pages(\?|$)/, changes: ['the body is reordered'], note: 'The oldest page comes first.' },
   { request: /\/api\/pages/, changes: [/(\[\])?\.edit_source was string and is null/], note: 'No source was sent.' },
