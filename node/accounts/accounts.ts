@@ -528,7 +528,6 @@ export class Accounts implements LifecycleService {
   /** Completes a sign-in that was authenticated without a password. This node must be the account's home. */
   async signedIn(account: string, via?: 'provider' | 'password-link' | 'institution'): Promise<SignInResult> {
     await this.mustBeHere(account);
-    this.requireCurrent(account);
     if (via !== undefined) await this.deps.audit?.record({ type: 'sign-in', actor: account, via });
     return { account, home: this.deps.signer.peerId, here: true, ...(await this.handOff(account)) };
   }
@@ -554,6 +553,7 @@ export class Accounts implements LifecycleService {
 
   private readonly mustBeHere: WaitUntilAccountServedHere = async (account) => {
     if (!this.isHome(account)) throw accountErrors('elsewhere');
+    this.requireCurrent(account);
   };
 
   /** Loads a view only if the account has a lease or is in the directory, because ids are untrusted input. */

@@ -197,7 +197,7 @@ export const accountErrors = defineErrors('accounts', {
     mend: 'Upgrade that node, or move the account to this node with `galaxy-coordinator rehome`.',
   },
   'outdated-node': {
-    kind: 'unavailable',
+    kind: 'moved',
     say: 'This node is no longer a member of its network, so its copy of your account may be out of date.',
     mend: "Use the network's address. This node's administrator finds the cause with `galaxy-node status`.",
   },

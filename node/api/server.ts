@@ -47,6 +47,7 @@ import { cookieOptions, installAuth, isStateChangingRequest } from './http/auth.
 import { installBodyParsers } from './http/bodies.js';
 import { installWaitForReplication } from './http/confirmed-writes.js';
 import type { ApiDeps } from './http/context.js';
+import { describeDeparture, hasFailedByDeparture } from './http/departure.js';
 import type { HttpRequestSideEffectTracker } from './http/effects.js';
 import { apiErrors, toGalaxyErrorResponse } from './http/errors.js';
 import { installSignInHandOff } from './http/hand-off.js';
@@ -66,6 +67,7 @@ import {
 import { API_ROUTE_MODULES } from './routes.js';
 import { installRouteRuleCheck } from './rule-check.js';
 import { type ClientBootstrapProvider, createClientBootstrap } from './site/boot.js';
+import { installDeparturePage } from './site/departure-page.js';
 import { forwardAfterAccountMove, installHomeNodeProxying } from './site/failover.js';
 import { installHealthAndMetricsRoutes } from './site/monitor.js';
 import { getApiResourceName, isUnimplementedGalaxyApiPath } from './site/unimplemented.js';
@@ -144,6 +146,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
       'referrer-policy': 'same-origin',
     });
   const submissions = new SubmissionQueue(deps, SUBMISSION_PACE);
+  app.decorateRequest('departure');
   app.addHook('onRequest', async (request, reply) => {
     stamp(request, reply);
     abortOnIdleBody(request.raw, reply.raw);
@@ -153,6 +156,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     // Hold requests until startup completes, or a member would respond as a standalone node. Public routes are exempt,
     // because the coordinator probes this node's URL during startup.
     if (!request.routeOptions.config?.public) await options.opening;
+    request.departure = options.findDeparture();
     if (!isSubmission(request)) return submissions.noteOtherRequest();
     const isInBurst = getTunnelPeer(request.raw) !== undefined && SUBMISSION_BURST_HEADER in request.headers;
     const isBackedUp = await submissions.turn(isInBurst);
@@ -187,13 +191,14 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
       );
       response.body.err_msg += ` Request id: ${request.id}`;
     }
-    const network = isAccountMovedError(error) ? options.networkUrl?.() : undefined;
+    const isSentOn = isAccountMovedError(error) || hasFailedByDeparture(request, error);
+    const network = isSentOn ? options.networkUrl?.() : undefined;
     if (network !== undefined && !reply.sent) {
       stamp(request, reply.removeHeader('content-length'));
-      const message =
-        isDomainError(error) && error.kind === 'moved'
-          ? response.body.err_msg
-          : describeError(accountHomeErrors('moved'));
+      const moved = isDomainError(error) && error.kind === 'moved' ? error : accountHomeErrors('moved');
+      const message = request.departure
+        ? `${describeDeparture(deps.identity.name, request.departure)} Continue at the network's address.`
+        : describeError(moved);
       const isUntouched = deps.effects?.hasNone(request) ?? false;
       const cookie = cookieOptions(request, deps.options.publicUrl);
       return sendAccountMoved(request, reply, { network, message, isUntouched, cookie });
@@ -242,6 +247,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   installJsonStreaming(app, log, () => deps.datasets.peeks);
   if (options.secondHolder) installWaitForReplication(app, options.secondHolder);
   installAuth(app, deps, options);
+  installDeparturePage(app, context);
   installProxyLapseCheck(app, context);
   installInteractiveToolOriginGuard(app, context);
   installDirectDownloads(app, context);

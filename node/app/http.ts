@@ -26,6 +26,7 @@ import { reachabilityRoutes } from '../api/site/reachability.js';
 import { isRegistrationOffered } from '../api/users/invitations.js';
 import { listMissingWorkflowTools } from '../commands/workflows.js';
 import { createNetworkUrlDownCheck } from '../network/address-check.js';
+import { toNodeDeparture } from '../network/own-state.js';
 import type { WriteReplicationWaiter } from '../network/replication/second-holder.js';
 import type { NodeStatusReporter } from '../status/node-status.js';
 import type { NodeAdminOverviewService } from '../status/overview.js';
@@ -112,6 +113,7 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
       listAdmitting: (domain) => core.neighbours.now.listAdmitting(domain),
       findInstitutionUrl: (log, path) => core.neighbours.now.findInstitutionUrl(log, path),
       networkUrl,
+      findDeparture: () => toNodeDeparture(deps.status.getState()),
       isNetworkUrlDown: createNetworkUrlDownCheck({
         facts: () => core.neighbours.now.facts(),
         fetch: core.runtime.fetch ?? outgoingFetch,

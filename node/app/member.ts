@@ -39,6 +39,7 @@ import type { HomeNodePreference, JoinedNetworkClient, NodeNetworkMetrics } from
 import type { JoinedNetworkRecord } from '../network/network-record.js';
 import type { PeerNetworkStatusSnapshot } from '../network/network-snapshot.js';
 import { describeOtherNode } from '../network/node-names.js';
+import type { NodeExclusion } from '../network/own-state.js';
 import type { OutsideInstitutionCopyEraser } from '../network/placement/outside-copies.js';
 import { isBlobHeldByAnyPeer } from '../network/replication/blob-finder.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
@@ -269,6 +270,11 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
 
   useRecord(record: JoinedNetworkRecord): Promise<void> {
     return this.network.useRecord(record);
+  }
+
+  get exclusion(): NodeExclusion | undefined {
+    const { exclusion } = this.network.registration;
+    return exclusion && (exclusion.code === 'registration/revoked' ? 'revoked' : 'expired');
   }
 
   isOutdated(account: string): boolean {

@@ -6,6 +6,7 @@ import { packageVersion } from '../../protocol/runtime/package.js';
 import { formatIsolationWarning } from '../jobs/isolation/requirement.js';
 import { countUnreplicatedWork } from '../network/away/absence.js';
 import { createCanStopCommand, describeUnreplicatedWork } from '../network/away/command.js';
+import { getOwnNodeState } from '../network/own-state.js';
 import { NodeStatusReporter } from '../status/node-status.js';
 import { NodeAdminOverviewService } from '../status/overview.js';
 import { UserDataLocationDescriber } from '../status/user-copies.js';
@@ -37,7 +38,10 @@ export function createStatusReports(
     replication: { status: () => replication.shownStatus(), durability: (...item) => replication.durability(...item) },
     secondHolder,
     network: () => neighbours.now.facts(),
-    isGoingAway: () => neighbours.now.absence?.isGoing ?? false,
+    getState: () => {
+      const { exclusion, absence } = neighbours.now;
+      return getOwnNodeState({ exclusion, drain: drain.state, isGoingAway: absence?.isGoing ?? false });
+    },
     drain: () => drain.status(),
   });
   const userCopies = new UserDataLocationDescriber({

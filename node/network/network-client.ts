@@ -43,6 +43,7 @@ import type { UnreachableNodeItemDetector } from './homes/waiting-ids.js';
 import type { DataLibraryAccountLogLocator } from './institutions/library-links.js';
 import type { JoinedNetworkRecord } from './network-record.js';
 import type { PeerNetworkStatusSnapshot } from './network-snapshot.js';
+import type { NodeExclusion } from './own-state.js';
 import type { OutsideInstitutionCopyEraser } from './placement/outside-copies.js';
 import type { ReplicationSendStats } from './replication/blob-replicator.js';
 import { SwitchableHolderList } from './replication/current-holders.js';
@@ -206,6 +207,8 @@ export interface NetworkStartupSignals {
   whenChecked(): Promise<void>;
   /** Continues with the record that a member's repeated `join` has stored. */
   useRecord(record: JoinedNetworkRecord): Promise<void>;
+  /** Why the network no longer admits this node, if it does not. */
+  readonly exclusion: NodeExclusion | undefined;
   /** Whether the account can have changed elsewhere since this node was revoked or its credential expired. */
   isOutdated(account: string): boolean;
   /** Resolves when this node is registered, with the result of the coordinator's check of its public URL. */
@@ -302,6 +305,7 @@ export const standaloneNetworkClient: NetworkClient = {
   tried: Promise.resolve(),
   whenChecked: async () => {},
   useRecord: async () => {},
+  exclusion: undefined,
   isOutdated: () => false,
   whenRegistered: async () => undefined,
   stop: async () => {},

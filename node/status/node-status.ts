@@ -33,6 +33,7 @@ import type {
   ReplicaRepairStatus,
   UserChangesWaitingOnOtherNode,
 } from '../network/network-snapshot.js';
+import type { OwnNodeState } from '../network/own-state.js';
 import type { DatasetDurability, ReplicationStatus } from '../network/replication/replication.js';
 import { sumVolunteers, type VolunteerSource, type VolunteerTotals } from './volunteers.js';
 
@@ -62,8 +63,7 @@ export interface NodeStatusReporterDeps {
   secondHolder?: { isAvailable(account?: string): boolean };
   /** Returns the network's state, or undefined on a standalone node. */
   network: () => PeerNetworkStatusSnapshot | undefined;
-  /** Whether the node is shutting down for a temporary absence. */
-  isGoingAway?: () => boolean;
+  getState: () => OwnNodeState;
   /** Returns the drain's status, or undefined if the node cannot drain yet. */
   drain?: () => DrainStatus | undefined;
 }
@@ -104,8 +104,7 @@ export interface NodeStatusReport {
     version: string;
     url: string;
     uptimeSeconds: number;
-    /** The node's drain state, or `away` while it shuts down temporarily. */
-    state: DrainStatus['state'] | 'away';
+    state: OwnNodeState;
   };
   network: {
     name: string;
@@ -198,6 +197,10 @@ export class NodeStatusReporter {
     this.startedAt = deps.clock.monotonic();
   }
 
+  getState(): OwnNodeState {
+    return this.deps.getState();
+  }
+
   report({ admin, account }: { admin: boolean; account?: string | undefined }): NodeStatusReport {
     const { clock, identity, version, url, jobs, blobs, deletion, replication, secondHolder } = this.deps;
     const network = this.deps.network();
@@ -217,7 +220,7 @@ export class NodeStatusReporter {
         version,
         url: url(),
         uptimeSeconds: Math.floor((clock.monotonic() - this.startedAt) / 1000),
-        state: this.deps.isGoingAway?.() ? 'away' : (drain?.state ?? 'serving'),
+        state: this.getState(),
       },
       network:
         network === undefined

@@ -19,14 +19,22 @@ import { formatVolunteerTotals } from './volunteers.js';
 /** Maximum number of peers that the status report lists by name. */
 const NAMED_MAX = 5;
 
+const OWN_STATE_TEXTS: Record<NodeStatusReport['node']['state'], string> = {
+  serving: 'serving',
+  draining: 'draining',
+  drained: 'drained',
+  away: 'stopping temporarily',
+  revoked: 'revoked, and serves only local-only users',
+  expired: 'no longer a member, and serves only local-only users',
+};
+
 export function formatNodeStatus(
   report: NodeStatusReport,
   problems: readonly { file: string; message: string }[],
   minFreeBytes = 0,
 ): string[] {
   const { node, network, peers, jobs, copies, drain } = report;
-  const doing = node.state === 'away' ? 'stopping temporarily' : node.state;
-  const lines = [`${node.name} (version ${node.version}) is ${doing} at ${node.url}`];
+  const lines = [`${node.name} (version ${node.version}) is ${OWN_STATE_TEXTS[node.state]} at ${node.url}`];
   if (network === null)
     lines.push(
       'This node is standalone: its data is on this machine only. Join a network with `galaxy-node join INVITATION`.',

@@ -261,7 +261,7 @@ it("responds with 410 and the home node's URL once an entrance's approval is wit
   const listHistories = () => fetch(`${urlOf('freiburg')}/api/histories`, { headers: { 'x-api-key': key } });
   await eventually('Freiburg stops proxying', async () => (await listHistories()).status === 410);
   expect(await (await listHistories()).json()).toMatchObject({
-    moved: { url: `${name.url}/network/go`, home: urlOf('uppsala') },
+    moved: { url: `${name.url}/network/go`, network: name.url, home: urlOf('uppsala') },
   });
   await operator('entrance', 'approve', DEMO_INSTITUTIONS.freiburg.name);
   await eventually('Freiburg proxies again', async () => (await listHistories()).ok);

@@ -27,7 +27,7 @@ import { isAdministrationRequest, isDirectClientRequest } from './administration
 import type { ApiCaller, ApiDeps } from './context.js';
 import { apiErrors } from './errors.js';
 import { createIncompleteMarker } from './incomplete.js';
-import { clearRedirectCounter, isPageLoad, isRedirectLoop } from './moved.js';
+import { clearRedirectCounter, isPageLoad, isRedirectLoop, isSignInPage } from './moved.js';
 import { getRouteRules } from './route-rules.js';
 import { applyBodyRunAs, runAs, takeBodyRunAs } from './run-as.js';
 import { authenticateViewer, identifyReportReader } from './viewer-auth.js';
@@ -371,7 +371,9 @@ async function callerBySession(
   if (token === undefined || token === '') return startAnonymousSession(deps, request, reply);
   const known = await deps.accounts.sessionOf(token, options.whenHere).catch((error: unknown) => {
     // A redirect loop means that the network's address does not recognise the user, so force a new sign-in.
-    if (isDomainError(error, 'homes/moved') && isRedirectLoop(request)) return undefined;
+    if (isDomainError(error) && error.kind === 'moved' && isRedirectLoop(request)) return undefined;
+    // Another user's outdated session must not keep a local-only user from signing in.
+    if (isDomainError(error, 'accounts/outdated-node') && isSignInPage(request)) return undefined;
     throw error;
   });
   const isActing = known?.session.actor !== undefined;

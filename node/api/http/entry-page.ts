@@ -6,15 +6,28 @@ export interface InterstitialPage {
   /** The paragraphs of the page. */
   text: readonly string[];
   link: { url: string; text: string };
+  /** An alternative to `link` that few readers need. */
+  otherLink?: InterstitialPage['link'] | undefined;
   /** Delay after which the page follows `link` automatically. */
   retrySeconds?: number;
   /** Request id shown on an error page, with which an administrator can find the failure in the log. */
   request?: string;
 }
 
-export function renderInterstitialPage({ title, text, link, retrySeconds, request }: InterstitialPage): string {
+export function renderInterstitialPage({
+  title,
+  text,
+  link,
+  otherLink,
+  retrySeconds,
+  request,
+}: InterstitialPage): string {
   const url = escapeHtml(link.url);
   const id = request === undefined ? '' : `\n<p><small>Request id: ${escapeHtml(request)}</small></p>`;
+  const other =
+    otherLink === undefined
+      ? ''
+      : `\n<p><small><a href="${escapeHtml(otherLink.url)}">${escapeHtml(otherLink.text)}</a></small></p>`;
   // Prefer a script to a meta refresh, because only a script preserves the URL fragment that follow.js set.
   const retryMarkup =
     retrySeconds === undefined
@@ -29,7 +42,7 @@ export function renderInterstitialPage({ title, text, link, retrySeconds, reques
 <body>
 <main role="status"><h1>${escapeHtml(title)}</h1>
 ${text.map((paragraph) => `<p>${escapeHtml(paragraph)}</p>`).join('\n')}
-<p><a href="${url}">${escapeHtml(link.text)}</a></p>${id}</main>
+<p><a href="${url}">${escapeHtml(link.text)}</a></p>${other}${id}</main>
 </body>
 </html>
 `;

@@ -1,7 +1,7 @@
 /**
- * Responses for an account that has moved to another node. A page load is redirected to the network's address. API
- * calls get 410 with that address in `X-Galaxy-Moved`, which follow.js and scripts use; they are never redirected,
- * because a redirect would drop their bodies and keys.
+ * Responses for an account that has moved to another node, or whose node has left the network. A page load is
+ * redirected to the network's address. API calls get 410 with that address in `X-Galaxy-Moved`, which follow.js and
+ * scripts use; they are never redirected, because a redirect would drop their bodies and keys.
  */
 
 import type { CookieSerializeOptions } from '@fastify/cookie';
@@ -31,6 +31,15 @@ export function isPageLoad({ method, url, headers }: Pick<FastifyRequest, 'metho
     (destination === undefined || destination === 'document') &&
     (headers.accept?.includes('text/html') ?? false)
   );
+}
+
+export function isSignInPage({ url }: Pick<FastifyRequest, 'url'>): boolean {
+  return /^\/login(\/start)?\/?(\?|$)/.test(url);
+}
+
+/** Returns the URL that opens a path of this node at the user's home, or at the nearest node. */
+export function buildNetworkLink(network: string, path: string): string {
+  return `${network}/network/go?to=${encodeURIComponent(toSafeRedirectPath(path))}`;
 }
 
 /** Returns the redirect target if it is a safe local path, or else `/`. Prevents open redirects and redirect loops. */
@@ -79,14 +88,18 @@ export function sendAccountMoved(
   if (isPageLoad(request)) {
     const times = String(timesMoved(request) + 1);
     reply.setCookie(MOVED_COOKIE, times, { ...cookie, maxAge: MOVED_COOKIE_SECONDS });
-    return reply.redirect(`${go}?to=${encodeURIComponent(toSafeRedirectPath(request.url))}`, 307);
+    return reply.redirect(buildNetworkLink(network, request.url), 307);
   }
   const home = homeUrls.get(request);
-  const advice = home === undefined ? '' : ` Scripts can use ${network} or ${home}.`;
+  const advice = ` Scripts can use ${home === undefined ? network : `${network} or ${home}`}.`;
   return reply
     .code(410)
     .type('application/json')
-    .send({ err_msg: message + advice, err_code: 410001, moved: { url: go, home } });
+    .send({
+      err_msg: message + advice,
+      err_code: 410001,
+      moved: { url: go, network, home, reason: request.departure },
+    });
 }
 
 /** Whether this page load is in a redirect loop between this node and the network's address. */

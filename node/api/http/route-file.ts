@@ -6,6 +6,7 @@ import type { HttpConnectionLimits } from '../../../protocol/runtime/http/connec
 import type { Signer } from '../../../protocol/trust/identity.js';
 import type { NodeToNodeHttpProxyServices } from '../../network/failover/fallback-router.js';
 import type { UnreachableNodeItemDetector } from '../../network/homes/waiting-ids.js';
+import type { NodeDeparture } from '../../network/own-state.js';
 import type { WriteReplicationWaiter } from '../../network/replication/second-holder.js';
 import type { AuthOptions } from './auth.js';
 import type { ApiDeps } from './context.js';
@@ -20,6 +21,8 @@ export interface ApiServerOptions extends AuthOptions {
    * there after sign-in and when their account moves.
    */
   networkUrl?: () => string | undefined;
+  /** Returns why this node is no longer a member of its network. Called for each request. */
+  findDeparture: () => NodeDeparture | undefined;
   /** Whether a browser redirected to `networkUrl` would get no response. */
   isNetworkUrlDown?: () => Promise<boolean>;
   /** Lists other institutions that admit an address at this domain. */

@@ -1,7 +1,8 @@
 /** Routes that report the node's status and the replication state of a user's datasets, for the /node page. */
 import { z } from 'zod';
+import { accountErrors } from '../../accounts/errors.js';
 import type { NodeStatusReporter } from '../../status/node-status.js';
-import { requireAuthenticated, requireSignedInUser } from '../http/auth.js';
+import { isAnonymousCaller, requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import { apiErrors } from '../http/errors.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { reads } from '../http/route-rules.js';
@@ -12,6 +13,8 @@ const listQuery = z.object({ history: entityId.optional() });
 export function nodeStatusRoutes({ status }: { status: NodeStatusReporter }): ApiRouteModuleInstaller {
   return (app) => {
     app.get('/api/node/status', reads({ administration: true }), async (request, reply) => {
+      // Most administrators can no longer sign in at such a node, but its page must tell them why.
+      if (request.departure && isAnonymousCaller(request.caller)) throw accountErrors('outdated-node');
       const caller = requireAuthenticated(request);
       reply.header('cache-control', 'no-store');
       return { ...status.report({ admin: caller.admin, account: caller.account }), isAdmin: caller.admin };

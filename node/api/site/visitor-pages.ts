@@ -6,6 +6,7 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
+import { hasFailedByDeparture } from '../http/departure.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { toGalaxyErrorResponse } from '../http/errors.js';
 import { entityId } from '../http/validation.js';
@@ -100,7 +101,7 @@ async function isOpenToVisitor(
   { url, query, caller }: Pick<FastifyRequest, 'url' | 'query' | 'caller'>,
 ): Promise<boolean> {
   if (!admitsVisitorsToPages(deps.options)) return false;
-  const path = url.replace(/\/?(\?.*)?$/s, '');
+  const path = getPagePath(url);
   if (LIST_PAGES.test(path)) return true;
   const item = findPageItem(path, query as Record<string, unknown>);
   if (item === undefined) return false;
@@ -111,6 +112,20 @@ async function isOpenToVisitor(
     if (isDomainError(error) && toGalaxyErrorResponse(error).status < 500) return false;
     throw error;
   }
+}
+
+/** Whether the page shows one item, and this node can give that item to the caller at present. */
+export async function isReadableItemPage(deps: VisitorPagesDeps, request: FastifyRequest): Promise<boolean> {
+  if (LIST_PAGES.test(getPagePath(request.url))) return false;
+  return isOpenToVisitor(deps, request).catch((error: unknown) => {
+    if (hasFailedByDeparture(request, error)) return false;
+    // The page itself reports any other failure.
+    return true;
+  });
+}
+
+function getPagePath(url: string): string {
+  return url.replace(/\/?(\?.*)?$/s, '');
 }
 
 function findPageItem(path: string, query: Record<string, unknown>): { kind: ItemKind; id: string } | undefined {
@@ -130,6 +145,7 @@ function findPageItem(path: string, query: Record<string, unknown>): { kind: Ite
 export function sendUnavailableItemPage(request: FastifyRequest, reply: FastifyReply, error: unknown): FastifyReply {
   const { status, body } = toGalaxyErrorResponse(error);
   if (![403, 503].includes(status) || !request.headers.accept?.includes('text/html')) throw error;
+  if (hasFailedByDeparture(request, error)) throw error;
   reply.code(status).header('cache-control', 'no-store').type('text/html; charset=utf-8');
   if (status === 403) {
     const text = [body.err_msg, "Ask the owner for a link with the address of their institution's own node."];

@@ -28,8 +28,8 @@ async function setUp(scene: SimScenarioDriver) {
   return { home, lena, getStatuses };
 }
 
-async function getProblem({ world }: SimScenarioDriver, node: NodeMachine) {
-  return ((await world.until(node.command('status'))) as NodeStatusReport).network?.problem;
+async function getStatus({ world }: SimScenarioDriver, node: NodeMachine) {
+  return (await world.until(node.command('status'))) as NodeStatusReport;
 }
 
 it('a node that returns after 150 days serves only local-only users until it has joined again', () =>
@@ -51,8 +51,9 @@ it('a node that returns after 150 days serves only local-only users until it has
       }
       await scene.restart(home);
       await world.pass(SETTLE_MS);
-      expect(await getStatuses()).toEqual({ visitor: 503, owner: 503, localOnly: 200 });
-      expect(await getProblem(scene, home)).toMatch(/expired.*galaxy-node join/s);
+      expect(await getStatuses()).toEqual({ visitor: 410, owner: 410, localOnly: 200 });
+      expect(await getStatus(scene, home)).toMatchObject({ node: { state: 'expired' } });
+      expect((await getStatus(scene, home)).network?.problem).toMatch(/expired.*galaxy-node join/s);
 
       const { line } = await world.until(coordinator.running.invite({ name: home.institution, at: '60,18' }));
       await world.until(home.command('join', { line }));
@@ -76,7 +77,7 @@ it('a node closes when it is revoked, but not because its own clock alone says t
       await scene.revoke(home);
       reconnect();
       await scene.world.pass(60_000);
-      expect(await getStatuses()).toEqual({ visitor: 503, owner: 503, localOnly: 200 });
+      expect(await getStatuses()).toEqual({ visitor: 410, owner: 410, localOnly: 200 });
       scene.forget(lena);
       scene.lose(home);
     },

@@ -69,9 +69,9 @@ describe('an account that moved', () => {
       expect(response.statusCode).toBe(410);
       expect(response.headers['x-galaxy-moved']).toBe(GO_URL);
       expect(response.json()).toEqual({
-        err_msg: expect.stringContaining('is at another node'),
+        err_msg: expect.stringMatching(/is at another node.*https:\/\/net\.example/),
         err_code: 410001,
-        moved: { url: GO_URL },
+        moved: { url: GO_URL, network: FAKE_NETWORK_URL },
       });
     }
     const change = await browser.send({
