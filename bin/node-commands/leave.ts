@@ -5,7 +5,7 @@ import type { GalaxyNode } from '../../node/node.js';
 import type { NodeOptions } from '../../node/options.js';
 import { type ControlCommandProgressCallback, sendControlCommand } from '../../protocol/runtime/control.js';
 import { formatBytes } from '../../protocol/runtime/text/amounts.js';
-import { parseDurationFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
+import { collectRepeatedFlag, parseDurationFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { printNotice } from '../cli/printed-commands.js';
 import { createProgressBar, type ProgressOutput } from '../cli/progress.js';
@@ -17,6 +17,7 @@ const COUNTDOWN_STEP_SECONDS = 5;
 interface DrainFlags extends CommonCliFlags {
   dryRun?: boolean;
   acceptCopies?: number;
+  accept: string[];
   now?: boolean;
   cancel?: boolean;
   abandon?: boolean;
@@ -26,6 +27,12 @@ export function addNodeShutdownCommands(program: Command, optionsOf: OptionsReso
   addCommonFlags(program.command('drain'))
     .description('Leave the network: hand over all users and data to other nodes, save a receipt, and exit with 0.')
     .option('--dry-run', 'only show what would be handed over, and whether the drain is possible')
+    .option(
+      '--accept <names>',
+      'give up the leftovers that the dry run lists under these names, separated by commas; may be repeated',
+      collectRepeatedFlag,
+      [],
+    )
     .option('--accept-copies <n>', 'accept fewer verified holders than the network requires', parsePositiveIntegerFlag)
     .option(
       '--now',
@@ -33,7 +40,10 @@ export function addNodeShutdownCommands(program: Command, optionsOf: OptionsReso
     )
     .option('--cancel', 'cancel a drain in progress, and resume serving')
     .option('--abandon', 'exit at the deadline even if some data is not safe (exit code 1)')
-    .addHelpText('after', '\nExample:\n  $ galaxy-node drain --dry-run\n  $ galaxy-node drain\n')
+    .addHelpText(
+      'after',
+      '\nExample:\n  $ galaxy-node drain --dry-run\n  $ galaxy-node drain\n  $ galaxy-node drain --accept linked-files\n',
+    )
     .action((flags: DrainFlags) =>
       runCommandAndExit(async () => {
         const { folder } = optionsOf(flags);
@@ -45,6 +55,7 @@ export function addNodeShutdownCommands(program: Command, optionsOf: OptionsReso
           {
             dryRun: flags.dryRun ?? false,
             acceptCopies: flags.acceptCopies ?? null,
+            accept: flags.accept.flatMap((names) => names.split(',')).map((name) => name.trim()),
             abandon: flags.abandon,
             now: flags.now,
             cancel: flags.cancel ?? false,

@@ -146,10 +146,7 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
     ...domain.cleanupCommands,
     ...createBundleControlCommands(() => neighbours.now.bundles),
     ...createConfigControlHandlers(core.live),
-    drain: async (args, ...rest) => {
-      if (membership.record && drain.state !== 'draining' && !args.cancel) await imports.assertFinished('drain');
-      return drainCommand(args, ...rest);
-    },
+    drain: drainCommand,
     away: createTemporaryShutdownCommand(
       {
         absence: () => neighbours.now.absence,

@@ -2,12 +2,12 @@
 
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
+import { describeAccountOwner } from '../network/drain/leftovers/account-scan.js';
 import { summarizeLinkedInPlaceFiles } from '../network/drain/linked-files.js';
 import { createDrainProcedure, type DrainProcedure } from '../network/drain/procedure.js';
 import type { AccountHomeManager } from '../network/homes/homes.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
 import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
-import { listHoldersWithinInstitution } from '../network/replication/holders.js';
 import type { HolderBlobInventoryAuditor } from '../network/replication/inventories.js';
 import type { Replicators } from '../network/replication/replicators.js';
 import type { DrainAndAccountMoveClient } from '../peers/handover-client.js';
@@ -15,6 +15,7 @@ import type { NodePeerNetwork } from '../peers/network.js';
 import type { ToolAndDataBundleServices } from './member-bundles.js';
 import type { ProxyAndFallbackRoutingServices } from './member-failover.js';
 import type { ToolReportingServices } from './member-fit.js';
+import { createDrainLeftoverFinders } from './member-leftovers.js';
 import type { JoinedNodeServicesDeps } from './member-peers.js';
 import type { NodeDataPlacementServices } from './member-placement.js';
 
@@ -30,9 +31,6 @@ interface DrainedServices {
   replicators: Replicators;
   inventories: HolderBlobInventoryAuditor;
 }
-
-const LAST_KEYS_WARNING =
-  "no other node of this institution is serving, so the secrets of users' own file sources may be lost with this node's data folder; let its successor join while this node runs";
 
 export function createNodeDrainProcedure(
   deps: JoinedNodeServicesDeps,
@@ -77,6 +75,10 @@ export function createNodeDrainProcedure(
       unserved: parts.fit.unserved,
       blobRules,
       listDoubtedHolders: (signal) => parts.inventories.listDoubtedHolders(signal),
+      leftovers: createDrainLeftoverFinders(deps, parts),
+      assertMayBegin: () => deps.domain.imports.assertFinished('drain'),
+      nameAccount: (account) =>
+        log.view(account, { inPassing: true, kinds: ['account'] }).then(describeAccountOwner, () => account),
       listWarnings: () => listDrainWarnings(deps, parts),
       staying: (signal) => summarizeLinkedInPlaceFiles(log, core.key.peerId, signal),
       clock,
@@ -93,13 +95,8 @@ export function createNodeDrainProcedure(
   );
 }
 
-function listDrainWarnings(
-  { record, domain }: JoinedNodeServicesDeps,
-  { holders, network }: DrainedServices,
-): string[] {
+function listDrainWarnings({ domain }: JoinedNodeServicesDeps, { network }: DrainedServices): string[] {
   const warnings: string[] = [];
-  const siblings = listHoldersWithinInstitution(record.name, holders.list());
-  if (domain.institutionKeys.isInUse && !siblings.some(({ serving }) => serving)) warnings.push(LAST_KEYS_WARNING);
   const older = network.peers.findOlderThan(packageVersion());
   if (older !== undefined)
     warnings.push(`accounts may move to a node with an older version, such as ${older.name} (${older.version})`);

@@ -5,6 +5,7 @@
 
 import type { z } from 'zod';
 import {
+  type AcceptedLeftoverCount,
   type DrainInventoryComparisonResponse,
   type DrainInventoryItem,
   type DrainTerms,
@@ -88,8 +89,8 @@ export class DrainAndAccountMoveClient implements CoordinatorDrainApi {
     return this.callCoordinator(nodeDrainCalls.compare, { root, round }, signal);
   }
 
-  async receipt(root: string, signal: AbortSignal): Promise<string> {
-    return (await this.callCoordinator(nodeDrainCalls.receipt, { root }, signal)).receipt;
+  async receipt(root: string, accepted: AcceptedLeftoverCount[], signal: AbortSignal): Promise<string> {
+    return (await this.callCoordinator(nodeDrainCalls.receipt, { root, accepted }, signal)).receipt;
   }
 
   async cancel(signal: AbortSignal): Promise<void> {

@@ -262,7 +262,7 @@ export class NodeStatusReporter {
       deletion: deletion?.status() ?? null,
       scrub: this.deps.scrub?.status() ?? null,
       repair: network?.repair ?? null,
-      drain: drain === undefined || drain.state === 'serving' ? null : withoutReceipt(drain),
+      drain: drain === undefined || drain.state === 'serving' ? null : toShownDrainStatus(drain, admin),
       waitingElsewhere: account === undefined ? [] : [...(network?.waitingFor?.(account) ?? [])],
       ...(admin && network?.unfetched?.length ? { unfetched: network.unfetched } : {}),
       ...(admin && { failingTasks: this.deps.tasks?.listFailing() ?? [] }),
@@ -388,7 +388,7 @@ function versionsOf(own: string, { coordinatorVersion }: PeerNetworkStatusSnapsh
   return { coordinatorVersion, isBehind: compareVersions(own, coordinatorVersion) < 0 };
 }
 
-/** Removes the receipt from a drain's status, because only the operator should see it. */
-function withoutReceipt({ receipt: _, ...status }: DrainStatus): Omit<DrainStatus, 'receipt'> {
-  return status;
+/** Removes the receipt from a drain's status, and shows the details, which name users, only to an administrator. */
+function toShownDrainStatus({ receipt: _, ...status }: DrainStatus, isAdmin = false): Omit<DrainStatus, 'receipt'> {
+  return isAdmin ? { ...status, text: [...status.text, ...status.details] } : { ...status, details: [] };
 }

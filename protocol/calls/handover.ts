@@ -54,6 +54,12 @@ export const underReplicatedItemSchema = z.object({
   reason: shortTextSchema,
 });
 
+/** The kinds of leftovers whose loss the node's operator has accepted, each with the number of its items. */
+export const acceptedLeftoversSchema = z
+  .array(z.object({ name: z.string().regex(/^[a-z-]{1,40}$/), count: z.number().int().nonnegative() }))
+  .max(64);
+export type AcceptedLeftoverCount = z.output<typeof acceptedLeftoversSchema>[number];
+
 const amount = z.object({ objects: z.number().int().nonnegative(), bytes: z.number().int().nonnegative() });
 
 /** An account's new home node. */
@@ -213,7 +219,8 @@ export const nodeDrainCalls = {
   receipt: defineCall({
     protocol,
     name: 'receipt',
-    request: z.object({ root: sha256HexSchema }),
+    // Nodes before 0.7.0 do not look for leftovers, and omit `accepted`.
+    request: z.object({ root: sha256HexSchema, accepted: acceptedLeftoversSchema.optional() }),
     response: z.object({ receipt: z.string().max(65_536) }),
   }),
   /** Cancels the drain, provided that no receipt has been issued. */

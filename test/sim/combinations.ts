@@ -5,6 +5,7 @@
  * last copy is destroyed, so no file may be lost.
  */
 
+import { DRAIN_LEFTOVER_NAMES } from '../../node/network/drain/leftovers/kinds.js';
 import type { NodeOptions } from '../../node/options.js';
 import { DAY_MS } from '../../protocol/deletion/decision.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
@@ -279,7 +280,7 @@ class CombinationRun implements IncidentScene {
     if (!world.hasRoom) return;
     let isOver = false;
     world.trace.step(`${node.name} is drained`);
-    node.command('drain', { acceptCopies: 1 }).catch(() => (isOver = true));
+    node.command('drain', { acceptCopies: 1, accept: DRAIN_LEFTOVER_NAMES }).catch(() => (isOver = true));
     await world.pass(DRAIN_MS_MAX, () => isOver || node.hasReceipt);
     if (!node.hasReceipt && !isOver) await this.attempt(node.command('drain', { cancel: true }));
     if (!node.hasReceipt) return;

@@ -2,9 +2,11 @@
  * Injects faults that destroy data: drains, disk losses, restores from backup, cloned data folders and bit flips. Stays
  * within what replication tolerates: a disk is lost only when all its data is reported safe, and at most two per round.
  */
+
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { NODE_DATABASE_NAMESPACES } from '../../node/namespaces.js';
+import { DRAIN_LEFTOVER_NAMES } from '../../node/network/drain/leftovers/kinds.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { InvariantViolation } from './checks.js';
 import type { SimMachine, SimMachineBackup } from './machine.js';
@@ -43,7 +45,7 @@ export class DataLossInjector {
     if (!node.isServing || this.isBusy || !world.hasRoom) return;
     world.trace.step(`${node.name} is drained`);
     this.draining = node;
-    node.command('drain').catch((error: unknown) => {
+    node.command('drain', { accept: DRAIN_LEFTOVER_NAMES }).catch((error: unknown) => {
       // A node that exits after recording the drain must resume it by itself. An unrecorded drain may be dropped.
       const isInterrupted = !isDomainError(error) || error.code === 'drain/interrupted';
       if (isInterrupted && node.hasRow(NODE_DATABASE_NAMESPACES.drain, 'state')) return;

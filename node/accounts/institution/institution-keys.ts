@@ -53,9 +53,10 @@ export class InstitutionKeys {
     return `${id}:${this.cipherOf(id)?.seal(text, context)}`;
   }
 
-  /** Whether a secret has ever been encrypted for this institution. */
-  get isInUse(): boolean {
-    return [...(this.deps.institutions.loaded()?.list('institutionKey') ?? [])].length > 0;
+  /** Whether each of the institution's keys that this node has was also given to one of these nodes. */
+  areSharedWith(nodes: readonly string[]): boolean {
+    const keys = [...(this.deps.institutions.loaded()?.list('institutionKey') ?? [])];
+    return keys.every(({ id, copies }) => this.keyOf(id) === undefined || nodes.some((node) => copies[node]));
   }
 
   /** Returns undefined if this node has not been given the key, or the text or its context was changed. */

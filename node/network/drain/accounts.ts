@@ -18,6 +18,7 @@ import {
 import { runDrainStepOrReannounce } from './announce.js';
 import { drainErrors } from './errors.js';
 import type { CoordinatorDrainApi } from './handover.js';
+import type { DrainLeftoverGuard } from './leftovers/guard.js';
 import {
   getDrainStepDeadline,
   type NodeDrainStep,
@@ -35,10 +36,15 @@ export interface AccountsDrainStepDeps {
   assigned: () => AsyncIterable<string>;
   /** Closes the failed-over accounts that this node serves as a temporary home. */
   closeGuests: (signal: AbortSignal) => Promise<void>;
+  leftovers: Pick<DrainLeftoverGuard, 'require'>;
+  /** Returns an account's address, for this node's administrator. */
+  nameAccount: (account: string) => Promise<string>;
   jobs: { accountsWithQueuedJobs(): ReadonlySet<string> };
   clock: Clock;
   logger: Logger;
 }
+
+const NAMED_FAILURES_MAX = 20;
 
 export class AccountsDrainStep implements NodeDrainStep {
   readonly name = 'accounts';
@@ -58,6 +64,8 @@ export class AccountsDrainStep implements NodeDrainStep {
 
   run(context: NodeDrainStepContext): Promise<NodeDrainStepResult> {
     return runDrainStepOrReannounce(async () => {
+      // Unfinished work fails once its account has moved, and users can no longer save anything.
+      await this.deps.leftovers.require(context);
       await this.handOver(context);
       return undefined;
     });
@@ -86,6 +94,7 @@ export class AccountsDrainStep implements NodeDrainStep {
     report({ objects: left });
     let failed = 0;
     let failure: unknown;
+    const details: string[] = [];
     for await (const account of this.inHandOverOrder(waiting, context)) {
       signal.throwIfAborted();
       try {
@@ -97,9 +106,12 @@ export class AccountsDrainStep implements NodeDrainStep {
         if (isDomainError(error, 'drain/away') || isDomainError(error, 'handover/not-draining')) throw error;
         failed += 1;
         failure ??= error;
+        if (details.length < NAMED_FAILURES_MAX)
+          details.push(`  Not handed over: ${await this.deps.nameAccount(account)} (account ${account})`);
         this.deps.logger.warn({ account, reason: describeError(error) }, 'failed to hand over an account; will retry');
       }
     }
+    context.explain(details);
     if (failed > 0) {
       throw drainErrors('accounts-stay', { count: failed, reason: describeError(failure) }, { cause: failure });
     }
@@ -111,7 +123,11 @@ export class AccountsDrainStep implements NodeDrainStep {
     for await (const account of this.deps.log.accounts()) {
       if (this.deps.leases.current(account) !== undefined) accounts.add(account);
     }
-    for await (const account of this.deps.assigned()) accounts.add(account);
+    for await (const account of this.deps.assigned()) {
+      accounts.add(account);
+      // The directory accepts a local account once its address is free, which can happen during the drain.
+      this.locals.delete(account);
+    }
     return [...accounts].filter((account) => !this.locals.has(account)).sort();
   }
 

@@ -7,9 +7,12 @@ import { z } from 'zod';
 import type { ControlCommandHandler } from '../../../protocol/runtime/control.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
+import { quoteIfNeeded } from '../../../protocol/runtime/text/shell.js';
 import { formatUnreplicatedBundles } from './bundles.js';
 import type { DrainOutcome, NodeDrainService } from './drain.js';
 import { drainErrors } from './errors.js';
+import { DRAIN_LEFTOVER_NAMES } from './leftovers/kinds.js';
+import { formatDrainLeftovers } from './leftovers/leftovers.js';
 import { formatDrainDryRunReport } from './plan.js';
 import type { DrainProcedure } from './procedure.js';
 import { formatUnderReplicatedData } from './report.js';
@@ -23,13 +26,17 @@ export interface DrainCommandResponse extends Record<string, unknown> {
 const argumentsSchema = z.object({
   dryRun: z.boolean().default(false),
   acceptCopies: z.number().int().min(1).max(10).nullish(),
+  accept: z.array(z.enum(DRAIN_LEFTOVER_NAMES)).max(100).default([]),
   abandon: z.boolean().optional(),
   now: z.boolean().default(false),
   cancel: z.boolean().default(false),
 });
 
 export interface DrainCommandDeps {
-  drain: Pick<NodeDrainService, 'begin' | 'cancel' | 'outcome' | 'onChange' | 'progress' | 'endAlone'>;
+  drain: Pick<
+    NodeDrainService,
+    'begin' | 'cancel' | 'outcome' | 'onChange' | 'progress' | 'endAlone' | 'reviewLeftovers'
+  >;
   leaving: () => DrainProcedure | undefined;
   receiptPath: string;
 }
@@ -42,7 +49,7 @@ export function createDrainCommandHandler({
   return async (args, progress, signal): Promise<DrainCommandResponse> => {
     const { data, problem } = validateWithSchema(argumentsSchema, args);
     if (problem !== undefined) throw drainErrors('bad-arguments', { reason: formatSchemaProblem(problem) });
-    const { dryRun, abandon, now, cancel } = data;
+    const { dryRun, accept, abandon, now, cancel } = data;
     if (now && cancel) throw drainErrors('bad-arguments', { reason: '--now and --cancel cannot be used together' });
     const acceptCopies = data.acceptCopies ?? undefined;
     const leaving = current();
@@ -66,9 +73,13 @@ export function createDrainCommandHandler({
       };
     }
     if (dryRun) {
+      await leaving.assertMayBegin();
+      const { leftovers } = await drain.reviewLeftovers(accept, signal);
       const plan = await leaving.plan(acceptCopies, signal, now);
       plan.unserved = await leaving.unserved(signal);
       plan.bundles = await leaving.bundles.preview(signal);
+      plan.leftovers = leftovers;
+      plan.possible &&= leftovers.every(({ isAccepted }) => isAccepted);
       return { text: formatDrainDryRunReport(plan), safe: plan.possible, plan };
     }
     const outcome = drain.outcome(signal);
@@ -76,11 +87,12 @@ export function createDrainCommandHandler({
     const release = drain.onChange(() => progress(drain.progress()));
     try {
       await drain.begin({
+        accept,
         ...(now ? { now } : {}),
         ...(abandon === undefined ? {} : { abandon }),
         ...(acceptCopies === undefined ? {} : { acceptCopies }),
       });
-      return await toResponse(await outcome, leaving, receiptPath);
+      return toResponse(await outcome, leaving, receiptPath);
     } finally {
       release();
     }
@@ -90,24 +102,18 @@ export function createDrainCommandHandler({
 /**
  * Converts a drain's outcome to the command's response. A rejection is rethrown unchanged, because it has its own hint.
  */
-async function toResponse(
-  outcome: DrainOutcome,
-  leaving: DrainProcedure,
-  receiptPath: string,
-): Promise<DrainCommandResponse> {
+function toResponse(outcome: DrainOutcome, leaving: DrainProcedure, receiptPath: string): DrainCommandResponse {
   const bundlesNotTaken = leaving.bundles.notTaken;
   switch (outcome.is) {
     case 'drained':
       return {
         text: [
           'All data has been handed over and verified.',
-          // A failure to build the summary must not fail a drain that has succeeded.
-          ...(await leaving
-            .explain(outcome.receipt)
-            .catch((error) => [`Could not build the drain summary: ${describeError(error)}`])),
+          ...explainReceipt(leaving, outcome.receipt),
           ...formatUnreplicatedBundles(bundlesNotTaken, 'after'),
           `The receipt is in ${receiptPath}:`,
           outcome.receipt,
+          `Before you delete the data folder, run \`galaxy-coordinator receipt verify ${quoteIfNeeded(receiptPath)}\`.`,
         ],
         safe: true,
         receipt: outcome.receipt,
@@ -134,6 +140,20 @@ async function toResponse(
     case 'stopped':
       return { text: ['The node was stopped. The drain resumes at the next start.'], safe: false };
     case 'refused':
-      throw outcome.error;
+      if (outcome.leftovers === undefined) throw outcome.error;
+      return {
+        text: [...formatDrainLeftovers(outcome.leftovers), 'The drain has not begun, and the node keeps serving.'],
+        safe: false,
+        leftovers: outcome.leftovers,
+      };
+  }
+}
+
+/** A failure to build the summary must not fail a drain that has succeeded. */
+function explainReceipt(leaving: DrainProcedure, receipt: string): string[] {
+  try {
+    return leaving.explain(receipt, 'with names');
+  } catch (error) {
+    return [`Could not build the drain summary: ${describeError(error)}`];
   }
 }

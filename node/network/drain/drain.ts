@@ -23,6 +23,8 @@ import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { drainErrors } from './errors.js';
 import type { UnderReplicatedDataSummary } from './handover.js';
 import { NodeDrainStateStore, type PersistedDrainState } from './journal.js';
+import type { DrainLeftoverName } from './leftovers/kinds.js';
+import { type DrainLeftover, type DrainLeftoverReview, findDrainLeftoverError } from './leftovers/leftovers.js';
 import type { DrainProcedure } from './procedure.js';
 import { DRAIN_BROWSER_IDLE_WAIT_MS_MAX } from './quiet.js';
 import type { DrainReceiptStore } from './receipt-file.js';
@@ -34,6 +36,8 @@ export type DrainState = 'serving' | 'draining' | 'drained';
 
 export interface DrainRequest {
   acceptCopies?: number;
+  /** The kinds of leftovers whose present items may become unreachable. */
+  accept?: readonly DrainLeftoverName[];
   abandon?: boolean;
   /** Whether to ignore bandwidth limits and replication hours until the drain finishes or is cancelled. */
   now?: boolean;
@@ -55,7 +59,7 @@ export type DrainOutcome =
     }
   | { is: 'called-off' }
   | { is: 'stopped' }
-  | { is: 'refused'; error: unknown };
+  | { is: 'refused'; error: unknown; leftovers?: DrainLeftover[] };
 
 /** How the process should exit after a drain. `safe` is false if the drain was abandoned, which is a failure. */
 export interface DrainExitStatus {
@@ -103,6 +107,8 @@ export class NodeDrainService implements LifecycleService {
   /** Serialises `begin`, `cancel` and `stop`. */
   private readonly mutex = new Semaphore(1);
   private isRefusing = false;
+  /** Ends the search for leftovers, which a stop must not wait for. */
+  private search: AbortController | undefined;
   private cancelDeadline: Cancel | undefined;
   private finish: (end: DrainExitStatus) => void = () => {};
   /**
@@ -154,6 +160,7 @@ export class NodeDrainService implements LifecycleService {
   }
 
   async stop(): Promise<void> {
+    this.search?.abort(drainErrors('interrupted'));
     await this.mutex.run(async () => {
       await this.halt();
       this.outcomes.tell({ is: 'stopped' });
@@ -172,12 +179,30 @@ export class NodeDrainService implements LifecycleService {
     });
   }
 
+  /** Lists the leftovers, and what would be accepted after `drain --accept` with these names. */
+  reviewLeftovers(accept: readonly DrainLeftoverName[], signal: AbortSignal): Promise<DrainLeftoverReview> {
+    const { record } = this.journal;
+    const accepted = record?.accepted ?? {};
+    return this.leaving().leftovers.review({ accept, accepted, isStarted: (record?.done.length ?? 0) > 0, signal });
+  }
+
   private async beginNow(request: DrainRequest): Promise<void> {
+    const { accept = [] } = request;
+    const isNew = this.journal.record === undefined;
+    if (isNew) await this.leaving().assertMayBegin();
+    this.search = new AbortController();
+    const isSearched = isNew || (accept.length > 0 && this.current === 'draining');
+    const review = isSearched ? await this.reviewLeftovers(accept, this.search.signal) : undefined;
+    // A new drain is rejected before anything has changed. One in progress waits at its next check.
+    const error = isNew && review && findDrainLeftoverError(review.leftovers);
+    if (error) return this.outcomes.tell({ is: 'refused', error, leftovers: review.leftovers });
     const before = this.journal.record;
+    const accepted = review?.accepted ?? before?.accepted ?? {};
     const acceptCopies = request.acceptCopies ?? before?.acceptCopies;
     const abandon = request.abandon ?? before?.abandon ?? false;
     const isUrgent = request.now ?? before?.now;
-    const hasSameTerms = before !== undefined && before.acceptCopies === acceptCopies && before.now === isUrgent;
+    const hasSameTerms =
+      before !== undefined && before.acceptCopies === acceptCopies && before.now === isUrgent && accept.length === 0;
     const isSame = hasSameTerms && this.run !== undefined && !this.isRefusing;
     if (!isSame) await this.halt();
     if (this.journal.record?.phase === 'drained') return this.lingerAgain();
@@ -188,6 +213,7 @@ export class NodeDrainService implements LifecycleService {
         startedAt: known?.startedAt ?? now,
         deadlineAt: now + this.options.deadlineMs,
         abandon,
+        accepted,
         ...(isUrgent === undefined ? {} : { now: isUrgent }),
         done: known?.done ?? [],
         begun: known?.begun ?? {},
@@ -296,7 +322,7 @@ export class NodeDrainService implements LifecycleService {
   private async runToCompletion(signal: AbortSignal): Promise<void> {
     const end = await runDrainSteps(this.walkDeps(), signal);
     if ('receipt' in end) {
-      await this.logSummary(end.receipt);
+      this.logSummary(end.receipt);
       return this.linger(end.receipt, signal);
     }
     this.cancelDeadline?.();
@@ -305,17 +331,17 @@ export class NodeDrainService implements LifecycleService {
   }
 
   /**
-   * Logs the drain's summary, including the files left on this node, for operators who started the drain with a signal.
+   * Logs the drain's summary, including the accepted leftovers, for operators who started the drain with a signal.
    */
-  private async logSummary(receipt: string): Promise<void> {
+  private logSummary(receipt: string): void {
     const { logger } = this.deps;
     try {
       logger.info(
-        { said: await this.leaving().explain(receipt) },
+        { said: this.leaving().explain(receipt, 'without names') },
         'drain completed: all data is handed over and verified',
       );
     } catch (error) {
-      logger.warn({ err: error }, 'drain completed, but the files left on this node could not be listed');
+      logger.warn({ err: error }, 'drain completed, but its summary could not be built');
     }
   }
 

@@ -22,6 +22,11 @@ export const drainErrors = defineErrors('drain', {
     say: 'Cannot cancel the drain, because its receipt has been requested and may already have been issued.',
     mend: 'Wait until the coordinator responds, or stop the node and start it again.',
   },
+  leftovers: {
+    kind: 'conflict',
+    say: 'The drain is blocked by what would become unreachable without this node: {leftovers}.',
+    mend: '`galaxy-node drain --dry-run` says how to save it. To give it up, run `galaxy-node drain --accept {names}`.',
+  },
   'accounts-stay': {
     kind: 'unavailable',
     say: '{count} account(s) could not be handed over to another node yet. First error: {reason}',

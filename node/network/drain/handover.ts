@@ -3,6 +3,7 @@
  * retried.
  */
 import type {
+  AcceptedLeftoverCount,
   DrainInventoryComparisonResponse,
   DrainInventoryItem,
   DrainTerms,
@@ -48,6 +49,6 @@ export interface CoordinatorDrainApi {
    * Asks the coordinator for the signed drain receipt, once the copies of this node's logs and blobs are verified.
    * @throws `handover/not-compared`
    */
-  receipt(root: string, signal: AbortSignal): Promise<string>;
+  receipt(root: string, accepted: AcceptedLeftoverCount[], signal: AbortSignal): Promise<string>;
   cancel(signal: AbortSignal): Promise<void>;
 }

@@ -6,6 +6,7 @@
 
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
+import type { DrainLeftoverGuard } from './leftovers/guard.js';
 import {
   getDrainStepDeadline,
   type NodeDrainStep,
@@ -18,6 +19,7 @@ import { DRAIN_STEP_POLL_MS, type DrainJobControl, type DrainUploadControl } fro
 export interface JobsDrainStepDeps {
   uploads: Pick<DrainUploadControl, 'close'>;
   jobs: DrainJobControl;
+  leftovers: Pick<DrainLeftoverGuard, 'requireRepeatable'>;
   clock: Clock;
 }
 
@@ -37,7 +39,8 @@ export class JobsDrainStep implements NodeDrainStep {
     this.deps.jobs.stopTaking({ keepUploads: true });
   }
 
-  async run({ since, signal, report }: NodeDrainStepContext): Promise<NodeDrainStepResult> {
+  async run(context: NodeDrainStepContext): Promise<NodeDrainStepResult> {
+    const { since, signal, report } = context;
     const { jobs, clock } = this.deps;
     this.endMs ??= getDrainStepDeadline(clock, since, this.options.jobsMs);
     for (;;) {
@@ -45,8 +48,9 @@ export class JobsDrainStep implements NodeDrainStep {
       report(left);
       if (left.objects === 0) return undefined;
       if (clock.monotonic() >= this.endMs) {
-        for (const { job, isUpload } of jobs.running()) {
-          if (isUpload || this.abandoned.has(job)) continue;
+        const overdue = jobs.running().flatMap(({ job, isUpload }) => (isUpload || this.abandoned.has(job) ? [] : job));
+        if (overdue.length > 0) await this.deps.leftovers.requireRepeatable(overdue, context);
+        for (const job of overdue) {
           await jobs.abandon(job);
           this.abandoned.add(job);
         }

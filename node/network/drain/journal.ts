@@ -13,6 +13,8 @@ const recordSchema = z.object({
   startedAt: z.number(),
   deadlineAt: z.number(),
   acceptCopies: z.number().int().positive().optional(),
+  /** The leftovers that the operator has accepted; see `AcceptedDrainLeftovers`. */
+  accepted: z.record(z.string(), z.record(z.string(), z.number())).optional(),
   abandon: z.boolean(),
   /** Whether the drain was started with `--now`, which ignores bandwidth limits and replication hours. */
   now: z.boolean().optional(),

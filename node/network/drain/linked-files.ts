@@ -1,8 +1,7 @@
 /** Lists the linked files, which a drain cannot hand over. They must not be copied, so they stay on this machine. */
 import { getLinkedFileIndexKey, getPrimaryFile } from '../../../protocol/account/entries.js';
-import { getDatasetContent, listUnpurged } from '../../../protocol/account/records.js';
+import { type AccountView, getDatasetContent, listUnpurged } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import { formatBytes, pluralise } from '../../../protocol/runtime/text/amounts.js';
 
 export interface LinkedInPlaceFilesSummary {
   files: number;
@@ -16,50 +15,45 @@ const OWNERS_MAX = 50;
 const FILES_MAX = 20;
 
 /**
- * Lists the linked files on this node. Includes accounts that moved away earlier, which could still return to read
- * them.
+ * Yields the datasets that link to files on this node. Includes accounts that moved away earlier, which could still
+ * return to read them.
  */
-export async function summarizeLinkedInPlaceFiles(
+export async function* listLinkedDatasets(
   log: Pick<AccountLog, 'listedFor' | 'view'>,
   node: string,
   signal?: AbortSignal,
-): Promise<LinkedInPlaceFilesSummary> {
+): AsyncIterable<{ view: AccountView; name: string; uri: string; file: { id: string; size: number } }> {
   const accounts = new Set<string>();
   for (const kind of ['dataset', 'job'] as const) {
     for await (const { account } of log.listedFor(getLinkedFileIndexKey(node), kind)) accounts.add(account);
   }
-  const seen = new Set<string>();
-  const summary: LinkedInPlaceFilesSummary = { files: 0, bytes: 0, datasets: 0, owners: [] };
   for (const account of accounts) {
     signal?.throwIfAborted();
     const view = await log.view(account, { inPassing: true });
-    const files: { name: string; uri: string }[] = [];
     for (const dataset of listUnpurged(view, 'dataset')) {
       const file = getPrimaryFile(getDatasetContent(view, dataset));
-      if (file?.linked?.node !== node) continue;
-      summary.datasets += 1;
-      if (files.length < FILES_MAX) files.push({ name: dataset.name, uri: file.linked.uri });
-      if (seen.has(file.id)) continue;
-      seen.add(file.id);
-      summary.files += 1;
-      summary.bytes += file.size;
+      if (file?.linked?.node === node) yield { view, name: dataset.name, uri: file.linked.uri, file };
     }
-    if (files.length === 0 || summary.owners.length >= OWNERS_MAX) continue;
-    summary.owners.push({ name: view.get('account', account)?.username ?? account, files });
   }
-  return summary;
 }
 
-export function formatLinkedFilesSummary({ files, bytes, datasets, owners }: LinkedInPlaceFilesSummary): string[] {
-  if (files === 0) return [];
-  const lines = [
-    `Not handed over: ${pluralise(files, 'linked file')}, ${formatBytes(bytes)}. Linked files are never copied.`,
-    `  ${pluralise(datasets, 'dataset')} will be unavailable on other nodes: users cannot read ${datasets === 1 ? 'it' : 'them'} or run tools on ${datasets === 1 ? 'it' : 'them'} there.`,
-  ];
-  for (const owner of owners) {
-    for (const { name, uri } of owner.files) lines.push(`  ${owner.name}: ${JSON.stringify(name)}, ${uri}`);
+export async function summarizeLinkedInPlaceFiles(
+  ...search: Parameters<typeof listLinkedDatasets>
+): Promise<LinkedInPlaceFilesSummary> {
+  const seen = new Set<string>();
+  const owners = new Map<string, LinkedInPlaceFilesSummary['owners'][number]>();
+  const totals = { files: 0, bytes: 0, datasets: 0 };
+  for await (const { view, name, uri, file } of listLinkedDatasets(...search)) {
+    const { account } = view;
+    totals.datasets += 1;
+    if (!owners.has(account) && owners.size < OWNERS_MAX)
+      owners.set(account, { name: view.get('account', account)?.username ?? account, files: [] });
+    const files = owners.get(account)?.files;
+    if (files !== undefined && files.length < FILES_MAX) files.push({ name, uri });
+    if (seen.has(file.id)) continue;
+    seen.add(file.id);
+    totals.files += 1;
+    totals.bytes += file.size;
   }
-  const named = owners.reduce((sum, owner) => sum + owner.files.length, 0);
-  if (datasets > named) lines.push(`  … and ${datasets - named} more`);
-  return lines;
+  return { ...totals, owners: [...owners.values()] };
 }

@@ -23,7 +23,8 @@ import {
   estimateReplicationTime,
   type ReplicationTimeEstimate,
 } from './estimate.js';
-import { formatLinkedFilesSummary, type LinkedInPlaceFilesSummary } from './linked-files.js';
+import { type DrainLeftover, formatDrainLeftovers } from './leftovers/leftovers.js';
+import type { LinkedInPlaceFilesSummary } from './linked-files.js';
 import { type DrainPlacementRules, explainUnreachableHolders, findDrainPlacementBlockers } from './restrictions.js';
 import { type DrainToolCoverageGaps, formatDrainToolCoverageGaps } from './unserved.js';
 
@@ -63,6 +64,8 @@ export interface DrainDryRunReport {
   doubted?: string[];
   /** The bundles that no serving member has. */
   bundles?: UnreplicatedToolOrDataBundle[];
+  /** What would become unreachable. */
+  leftovers?: DrainLeftover[];
 }
 
 export interface DrainDryRunDeps {
@@ -76,6 +79,7 @@ export interface DrainDryRunDeps {
   staying: (signal?: AbortSignal) => Promise<LinkedInPlaceFilesSummary>;
   /** Names the holders that have lost files, and have not been checked since. */
   listDoubtedHolders: (signal?: AbortSignal) => Promise<string[]>;
+  nameAccount: (account: string) => Promise<string>;
   /** Lists what the operator should know, although it does not prevent a drain. */
   listWarnings: () => string[];
   /** Returns the required copies and the available failure domains, or undefined if the coordinator is unreachable. */
@@ -212,7 +216,6 @@ export function formatDrainDryRunReport(plan: DrainDryRunReport): string[] {
     `Jobs: ${jobs.running} running, ${jobs.queued} waiting`,
     `Copies required: ${copies}; other institutions and repositories available: ${domains}`,
   ];
-  lines.push(...formatLinkedFilesSummary(plan.staying));
   if (plan.unserved !== undefined) lines.push(...formatDrainToolCoverageGaps(plan.unserved));
   lines.push(...formatUnreplicatedBundles(plan.bundles ?? [], 'before'));
   if (estimateMs === 0) lines.push('Nothing has to be copied: a drain takes as long as its running jobs.');
@@ -229,6 +232,7 @@ export function formatDrainDryRunReport(plan: DrainDryRunReport): string[] {
       'The drain takes longer if the data held for other nodes also needs copies. A dry run does not check this.',
     );
   for (const reason of plan.reasons) lines.push(`Note: ${reason}.`);
+  lines.push(...formatDrainLeftovers(plan.leftovers ?? []));
   lines.push(plan.possible ? 'A drain can begin now.' : 'A drain cannot complete at the moment.');
   return lines;
 }

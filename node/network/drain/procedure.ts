@@ -23,7 +23,9 @@ import type { DrainIncomingDataGate } from './gate.js';
 import type { CoordinatorDrainApi } from './handover.js';
 import { SendInventoryDrainStep } from './inventory.js';
 import { JobsDrainStep } from './jobs.js';
-import { formatLinkedFilesSummary, type LinkedInPlaceFilesSummary } from './linked-files.js';
+import { DrainLeftoverGuard } from './leftovers/guard.js';
+import { type DrainLeftoverFinder, type DrainLeftoverFinders, formatDrainLeftovers } from './leftovers/leftovers.js';
+import type { LinkedInPlaceFilesSummary } from './linked-files.js';
 import { buildDrainDryRunReport, type DrainDryRunReport } from './plan.js';
 import { formatDrainReceiptSummary, ObtainReceiptDrainStep, verifyOwnDrainReceipt } from './receipt.js';
 import type { DrainPlacementRules } from './restrictions.js';
@@ -56,7 +58,11 @@ export interface DrainProcedureDeps {
   blobRules: DrainPlacementRules;
   /** Names the holders that have lost files, and have not been checked since. */
   listDoubtedHolders: (signal?: AbortSignal) => Promise<string[]>;
-  /** Lists what else is lost with this node's data folder. */
+  leftovers: DrainLeftoverFinders;
+  /** Throws if the node must not begin a drain, whatever the operator accepts. */
+  assertMayBegin: () => Promise<void>;
+  nameAccount: AccountsDrainStepDeps['nameAccount'];
+  /** Lists what the operator should know, although it makes nothing unreachable. */
   listWarnings: () => string[];
   /** Lists this node's linked files, which are never copied to other nodes. */
   staying: (signal?: AbortSignal) => Promise<LinkedInPlaceFilesSummary>;
@@ -84,11 +90,13 @@ export interface DrainProcedureOptions {
 export interface DrainProcedure {
   readonly steps: readonly NodeDrainStep[];
   readonly bundles: Pick<ToolAndDataBundleDrainStep, 'preview' | 'notTaken'>;
+  readonly leftovers: Pick<DrainLeftoverGuard, 'review'>;
+  assertMayBegin(): Promise<void>;
   cancel(signal: AbortSignal): Promise<void>;
   plan(copies: number | undefined, signal?: AbortSignal, now?: boolean): Promise<DrainDryRunReport>;
   readonly unserved: (signal?: AbortSignal) => Promise<DrainDryRunReport['unserved']>;
-  /** Returns a readable summary of a receipt, with notes on the files and accounts that were not handed over. */
-  explain(receipt: string): Promise<string[]>;
+  /** Returns a readable summary of a receipt, with the leftovers that remain. */
+  explain(receipt: string, names: 'with names' | 'without names'): string[];
 }
 
 const UPLOADS_MS = 10 * 60_000;
@@ -115,14 +123,18 @@ export function createDrainProcedure(deps: DrainProcedureDeps, options: DrainPro
       return options.deadlineMs / 8;
     },
   };
-  const accounts = new AccountsDrainStep(deps, times);
   const bundles = new ToolAndDataBundleDrainStep({ ...deps.bundles, clock, logger }, times);
+  const leftovers = new DrainLeftoverGuard({
+    ...deps.leftovers,
+    'needed-tools': deferUntilBundlesOffered(deps.leftovers['needed-tools'], bundles),
+  });
+  const accounts = new AccountsDrainStep({ ...deps, leftovers }, times);
   const steps: NodeDrainStep[] = [
     new NotifyCoordinatorDrainStep({ handover, gate, copying: data }),
     bundles,
     new AwaitUserUploadsDrainStep({ uploads, jobs, references: deps.references, clock }, times),
     accounts,
-    new JobsDrainStep({ uploads, jobs, clock }, times),
+    new JobsDrainStep({ uploads, jobs, leftovers, clock }, times),
     new StopWritesDrainStep({ gate, accounts, homes, jobs, writable: () => writableAccounts(log, leases) }),
     data,
     inventory,
@@ -130,6 +142,7 @@ export function createDrainProcedure(deps: DrainProcedureDeps, options: DrainPro
       handover,
       inventory,
       data,
+      leftovers,
       check: (receipt, root) => verifyOwnDrainReceipt(receipt, { coordinator, node, root, boot }),
       clock,
     }),
@@ -138,6 +151,8 @@ export function createDrainProcedure(deps: DrainProcedureDeps, options: DrainPro
     steps,
     unserved: deps.unserved,
     bundles,
+    leftovers,
+    assertMayBegin: deps.assertMayBegin,
     cancel: (signal) => handover.cancel(signal),
     plan: (accept, signal, now = false) =>
       buildDrainDryRunReport(
@@ -151,6 +166,7 @@ export function createDrainProcedure(deps: DrainProcedureDeps, options: DrainPro
           staying: deps.staying,
           listDoubtedHolders: deps.listDoubtedHolders,
           listWarnings: deps.listWarnings,
+          nameAccount: deps.nameAccount,
           blobRules: deps.blobRules,
           terms: () =>
             runWithTimeout(clock, REQUIREMENTS_TIMEOUT_MS, signal, (limit) => fetchRequirements(handover, limit)),
@@ -164,20 +180,27 @@ export function createDrainProcedure(deps: DrainProcedureDeps, options: DrainPro
         },
         signal,
       ),
-    explain: async (receipt) => {
+    explain: (receipt, names) => {
       const summary = formatDrainReceiptSummary(
         verifyOwnDrainReceipt(receipt, { coordinator, node, root: inventory.root, boot }),
       );
       const notes = deps.listWarnings().map((warning) => `Note: ${warning}.`);
-      const lines = [...summary, ...formatLinkedFilesSummary(await deps.staying()), ...notes];
-      const local = accounts.local();
-      if (local.length === 0) return lines;
-      logger.warn({ accounts: local.slice(0, 100) }, 'accounts that are not in the directory have no new home');
-      return [
-        ...lines,
-        `${local.length} local account(s) could not move to another node, because another account in the network has the same e-mail address. Other nodes hold their data, but nobody can sign in to them until this node is back.`,
-      ];
+      const accepted =
+        names === 'with names'
+          ? formatDrainLeftovers(leftovers.latest)
+          : leftovers.latest.map(({ name, count }) => `Accepted: ${name} (${count}).`);
+      return [...summary, ...accepted, ...notes];
     },
+  };
+}
+
+/** Lets a drain begin although tools are missing elsewhere, if a member will install bundles that may have them. */
+function deferUntilBundlesOffered(find: DrainLeftoverFinder, bundles: DrainProcedure['bundles']): DrainLeftoverFinder {
+  return async function* (search) {
+    const items = await Array.fromAsync(find(search));
+    const mayDefer = items.length > 0 && !search.isStarted && !search.isAccepting;
+    if (!mayDefer || (await bundles.preview(search.signal)).every(({ wantedBy }) => wantedBy.length === 0))
+      yield* items;
   };
 }
 

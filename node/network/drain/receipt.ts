@@ -15,6 +15,8 @@ import { verifySignedToken } from '../../../protocol/trust/signed.js';
 import type { ReplicateAllDataDrainStep } from './data.js';
 import type { CoordinatorDrainApi } from './handover.js';
 import type { SendInventoryDrainStep } from './inventory.js';
+import type { DrainLeftoverGuard } from './leftovers/guard.js';
+import { countAcceptedDrainLeftovers } from './leftovers/leftovers.js';
 import type { NodeDrainStep, NodeDrainStepContext, NodeDrainStepResult } from './step.js';
 
 const count = z.number().int().nonnegative();
@@ -80,6 +82,7 @@ export interface ObtainReceiptDrainStepDeps {
   handover: Pick<CoordinatorDrainApi, 'compare' | 'receipt'>;
   inventory: Pick<SendInventoryDrainStep, 'root' | 'forget'>;
   data: Pick<ReplicateAllDataDrainStep, 'distrust' | 'explain'>;
+  leftovers: Pick<DrainLeftoverGuard, 'require'>;
   /** Throws if the receipt is not valid for the inventory with this Merkle root. */
   check: (receipt: string, root: string) => unknown;
   clock: Clock;
@@ -111,8 +114,10 @@ export class ObtainReceiptDrainStep implements NodeDrainStep {
         this.deps.data.distrust(missing);
         return { backTo: 'data' };
       }
+      // Leftovers can arise until the end, as when the institution's other node leaves. An issued receipt is past that.
+      if (!this.isPending) await this.deps.leftovers.require(context);
       this.isPending = true;
-      const receipt = await handover.receipt(root, context.signal);
+      const receipt = await handover.receipt(root, countAcceptedDrainLeftovers(context.accepted), context.signal);
       check(receipt, root);
       return { receipt };
     } catch (error) {

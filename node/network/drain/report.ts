@@ -20,6 +20,8 @@ export interface DrainStatus {
   estimateMs: number | null;
   /** The reason why the drain is currently blocked, if it is. */
   waiting: string | null;
+  /** The users and items behind `waiting`, for the administrator only. `text` omits them. */
+  details: string[];
   unsafe: UnderReplicatedDataSummary | null;
   receipt: string | null;
   text: string[];

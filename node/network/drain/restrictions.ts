@@ -9,6 +9,12 @@ export interface DrainPlacementRules extends Pick<BlobPlacementRules, 'of' | 'ru
   policy: Pick<DataPlacementPolicy, 'isUnused' | 'learn' | 'whyNotHome'>;
 }
 
+interface DrainPlacementBlockerDeps {
+  blobRules: DrainPlacementRules;
+  holders: ReplicaHolderList;
+  nameAccount: (account: string) => Promise<string>;
+}
+
 const NAMED_MAX = 5;
 
 /** Names the serving holders that this node cannot reach, as a clause. Returns undefined if there are none. */
@@ -39,17 +45,17 @@ export function explainTooFewAllowedHolders(
 }
 
 /**
- * Lists the placement rules that would block a drain, each with the number of affected accounts. For `drain --dry-run`.
+ * Lists the placement rules that would block a drain, each with the affected accounts. For `drain --dry-run`.
  */
 export async function findDrainPlacementBlockers(
-  { blobRules, holders }: { blobRules: DrainPlacementRules; holders: ReplicaHolderList },
+  { blobRules, holders, nameAccount }: DrainPlacementBlockerDeps,
   accounts: { all: AsyncIterable<string>; isHome(account: string): boolean },
   copies: number,
 ): Promise<string[]> {
   if (blobRules.policy.isUnused) return [];
   const { policy } = blobRules;
   const nodes = listServingHolders({ list: () => holders.list() }).filter(({ kind }) => kind === 'node');
-  const obstacles = new Map<string, number>();
+  const obstacles = new Map<string, { count: number; names: string[] }>();
   for await (const account of accounts.all) {
     await policy.learn(account);
     const refusals = accounts.isHome(account) ? nodes.map(({ peer }) => policy.whyNotHome(account, peer)) : [];
@@ -58,7 +64,13 @@ export async function findDrainPlacementBlockers(
         ? `no other node may be the home, because ${refusals[0]}`
         : undefined;
     const reason = noHome ?? explainTooFewAllowedHolders(blobRules.ruleFor([{ account }]), holders, copies);
-    if (reason !== undefined) obstacles.set(reason, (obstacles.get(reason) ?? 0) + 1);
+    if (reason === undefined) continue;
+    const { count = 0, names = [] } = obstacles.get(reason) ?? {};
+    if (count < NAMED_MAX) names.push(await nameAccount(account));
+    obstacles.set(reason, { count: count + 1, names });
   }
-  return Array.from(obstacles, ([reason, count]) => `for ${pluralise(count, 'account')}, ${reason}`);
+  return Array.from(obstacles, ([reason, { count, names }]) => {
+    const more = count > names.length ? ` and ${count - names.length} more` : '';
+    return `for ${pluralise(count, 'account')}, ${reason} (${names.join(', ')}${more})`;
+  });
 }

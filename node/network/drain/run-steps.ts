@@ -118,14 +118,18 @@ function createContext(
   step: NodeDrainStep,
   signal: AbortSignal,
 ): NodeDrainStepContext {
-  const { acceptCopies, now, begun } = getRecord(journal);
+  const { acceptCopies, accepted = {}, now, begun } = getRecord(journal);
   return {
     signal,
     acceptCopies,
+    accepted,
     now,
     since: begun[step.name] ?? clock.now(),
     report: (left) => {
       if (!signal.aborted) view.report(left);
+    },
+    explain: (details) => {
+      if (!signal.aborted) view.explain(details);
     },
     unsafe: (unsafe) => {
       if (!signal.aborted) view.found(unsafe);

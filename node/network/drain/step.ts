@@ -1,6 +1,7 @@
 /** Defines a drain step: a condition that must be established before the next step can begin. */
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { UnderReplicatedDataSummary } from './handover.js';
+import type { AcceptedDrainLeftovers } from './leftovers/leftovers.js';
 
 export interface RemainingDrainWork {
   objects: number;
@@ -17,11 +18,15 @@ export interface NodeDrainStepContext {
   readonly signal: AbortSignal;
   /** The lower number of copies that the operator accepts with `--accept-copies`. */
   readonly acceptCopies: number | undefined;
+  /** The leftovers that the operator has accepted with `--accept`. */
+  readonly accepted: AcceptedDrainLeftovers;
   /** Whether the drain was started with `--now`, which ignores bandwidth limits and replication hours. */
   readonly now?: boolean | undefined;
   /** When this step first started, in ms since the Unix epoch. Preserved across restarts. */
   readonly since: number;
   report(left: RemainingDrainWork): void;
+  /** Gives the details of the error that the step is about to throw. They may name users, and are never logged. */
+  explain(details: string[]): void;
   /** Reports the data for which the coordinator found too few copies. Undefined means that none is known. */
   unsafe(unsafe: UnderReplicatedDataSummary | undefined): void;
 }

@@ -16,6 +16,7 @@ export class DrainProgressTracker {
   private step: Pick<NodeDrainStep, 'name' | 'say' | 'bar'> | undefined;
   private left: RemainingDrainWork | undefined;
   private problem: string | undefined;
+  private details: string[] = [];
   private unsafe: UnderReplicatedDataSummary | undefined;
   private overdue = false;
   private notifiedAt = Number.NEGATIVE_INFINITY;
@@ -32,6 +33,7 @@ export class DrainProgressTracker {
     this.step = step;
     this.left = undefined;
     this.problem = undefined;
+    this.details = [];
     this.pace.clear();
     this.tell();
     // Reset the throttle, so that the step's first progress report is always published.
@@ -53,6 +55,11 @@ export class DrainProgressTracker {
     this.tell();
   }
 
+  /** Records the details of the reason, which only the administrator may see. */
+  explain(details: string[]): void {
+    this.details = details;
+  }
+
   /** Records the items for which the coordinator found too few copies. */
   found(unsafe: UnderReplicatedDataSummary | undefined): void {
     this.unsafe = unsafe;
@@ -68,6 +75,7 @@ export class DrainProgressTracker {
     this.step = undefined;
     this.left = undefined;
     this.problem = undefined;
+    this.details = [];
     this.unsafe = undefined;
     this.overdue = false;
     this.pace.clear();
@@ -103,7 +111,7 @@ export class DrainProgressTracker {
     const { left, problem } = this;
     return {
       step: problem === undefined ? name : `${name}: ${problem}`,
-      say: problem === undefined ? say : `${say}; waiting: ${problem}`,
+      say: problem === undefined ? say : [`${say}; waiting: ${problem}`, ...this.details].join('\n'),
       ...(left === undefined ? {} : { objectsLeft: left.objects, bytesLeft: left.bytes ?? 0 }),
       ...(left?.bytesTotal === undefined ? {} : { bytesDone: left.bytesDone ?? 0, bytesTotal: left.bytesTotal }),
       ...(this.step?.bar === undefined ? {} : { bar: this.step.bar }),
@@ -132,6 +140,7 @@ export class DrainProgressTracker {
       bytesPerSecond: bytesPerSecond ?? null,
       estimateMs: left?.bytes && bytesPerSecond ? Math.ceil((left.bytes * 1000) / bytesPerSecond) : null,
       waiting: this.problem ?? null,
+      details: this.problem === undefined ? [] : this.details,
       unsafe: this.unsafe ?? null,
       receipt: record?.receipt ?? null,
     };

@@ -145,7 +145,8 @@ it("moves a user after a drain to the node that installs a waiting job's tool, a
     async play(scene) {
       const { uppsala, anna, output } = await withWaitingJob(scene);
       const last = await scene.run(anna, 'other', output);
-      await scene.drain(uppsala);
+      await expect(scene.drain(uppsala)).rejects.toThrow(/needed-tools \(1\).*\n +anna@.* the tool "special"/);
+      await scene.drain(uppsala, undefined, ['needed-tools']);
       await scene.world.pass(60_000);
       expect(scene.homeOf(anna)?.name).toBe('Delft');
       const lyon = scene.node('Lyon');

@@ -85,7 +85,7 @@ it('another institution can use only the sources that follow, until the consent 
       await put(late, { variables: consent });
       expect(await ada.source(late.uuid)).toMatchObject(unavailable('has to be entered'));
       const dryRun = await scene.world.until(uppsala.command('drain', { dryRun: true }));
-      expect(JSON.stringify(dryRun)).toContain('let its successor join');
+      expect(dryRun).toMatchObject({ safe: false, plan: { leftovers: [{ name: 'source-secrets', count: 5 }] } });
 
       await ada.moveTo(freiburg);
       expect(await ada.source(staying.uuid)).toMatchObject(unavailable('stay within your institution'));
@@ -153,7 +153,7 @@ it('the secrets of a standalone node reach each later node of its institution, t
       await world.until(world.join(second));
       await scene.until('the keys are shared after repeated failures', () => first.tasks.resumed.has(KEY_SHARING_TASK));
       await world.pass(10_000);
-      expect(JSON.stringify(await world.until(first.command('drain', { dryRun: true })))).not.toContain('successor');
+      expect(await world.until(first.command('drain', { dryRun: true }))).toMatchObject({ plan: { leftovers: [] } });
       await scene.drain(first);
       await ada.moveTo(second);
       expect(await ada.source(uuid)).toMatchObject(withPassword('first'));

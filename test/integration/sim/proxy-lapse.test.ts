@@ -40,7 +40,8 @@ it("pauses the keys and sessions of a proxy's user until the next sign-in, or un
       expect(page.body).toContain(`href="http://${uppsala.address}:8080/proxy_sign_in?to=%2Fcourses"`);
       await signIn();
       expect(await callAll()).toEqual([200, 200]);
-      await scene.drain(uppsala);
+      await expect(scene.drain(uppsala)).rejects.toThrow('sign-in (1). These users sign in through this institution');
+      await scene.drain(uppsala, undefined, ['sign-in']);
       await world.pass(LAPSE_MS);
       expect(await callAll()).toEqual([200, 200]);
     },

@@ -2,7 +2,10 @@
  * Runs scripted scenarios in the simulator, followed by the same invariant checks as random simulations. A script that
  * cannot reach its intended state throws a plain error, which never counts as a violation.
  */
+
 import { z } from 'zod';
+import type { DrainCommandResponse } from '../../../node/network/drain/command.js';
+import type { DrainLeftoverName } from '../../../node/network/drain/leftovers/kinds.js';
 import { getDatasetContent } from '../../../protocol/account/records.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { InvariantViolation, PER_USER_INVARIANT_CHECKS } from '../checks.js';
@@ -267,12 +270,18 @@ export class SimScenarioDriver {
   }
 
   /** Drains the node and wipes its disk after the receipt. `meanwhile` runs once the drain has started. */
-  async drain(node: NodeMachine, meanwhile?: () => Promise<void>): Promise<void> {
+  async drain(node: NodeMachine, meanwhile?: () => Promise<void>, accept: DrainLeftoverName[] = []): Promise<void> {
     const { time, trace } = this.world;
     const ends: (Error | undefined)[] = [];
     trace.step(`${node.name} is drained`);
     node.onEnd = (problem) => ends.push(problem);
-    node.command('drain').catch((error: Error) => ends.push(error));
+    node.command('drain', { accept }).then(
+      (response) => {
+        const { leftovers, text } = response as DrainCommandResponse;
+        if (leftovers !== undefined) ends.push(new Error(text.join('\n')));
+      },
+      (error: Error) => ends.push(error),
+    );
     await meanwhile?.();
     await time.runUntil(time.now + WAIT_MAX_MS, () => ends.length > 0);
     if (ends.length === 0)

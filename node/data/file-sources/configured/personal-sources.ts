@@ -1,5 +1,5 @@
 /** Builds the configured sources that depend on a user's names, and creates and erases users' folders. */
-import { chmod, lstat, mkdir, realpath, rm } from 'node:fs/promises';
+import { chmod, lstat, mkdir, opendir, realpath, rm } from 'node:fs/promises';
 import { dirname, join, relative, sep } from 'node:path';
 import type { Clock } from '../../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../../protocol/runtime/errors.js';
@@ -70,6 +70,23 @@ export class PersonalSources {
     }
   }
 
+  /** Lists an account's folders in these sources that are not empty, or whose disk does not say so. Creates none. */
+  async listFilledFolders(account: string, sources: readonly ConfiguredSource[]): Promise<string[]> {
+    const { registry, clock } = this.deps;
+    const names = registry.get(account);
+    const filled: string[] = [];
+    for (const { userFields, build, problem } of sources) {
+      if (problem !== undefined || userFields.some((field) => field !== 'id' && !names[field])) continue;
+      const source = build({ ...names, id: account });
+      if (!('folder' in source)) continue;
+      const mayHaveFiles = await runWithTimeout(clock, DISK_WAIT_MS, undefined, (limit) =>
+        raceWithAbortSignal(hasEntries(source.folder), limit),
+      ).catch((error: unknown) => !isMissing(error));
+      if (mayHaveFiles) filled.push(source.folder);
+    }
+    return filled;
+  }
+
   /** Deletes the upload folders that this node created for an account. `sources` are the configured ones, and `hasOthers` tells whether templates use names too. */
   async erase(account: string, sources: readonly ConfiguredSource[], hasOthers = false): Promise<void> {
     const { registry, logger } = this.deps;
@@ -129,6 +146,11 @@ export class PersonalSources {
     if (isCreated && source.uriRoot === USER_FOLDER_URI) await registry.addCreatedFolder(account, folder);
     return folder;
   }
+}
+
+async function hasEntries(folder: string): Promise<boolean> {
+  for await (const _ of await opendir(folder)) return true;
+  return false;
 }
 
 function isAbsent(path: string): Promise<boolean> {

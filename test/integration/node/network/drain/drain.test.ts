@@ -517,7 +517,7 @@ describe('cancelling a drain', () => {
     const receipt = fixture.coordinator.receipt.bind(fixture.coordinator);
     let lost = 1;
     fixture.coordinator.receipt = async (root) => {
-      const response = await receipt(root);
+      const response = await receipt(root, []);
       if (lost-- > 0) {
         fixture.coordinator.isAway = true;
         throw new Error('the answer was lost');
@@ -559,7 +559,7 @@ describe('the receipt', () => {
     });
     fixture.coordinator.receipt = async (root) => {
       const forge = forged.shift();
-      if (forge === undefined) return receipt(root);
+      if (forge === undefined) return receipt(root, []);
       return forge(root);
     };
     expect((await advanceUntilSettled(fixture.clock, requestDrain(node))).safe).toBe(true);
@@ -575,7 +575,7 @@ describe('the receipt', () => {
     const receipt = fixture.coordinator.receipt.bind(fixture.coordinator);
     let lost = 2;
     fixture.coordinator.receipt = async (root) => {
-      const response = await receipt(root);
+      const response = await receipt(root, []);
       if (lost-- > 0) throw new Error('the answer was lost');
       return response;
     };

@@ -12,11 +12,8 @@ import {
   SendInventoryDrainStep,
 } from '../../../../../node/network/drain/inventory.js';
 import { JobsDrainStep } from '../../../../../node/network/drain/jobs.js';
-import {
-  formatLinkedFilesSummary,
-  summarizeLinkedInPlaceFiles,
-} from '../../../../../node/network/drain/linked-files.js';
-import { formatDrainDryRunReport } from '../../../../../node/network/drain/plan.js';
+import { DrainLeftoverGuard } from '../../../../../node/network/drain/leftovers/guard.js';
+import { summarizeLinkedInPlaceFiles } from '../../../../../node/network/drain/linked-files.js';
 import { waitUntilPagesStopPolling } from '../../../../../node/network/drain/quiet.js';
 import {
   formatDrainReceiptSummary,
@@ -60,6 +57,7 @@ import {
   collectAsyncItems,
   computeInventoryRoot,
   constantRandom,
+  createLeftoverFinders,
   createSmallDrainFixture,
   DRAINING_NODE_ID,
   FakeHolder,
@@ -81,6 +79,8 @@ import { MemoryNetwork } from '../../../../support/memory-streams.js';
 import { isNeverErased } from '../../../../support/open-guards.js';
 import { openBlobGuards } from '../../../../support/placement-guards.js';
 
+const leftovers = new DrainLeftoverGuard(createLeftoverFinders({}));
+
 function context(
   clock: ManualClock,
   change: Partial<NodeDrainStepContext> = {},
@@ -89,6 +89,8 @@ function context(
   return {
     signal: new AbortController().signal,
     acceptCopies: undefined,
+    accepted: {},
+    explain: () => {},
     since: clock.now(),
     report: (left) => reports.push(left),
     unsafe: () => {},
@@ -147,7 +149,7 @@ describe('the time limit of a step', () => {
     )
       .run(context(clock, { since }))
       .then(() => ends.push(clock.monotonic() - began));
-    const running = new JobsDrainStep({ uploads, jobs, clock }, { jobsMs: 10_000 })
+    const running = new JobsDrainStep({ uploads, jobs, leftovers, clock }, { jobsMs: 10_000 })
       .run(context(clock, { since, signal: stop.signal }))
       .catch(() => {});
     clock.setBy(ms);
@@ -173,7 +175,7 @@ describe('the jobs step', () => {
     ];
     jobs.uploadsLeft = 1;
     jobs.undelivered = 1;
-    const step = new JobsDrainStep({ uploads: new FakeUploads(), jobs, clock }, { jobsMs: 5000 });
+    const step = new JobsDrainStep({ uploads: new FakeUploads(), jobs, leftovers, clock }, { jobsMs: 5000 });
     const { reports, ...rest } = context(clock);
     const run = step.run(rest);
     await advanceClockUntil(clock, () => jobs.abandoned.length > 0);
@@ -210,10 +212,8 @@ describe('linked files', () => {
     };
     const summary = await summarizeLinkedInPlaceFiles({ listedFor, view: async () => view }, DRAINING_NODE_ID);
     expect(summary).toMatchObject({ files: 1, bytes: 1000, datasets: 2 });
-    const text = formatLinkedFilesSummary(summary).join('\n');
-    expect(text).toContain('Not handed over: 1 linked file, 1.0 kB');
-    expect(text).toContain('anna: "reads again", gxfiles://runs/a');
-    expect(text).not.toContain('others');
+    const files = ['reads', 'reads again'].map((name) => ({ name, uri: 'gxfiles://runs/a' }));
+    expect(summary.owners).toEqual([{ name: 'anna', files }]);
   });
 
   it('are found without loading accounts that have none', async () => {
@@ -271,23 +271,6 @@ describe('linked files', () => {
     expect(read).toEqual([id(1), id(5)]);
     await removeTestLogs();
   });
-
-  it('are reported before and after a drain', async () => {
-    const fixture = await createSmallDrainFixture();
-    fixture.staying = { files: 3, bytes: 10, datasets: 3, owners: [] };
-    const node = await fixture.start();
-    expect(formatDrainDryRunReport(await node.leaving.plan(undefined)).join('\n')).toContain(
-      'Not handed over: 3 linked files',
-    );
-    await node.drain.begin();
-    await advanceUntilSettled(fixture.clock, node.drain.done);
-    expect((await node.leaving.explain(fixture.saved as string)).join('\n')).toContain(
-      'Not handed over: 3 linked files',
-    );
-    // An operator who started the drain with a signal only sees the log.
-    expect(JSON.stringify(fixture.logged)).toContain('Not handed over: 3 linked files');
-    await node.stop();
-  });
 });
 
 describe('the accounts step', () => {
@@ -343,7 +326,7 @@ describe('the accounts step', () => {
 });
 
 describe('local accounts that are not in the directory', () => {
-  it('are sealed and copied without getting a new home node, and the summary reports that', async () => {
+  it('are sealed and copied without getting a new home node', async () => {
     const fixture = await createSmallDrainFixture();
     fixture.accounts.set('00000000000000ff', { '00000000000000ff/0/aa': 1 });
     for (const peer of ['repo', 'b']) fixture.holder(peer).accounts.add('00000000000000ff');
@@ -351,9 +334,7 @@ describe('local accounts that are not in the directory', () => {
     await node.drain.begin();
     await advanceUntilSettled(fixture.clock, node.drain.done);
     expect(node.sealed.has('00000000000000ff')).toBe(true);
-    expect((await node.leaving.explain(fixture.saved as string)).join('\n')).toContain(
-      '1 local account(s) could not move to another node',
-    );
+    expect(fixture.coordinator.homes.has('00000000000000ff')).toBe(false);
     await node.stop();
   });
 
@@ -506,6 +487,7 @@ describe("during the coordinator's comparison", () => {
       },
       inventory: { root: '0'.repeat(64), forget: () => {} },
       data: { explain: (unsafe) => unsafe, distrust: (unsafe) => distrusted.push(unsafe) },
+      leftovers,
       check: (receipt) => checkedReceipts.push(receipt),
       clock,
     });
@@ -706,7 +688,7 @@ describe('the handover client', () => {
     const { signal } = new AbortController();
     expect(await client.announce(1, signal)).toEqual({ copies: 2, domains: 3, accounts: 4 });
     expect(await client.inventory(0, [{ kind: 'blob', id: 'x', bytes: 1 }], true, signal)).toBe(1);
-    await expect(client.receipt('0'.repeat(64), signal)).rejects.toMatchObject({
+    await expect(client.receipt('0'.repeat(64), [], signal)).rejects.toMatchObject({
       code: 'handover/accounts-left',
       data: { count: 3 },
     });
