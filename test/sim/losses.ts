@@ -143,7 +143,15 @@ export class DataLossInjector {
         );
       await time.sleep(1000);
       await this.operator.mendAll();
+      this.acceptLeftovers();
     }
+  }
+
+  /** Accepts the leftovers that have arisen during the drain, as an operator who sees it waiting would. */
+  private acceptLeftovers(): void {
+    const node = this.draining;
+    if (!node?.isServing || !node.services.status.report({ admin: true }).drain?.waiting?.includes('--accept ')) return;
+    node.command('drain', { accept: DRAIN_LEFTOVER_NAMES }).catch(() => {});
   }
 
   /**
