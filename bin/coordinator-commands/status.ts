@@ -81,7 +81,11 @@ function statusText(status: CoordinatorStatus): string[] {
     ...(more.accountRebuilds ? [formatAccountRebuilds(more.accountRebuilds)] : []),
     ...formatCoordinatorStorageDamage(more.scrub),
     ...formatDeletionStatus(more.deletion),
-    ...formatBackupStatus({ lastBackupAt: more.lastBackupAt ?? null, restoredFrom: more.restoredFrom ?? null }),
+    ...formatBackupStatus({
+      lastBackupAt: more.lastBackupAt ?? null,
+      lastSeparateBackupAt: more.lastSeparateBackupAt ?? null,
+      restoredFrom: more.restoredFrom ?? null,
+    }),
     ...(more.notice === null ? [] : [more.notice]),
     ...(more.conditions ? formatConditions(more.conditions, more.now) : listProblems(status)),
   ].map(sanitiseListForDisplay);

@@ -4,6 +4,7 @@ import { isNewestSnapshotMarked } from '../../protocol/ops/backup/damage-marks.j
 import { BackupEncryption } from '../../protocol/ops/backup/encryption.js';
 import { listPathsInUse } from '../../protocol/ops/backup/known-targets.js';
 import { readBackupStatus, readBackupTargetPaths, readRecordedTargets } from '../../protocol/ops/backup/record.js';
+import { sharesDiskWithData } from '../../protocol/ops/backup/shared-disk.js';
 import { hasOwnSnapshot, inspectTarget } from '../../protocol/ops/backup/target-check.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
@@ -28,7 +29,7 @@ export async function checkBackupDamage(folder: string): Promise<DoctorCheckResu
   );
 }
 
-/** Reports the targets that the next backup would refuse, and those without a backup of this folder. */
+/** Reports the targets that the next backup would refuse, those without a backup of this folder, and backups that share the data's disk. */
 export async function checkBackupTargets(folder: DataFolder): Promise<DoctorCheckResult | undefined> {
   const { known, paths, hasBackup } = readRecordedTargets(folder.path);
   const inUse = listPathsInUse(known);
@@ -38,7 +39,8 @@ export async function checkBackupTargets(folder: DataFolder): Promise<DoctorChec
   const states = await Promise.all(examined.map((path) => readTargetState(folder, path)));
   const listStates = (wanted: TargetState['is']) => states.filter(({ is }) => is === wanted).map(({ text }) => text);
   const [present, unknown] = [listStates('present'), listStates('unknown')];
-  const mayBeRetired = inUse.length === 0 && present.length + unknown.length > 0;
+  const shared = listStates('shared');
+  const mayBeRetired = inUse.length === 0 && present.length + shared.length + unknown.length > 0;
   const problems = [...(mayBeRetired ? [] : listStates('vanished')), ...listStates('incomplete')];
   if (problems.length > 0) {
     return createDoctorWarning(
@@ -48,25 +50,35 @@ export async function checkBackupTargets(folder: DataFolder): Promise<DoctorChec
   }
   const unprotected = mayBeRetired ? [] : [...listStates('blank'), ...listStates('foreign')];
   if (unprotected.length > 0) return createDoctorWarning(unprotected.join(' '), 'Back up there now.');
-  return present.length === 0 ? undefined : createDoctorOkResult(present.join(' '));
+  // The records also cover the targets that the service's user cannot read.
+  const { lastBackupAt, lastSeparateBackupAt } = readBackupStatus(folder.path);
+  const isUnprotected = shared.length > 0 || (lastBackupAt !== null && lastSeparateBackupAt === null);
+  if (present.length === 0 && isUnprotected) {
+    return createDoctorWarning(
+      shared.join(' ') || 'The backups are on the same disk as the data.',
+      'Back up to another disk or machine, because these would be lost together with the data.',
+    );
+  }
+  return present.length === 0 ? undefined : createDoctorOkResult([...present, ...shared].join(' '));
 }
 
 interface TargetState {
-  is: 'present' | 'vanished' | 'incomplete' | 'blank' | 'foreign' | 'unknown';
+  is: 'present' | 'shared' | 'vanished' | 'incomplete' | 'blank' | 'foreign' | 'unknown';
   text: string;
 }
 
 async function readTargetState(folder: DataFolder, path: string): Promise<TargetState> {
   let state: TargetState = { is: 'unknown', text: '' };
   const inspect = async () => {
-    const { hasVanished, gap, isBlank, place, contents } = await inspectTarget(folder.path, path);
-    const where = place.isOnOwnDisk ? ', on the disk of the data folder or the system' : '';
+    const { hasVanished, gap, isBlank, contents } = await inspectTarget(folder.path, path);
     if (hasVanished) state = { is: 'vanished', text: `The backups that were written to ${path} are not there.` };
     else if (gap !== undefined) state = { is: 'incomplete', text: `The backups in ${path} are incomplete: ${gap}.` };
     else if (isBlank) state = { is: 'blank', text: `The disk at ${path} has no backup yet.` };
     else if (!(await hasOwnSnapshot(folder, path, contents.ids)))
       state = { is: 'foreign', text: `${path} has no snapshot of this data folder.` };
-    else state = { is: 'present', text: `The backups are in ${path}${where}.` };
+    else if (sharesDiskWithData(folder.path, path))
+      state = { is: 'shared', text: `The backups in ${path} are on the same disk as the data.` };
+    else state = { is: 'present', text: `The backups are in ${path}.` };
   };
   // Ignore errors: the service's user cannot read a target that belongs to root.
   await waitAtMost(

@@ -184,7 +184,7 @@ async function publicChecks(
     openConfSources: open?.map(({ identity }) => identity.id) ?? [],
     isRoot: statSync(folder.path).uid === 0,
     quotaBytes: (await probe.ask<{ quotaBytes: number | null }>('default-quota', { amount: null }))?.quotaBytes,
-    lastBackupAt: readBackupStatus(folder.path).lastBackupAt,
+    backups: readBackupStatus(folder.path),
     now: systemClock.now(),
     network,
   };

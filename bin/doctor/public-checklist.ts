@@ -2,8 +2,10 @@
  * The `doctor` checklist for public nodes (docs/operate/public-checklist.md). Findings are only warnings, because a
  * private node may have good reasons to differ.
  */
+
 import { getRegistration } from '../../node/accounts/admission/policy.js';
 import type { NodeOptions } from '../../node/options.js';
+import type { BackupStatus } from '../../protocol/ops/backup/record.js';
 import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
 import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
 import { formatGalaxySize, formatUtcDateTime } from '../../protocol/runtime/text/amounts.js';
@@ -22,7 +24,7 @@ export interface PublicNodeChecklistInput {
   isRoot: boolean;
   /** The default quota in bytes. Null if there is none, undefined if the node is stopped. */
   quotaBytes: number | null | undefined;
-  lastBackupAt: number | null;
+  backups: Pick<BackupStatus, 'lastBackupAt' | 'lastSeparateBackupAt'>;
   now: number;
   /** The network that the node belongs to, or undefined if the node is standalone or stopped. */
   network: { url: string } | undefined;
@@ -132,10 +134,11 @@ export const PUBLIC_NODE_CHECKLIST: Record<string, (input: PublicNodeChecklistIn
       ? createDoctorWarning(risks.join(' '), 'On a public node, keep only the settings that you need.')
       : createDoctorOkResult('No option that assumes trusted users is enabled.');
   },
-  backup({ lastBackupAt, now }) {
-    const remedy = 'Run `galaxy-node backup FOLDER` regularly.';
+  backup({ backups: { lastBackupAt, lastSeparateBackupAt: at }, now }) {
+    const remedy = 'Run `galaxy-node backup FOLDER` regularly, with a folder on another disk.';
     if (lastBackupAt === null) return createDoctorWarning('This node has never been backed up.', remedy);
-    const found = `The last backup is from ${formatUtcDateTime(lastBackupAt)}.`;
-    return now - lastBackupAt > BACKUP_AGE_MAX_MS ? createDoctorWarning(found, remedy) : createDoctorOkResult(found);
+    if (at === null) return createDoctorWarning('The backups are on the same disk as the data.', remedy);
+    const found = `The last backup on another disk is from ${formatUtcDateTime(at)}.`;
+    return now - at > BACKUP_AGE_MAX_MS ? createDoctorWarning(found, remedy) : createDoctorOkResult(found);
   },
 };

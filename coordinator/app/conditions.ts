@@ -99,11 +99,15 @@ function listCoordinatorConditions(core: CoordinatorCore, completeness: Reposito
       'Its backups lack these files too. Back up again once `galaxy-coordinator status` says that nothing is missing.';
     add('repository-incomplete', `Missing from the repository: ${describeCompleteness(completeness)}.`, remedy);
   }
-  const { lastBackupAt } = readBackupStatus(core.folder.path);
-  const backUp = 'Run `galaxy-coordinator backup FOLDER`, and schedule it daily.';
+  const { lastBackupAt, lastSeparateBackupAt } = readBackupStatus(core.folder.path);
+  const backUp = 'Run `galaxy-coordinator backup FOLDER` with a folder on another disk, and schedule it daily.';
   if (lastBackupAt === null) add('no-backup', 'The coordinator has no backup.', backUp);
-  else if (core.clock.now() - lastBackupAt > BACKUP_AGE_MS_MAX)
-    add('no-backup', 'The coordinator has no recent backup.', backUp, lastBackupAt + BACKUP_AGE_MS_MAX);
+  else if (lastSeparateBackupAt === null)
+    add('no-backup', "The coordinator's backups are on the same disk as its data.", backUp);
+  else if (core.clock.now() - lastSeparateBackupAt > BACKUP_AGE_MS_MAX) {
+    const since = lastSeparateBackupAt + BACKUP_AGE_MS_MAX;
+    add('no-backup', 'The coordinator has no recent backup on another disk.', backUp, since);
+  }
   for (const task of core.log.tasks?.listFailing() ?? [])
     add('task-failing', formatFailingTask(task), "See the coordinator's log.", task.since);
   const standby = getStandbyStatusSeenByActive(core);

@@ -132,16 +132,17 @@ groups:
             Run "galaxy-node status" for the cause. If the users have really left, run "galaxy-node user recheck --force".
 
       - alert: GalaxyBackupOld
-        expr: time() - galaxy_backup_last_success_timestamp_seconds > 2 * 86400
+        expr: >-
+          time() - (galaxy_backup_last_separate_timestamp_seconds or galaxy_backup_last_success_timestamp_seconds) > 2 * 86400
         for: 1h
         labels:
           severity: warning
         annotations:
-          summary: "The last backup of {{ $labels.instance }} is over two days old"
+          summary: "{{ $labels.instance }} has no recent backup on another disk"
           description: >-
-            No backup has succeeded in the last two days.
+            No backup to another disk than the data's has succeeded in the last two days.
           action: >-
-            Check the log of the scheduled backup, and run the backup command manually.
+            Check the log and the target of the scheduled backup, and run the backup command manually.
       - alert: GalaxyDiskDamagesFiles
         expr: increase(galaxy_scrub_healed_files_total[1d]) > 0
         labels:

@@ -16,6 +16,8 @@ import { BACKUP_CHAIN_AGE_MS_MAX, type BackupAncestry, type BackupSnapshot, back
 export const backupTimestampSchema = z.number().int().nonnegative().max(8.64e15);
 const lastBackup = z.object({
   takenAt: backupTimestampSchema.optional(),
+  /** Like `takenAt`, for targets on another disk. Null if there was none. Releases up to 0.6.0 drop it. */
+  separateAt: backupTimestampSchema.nullish(),
   targets: z.array(z.string()).optional(),
   /** How far each series of incremental backups has read the change journal. Several disks can share a path. */
   chains: z.array(z.object({ fullAt: z.number(), position: z.number() })).optional(),
@@ -40,19 +42,32 @@ export type RestoredFromBackupRecord = z.output<typeof restored>;
 export interface BackupStatus {
   /** Snapshot time of the last successful backup in ms since 1970, or null if there is none. */
   lastBackupAt: number | null;
+  /** Likewise for the last backup on another disk than the data's. Only such a backup counts as protection. */
+  lastSeparateBackupAt: number | null;
   /** The snapshot that this folder was restored from, or null if `restore` did not create it. */
   restoredFrom: RestoredFromBackupRecord | null;
 }
 
 export function readBackupStatus(folder: string): BackupStatus {
+  const { takenAt = null, known, separateAt } = readRecord(folder, LAST_BACKUP_FILE, lastBackup) ?? {};
+  // After an earlier release's backup or a restore, only the place of the last target is known.
+  const assumedAt = known?.at(-1)?.isOnOwnDisk ? null : takenAt;
   return {
-    lastBackupAt: readRecord(folder, LAST_BACKUP_FILE, lastBackup)?.takenAt ?? null,
+    lastBackupAt: takenAt,
+    lastSeparateBackupAt: separateAt === undefined ? assumedAt : separateAt,
     restoredFrom: readRecord(folder, RESTORED_FROM_BACKUP_FILE, restored) ?? null,
   };
 }
 
-export function formatBackupStatus({ lastBackupAt, restoredFrom }: BackupStatus): string[] {
-  const lines = [`Last backup: ${lastBackupAt === null ? 'none' : formatUtcDateTime(lastBackupAt)}`];
+export function formatBackupStatus({ lastBackupAt, lastSeparateBackupAt, restoredFrom }: BackupStatus): string[] {
+  const format = (at: number | null) => (at === null ? 'none' : formatUtcDateTime(at));
+  const lines =
+    lastBackupAt === lastSeparateBackupAt
+      ? [`Last backup: ${format(lastBackupAt)}`]
+      : [
+          `Last backup: ${format(lastBackupAt)}, on the same disk as the data, so it would be lost with that disk`,
+          `Last backup on another disk: ${format(lastSeparateBackupAt)}`,
+        ];
   if (restoredFrom === null) return lines;
   const { snapshot, takenAt, restoredAt } = restoredFrom;
   return [
@@ -63,6 +78,10 @@ export function formatBackupStatus({ lastBackupAt, restoredFrom }: BackupStatus)
 
 export function saveLastBackupTime(folder: string, takenAt: number): void {
   updateLastBackup(folder, { takenAt });
+}
+
+export function saveSeparateBackupTime(folder: string, separateAt: number | null): void {
+  updateLastBackup(folder, { separateAt });
 }
 
 /** Returns the folders that hold backups or exports of this data folder. A node hides them from its jobs. */

@@ -7,8 +7,9 @@ import { type BackupDeps, BackupSourceFileReadError } from './copying.js';
 import { BackupEncryption } from './encryption.js';
 import { backupErrors } from './errors.js';
 import { assertSnapshotsExist, pruneBackups } from './prune.js';
-import { recordBackupTarget } from './record.js';
+import { readBackupStatus, recordBackupTarget, saveSeparateBackupTime } from './record.js';
 import { openOnlineBackupSource } from './running-source.js';
+import { sharesDiskWithData } from './shared-disk.js';
 import { type BackupOptions, type BackupResult, SnapshotWriter } from './snapshot-writer.js';
 import { createOfflineBackupSource, prepareLocalScratch } from './stopped-source.js';
 import { BackupTarget, toBackupTargetError } from './target.js';
@@ -30,8 +31,9 @@ export async function takeBackup(deps: BackupDeps, options: BackupOptions): Prom
     await assertSnapshotsExist(target, alsoRemove);
     const session = await TargetSession.open(deps, { ...admitted, folder, target, acceptsTarget });
     const notes = rememberTarget(folder, target);
+    const { lastSeparateBackupAt } = readBackupStatus(folder.path);
     const result = await withSource(deps, session, options);
-    result.notes.push(...notes, ...session.finish());
+    result.notes.push(...notes, ...session.finish(), ...recordProtection(folder, target, result, lastSeparateBackupAt));
     if (!target.isEncrypted && !(await target.isPrivate())) {
       result.notes.push(
         `Other users can read ${target.path}, which holds private keys, because its file system does not support permissions.`,
@@ -64,6 +66,25 @@ function rememberTarget(folder: BackupOptions['folder'], target: BackupTarget): 
     if (folder.info.kind !== 'node') return [];
     return [`Add ${target.path} to jobs.hidden, because the node could not record it: ${describeError(error)}`];
   }
+}
+
+/** Records whether the new snapshot would survive the loss of the data's disk, and returns a note if it would not. */
+function recordProtection(
+  folder: BackupOptions['folder'],
+  target: BackupTarget,
+  { isGood, snapshot }: BackupResult,
+  earlierAt: number | null,
+): string[] {
+  const isShared = sharesDiskWithData(folder.path, target.path);
+  try {
+    saveSeparateBackupTime(folder.path, isGood && !isShared ? snapshot.takenAt : earlierAt);
+  } catch {
+    // The backup's other records have failed in the same way, and have left a note.
+  }
+  if (!isShared) return [];
+  return [
+    `${target.path} is on the same disk as the data, so this backup does not count as protection. Back up to another disk too.`,
+  ];
 }
 
 /**

@@ -53,9 +53,13 @@ async function findMountPoint(path: string, listed: ReadonlySet<string> | undefi
   return findMountPoint(parent, listed);
 }
 
+export function decodeMountField(field: string): string {
+  return field.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
+}
+
 async function listMountPoints(): Promise<Set<string> | undefined> {
   const table = await readFile('/proc/self/mountinfo', 'utf8').catch(() => undefined);
-  const decode = (field: string) =>
-    field.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
-  return table === undefined ? undefined : new Set(table.split('\n').map((line) => decode(line.split(' ')[4] ?? '')));
+  return table === undefined
+    ? undefined
+    : new Set(table.split('\n').map((line) => decodeMountField(line.split(' ')[4] ?? '')));
 }

@@ -17,7 +17,15 @@ const READY = {
 
 function unmet(flags: object, change: Partial<PublicNodeChecklistInput> = {}): string[] {
   const options = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: 'X_', flags: { ...READY, ...flags } });
-  const input = { options, isRoot: false, quotaBytes: 1e9, lastBackupAt: now, now, network: undefined, ...change };
+  const input = {
+    options,
+    isRoot: false,
+    quotaBytes: 1e9,
+    backups: { lastBackupAt: now, lastSeparateBackupAt: now },
+    now,
+    network: undefined,
+    ...change,
+  };
   return Object.entries(PUBLIC_NODE_CHECKLIST).flatMap(([name, assess]) =>
     assess(input).level === 'ok' ? [] : [name],
   );
@@ -31,7 +39,14 @@ it('a prepared node passes every check, even if users reach it only through its 
 
 it('shows the default quota in the units in which it was set', () => {
   const options = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: 'X_', flags: {} });
-  const input = { options, isRoot: false, quotaBytes: 250 * 2 ** 30, lastBackupAt: now, now, network: undefined };
+  const input = {
+    options,
+    isRoot: false,
+    quotaBytes: 250 * 2 ** 30,
+    backups: { lastBackupAt: now, lastSeparateBackupAt: now },
+    now,
+    network: undefined,
+  };
   expect(JSON.stringify(PUBLIC_NODE_CHECKLIST.quota?.(input))).toContain('250.0 GB');
 });
 
@@ -48,7 +63,8 @@ it.each<[string, object, Partial<PublicNodeChecklistInput>?]>([
   ['run time', { 'jobs.walltimeMinutes': null }],
   ['file sources', { 'uploads.fileSources': [source] }],
   ['exposure', { masterApiKey: 'a-key-of-sixteen-characters' }],
-  ['backup', {}, { lastBackupAt: Date.UTC(2026, 0, 1) }],
+  ['backup', {}, { backups: { lastBackupAt: now, lastSeparateBackupAt: Date.UTC(2026, 0, 1) } }],
+  ['backup', {}, { backups: { lastBackupAt: now, lastSeparateBackupAt: null } }],
 ])('"%s" is not met with %j %j', (name, flags, change = {}) => {
   expect(unmet(flags, change)).toEqual([name]);
 });

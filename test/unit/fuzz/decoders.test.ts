@@ -42,6 +42,7 @@ const LOCAL_READERS: Record<string, string> = {
   'protocol/erasure/log-rows.ts#readEmailFromLog': 'the local store',
   'protocol/ops/backup/age.ts#decryptBytes': 'backup files',
   'protocol/ops/backup/owner-file.ts#readOwnerFile': 'backup files',
+  'protocol/ops/backup/target-disk.ts#decodeMountField': "the system's table of mounts",
   'protocol/ops/backup/record.ts#readBackupStatus': 'the data folder',
   'protocol/ops/backup/record.ts#readBackupTargetPaths': 'the data folder',
   'protocol/ops/backup/record.ts#readFolderHistory': 'the data folder',

@@ -62,7 +62,11 @@ describe('the backup of a running process', () => {
     const { snapshot, isGood } = await fixture.backup();
 
     expect([wasRemoved, isGood, snapshot.wasRunning]).toEqual([false, true, true]);
-    expect(readBackupStatus(fixture.data)).toEqual({ lastBackupAt: snapshot.takenAt, restoredFrom: null });
+    expect(readBackupStatus(fixture.data)).toEqual({
+      lastBackupAt: snapshot.takenAt,
+      lastSeparateBackupAt: null,
+      restoredFrom: null,
+    });
     expect(existsSync(join(fixture.data, 'backup-hold'))).toBe(false);
     expect(await process.blobs.remove(blob, async () => true)).toBe(true);
 
@@ -141,7 +145,10 @@ describe('the backup of a stopped process', () => {
     const { snapshot, notes } = await fixture.backup({ config: { file: config, name: 'galaxy-node.yml' } });
     const { 'last-backup.json': _, ...after } = hashFilesInFolder(fixture.data);
     expect(after).toEqual(before);
-    expect(notes).toEqual([expect.stringMatching(/not in the backup: tool-data\/genomes/)]);
+    expect(notes).toEqual([
+      expect.stringMatching(/not in the backup: tool-data\/genomes/),
+      expect.stringContaining('same disk'),
+    ]);
     const modes = [fixture.target, ...listRecursively(fixture.target)].map((path) => statSync(path).mode & 0o777);
     expect(new Set(modes)).toEqual(new Set([0o700, 0o600]));
 
@@ -164,7 +171,7 @@ describe('the backup of a stopped process', () => {
       lastBackupAt: snapshot.takenAt,
       restoredFrom: { snapshot: 1, takenAt: snapshot.takenAt },
     });
-    expect(formatBackupStatus(status)[1]).toMatch(/^Restored on .* from the backup of .* \(snapshot 1\)$/);
+    expect(formatBackupStatus(status).at(-1)).toMatch(/^Restored on .* from the backup of .* \(snapshot 1\)$/);
     expect(await (await RunningBackupSource.on(fixture.restored)).things()).toEqual({ one: '1' });
   });
 

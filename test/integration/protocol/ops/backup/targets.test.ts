@@ -14,6 +14,8 @@ import { hashFilesInFolder } from '../../../../support/folder-hash.js';
 
 const remove = (...parts: string[]) => rmSync(join(...parts), { recursive: true });
 const examine = ({ data }: BackupFixture) => checkBackupTargets(DataFolder.open(data, 'node'));
+/** The tests' targets are on the data folder's disk, which is all that `doctor` has against an intact one. */
+const IN_PLACE = { found: expect.stringMatching(/^(The backups in \S+ are on the same disk as the data\. ?)+$/) };
 const copy = (from: string, to: string) => cpSync(from, to, { recursive: true });
 
 /** Takes snapshots of a stopped folder, each with one more user's file. */
@@ -66,7 +68,7 @@ async function expectRefusal(site: BackupFixture, code: string): Promise<void> {
   await site.backup({ keep: 1, acceptsTarget: true });
   await site.backup({ keep: 1 });
   expect(await site.verify()).toMatchObject({ whole: [expect.any(Number)], damage: [] });
-  expect(await examine(site)).toMatchObject({ level: 'ok' });
+  expect(await examine(site)).toMatchObject(IN_PLACE);
 }
 
 describe.each([{ isOld: false }, { isOld: true }])('a known target with %o', ({ isOld }) => {
@@ -95,7 +97,7 @@ describe.each([{ isOld: false }, { isOld: true }])('a known target with %o', ({ 
     }
     for (const id of [1, 2]) expect(await backUp(site.data, { target: join(site.root, 'new') })).toEqual([id]);
     remove(site.target);
-    expect(await examine(site)).toMatchObject({ level: 'ok' });
+    expect(await examine(site)).toMatchObject(IN_PLACE);
   });
 
   it('is not pruned without its snapshots, whatever the flags', async () => {
@@ -236,7 +238,7 @@ describe.each([
     const { site, backUp } = await createSite();
     const { folder: trial } = await site.restore({ snapshot: 1 });
     await backUp(trial);
-    expect(await examine(site)).toMatchObject({ level: 'ok' });
+    expect(await examine(site)).toMatchObject(IN_PLACE);
     const listed = await site.with('read', (target) => listSnapshots(target, [2, 3]));
     for (const text of [formatDivergedSnapshots(await site.prune(1)), formatSnapshotList(listed)].map(String)) {
       expect(text).toContain("may be the live server's");
@@ -248,7 +250,7 @@ describe.each([
       found: expect.stringContaining('no snapshot of this'),
     });
     await site.backup();
-    expect(await examine(site)).toMatchObject({ level: 'ok' });
+    expect(await examine(site)).toMatchObject(IN_PLACE);
   });
 
   it('continues after a real restore, also after a second one', async () => {
