@@ -537,7 +537,7 @@ export const NODE_OPTIONS = withRetiredOptions(['api.strictGalaxy'], {
   'network.listen': defineOption(
     z.array(z.string()),
     ['/ip4/0.0.0.0/tcp/0'],
-    'libp2p addresses to listen on, as multiaddrs. Used once the node has joined a network.',
+    'libp2p addresses to listen on, as multiaddrs. Used once the node has joined a network. Port 0 picks a free port at the first start, and keeps it.',
   ),
   'network.announce': defineOption(
     z.array(z.string()),

@@ -56,7 +56,7 @@ export class CorruptDataDemoPeer {
     const { blob } = await blobs.put(createReadStream(file));
     const host = await createLibp2pHost(
       { key, gate: allowAllPeersGate, check: undefined, log, clock },
-      { listen, announce: [], gossip: false, dht: true },
+      { listen, announce: [], keptPorts: undefined, gossip: false, dht: true },
     );
     const member = new CorruptDataDemoPeer(key.peerId, host, blob, async () => {
       await host.stop();

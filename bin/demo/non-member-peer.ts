@@ -18,7 +18,7 @@ export class DemoNonMemberPeer {
   static async at(address: string): Promise<DemoNonMemberPeer> {
     const host = await createLibp2pHost(
       { key: await NodeKey.generate(), gate: allowAllPeersGate, check: undefined, log, clock },
-      { listen: [`/ip4/${address}/tcp/0`], announce: [], gossip: false, dht: false },
+      { listen: [`/ip4/${address}/tcp/0`], announce: [], keptPorts: undefined, gossip: false, dht: false },
     );
     await host.start();
     return new DemoNonMemberPeer(host);

@@ -266,13 +266,20 @@ export async function createCoordinatorLibp2pHosts(
       fastLane: options['network.fastLane'],
       gossip: true,
       dht: true,
+      keptPorts: undefined,
       peersMax: options.peersMax,
     },
   );
   const fastLane = new FastTransferChannel({ host, clock, random, log });
   const lobby = await createHost(
     { ...hostDeps, gate: allowAllPeersGate, check: undefined },
-    { listen: options['lobby.listen'], announce: options['lobby.announce'], gossip: false, dht: false },
+    {
+      listen: options['lobby.listen'],
+      announce: options['lobby.announce'],
+      keptPorts: undefined,
+      gossip: false,
+      dht: false,
+    },
   );
   return { host, releaseCheck, fastLane, lobby };
 }

@@ -76,6 +76,7 @@ export async function createStandbyCoordinatorServices(
       fastLane: options['network.fastLane'],
       gossip: false,
       dht: false,
+      keptPorts: undefined,
     },
   );
   const fastLane = new FastTransferChannel({ host, clock, random, log });

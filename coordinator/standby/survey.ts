@@ -67,7 +67,7 @@ export async function pollCoordinatorLists(
   );
   const host = await createHost(
     { key: await seat.key(), gate: allowAllPeersGate, check, log, clock },
-    { listen: [], announce: [], gossip: false, dht: false },
+    { listen: [], announce: [], keptPorts: undefined, gossip: false, dht: false },
   );
   const ask = async ({ peerId: peer, addresses }: (typeof targets)[number], limit: AbortSignal) => {
     if (limit.aborted || addresses.length === 0) return;

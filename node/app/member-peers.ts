@@ -16,6 +16,7 @@ import { PEER_FILE_NAME } from '../network/peer-file.js';
 import type { ReplicationLedger } from '../network/replication/ledger.js';
 import type { ReplicationDurabilityTracker } from '../network/replication/replication.js';
 import type { WriteReplicationWaiter } from '../network/replication/second-holder.js';
+import { KEPT_PORTS_FILE_NAME, KeptPeerPorts } from '../peers/kept-ports.js';
 import { type NodeHeartbeatLoadReport, NodePeerNetwork } from '../peers/network.js';
 import type { RegistrationWelcome } from '../peers/registration.js';
 import type { TransferDataPlacementRules } from '../peers/replication-channels.js';
@@ -98,6 +99,7 @@ export function createNodePeerNetwork(
       info,
       lineage: core.lineage,
       peersFile: core.folder.file(PEER_FILE_NAME),
+      keptPorts: new KeptPeerPorts(runtime, core.folder.file(KEPT_PORTS_FILE_NAME)),
       record,
       digest: () => {
         const { written, delivery } = listener() ?? {};

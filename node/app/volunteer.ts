@@ -126,7 +126,7 @@ async function assemble(
 
   const host = await core.runtime.createHost(
     { key, gate: { admits: (peer) => peer === sponsor }, check: undefined, log, clock },
-    { listen: [], announce: [], gossip: false, dht: false },
+    { listen: [], announce: [], keptPorts: undefined, gossip: false, dht: false },
   );
   const link = lifecycle.add('sponsor', new SponsorLink({ host, blobs, clock, log }, enrolment));
   const tools = await createToolServices(core, { isVolunteer: true });

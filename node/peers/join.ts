@@ -98,6 +98,7 @@ export async function joinNetwork(
       ...(about.listening ? { listen: [], announce: [] } : { listen: about.listen, announce: about.announce }),
       gossip: false,
       dht: false,
+      keptPorts: undefined,
     },
   );
   try {
@@ -182,7 +183,7 @@ export async function checkOwnRevocation(
   const gate = createSinglePeerGate(coordinator);
   const host = await (deps.createHost ?? createDefaultLibp2pHost)(
     { key, gate, check: undefined, log, clock },
-    { listen: [], announce: [], gossip: false, dht: false },
+    { listen: [], announce: [], keptPorts: undefined, gossip: false, dht: false },
   );
   try {
     await host.start();

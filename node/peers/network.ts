@@ -29,7 +29,7 @@ import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url
 import { BackgroundTasks, type LifecycleService, ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
-import type { P2pByteStream, P2pHost, PeerConnectionGate } from '../../protocol/runtime/p2p/host.js';
+import type { ListenPortMemory, P2pByteStream, P2pHost, PeerConnectionGate } from '../../protocol/runtime/p2p/host.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import type { DataFolderStartHistory } from '../../protocol/runtime/store/lineage.js';
@@ -98,6 +98,7 @@ export interface NodePeerNetworkDeps {
   lineage: Pick<DataFolderStartHistory, 'announce' | 'earlierStarts' | 'now' | 'keep' | 'noted' | 'note'>;
   /** The path of the file that caches the list of peers. */
   peersFile: string;
+  keptPorts: ListenPortMemory | undefined;
   record: JoinedNetworkRecord;
   /** Returns this node's current load and state, for heartbeats. */
   digest: () => NodeHeartbeatLoadReport;
@@ -168,7 +169,7 @@ export class NodePeerNetwork implements LifecycleService {
 
   static async create(given: NodePeerNetworkDeps, options: NodePeerNetworkOptions): Promise<NodePeerNetwork> {
     const deps = { ...given, clock: withLagMeter(given.clock) };
-    const { key, store, clock, log, record } = deps;
+    const { key, store, clock, log, record, keptPorts } = deps;
     const members = new NodeMembershipList(
       { store, log },
       { network: record.network, coordinator: record.coordinator, namespace: NODE_DATABASE_NAMESPACES.members },
@@ -191,7 +192,7 @@ export class NodePeerNetwork implements LifecycleService {
     const host = await sampleLagDuring(clock, () =>
       deps.createHost(
         { key, gate: faults.around(connecting), check, relay, log, clock },
-        { listen, announce, fastLane, circuits, gossip: true, dht: true, peersMax: TRACKED_PEERS_MAX },
+        { listen, keptPorts, announce, fastLane, circuits, gossip: true, dht: true, peersMax: TRACKED_PEERS_MAX },
       ),
     );
     const network: NodePeerNetwork = new NodePeerNetwork(deps, options, members, admitting, host, faults, check);

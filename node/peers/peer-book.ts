@@ -256,7 +256,7 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
    * this node.
    */
   private save(): void {
-    if (!this.isUpdated) return;
+    if (!this.isUpdated && !this.deps.word?.().counts()) return;
     this.isUpdated = false;
     const now = this.serializeStableFields();
     this.isStale = now === this.saved;
@@ -269,14 +269,23 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
   private write(): void {
     const { file, log } = this.deps;
     try {
-      writeDurably(dirname(file), basename(file), `${JSON.stringify({ peers: [...this.known.values()] }, null, 1)}\n`);
+      writeDurably(dirname(file), basename(file), `${JSON.stringify({ peers: this.listSavedStatuses() }, null, 1)}\n`);
     } catch (error) {
       log.warn({ file, reason: describeError(error) }, 'the list of peers could not be saved');
     }
   }
 
+  /** A peer whose port has changed while the coordinator is down has told only the members. */
+  private listSavedStatuses(): PeerStatus[] {
+    const gossip = this.deps.word?.();
+    return Array.from(this.known.values(), (status) => {
+      const announced = gossip?.counts() ? gossip.get(status.peerId)?.announcement : undefined;
+      return announced && announced.boot > (status.boot ?? 0) ? { ...status, addresses: announced.addresses } : status;
+    });
+  }
+
   private serializeStableFields(): string {
-    return JSON.stringify([...this.known.values()].map((peer) => STABLE_FIELDS.map((field) => peer[field])));
+    return JSON.stringify(this.listSavedStatuses().map((peer) => STABLE_FIELDS.map((field) => peer[field])));
   }
 
   private listDialable() {

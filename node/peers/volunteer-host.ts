@@ -190,7 +190,7 @@ export class VolunteerHost implements LifecycleService, VolunteerClient {
     const sponsor = this.deps.sponsor();
     const host = await createHost(
       { key, gate: sponsor, check: undefined, clock, log },
-      { listen: [], announce: [], gossip: false, dht: false, peersMax: 2 * VOLUNTEERS_MAX },
+      { listen: [], announce: [], keptPorts: undefined, gossip: false, dht: false, peersMax: 2 * VOLUNTEERS_MAX },
     );
     host.onPeer(({ peer, connected }) => this.onPeer(host, peer, connected));
     const onlyConnection: P2pConnection = { openStream: host.openStream.bind(host), isOpen: () => true, close() {} };

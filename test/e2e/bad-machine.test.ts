@@ -132,7 +132,13 @@ describe('an oversized message', () => {
     const { coordinator } = parseInvitation(await network.invite('Anybody', undefined));
     const host = await createLibp2pHost(
       { key: await NodeKey.generate(), gate: allowAllPeersGate, check: undefined, log, clock },
-      { listen: [`/ip4/${getLoopbackAddress(1, 23)}/tcp/0`], announce: [], gossip: false, dht: false },
+      {
+        listen: [`/ip4/${getLoopbackAddress(1, 23)}/tcp/0`],
+        announce: [],
+        keptPorts: undefined,
+        gossip: false,
+        dht: false,
+      },
     );
     await host.start();
     try {

@@ -219,7 +219,13 @@ describe('the network rejects', () => {
     const key = await NodeKey.generate();
     const host = await createLibp2pHost(
       { key, gate: allowAllPeersGate, check: undefined, log, clock },
-      { listen: [`/ip4/${getLoopbackAddress(1, 22)}/tcp/0`], announce: [], gossip: false, dht: false },
+      {
+        listen: [`/ip4/${getLoopbackAddress(1, 22)}/tcp/0`],
+        announce: [],
+        keptPorts: undefined,
+        gossip: false,
+        dht: false,
+      },
     );
     await host.start();
     try {

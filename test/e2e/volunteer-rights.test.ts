@@ -90,7 +90,7 @@ async function enrolPlayedVolunteer(name: string): Promise<P2pHost> {
       log: silentLogger,
       clock: systemClock,
     },
-    { listen: [], announce: [], gossip: false, dht: false },
+    { listen: [], announce: [], keptPorts: undefined, gossip: false, dht: false },
   );
   await played.start();
   await played.connect(sponsor, [toWebSocketAddress(url + VOLUNTEER_SOCKET_PATH)], limit());

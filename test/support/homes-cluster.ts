@@ -177,7 +177,7 @@ export class TestNode implements ReplicaHolderList {
     this.blobs = blobs;
     const host = await createLibp2pHost(
       { key, gate: allowAllPeersGate, check: undefined, log: logger, clock },
-      { listen: ['/ip4/127.0.0.1/tcp/0'], announce: [], gossip: false, dht: false },
+      { listen: ['/ip4/127.0.0.1/tcp/0'], announce: [], keptPorts: undefined, gossip: false, dht: false },
     );
     this.host = host;
     const { storeId } = this;

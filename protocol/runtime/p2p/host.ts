@@ -239,3 +239,9 @@ export interface CircuitRelayPolicy {
   /** Returns the limit for all relayed traffic together, or null if there is none. */
   bytesPerSecond(): number | null;
 }
+
+/** Stores the port that was chosen for each listen address with port 0, so that the next start can use it again. */
+export interface ListenPortMemory {
+  get(address: string): number | undefined;
+  set(address: string, port: number): void;
+}

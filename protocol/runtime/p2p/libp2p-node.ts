@@ -32,10 +32,12 @@ import {
   type CircuitRelayPolicy,
   DHT_PROTOCOL,
   type GossipValidationResult,
+  type ListenPortMemory,
   type PeerConnectionCheck,
   type PeerConnectionGate,
 } from './host.js';
 import { coalesceSocketWrites, type Libp2pTcpConnectionInternals } from './joined-writes.js';
+import { withKeptPorts } from './libp2p-kept-ports.js';
 import { RECEIVE_WINDOW_BYTES_MAX, RECEIVE_WINDOW_BYTES_MIN } from './receive-windows.js';
 
 export interface Libp2pHostDeps {
@@ -53,6 +55,8 @@ export interface Libp2pHostDeps {
 export interface Libp2pHostOptions {
   /** Multiaddrs to listen on. */
   listen: readonly string[];
+  /** If given, port 0 means the port of the last start, as long as that is free. */
+  keptPorts: ListenPortMemory | undefined;
   /** Multiaddrs to advertise to peers. If empty, the listen addresses are advertised. */
   announce: readonly string[];
   gossip: boolean;
@@ -167,12 +171,13 @@ export function createLibp2pNode(
   sort?: InboundSocketRouter,
 ): Promise<Libp2p<Libp2pServices>> {
   const denied = (peer: { toString(): string }) => !deps.gate.admits(peer.toString());
+  const transport = withConnectLimit(sort === undefined ? tcp() : sharedTcp(sort));
   return createLibp2p<Libp2pServices>({
     start: false,
     privateKey: deps.key.privateKey,
     logger: silentComponents,
     addresses: { listen: [...options.listen], announce: [...options.announce] },
-    transports: [withConnectLimit(sort === undefined ? tcp() : sharedTcp(sort))],
+    transports: [options.keptPorts ? withKeptPorts(transport, options.keptPorts) : transport],
     connectionEncrypters: [noiseWithJoinedWrites],
     streamMuxers: [yamux(options.gossip ? MEMBER_YAMUX : YAMUX)],
     connectionGater: {

@@ -62,7 +62,14 @@ class TransferEndpoint implements TransferEndpointApi {
     const gate = { admits: () => true };
     const host = await createLibp2pHost(
       { key, gate, check: undefined, log, clock },
-      { listen: ['/ip4/127.0.0.1/tcp/0'], announce: [], fastLane: true, gossip: false, dht: false },
+      {
+        listen: ['/ip4/127.0.0.1/tcp/0'],
+        announce: [],
+        fastLane: true,
+        keptPorts: undefined,
+        gossip: false,
+        dht: false,
+      },
     );
     await host.start();
     const store = await openStore(join(folder, 'store'));

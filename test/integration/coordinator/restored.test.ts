@@ -152,7 +152,13 @@ it('a member that joined after the backup is readmitted when it presents its cre
   const { peerId } = coordinator.key;
   await expect(late.host.connect(peerId, network, AbortSignal.timeout(5000))).rejects.toThrow();
   const deps = { key: late.key, gate: allowAllPeersGate, check: undefined, log: silentLogger, clock: systemClock };
-  const lobbyClient = await createLibp2pHost(deps, { listen: [], announce: [], gossip: false, dht: false });
+  const lobbyClient = await createLibp2pHost(deps, {
+    listen: [],
+    announce: [],
+    keptPorts: undefined,
+    gossip: false,
+    dht: false,
+  });
   await lobbyClient.start();
   stops.push(() => lobbyClient.stop());
   await lobbyClient.connect(peerId, lobby, AbortSignal.timeout(HANG_MS));

@@ -33,7 +33,7 @@ async function callerAs(world: SimCluster, { name, key }: NodeMachine, coordinat
   const createHost = world.network.hosts(name, signal, () => true);
   const host = await createHost(
     { key, clock, gate: allowAllPeersGate, check: undefined, log: silentLogger },
-    { listen: [], announce: [], gossip: false, dht: false },
+    { listen: [], announce: [], keptPorts: undefined, gossip: false, dht: false },
   );
   const { peerId } = coordinator.key;
   await echoReleases(host);

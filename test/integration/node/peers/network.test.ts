@@ -116,6 +116,7 @@ async function startMember(
       info: { kind: 'node', format: 1, peerId: key.peerId, storeId: 'ab'.repeat(16), boot: 1, createdAt: '' },
       lineage: await DataFolderStartHistory.open(store, clock, randomHex(random, 16)),
       peersFile: join(folder, 'peers.json'),
+      keptPorts: undefined,
       record,
       digest: () => ({ ...load, publicUrl: null }),
       logPartners: () => [],

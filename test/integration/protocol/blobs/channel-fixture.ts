@@ -81,7 +81,14 @@ export class FastChannelFixture {
     const listen = [`/ip4/127.0.0.1/tcp/${firewall.target}`];
     const host = await createLibp2pHost(
       { key: await NodeKey.generate(), gate: allowAllPeersGate, check: undefined, log, clock },
-      { listen, announce: [`/ip4/127.0.0.1/tcp/${port}`], gossip: false, dht: false, fastLane: hasLane },
+      {
+        listen,
+        announce: [`/ip4/127.0.0.1/tcp/${port}`],
+        keptPorts: undefined,
+        gossip: false,
+        dht: false,
+        fastLane: hasLane,
+      },
     );
     probe.close();
     await host.start();

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { KnownMemberNodes } from '../../../../node/peers/peer-book.js';
+import { type GossipLivenessView, KnownMemberNodes } from '../../../../node/peers/peer-book.js';
 import type { PeerStatus } from '../../../../protocol/calls/register.js';
 import { type Logger, silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { COORDINATOR_STORAGE_FAILURE_DOMAIN } from '../../../../protocol/trust/credential.js';
@@ -61,7 +61,7 @@ class FakeHost {
   }
 }
 
-async function open(options: { folder?: string; clock?: ManualClock } = {}) {
+async function open(options: { folder?: string; clock?: ManualClock; word?: GossipLivenessView } = {}) {
   const folder = options.folder ?? join(scratch.path, `p${count++}`);
   mkdirSync(folder, { recursive: true });
   const clock = options.clock ?? new ManualClock();
@@ -74,7 +74,16 @@ async function open(options: { folder?: string; clock?: ManualClock } = {}) {
   const log: Logger = { ...silentLogger, warn: (_data, message) => warnings.push(message) };
   const host = new FakeHost();
   const file = join(folder, 'peers.json');
-  const book = new KnownMemberNodes({ host, members, file, clock, random: constantRandom, log });
+  const { word } = options;
+  const book = new KnownMemberNodes({
+    host,
+    members,
+    file,
+    clock,
+    random: constantRandom,
+    log,
+    ...(word && { word: () => word }),
+  });
   started.push(book);
   await book.start();
   return { book, host, file, folder, clock, members, warnings };
@@ -187,6 +196,17 @@ describe('the peer book', () => {
     expect(host.dialled.slice(attempts)).toEqual([
       { peer: peer(0), addresses: ['/ip4/127.0.0.1/tcp/5001', '/p2p-circuit'] },
     ]);
+  });
+
+  it('saves the address that a peer has announced while the coordinator is down', async () => {
+    const first = await open();
+    first.book.update([createPeerStatus(peer(0), { boot: 1 })]);
+    await first.book.stop();
+    const addresses = ['/ip4/127.0.0.1/tcp/5009'];
+    const news = { liveness: 'alive', announcement: { boot: 2, state: 'serving', addresses } };
+    const word = { get: () => news as never, onChange: () => () => {}, counts: () => true };
+    await (await open({ folder: first.folder, word })).book.stop();
+    expect(inFile(first.file)).toMatchObject([{ addresses }]);
   });
 
   it('connects again after a connection was lost', async () => {

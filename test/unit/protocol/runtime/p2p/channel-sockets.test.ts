@@ -77,7 +77,7 @@ describe('the port of a host', () => {
     const waiting: { socket: Socket; handOn: (socket: Socket) => void }[] = [];
     const node = await createLibp2pNode(
       { key: await NodeKey.generate(), gate: allowAllPeersGate },
-      { listen: ['/ip4/127.0.0.1/tcp/0'], announce: [], gossip: false, dht: false },
+      { listen: ['/ip4/127.0.0.1/tcp/0'], announce: [], keptPorts: undefined, gossip: false, dht: false },
       (socket, handOn) => waiting.push({ socket, handOn }),
     );
     await node.start();

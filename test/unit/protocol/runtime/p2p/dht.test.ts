@@ -72,7 +72,7 @@ describe('the DHT', () => {
   it('lets another implementation find a holder by the key that docs/design/protocol/README.md describes', async () => {
     const holder = await hosts.start({ dht: true });
     const key = { peerId: 'other', privateKey: (await NodeKey.generate()).privateKey };
-    const options = { listen: [], announce: [], gossip: false, dht: true };
+    const options = { listen: [], announce: [], keptPorts: undefined, gossip: false, dht: true };
     const other = await createLibp2pNode({ key, gate: allowAllPeersGate }, options);
     await other.start();
     try {

@@ -64,7 +64,14 @@ describe('the DHT, hours later', () => {
 
 it('a host allows two connections per expected peer', async () => {
   const deps = { key: await NodeKey.generate(), gate: allowAllPeersGate };
-  const node = await createLibp2pNode(deps, { listen: [], announce: [], gossip: false, dht: false, peersMax: 4096 });
+  const node = await createLibp2pNode(deps, {
+    listen: [],
+    announce: [],
+    keptPorts: undefined,
+    gossip: false,
+    dht: false,
+    peersMax: 4096,
+  });
   const { components } = node as unknown as {
     components: { connectionManager: { getMaxConnections(): number } };
   };
@@ -76,7 +83,13 @@ describe('gossip', () => {
     const topic = '/galaxy/test/changes/1';
     const start = async () => {
       const deps = { key: await NodeKey.generate(), gate: allowAllPeersGate };
-      const options = { listen: ['/ip4/127.0.0.1/tcp/0'], announce: [], gossip: true, dht: false };
+      const options = {
+        listen: ['/ip4/127.0.0.1/tcp/0'],
+        announce: [],
+        keptPorts: undefined,
+        gossip: true,
+        dht: false,
+      };
       const node = await createLibp2pNode(deps, options);
       await node.start();
       cleanups.push(() => node.stop());
