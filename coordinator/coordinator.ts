@@ -44,6 +44,7 @@ import {
   setNodeLocation,
 } from './app/operator.js';
 import type { DashboardSignInControl } from './app/operator-page.js';
+import { attestReceipt } from './app/receipt-standing.js';
 import type { ActiveOrStandbyServices, CoordinatorListenAddresses } from './app/role.js';
 import { createCoordinatorRole } from './app/role.js';
 import { addStandbyToCoordinatorList, removeStandby } from './app/standby-services.js';
@@ -51,6 +52,7 @@ import { buildOperatorPeerListing, type CoordinatorStatus, type OperatorPeerList
 import type { CoordinatorAccountDirectory } from './directory/directory.js';
 import type { NodeInvitationSummary } from './directory/invitations.js';
 import { CoordinatorRoleAndListTracker } from './directory/seat.js';
+import type { ReceiptStandingQuery } from './drains/receipt-standing.js';
 import type { HomeNodeAssigner } from './homes/homes.js';
 import type { GeoIpDatabaseFileProvider } from './members/default-geo.js';
 import type { ReleaseGateStatus } from './members/gate-blockers.js';
@@ -151,6 +153,8 @@ export interface Coordinator {
   locate(who: string, at: string): ReturnType<typeof setNodeLocation>;
   /** Lists the accounts whose e-mail domain only another institution names. */
   affiliations(): Promise<DoubtfulAffiliations>;
+  /** Returns the signed statement on whether a drain receipt still stands. */
+  attestReceipt(query: ReceiptStandingQuery): { standing: string };
   status(): CoordinatorStatus;
   releaseGate(): ReleaseGateStatus;
   /**
@@ -264,6 +268,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
       previewRehome: async (who, to) => previewRehome(active().core, who, to),
       locate: async (who, at) => setNodeLocation(active().core, who, at),
       affiliations: async () => listDoubtfulAffiliations(active().core),
+      attestReceipt: (query) => attestReceipt(active().core, query),
       status: () => roles.current.status(),
       releaseGate: () => active().core.gateOpener.status(),
       openReleaseGate: async () => active().core.gateOpener.force(),

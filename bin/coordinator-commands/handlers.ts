@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import type { Coordinator } from '../../coordinator/coordinator.js';
+import { receiptStandingQuerySchema } from '../../coordinator/drains/receipt-standing.js';
 import { createConfigControlHandlers } from '../../protocol/runtime/config/live-options.js';
 import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
 import { emailDomainSchema } from '../../protocol/runtime/text/email-domain.js';
@@ -85,6 +86,7 @@ function currentHandlers(coordinator: Coordinator, finish: () => void): Record<s
       return coordinator.locate(who, at);
     },
     affiliations: async () => ({ ...(await coordinator.affiliations()) }),
+    'receipt-standing': async (args) => coordinator.attestReceipt(parse(receiptStandingQuerySchema, args)),
     'entrance-set': async (args) => {
       const { who, isApproved } = parse(entranceArgs, args);
       return coordinator.setEntrance(who, isApproved);

@@ -49,6 +49,7 @@ export function addNodeShutdownCommands(program: Command, optionsOf: OptionsReso
         const { folder } = optionsOf(flags);
         const bar = createProgressBar('draining');
         let step = '';
+        let recent: string[] = [];
         const response = (await sendControlCommand(
           folder,
           'drain',
@@ -64,9 +65,10 @@ export function addNodeShutdownCommands(program: Command, optionsOf: OptionsReso
             // A drain reports the step name `begin` whenever no step is active, so that name can also mean that all
             // steps are done.
             const isAfterLast = progress.step === 'begin' && step !== '';
-            if (progress.step !== step && !isAfterLast && !flags.json)
-              printNotice(String(progress.say ?? progress.step));
             step = String(progress.step);
+            // A blocked step alternates with its reason at every attempt, and both are printed only once.
+            if (!recent.includes(step) && !isAfterLast && !flags.json) printNotice(String(progress.say ?? step));
+            if (recent[0] !== step) recent = [step, ...recent.slice(0, 1)];
             if (typeof progress.bytesTotal === 'number')
               bar.update(Number(progress.bytesDone ?? 0), progress.bytesTotal, String(progress.bar ?? 'draining'));
           },

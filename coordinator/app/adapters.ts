@@ -39,6 +39,7 @@ import { serveStandbyReplicationRpc } from '../peers/standby.js';
 import { listNodesWithStrandedChanges } from '../repository/log-gaps.js';
 import type { CoordinatorCore } from './core.js';
 import { createOperatorDashboard, type OperatorDashboard } from './operator-page.js';
+import { attestReceipt } from './receipt-standing.js';
 import { createFailoverRegistrationHooks, createStandbySyncService } from './standby-services.js';
 import { buildPeerListing, getCoordinatorStatus, type NetworkUrlAndPeerProblemSource } from './status.js';
 
@@ -126,6 +127,7 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
       random,
       clock,
       status: () => getCoordinatorStatus(core, statusSource, 'public'),
+      attestReceipt: (query) => attestReceipt(core, query),
       pages: createPublicPageRoutes({
         listing: () => buildPeerListing(core, statusSource, 'public'),
         more: page.mount,
@@ -248,6 +250,7 @@ async function serveCalls(
     departures: core.departures,
     homes,
     moves: core.moves,
+    networkUrl,
     directory,
     registry,
     clock,

@@ -30,6 +30,7 @@ import type { DashboardCondition } from '../watch/views.js';
 import { listNetworkConditions, previewRevocation } from './conditions.js';
 import type { CoordinatorCore } from './core.js';
 import { inviteNode, revokeNode } from './operator.js';
+import { getReceiptStanding } from './receipt-standing.js';
 import { getStandbyStatusSeenByActive } from './standby-services.js';
 import { buildPeerListing, type NetworkUrlAndPeerProblemSource } from './status.js';
 
@@ -98,7 +99,11 @@ export function createOperatorDashboard({ core, facts, lifecycle, reports }: Ope
     invitations,
     clock,
     log,
-    receipts: new DrainReceiptReader({ store, coordinator: core.key.peerId }),
+    receipts: new DrainReceiptReader({
+      store,
+      coordinator: core.key.peerId,
+      getStanding: (receipt) => getReceiptStanding(core, receipt),
+    }),
     invite: (invitation) => inviteNode(core, invitation),
     revoke: (who, reason) => revokeNode(core, who, reason),
     listLosses: (who) => previewRevocation(core, who).losses,

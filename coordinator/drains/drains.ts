@@ -35,7 +35,13 @@ import { DrainInventoryVerifier, type DrainVerificationSummary } from './compari
 import { type HolderContentQueries, HolderCopyVerifier, type ReplicaHolderIdentity } from './holder-verifier.js';
 import { type DrainInventoryStatus, DrainInventoryStore } from './inventories.js';
 import { decideWhetherNodeMayDrain } from './may-leave.js';
-import { DRAIN_RECEIPT_HOLDERS_MAX, findInventoryOrderError, signReceipt, verifyReceipt } from './receipts.js';
+import {
+  DRAIN_RECEIPT_HOLDERS_MAX,
+  type DrainReceiptNotes,
+  findInventoryOrderError,
+  signReceipt,
+  verifyReceipt,
+} from './receipts.js';
 
 interface Drain {
   readonly record: DrainInventoryStatus;
@@ -232,11 +238,11 @@ export class CoordinatorDrainManager implements LifecycleService {
    * Issues the signed receipt for a verified inventory.
    * @throws `handover/not-compared`, and the errors of `compare`
    */
-  receipt(peer: string, root: string): Promise<string> {
-    return this.locks.take('receipt', () => this.issue(peer, root));
+  receipt(peer: string, root: string, notes: DrainReceiptNotes = {}): Promise<string> {
+    return this.locks.take('receipt', () => this.issue(peer, root, notes));
   }
 
-  private async issue(peer: string, root: string): Promise<string> {
+  private async issue(peer: string, root: string, notes: DrainReceiptNotes): Promise<string> {
     const { registry, store } = this.deps;
     const issued = await this.existingReceipt(peer, root);
     if (issued !== undefined) return issued;
@@ -246,7 +252,7 @@ export class CoordinatorDrainManager implements LifecycleService {
     const compared = drain.comparison.safeNow((holder) => serving.has(holder));
     if (compared === undefined || registry.get(peer)?.record.state !== 'draining')
       throw drainAndReceiptErrors('not-compared');
-    const { number, op, text } = this.buildReceipt(peer, drain.record, compared);
+    const { number, op, text } = this.buildReceipt(peer, drain.record, compared, notes);
     const drained = registry.drainedOp(peer, String(number));
     const receiptOp = { ns: COORDINATOR_STORE_NAMESPACES.receipts, key: String(number), value: text };
     await store.commit([op, receiptOp, drained.op]).catch((error: unknown) => {
@@ -261,7 +267,12 @@ export class CoordinatorDrainManager implements LifecycleService {
     return text;
   }
 
-  private buildReceipt(peer: string, record: DrainInventoryStatus, compared: DrainVerificationSummary) {
+  private buildReceipt(
+    peer: string,
+    record: DrainInventoryStatus,
+    compared: DrainVerificationSummary,
+    notes: DrainReceiptNotes,
+  ) {
     const { registry, counters, signer, clock } = this.deps;
     const { record: known, location } = registry.find(peer);
     const { accounts, blobs, bytes, copies, root } = record;
@@ -286,6 +297,7 @@ export class CoordinatorDrainManager implements LifecycleService {
       }),
       sampled: compared.sampled,
       issuedAt: clock.now(),
+      ...notes,
     });
     return { number, op, text };
   }

@@ -4,7 +4,11 @@
  * starts again.
  */
 import { z } from 'zod';
-import { DRAIN_RECEIPT_TOKEN_KIND, type DrainInventoryItem } from '../../protocol/calls/handover.js';
+import {
+  acceptedLeftoversSchema,
+  DRAIN_RECEIPT_TOKEN_KIND,
+  type DrainInventoryItem,
+} from '../../protocol/calls/handover.js';
 import { drainAndReceiptErrors } from '../../protocol/calls/handover-errors.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import {
@@ -41,8 +45,22 @@ export const drainReceiptSchema = z.object({
   /** Number of chunks read from holders and verified against their manifests. */
   sampled: count,
   issuedAt: count,
+  /** What the node's operator gave up. Absent if the node or the coordinator was older than 0.7.0. */
+  accepted: acceptedLeftoversSchema.optional(),
+  /** Where to ask whether the receipt still stands. Absent before 0.7.0. */
+  networkUrl: z.string().optional(),
 });
 export type DrainReceipt = z.output<typeof drainReceiptSchema>;
+
+/** The parts of a receipt that the coordinator does not take from its verification. */
+export type DrainReceiptNotes = Pick<DrainReceipt, 'accepted' | 'networkUrl'>;
+
+export function describeAcceptedLeftovers(accepted: DrainReceipt['accepted']): string {
+  if (accepted === undefined)
+    return 'It is from a version before 0.7.0, and does not cover linked files or accounts that worked only on that node. Check for those before you delete the data folder.';
+  if (accepted.length === 0) return 'Nothing was given up.';
+  return `Its operator accepted the loss of: ${accepted.map(({ name, count }) => `${name} (${count})`).join(', ')}.`;
+}
 
 export function signReceipt(signer: Signer, receipt: DrainReceipt): string {
   return signToken(signer, DRAIN_RECEIPT_TOKEN_KIND, drainReceiptSchema.parse(receipt));

@@ -29,6 +29,11 @@ import { type Random, randomHex } from '../../protocol/runtime/random.js';
 import { getEmailDomain } from '../../protocol/runtime/text/email-domain.js';
 import { validateWithSchema } from '../../protocol/runtime/text/schema-messages.js';
 import type { GatewayBrowserSessions } from '../directory/sessions.js';
+import {
+  RECEIPT_STANDING_PATH,
+  type ReceiptStandingQuery,
+  receiptStandingQuerySchema,
+} from '../drains/receipt-standing.js';
 import { gatewayErrors } from '../errors.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import {
@@ -53,6 +58,8 @@ export interface CoordinatorHttpServerDeps {
   clock: Clock;
   /** Returns the body of `/api/network/status`. */
   status: () => object;
+  /** Returns the signed statement on whether a drain receipt still stands. */
+  attestReceipt: (query: ReceiptStandingQuery) => object;
   /** Adds the routes of the dashboard and the public node list (coordinator/dashboard). */
   pages: (app: FastifyInstance) => void;
   /** The libp2p hosts that accept WebSockets at this address. */
@@ -195,6 +202,10 @@ export function buildCoordinatorHttpApp(
   app.get('/api/network/status', async (request, reply) => {
     allowNodes(request, reply, deps.registry);
     return deps.status();
+  });
+  app.get(RECEIPT_STANDING_PATH, async (request, reply) => {
+    reply.header('cache-control', 'no-store');
+    return deps.attestReceipt(parse(receiptStandingQuerySchema, request.query));
   });
   // This applies to the routes of later plugins. Proxied responses have been compressed by their nodes.
   app.addHook('onSend', applyResponsePolicy).register(fastifyCompress, COMPRESSION_OPTIONS);

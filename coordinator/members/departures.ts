@@ -8,7 +8,7 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { getValidDeparture, issueMemberCredential } from '../../protocol/trust/credential.js';
+import { getValidDeparture, issueMemberCredential, type MemberDeparture } from '../../protocol/trust/credential.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { type DepartureDecision, decideDeparture } from './departure-rules.js';
@@ -29,6 +29,11 @@ export interface DepartureTrackerDeps {
   signer: Signer;
   clock: Clock;
   log: Logger;
+}
+
+function nameFirst(names: readonly string[]): string {
+  const others = names.length > NAMED_MEMBERS_MAX ? ` and ${names.length - NAMED_MEMBERS_MAX} more` : '';
+  return names.slice(0, NAMED_MEMBERS_MAX).join(', ') + others;
 }
 
 export class DepartureTracker implements LifecycleService {
@@ -109,9 +114,29 @@ export class DepartureTracker implements LifecycleService {
   describeDoubt(peer: string): string | null {
     const awaited = this.decide(peer).action === 'recover' ? this.listAwaited() : [];
     if (awaited.length === 0) return null;
-    const others = awaited.length > NAMED_MEMBERS_MAX ? ` and ${awaited.length - NAMED_MEMBERS_MAX} more` : '';
-    const names = awaited.slice(0, NAMED_MEMBERS_MAX).join(', ') + others;
-    return `it was drained, but counts as a member until these nodes reconnect or are revoked: ${names}`;
+    return `it was drained, but counts as a member until these nodes reconnect or are revoked: ${nameFirst(awaited)}`;
+  }
+
+  /**
+   * Returns what the members have said about a node's departure. `doubt` is set while the coordinator may have missed a
+   * start of the node, and a member that could have seen it has not been heard.
+   */
+  getEvidence(peer: string): {
+    departure: MemberDeparture | undefined;
+    announcedBoot: number;
+    doubt: string | undefined;
+  } {
+    const { members, registry, clock, isBeforeRestore } = this.deps;
+    const departure = members.get(peer)?.credential.departure;
+    const leftAt = registry.get(peer)?.record.leftAt ?? departure?.leftAt ?? 0;
+    const runningMs = clock.monotonic() - registry.startedAtMs;
+    // Any start may be from an old copy of the coordinator's folder, which only the members can reveal.
+    const awaited = leftAt < clock.now() - runningMs || isBeforeRestore(leftAt) ? this.listAwaited() : [];
+    const doubt =
+      awaited.length > 0
+        ? `the coordinator has been restarted since, and waits until these nodes reconnect or are revoked: ${nameFirst(awaited)}`
+        : undefined;
+    return { departure, announcedBoot: this.announcedBoots.get(peer) ?? 0, doubt };
   }
 
   private async review(): Promise<void> {

@@ -36,6 +36,7 @@ export interface CoordinatorNodeDrainRpcDeps {
   moves: Pick<AccountMoveDecider, 'decide' | 'carryOut'>;
   directory: CoordinatorAccountDirectory;
   registry: MemberNodeRegistry;
+  networkUrl: () => string;
   clock: Clock;
   log: Logger;
 }
@@ -103,11 +104,11 @@ export async function serveCoordinatorNodeDrainRpc(deps: CoordinatorNodeDrainRpc
       items: await drains.addPage(peer, page, items, last),
     })),
     defineRpcHandler(nodeDrainCalls.compare, async ({ root, round }, { peer }) => drains.compare(peer, root, round)),
-    defineRpcHandler(nodeDrainCalls.receipt, async ({ root }, { peer }) => {
+    defineRpcHandler(nodeDrainCalls.receipt, async ({ root, accepted }, { peer }) => {
       // Skip the quorum check on a retry: the drained node no longer counts towards the majority, but must still get
       // its receipt.
       if (registry.get(peer)?.record.state !== 'drained') await deps.authority.require();
-      const receipt = await drains.receipt(peer, root);
+      const receipt = await drains.receipt(peer, root, { accepted, networkUrl: deps.networkUrl() });
       const key = registry.get(peer)?.record.receipt ?? '';
       await deps.departures.publish(peer);
       await deps.secondMachine.secure([{ ns: COORDINATOR_STORE_NAMESPACES.receipts, key }], 'mergeable');

@@ -1,6 +1,7 @@
 /** Reads and verifies the drain receipts that this coordinator has issued, for the dashboard. */
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
-import { verifyReceipt } from '../drains/receipts.js';
+import type { ReceiptIdentity, ReceiptStanding } from '../drains/receipt-standing.js';
+import { describeAcceptedLeftovers, verifyReceipt } from '../drains/receipts.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import { dashboardErrors } from './errors.js';
 import type { DashboardDrainReceipt } from './views.js';
@@ -8,8 +9,14 @@ import type { DashboardDrainReceipt } from './views.js';
 /** Maximum number of receipts listed, since each needs a signature check. */
 const LISTED_MAX = 200;
 
+export interface DrainReceiptReaderDeps {
+  store: Pick<KeyValueStore, 'get' | 'iterate'>;
+  coordinator: string;
+  getStanding(receipt: ReceiptIdentity): ReceiptStanding;
+}
+
 export class DrainReceiptReader {
-  constructor(private readonly deps: { store: Pick<KeyValueStore, 'get' | 'iterate'>; coordinator: string }) {}
+  constructor(private readonly deps: DrainReceiptReaderDeps) {}
 
   /** Lists the receipts, newest first. */
   async list(): Promise<DashboardDrainReceipt[]> {
@@ -32,12 +39,13 @@ export class DrainReceiptReader {
   }
 
   /**
-   * Verifies that this coordinator signed a receipt, and returns its summary.
+   * Verifies that this coordinator signed a receipt, and returns its summary with whether it still stands.
    * @throws `handover/receipt-invalid`
    */
   verify(text: string): DashboardDrainReceipt {
     const { receipt } = verifyReceipt(text, this.deps.coordinator);
     const { number, node, name, issuedAt, accounts, blobs, bytes, copiesLeast } = receipt;
-    return { number, node, name, issuedAt, accounts, blobs, bytes, copiesLeast };
+    const [standing, leftovers] = [this.deps.getStanding(receipt), describeAcceptedLeftovers(receipt.accepted)];
+    return { number, node, name, issuedAt, accounts, blobs, bytes, copiesLeast, standing, leftovers };
   }
 }

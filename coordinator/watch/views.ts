@@ -172,6 +172,9 @@ export interface DashboardDrainReceipt {
   blobs: number;
   bytes: number;
   copiesLeast: number;
+  standing: { state: 'valid' | 'void' | 'unconfirmed'; reason: string };
+  /** Says what the node's operator gave up. */
+  leftovers: string;
 }
 
 export interface GameDayDrillCheckResult {

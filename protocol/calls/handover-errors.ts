@@ -62,6 +62,16 @@ export const drainAndReceiptErrors = defineErrors('handover', {
     say: 'The inventory has more than {max} objects.',
     mend: 'Cancel the drain (`galaxy-node drain --cancel`) and upgrade the coordinator. If it is up to date, report this to the developers.',
   },
+  'receipt-void': {
+    kind: 'conflict',
+    say: 'The receipt is void: {reason}.',
+    mend: 'Do not delete the data folder. Start the node, and drain it again.',
+  },
+  'receipt-unconfirmed': {
+    kind: 'unavailable',
+    say: 'The receipt is correctly signed, but may be void: {reason}.',
+    mend: "Keep the data folder, and try again later. `--url` gives the network's address, and `--signature-only` checks only the signature.",
+  },
   'receipt-invalid': {
     kind: 'corrupt',
     say: 'The receipt is not valid: {reason}.',

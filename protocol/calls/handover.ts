@@ -228,6 +228,8 @@ export const nodeDrainCalls = {
 } as const;
 
 export const DRAIN_RECEIPT_TOKEN_KIND = 'receipt';
+/** The name that a node gives its receipt's file when it starts again. */
+export const OUTDATED_DRAIN_RECEIPT_FILE = 'receipt-no-longer-valid.txt';
 export { signedTokenSchema as receiptToken };
 
 export type DrainTerms = z.output<typeof nodeDrainCalls.terms.response>;

@@ -184,6 +184,7 @@ describe('the operator of a real network', () => {
     await shows(/Valid\. .* Uppsala University was drained/);
     expect(await findDashboardViewProblems(browser, 'receipts')).toEqual([]);
     await page.getByLabel('Or paste its text').fill(readFileSync(file, 'utf8').slice(0, -20));
+    await page.getByText('Valid.').waitFor({ state: 'detached' });
     await press('Verify');
     await page.getByRole('alert').waitFor();
     expect(await page.getByText('Valid.').count()).toBe(0);

@@ -1,7 +1,7 @@
 /** A drain that is stopped, killed and restarted while it replicates data still completes and loses nothing. */
 
 import { randomBytes } from 'node:crypto';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { getLoopbackAddress } from '../../bin/demo/loopback.js';
@@ -147,5 +147,23 @@ describe('a drain that is replicating data', () => {
     for (const [id, sha256] of datasets) expect((await visitor.download(id)).sha256).toBe(sha256);
     const [row] = (await network.peers()).filter(({ name }) => name === LEAVER.name);
     expect(row).toMatchObject({ state: 'drained', presence: 'left' });
+  });
+
+  it('has a receipt that is void after a start, and never valid without the coordinator', async () => {
+    const folder = network.folderOf('leaver');
+    const kept = join(folder, '..', 'kept.receipt');
+    copyFileSync(join(folder, 'receipt.txt'), kept);
+    const verify = async (...words: string[]) => {
+      const { code, stdout, stderr } = await runProgramToExit('galaxy-coordinator', ['receipt', 'verify', ...words]);
+      return `${code} ${stdout}${stderr}`;
+    };
+    expect(await verify(kept)).toMatch(/^0 Valid\..*Nothing was given up.*may be deleted/s);
+    expect(await verify(kept, '--url', network.node('heir').ready.url)).toMatch(/^1 .*could not be asked/);
+    await network.startNode('leaver', LEAVER);
+    await eventually('the receipt is void', async () => /^1 The receipt is void/.test(await verify(kept)));
+    await network.coordinator?.stop();
+    expect(await verify(kept)).toMatch(/^1 .*may be void/);
+    expect(await verify(join(folder, 'receipt-no-longer-valid.txt'))).toMatch(/^1 The receipt is void/);
+    expect(await verify(kept, '--signature-only')).toMatch(/^0 The signature is correct.*Do not delete/s);
   });
 });

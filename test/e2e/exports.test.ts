@@ -91,8 +91,8 @@ async function startStuckExports(name: string) {
   return { waitForBoth, held, job: jobs[0]?.id };
 }
 
-async function drain(id: string) {
-  expect(await network.node(id).command('drain', '--accept-copies', '1')).toHaveProperty('receipt');
+async function drain(id: string, ...flags: string[]) {
+  expect(await network.node(id).command('drain', '--accept-copies', '1', ...flags)).toHaveProperty('receipt');
   await network.node(id).program.exited;
 }
 
@@ -251,7 +251,7 @@ it('fails them at another institution, although that has a source with the same 
   await start('foreign');
   await network.join('foreign');
   const { waitForBoth } = await startStuckExports('abroad');
-  await drain('sibling');
+  await drain('sibling', '--accept', 'exports');
   const cause = expect.stringContaining('moved to another institution');
   expect(await waitForBoth()).toMatchObject([
     { state: 'FAILURE', result: cause },

@@ -3,10 +3,10 @@
  * on an outdated receipt and delete a folder that has new data.
  */
 import { renameSync } from 'node:fs';
+import { OUTDATED_DRAIN_RECEIPT_FILE } from '../../../protocol/calls/handover.js';
 import { type DataFolder, writeDurably } from '../../../protocol/runtime/data-folder.js';
 
 export const DRAIN_RECEIPT_FILE = 'receipt.txt';
-export const OUTDATED_DRAIN_RECEIPT_FILE = 'receipt-no-longer-valid.txt';
 
 export interface DrainReceiptStore {
   save(receipt: string): void;

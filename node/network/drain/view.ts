@@ -17,6 +17,7 @@ export class DrainProgressTracker {
   private left: RemainingDrainWork | undefined;
   private problem: string | undefined;
   private details: string[] = [];
+  private nextDetails: string[] = [];
   private unsafe: UnderReplicatedDataSummary | undefined;
   private overdue = false;
   private notifiedAt = Number.NEGATIVE_INFINITY;
@@ -33,7 +34,7 @@ export class DrainProgressTracker {
     this.step = step;
     this.left = undefined;
     this.problem = undefined;
-    this.details = [];
+    this.nextDetails = [];
     this.pace.clear();
     this.tell();
     // Reset the throttle, so that the step's first progress report is always published.
@@ -50,14 +51,15 @@ export class DrainProgressTracker {
 
   /** Records the reason why the drain is blocked. */
   waitsFor(problem: string): void {
+    this.details = this.nextDetails.splice(0);
     if (this.problem === problem) return;
     this.problem = problem;
     this.tell();
   }
 
-  /** Records the details of the reason, which only the administrator may see. */
+  /** Records the details of the next reason, which only the administrator may see. */
   explain(details: string[]): void {
-    this.details = details;
+    this.nextDetails = [...details];
   }
 
   /** Records the items for which the coordinator found too few copies. */
@@ -75,7 +77,7 @@ export class DrainProgressTracker {
     this.step = undefined;
     this.left = undefined;
     this.problem = undefined;
-    this.details = [];
+    this.nextDetails = [];
     this.unsafe = undefined;
     this.overdue = false;
     this.pace.clear();

@@ -1,5 +1,9 @@
 /** A drained node stays gone when the coordinator loses its records, and a node that has resumed stays a member. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
+import { readReceiptStanding } from '../../../coordinator/drains/receipt-standing.js';
+import { verifyReceipt } from '../../../coordinator/drains/receipts.js';
 import { DepartureTracker } from '../../../coordinator/members/departures.js';
 import { NodeToCoordinatorLogWatermarks } from '../../../coordinator/repository/reports.js';
 import { ResumptionStore } from '../../../node/peers/resumptions.js';
@@ -31,6 +35,12 @@ function createStage(scene: SimScenarioDriver) {
     lyon,
     getPeer,
     start,
+    /** Returns a function that asks the coordinator whether the receipt that Uppsala has now still stands. */
+    keepReceipt() {
+      const { receipt, signer } = verifyReceipt(readFileSync(join(uppsala.folder, 'receipt.txt'), 'utf8'));
+      const query = { node: receipt.node, number: receipt.number, boot: receipt.boot, nonce: '0'.repeat(32) };
+      return () => readReceiptStanding(world.coordinator.running.attestReceipt(query).standing, query, signer).state;
+    },
     /** Lists the members without whose reports nothing is deleted. */
     listUnreported: () =>
       (observe.mock.contexts.at(-1) as NodeToCoordinatorLogWatermarks)
@@ -88,14 +98,17 @@ describe.each(['a backup', 'its key'])('a coordinator recovered from %s', (sourc
 
   it(
     'knows that a drained node has left, and deletes without it',
-    withStage(async ({ scene, world, uppsala, drain, recover, getPeer, listUnreported }) => {
+    withStage(async ({ scene, world, uppsala, drain, recover, getPeer, listUnreported, keepReceipt }) => {
       const ada = await scene.user('ada', uppsala);
       await scene.dataset(ada);
       const backup = backUp(scene);
       await drain();
       const { receipt, leftAt } = getPeer().record;
+      const getStanding = keepReceipt();
+      expect(getStanding()).toBe('valid');
       scene.lose(uppsala);
       await recover(backup);
+      expect(getStanding()).toBe('valid');
       expect(getPeer()).toMatchObject({ presence: 'left', record: { state: 'drained', receipt, leftAt } });
       await scene.until('all have reported', () => listUnreported().length === 0);
       await scene.restart(world.coordinator);
@@ -105,10 +118,11 @@ describe.each(['a backup', 'its key'])('a coordinator recovered from %s', (sourc
 
   it(
     'never believes the stale receipt of a node that drained, resumed, wrote and went offline',
-    withStage(async ({ scene, world, uppsala, freiburg, lyon, drain, start, recover, listUnreported }) => {
+    withStage(async ({ scene, world, uppsala, freiburg, lyon, drain, start, recover, listUnreported, keepReceipt }) => {
       withholdAnnouncements();
       const backup = backUp(scene);
       await drain();
+      const getStanding = keepReceipt();
       lyon.kill();
       await start(uppsala);
       const ada = await scene.user('ada', uppsala);
@@ -117,7 +131,9 @@ describe.each(['a backup', 'its key'])('a coordinator recovered from %s', (sourc
       const states = await recover(backup);
       await start(lyon);
       expect(JSON.stringify(world.coordinator.running.status())).toContain('reconnect or are revoked: Freiburg');
+      expect(getStanding()).toBe('unconfirmed');
       await start(freiburg);
+      expect(getStanding()).toBe('void');
       await scene.until('deletion waits only for Uppsala', () => listUnreported().join() === 'Uppsala');
       expect(states).not.toContain('drained');
       await start(uppsala);
@@ -176,9 +192,10 @@ it(
 
 it(
   'a backup of a drained node allows no deletion until the member lists show that it has resumed',
-  withStage(async ({ scene, world, uppsala, drain, start, recover, getPeer, listUnreported }) => {
+  withStage(async ({ scene, world, uppsala, drain, start, recover, getPeer, listUnreported, keepReceipt }) => {
     withholdAnnouncements();
     await drain();
+    const getStanding = keepReceipt();
     const backup = world.coordinator.backUp();
     await start(uppsala);
     uppsala.kill();
@@ -188,6 +205,7 @@ it(
     await recover(backup);
     await world.pass(120_000);
     expect(listUnreported()).toEqual(['Freiburg', 'Lyon']);
+    expect(getStanding()).toBe('unconfirmed');
     failure.mockRestore();
     await scene.until('deletion waits only for Uppsala', () => listUnreported().join() === 'Uppsala');
     expect(getPeer()).toMatchObject({ presence: 'away', record: { receipt: undefined } });

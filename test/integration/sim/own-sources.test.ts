@@ -85,7 +85,7 @@ it('another institution can use only the sources that follow, until the consent 
       await put(late, { variables: consent });
       expect(await ada.source(late.uuid)).toMatchObject(unavailable('has to be entered'));
       const dryRun = await scene.world.until(uppsala.command('drain', { dryRun: true }));
-      expect(dryRun).toMatchObject({ safe: false, plan: { leftovers: [{ name: 'source-secrets', count: 5 }] } });
+      expect(dryRun).toMatchObject({ safe: false, plan: { leftovers: [{ name: 'source-secrets', count: 4 }] } });
 
       await ada.moveTo(freiburg);
       expect(await ada.source(staying.uuid)).toMatchObject(unavailable('stay within your institution'));

@@ -168,6 +168,7 @@ describe('connections to the network address', () => {
       random: systemRandom,
       clock: systemClock,
       status: () => ({ network: 'testnet' }),
+      attestReceipt: () => ({}),
       pages: () => {},
       screenRequests: () => {},
       proxies: await openProxyPolicy(),

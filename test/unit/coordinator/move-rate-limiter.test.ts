@@ -56,6 +56,7 @@ describe('an unauthenticated client that names accounts', () => {
         random: systemRandom,
         clock,
         status: () => ({}),
+        attestReceipt: () => ({}),
         pages: () => {},
       },
       options,

@@ -20,11 +20,7 @@ import {
   ObtainReceiptDrainStep,
   verifyOwnDrainReceipt,
 } from '../../../../../node/network/drain/receipt.js';
-import {
-  DRAIN_RECEIPT_FILE,
-  DrainReceiptFile,
-  OUTDATED_DRAIN_RECEIPT_FILE,
-} from '../../../../../node/network/drain/receipt-file.js';
+import { DRAIN_RECEIPT_FILE, DrainReceiptFile } from '../../../../../node/network/drain/receipt-file.js';
 import type { NodeDrainStepContext, RemainingDrainWork } from '../../../../../node/network/drain/step.js';
 import { AwaitUserUploadsDrainStep } from '../../../../../node/network/drain/uploads.js';
 import { ACCOUNT_ARRIVAL_WAIT_MS, AccountHomeManager } from '../../../../../node/network/homes/homes.js';
@@ -40,6 +36,7 @@ import {
   type DrainInventoryItem,
   LONG_ACCOUNT_LOG_ENTRIES_MIN,
   nodeDrainCalls,
+  OUTDATED_DRAIN_RECEIPT_FILE,
   toInventoryMerkleLeaf,
 } from '../../../../../protocol/calls/handover.js';
 import { drainAndReceiptErrors } from '../../../../../protocol/calls/handover-errors.js';
