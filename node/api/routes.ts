@@ -25,6 +25,7 @@ import { historyExpiryRoutes } from './histories/expiry.js';
 import { historyRoutes } from './histories/histories.js';
 import { historyExportRoutes } from './histories/history-archives.js';
 import { historyGraphRoutes } from './histories/history-graph.js';
+import { historyImportRoutes } from './histories/history-import.js';
 import { historyLegacyRoutes } from './histories/history-legacy.js';
 import { historyJobSummaryAndCitationRoutes } from './histories/history-summaries.js';
 import { sharedLinkRoutes } from './histories/shared-links.js';
@@ -129,6 +130,7 @@ export const API_ROUTE_MODULES: readonly ApiRouteModuleInstaller[] = [
   invocationErrorReportRoutes,
   historyRoutes,
   historyJobSummaryAndCitationRoutes,
+  historyImportRoutes,
   historyGraphRoutes,
   historyLegacyRoutes,
   eventRoutes,

@@ -1,7 +1,7 @@
 /** Builds the services that export users' data to file sources. Called by services.ts. */
 
 import { getShortNodeHash } from '../../protocol/account/needs.js';
-import { buildExportNotification } from '../accounts/notifications/export-notice.js';
+import { buildExportNotification } from '../accounts/notifications/transfer-notice.js';
 import { type ExportPlanDeps, planExport } from '../api/exports/export-plan.js';
 import { ArchiveExports } from '../data/exports/archive-exports.js';
 import { ExportTransfers, type ExportTransfersOptions } from '../data/exports/transfers.js';

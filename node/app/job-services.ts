@@ -108,6 +108,7 @@ export async function createJobManager(
         ids,
         derivedId: deriveEntityId,
         reuse: undefined,
+        historyImporter: undefined,
         ...replacements,
       },
       live.follow(() => ({

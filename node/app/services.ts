@@ -10,6 +10,7 @@ import { SignInTicketRedeemer } from '../accounts/auth/tickets.js';
 import type { Courses } from '../accounts/courses/courses.js';
 import { createCopyCommands } from '../commands/copies.js';
 import { UserDataPlacementService } from '../commands/user-placement.js';
+import type { BulkAccountLogWriter } from '../data/bulk/changes.js';
 import { CustomGenomeBuilds } from '../data/datasets/genome-builds.js';
 import { DataLibraryService } from '../data/libraries/libraries.js';
 import { GalaxyPageService } from '../data/pages/pages.js';
@@ -38,6 +39,7 @@ import {
   type FetchAccountBlob,
 } from './data-services.js';
 import { createArchiveExports, createExportTransfers } from './export-services.js';
+import { createHistoryImporter } from './history-importer.js';
 import { createGalaxyImportCommands } from './import.js';
 import { createJobManager, createJobServices } from './job-services.js';
 import { registerOptionChangeHandlers } from './live-options.js';
@@ -79,8 +81,11 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
   const refresher = createMetadataRefresher(core, { datatypes, bringBlob });
   const exportTransfers = createExportTransfers(core);
   const reuse = createPublishedResultSource(core, (): Courses => courseServices.courses, toolbox);
+  // The history services are built later, because they need the job manager.
+  const changes: BulkAccountLogWriter = { write: (...change) => historyServices.changes.write(...change) };
   const jobs = await createJobManager(core, tools, fetchBlob, refresher, {
     exportTransfers,
+    historyImporter: createHistoryImporter(core, { datatypes, changes, fetchBlob }),
     reuse,
     confinement: undefined,
   });

@@ -13,6 +13,7 @@ import type { DraftLogEntry, JsonObject } from '../../protocol/account/entry.js'
 import type { LibraryUpload } from '../../protocol/account/kinds/job.js';
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import type { JobStateSource } from '../data/datasets/job-state.js';
+import type { HistoryImportRequest } from '../data/model-store/import-job.js';
 import type { ContentScan } from '../formats/datatypes/content-scan.js';
 import type { RemoteFileRequest } from '../remote/download.js';
 import type { MapOverEmptyListPosition } from '../toolbox/tool.js';
@@ -41,6 +42,8 @@ export interface JobService extends JobStateSource {
   ): Promise<SubmittedJob[]>;
   /** Submits an upload job. It has the same lifecycle as a tool job, but the node runs it itself. */
   submitFetch(account: string, fetch: UploadJobSubmission): Promise<SubmittedJob>;
+  /** Submits the import of a history, and returns the job's id once it is fsynced. */
+  submitImport(account: string, submission: HistoryImportSubmission): Promise<string>;
   /**
    * Starts downloads of deferred datasets that a workflow run reads, unless they exist. Downloads that failed before
    * `since` are repeated.
@@ -257,6 +260,11 @@ export interface UploadJobSubmission {
   /** Set if the upload fetches a deferred dataset. Without `access`, the roles come from this account's datasets. */
   deferredSource?: { derivedFrom: string; access?: string[]; control?: CopyControl };
   /** Id of the request that submitted the upload, for logging. */
+  request?: string | undefined;
+}
+
+export interface HistoryImportSubmission extends HistoryImportRequest {
+  /** Id of the request that submitted the import, for logging. */
   request?: string | undefined;
 }
 

@@ -18,9 +18,11 @@ import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/l
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
+import { raceWithAbortSignal } from '../../protocol/runtime/waiting/deadline.js';
 import type { ToolCredentials } from '../accounts/tool-credentials/tool-credentials.js';
 import type { UrlSecrets } from '../accounts/url-secrets/url-secrets.js';
 import type { InMemoryActiveJobState } from '../data/datasets/job-state.js';
+import { buildArchiveReleaseDrafts } from '../data/model-store/import-job.js';
 import type { ToolAndDataRequirementChecker } from '../toolbox/capabilities.js';
 import type { DataTables } from '../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../toolbox/tool.js';
@@ -38,6 +40,7 @@ import { JobResultConflictResolver } from './handover/result-conflicts.js';
 import type { JobIsolation } from './isolation/job-isolation.js';
 import type {
   DeferredContentRequest,
+  HistoryImportSubmission,
   ImplicitCollection,
   JobConsoleTextRange,
   JobQueueEstimate,
@@ -69,7 +72,7 @@ export interface JobManagerDeps
   extends Omit<JobRouterDeps, 'executor'>,
     Pick<CollectionOperationRunnerDeps, 'datatypes'>,
     Pick<JobSubmitterDeps, 'releaseGate'>,
-    Pick<JobTrackerDeps, 'confinement' | 'refresher' | 'exportTransfers'> {
+    Pick<JobTrackerDeps, 'confinement' | 'refresher' | 'exportTransfers' | 'historyImporter'> {
   log: AccountLog;
   store: KeyValueStore;
   leases: AccountLogWriteLeaseSource;
@@ -244,6 +247,10 @@ export class JobManager implements JobService, LifecycleService {
     return this.submitter.submitFetch(account, fetch);
   }
 
+  submitImport(account: string, submission: HistoryImportSubmission): Promise<string> {
+    return this.submitter.submitImport(account, submission);
+  }
+
   download(account: string, request: DeferredContentRequest): Promise<void> {
     return this.keeper.conversions.submit(account, (view) => ({
       wanted: findRequestedDownloads(this.deps, view, request).filter(({ is }) => is === 'absent'),
@@ -275,7 +282,7 @@ export class JobManager implements JobService, LifecycleService {
         this.queue.remove(job);
         ended = item;
         const outcome = this.deletedOutcome(view, record, item, reason);
-        drafts.push(createDraftEntry('job.outcome', outcome));
+        drafts.push(createDraftEntry('job.outcome', outcome), ...buildArchiveReleaseDrafts(view, record));
         return { drafts, also: [this.queue.forget(job)] };
       });
     } catch (error) {
@@ -432,6 +439,7 @@ export class JobManager implements JobService, LifecycleService {
     const { dispatcher } = keeper;
     for (const { outcome } of keeper.of(account).flatMap(({ note }) => listKeptResults(note)))
       await onOutputs(await listOutcomeBlobs(this.deps.blobs, outcome));
+    await onOutputs(await raceWithAbortSignal(keeper.imports.erase(account), signal));
     for (const item of keeper.of(account)) if (dispatcher.holds(item.job)) dispatcher.overtake(item);
     const waiting = keeper.of(account).filter(({ job }) => !dispatcher.holds(job));
     for (const item of waiting) {
@@ -511,7 +519,8 @@ export class JobManager implements JobService, LifecycleService {
     const attempt = Math.max(1, item?.attempt ?? 0, ...Object.keys(job.attempts).map(Number));
     const base = { id: job.id, epoch, attempt, executor: this.options.peerId, endedAt: this.deps.clock.now() };
     const place = item?.lender ?? (item && isJobAt(item, 'node') ? 'another node' : undefined);
-    const when = place === undefined ? 'before it started' : `while it was running at ${place}`;
+    const here = item?.phase === 'running' ? 'while it was running' : 'before it started';
+    const when = place === undefined ? here : `while it was running at ${place}`;
     return buildOutcomeWithoutRun(view, job, base, 'deleted', reason ?? `The job was cancelled ${when}.`);
   }
 

@@ -13,6 +13,7 @@ import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { DemoNetwork } from '../../bin/demo/network.js';
 import { type GalaxyApiResponse, SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
+import { waitForImport } from '../support/history-import.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { CHEAP_HASHING_SETTING, eventually, promoteTestUser, signUpTestUser } from '../support/stand-alone.js';
 
@@ -240,11 +241,12 @@ const SCENARIOS: Record<string, Scenario> = {
       const form = new FormData();
       form.set('archive_file', new Blob([new Uint8Array(archive.body)]), 'history.tgz');
       const sent = new Response(form);
-      const imported = await ada.api<{ history_id: string }>('/api/histories', {
+      const imported = await ada.api<{ id: string; history_id: string }>('/api/histories', {
         method: 'POST',
         headers: { 'content-type': sent.headers.get('content-type') as string },
         body: Buffer.from(await sent.arrayBuffer()),
       });
+      await waitForImport(ada, imported.id);
       await allDone(imported.history_id);
       return [
         `/api/short_term_storage/${prepared.storage_request_id}/ready`,

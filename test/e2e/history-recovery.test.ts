@@ -1,4 +1,5 @@
 /** Runs the manual's recipe for getting a history back from a backup, for a standalone node and then for a member. */
+
 import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -6,6 +7,7 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
+import { waitForImport } from '../support/history-import.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { CHEAP_HASHING_SETTING, eventually } from '../support/stand-alone.js';
 import { UpgradeTestUser } from '../support/upgrade/user.js';
@@ -78,11 +80,12 @@ it.each([
   const form = new FormData();
   form.set('archive_file', new Blob([readFileSync(archive)]), 'history.tar.gz');
   const upload = new Response(form);
-  const { history_id: imported } = await script.api<{ history_id: string }>('/api/histories', {
+  const { id: job, history_id: imported } = await script.api<{ id: string; history_id: string }>('/api/histories', {
     method: 'POST',
     headers: { 'content-type': upload.headers.get('content-type') ?? '' },
     body: Buffer.from(await upload.arrayBuffer()),
   });
+  await waitForImport(script, job);
   expect(await script.api(`/api/histories/${imported}`)).toMatchObject({
     name: `imported from archive: thesis ${kind}`,
     deleted: false,

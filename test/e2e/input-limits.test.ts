@@ -85,8 +85,8 @@ function rules(more: object[]) {
 
 function archive(datasets: string, ...more: TarEntry[]) {
   const entries = [{ path: 'history_attrs.txt', text: '{}' }, { path: 'datasets_attrs.txt', text: datasets }, ...more];
-  return post('/api/histories', {
-    archive_source: `base64://${gzipSync(buildTarArchive(entries)).toString('base64')}`,
+  return post('/api/histories/from_store', {
+    store_content_uri: `base64://${gzipSync(buildTarArchive(entries)).toString('base64')}`,
   });
 }
 

@@ -43,7 +43,7 @@ function sealPayload(
       return seal('job', { outcome: payload }).outcome as JsonObject;
     case 'job.submitted': {
       // An older node would run an upload or a collection operation without checking its requirements.
-      if (/^(?:__|upload1$)/.test(String(payload.tool))) return payload;
+      if (/^(?:__(?!IMPORT_HISTORY__$)|upload1$)/.test(String(payload.tool))) return payload;
       const sealed = seal('job', payload);
       return hasPlaceholder(sealed.params) ? guardJob(sealed) : sealed;
     }

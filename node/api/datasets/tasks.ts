@@ -2,6 +2,7 @@
 
 import type { FastifyRequest } from 'fastify';
 import { getJobOutcomeMessage } from '../../data/datasets/item-info.js';
+import { isHistoryImportJob } from '../../data/model-store/import-job.js';
 import { describeExportTask } from '../exports/export-records.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
@@ -15,7 +16,7 @@ interface Task {
   result: string;
 }
 
-export const asyncTaskStatusRoutes: ApiRouteRegistrar<'histories' | 'checksums' | 'archiveExports'> = (
+export const asyncTaskStatusRoutes: ApiRouteRegistrar<'histories' | 'checksums' | 'archiveExports' | 'jobs'> = (
   parent,
   deps,
 ) => {
@@ -35,7 +36,11 @@ export const asyncTaskStatusRoutes: ApiRouteRegistrar<'histories' | 'checksums' 
     // A tool request is stored once its jobs exist, which is all that its task does in Galaxy.
     if (view.get('toolRequest', id)) return { state: 'SUCCESS', result: '' };
     const job = view.get('job', id);
-    if (job?.outcome === undefined) return { state: 'PENDING', result: '' };
+    if (job?.cancelled && !job.outcome) return { state: 'FAILURE', result: 'The job was cancelled.' };
+    if (job?.outcome === undefined) {
+      const progress = job && isHistoryImportJob(job) ? deps.jobs.local(id) : undefined;
+      return { state: progress?.state === 'running' ? 'STARTED' : 'PENDING', result: progress?.reason ?? '' };
+    }
     return { state: job.outcome.state === 'ok' ? 'SUCCESS' : 'FAILURE', result: getJobOutcomeMessage(job) };
   };
 

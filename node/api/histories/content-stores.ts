@@ -6,17 +6,14 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import type { ComputedHistoryItemState } from '../../data/datasets/item-info.js';
 import { type FilteredHistoryExportOptions, planArchiveMembers } from '../../data/model-store/export.js';
 import type { ArchiveExportRequest } from '../../data/model-store/exports.js';
-import { createDisconnectSignal } from '../datasets/display.js';
 import { serializeExportRecords } from '../exports/export-records.js';
 import { acceptWriteStore } from '../exports/export-requests.js';
 import { requireSignedInUser, requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { fieldSelectionParams } from '../http/queries.js';
-import { getCallerFairShare } from '../http/request-share.js';
 import { reads } from '../http/route-rules.js';
 import { entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
 import { serializeHistoryItem } from './contents.js';
-import { type HistoryImportDepKeys, loadModelStoreFromBody, modelStoreImportRequestSchema } from './history-import.js';
 import { type PreparedDownloadDeps, prepareDownload, serializeOwnDownloads } from './prepared-downloads.js';
 import {
   type ArchivePlanDeps,
@@ -28,6 +25,7 @@ import {
   sendModelStore,
   toPreparedDownload,
 } from './store-download.js';
+import { type HistoryImportDepKeys, loadModelStoreFromBody, modelStoreImportRequestSchema } from './store-source.js';
 
 type Uses = HistoryImportDepKeys | keyof PreparedDownloadDeps | 'datatypes' | 'archiveExports';
 type Item = ArchiveExportRequest & { of: 'item' };
@@ -50,13 +48,7 @@ export const historyItemImportExportRoutes: ApiRouteRegistrar<Uses> = (app, deps
     const history = await histories.target(caller.view, entityIdParam(request.params, 'history'));
     const body = parseRequestInput(modelStoreImportRequestSchema, request.body);
     const wanted = parseRequestInput(z.object(fieldSelectionParams), request.query);
-    const store = await loadModelStoreFromBody(
-      deps,
-      caller,
-      body,
-      createDisconnectSignal(reply),
-      getCallerFairShare(request),
-    );
+    const store = await loadModelStoreFromBody(deps, reply, caller.account, body);
     const imported = await histories.imports.into(caller.account, history.id, store, {
       node: deps.identity.peerId,
       discarded: body.discarded_data ?? undefined,

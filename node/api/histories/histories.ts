@@ -4,14 +4,13 @@
  * Routes for listing, creating, updating and deleting histories: /api/histories.
  */
 
-import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
 import type { HistoryChange, HistoryListQuery } from '../../data/histories/histories.js';
 import { isQueryBySize, listCandidateHistories } from '../../data/histories/selection.js';
 import type { HistoryWithOwner } from '../../data/sharing/owners.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
-import { createDisconnectSignal } from '../datasets/display.js';
 import { archiveWithExport } from '../exports/archive-history.js';
 import { serializeArchiveExport } from '../exports/export-records.js';
 import { requireAdmin, requireSignedInUser, requireUserOrAnonymousAccount } from '../http/auth.js';
@@ -20,7 +19,6 @@ import { apiErrors } from '../http/errors.js';
 import { readForm } from '../http/form-body.js';
 import { withholdFromProxy } from '../http/incomplete.js';
 import { fieldSelectionParams, listFilterQuerySchemas, pagingQuerySchemas, purgeFlagSchema } from '../http/queries.js';
-import { getCallerFairShare } from '../http/request-share.js';
 import { reads, rules } from '../http/route-rules.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
@@ -31,13 +29,9 @@ import {
 } from '../serializers/history.js';
 import { wantsHistoryStateIdsField } from '../serializers/history-response.js';
 import { type ResponseFieldSelection, selectResponseFields } from '../serializers/keys.js';
-import {
-  type HistoryImportDepKeys,
-  importHistoryArchive,
-  modelStoreImportRequestSchema,
-  requireModelStoreSource,
-} from './history-import.js';
+import { acceptHistoryImport } from './history-import.js';
 import { createHistoryHttpResponder } from './history-reply.js';
+import type { HistoryImportDepKeys } from './store-source.js';
 
 const listQuery = z.object({
   ...listFilterQuerySchemas,
@@ -177,16 +171,8 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys | 'datasets' 
     const caller = requireUserOrAnonymousAccount(request);
     const form = request.isMultipart() ? await readForm(request, deps.uploads) : undefined;
     const fields = form?.fields ?? ((request.body ?? {}) as Record<string, unknown>);
-    if (form?.files.size || fields.archive_source || fields.archive_file) {
-      requireSignedInUser(request);
-      return importHistoryArchive(
-        deps,
-        caller,
-        { fields, files: form?.files ?? new Map() },
-        createDisconnectSignal(reply),
-        getCallerFairShare(request),
-      );
-    }
+    if (form?.files.size || fields.archive_source || fields.archive_file)
+      return acceptHistoryImport(deps, reply, { fields, files: form?.files ?? new Map() });
     const body = parseRequestInput(creation, fields);
     if (!body.history_id) requireSignedInUser(request);
     const record = body.history_id
@@ -198,29 +184,6 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys | 'datasets' 
       : await histories.create(caller.account, { name: body.name ?? undefined });
     if (caller.via === 'visitor') await histories.setCurrent(caller.account, record.id);
     return respond(reply, caller.view, record);
-  });
-
-  const fromStore = async (request: FastifyRequest, reply: FastifyReply) => {
-    const caller = requireSignedInUser(request);
-    const fields = parseRequestInput(modelStoreImportRequestSchema, request.body);
-    requireModelStoreSource(fields);
-    return importHistoryArchive(
-      deps,
-      caller,
-      { fields, files: new Map() },
-      createDisconnectSignal(reply),
-      getCallerFairShare(request),
-    );
-  };
-  app.post('/api/histories/from_store', async (request, reply) => {
-    const { history_id: id } = await fromStore(request, reply);
-    const { view } = requireSignedInUser(request);
-    return respond(reply, view, histories.own(view, id));
-  });
-  // The caller expects a task to poll. The import has already finished when its task id is returned.
-  app.post('/api/histories/from_store_async', async (request, reply) => {
-    const { id } = await fromStore(request, reply);
-    return { id, ignored: false, name: 'import_model_store', queue: '' };
   });
 
   app.put('/api/histories/batch/delete', rules({ historyUse: 'none', ids: { ids: 'history' } }), async (request) => {

@@ -12,16 +12,14 @@ import type {
   LibraryWithAccountView,
 } from '../../data/libraries/libraries.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
-import { createDisconnectSignal } from '../datasets/display.js';
 import {
   type HistoryImportDepKeys,
   loadModelStoreFromBody,
   modelStoreImportRequestSchema,
-} from '../histories/history-import.js';
+} from '../histories/store-source.js';
 import { requireAdmin, requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { getCallerFairShare } from '../http/request-share.js';
 import { reads, withRules } from '../http/route-rules.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import {
@@ -76,13 +74,7 @@ export const libraryRoutes: ApiRouteRegistrar<'libraries' | HistoryImportDepKeys
   app.post('/api/libraries/from_store', async (request, reply) => {
     const caller = await creator(request);
     const body = parseRequestInput(modelStoreImportRequestSchema, request.body);
-    const store = await loadModelStoreFromBody(
-      deps,
-      caller,
-      body,
-      createDisconnectSignal(reply),
-      getCallerFairShare(request),
-    );
+    const store = await loadModelStoreFromBody(deps, reply, caller.account, body);
     const imported = await libraries.importStore(caller.account, store, body.discarded_data ?? undefined);
     return imported.map((owned) => summary(caller, owned));
   });

@@ -13,6 +13,7 @@ import { findPlaceInParent } from '../../data/collections/traversal.js';
 import { redactNodePaths } from '../../data/datasets/command-line.js';
 import { getJobRunnerAndHandler } from '../../data/datasets/job-queries.js';
 import { getJobState, type InMemoryActiveJobState, isUploadJob, type JobState } from '../../data/datasets/job-state.js';
+import { withoutImportSecrets } from '../../data/model-store/import-job.js';
 import { RUN_AFRESH_ADVICE } from '../../data/provenance/reused-result.js';
 import type { JobQueueEstimate } from '../../jobs/job.js';
 import { describeVolunteerCheck, type JobPlaceDescription } from '../../jobs/rules/job-place.js';
@@ -90,7 +91,7 @@ export function serializeJobDetails(
     command_line: record.outcome ? redactNodePaths(record.outcome.commandLine) : null,
     user_id: view.account,
     user_email: view.get('account', view.account)?.email ?? null,
-    params: serializeJobParams(record.params),
+    params: serializeJobParams(withoutImportSecrets(record)),
     inputs: serializeJobInputs(view, record),
     outputs: Object.fromEntries(Object.entries(record.outputs).map(([name, id]) => [name, datasetRef(view, id)])),
     output_collections: Object.fromEntries(

@@ -16,13 +16,8 @@ import { buildInvocationExportData, buildWorkflowArchiveMembers } from '../../wo
 import { addInvocationToRoCrate } from '../../workflows/invocations/crate.js';
 import { hasOverlongReplacement } from '../../workflows/invocations/import.js';
 import type { ResolvedWorkflowInvocation } from '../../workflows/invocations/progress.js';
-import { createDisconnectSignal, formatContentDisposition } from '../datasets/display.js';
+import { formatContentDisposition } from '../datasets/display.js';
 import { acceptWriteStore } from '../exports/export-requests.js';
-import {
-  type HistoryImportDepKeys,
-  loadModelStoreFromBody,
-  modelStoreImportRequestSchema,
-} from '../histories/history-import.js';
 import { prepareDownload, selectInvocationItems } from '../histories/prepared-downloads.js';
 import {
   ARCHIVE_FORMATS,
@@ -37,9 +32,13 @@ import {
   toExportOptions,
   toPreparedDownload,
 } from '../histories/store-download.js';
+import {
+  type HistoryImportDepKeys,
+  loadModelStoreFromBody,
+  modelStoreImportRequestSchema,
+} from '../histories/store-source.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
-import { getCallerFairShare } from '../http/request-share.js';
 import { reads } from '../http/route-rules.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { buildBioComputeObject } from '../serializers/biocompute.js';
@@ -75,13 +74,7 @@ export const invocationArchiveRoutes: ApiRouteRegistrar<
     const caller = requireSignedInUser(request);
     const input = parseRequestInput(fromStoreBody, request.body);
     const history = await histories.target(caller.view, input.history_id);
-    const store = await loadModelStoreFromBody(
-      deps,
-      caller,
-      input,
-      createDisconnectSignal(reply),
-      getCallerFairShare(request),
-    );
+    const store = await loadModelStoreFromBody(deps, reply, caller.account, input);
     const institution = await deps.fileSourceCatalog.places?.findImporterInstitution(caller.account);
     const imported = await invocations.importStore(caller.account, history.id, store, {
       node: deps.identity.peerId,

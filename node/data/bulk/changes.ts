@@ -184,6 +184,7 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
     const slices = new EventLoopYielder(plan.name);
     await slices.pause();
     const { first, later } = await this.splitIntoSlices(account, plan, steps, slices);
+    if (plan.checkSlice) return this.writeCheckedSlices(account, plan, { first, later }, slices);
     const change = `${account}/${ids.next()}`;
     const head = keyOf(change, 0);
     const keys = later.map((_, index) => keyOf(change, index + 1));
@@ -208,6 +209,25 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
       const isCutShort = view !== undefined && isDomainError(error) && error.kind === 'no-space';
       throw isCutShort ? changeErrors('cut-short', {}, { cause: error }) : error;
     }
+  }
+
+  private async writeCheckedSlices(
+    account: string,
+    plan: AccountLogBulkChangePlan,
+    { first, later }: { first: BulkChangeDraftLogEntry[]; later: string[] },
+    slices: EventLoopYielder,
+  ): Promise<AccountView> {
+    const append = (steps: readonly BulkChangeDraftLogEntry[]) =>
+      this.deps.log.append(account, (now) => {
+        plan.checkSlice?.(now);
+        return convertBulkChangeToLogDrafts(now, steps);
+      });
+    let { view } = await append(first);
+    for (const text of later) {
+      await slices.pause();
+      ({ view } = await append(this.openSlice(JSON.parse(text))));
+    }
+    return view;
   }
 
   /**

@@ -34,6 +34,11 @@ export interface AccountLogBulkChangePlan {
    * `makes` gets the highest hid.
    */
   numbersIn?: string;
+  /**
+   * For the change of a job, which repeats it after a crash or a move. It is called before each slice, and throws to stop
+   * the change. The remaining slices are not stored, because nothing could check them against the job later.
+   */
+  checkSlice?(view: AccountView): void;
 }
 
 /** Schema of the store row which records that a bulk change has started. */
@@ -66,10 +71,10 @@ export function getLogEntryWriteCost(bytes: number): number {
 
 /**
  * Whether a bulk change's entry must be written in the same batch as the previous entry. Otherwise an imported job
- * without its outcome would be run, or a dataset would lack files.
+ * without its outcome would be run, a dataset would lack files, or a finished import would retain its archive.
  */
 export function mustBatchWithPreviousEntry({ type }: BulkChangeDraftLogEntry): boolean {
-  return type === 'job.outcome' || type === 'dataset.files';
+  return type === 'job.outcome' || type === 'dataset.files' || type === 'upload.carried';
 }
 
 export function isItemCreationEntry(

@@ -10,7 +10,7 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
-import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
+import { SharedSlots } from '../../../protocol/runtime/waiting/shared-slots.js';
 import { fileSourceErrors } from '../../remote/errors.js';
 import type { FileSourceCatalog } from '../file-sources/catalog.js';
 import {
@@ -94,14 +94,13 @@ const PROGRESS_INTERVAL_MS = 2000;
 const SIMILAR_NAMES_MAX = 10_000;
 
 export class ExportTransfers {
-  private readonly slots: Semaphore;
-  private readonly userSlots = new Map<string, Semaphore>();
+  private readonly slots: SharedSlots;
 
   constructor(
     private readonly deps: ExportTransfersDeps,
     private readonly options = EXPORT_TRANSFER_DEFAULTS,
   ) {
-    this.slots = new Semaphore(options.transfersMax);
+    this.slots = new SharedSlots({ totalMax: options.transfersMax, perOwnerMax: options.transfersPerUserMax });
   }
 
   /**
@@ -139,7 +138,8 @@ export class ExportTransfers {
     for (let failures = 0; ;) {
       const before = written.size;
       try {
-        await this.withSlot(transfer, signal, () => this.attempt(transfer, written, signal));
+        transfer.onStatus({ isWriting: false, text: 'waiting for other exports to finish' });
+        await this.slots.run(transfer.account, signal, () => this.attempt(transfer, written, signal));
         return [...written.values()];
       } catch (cause) {
         signal.throwIfAborted();
@@ -151,21 +151,6 @@ export class ExportTransfers {
         transfer.onStatus({ isWriting: false, text: `waiting to try again: ${reason.replace(/\.$/, '')}` });
         await sleep(this.deps.clock, delayMs, signal);
       }
-    }
-  }
-
-  /** A user's slot comes first, so that one user's backlog never fills the node's queue. */
-  private async withSlot({ account, onStatus }: ExportTransfer, signal: AbortSignal, work: () => Promise<void>) {
-    const own = this.userSlots.get(account) ?? new Semaphore(this.options.transfersPerUserMax);
-    this.userSlots.set(account, own);
-    onStatus({ isWriting: false, text: 'waiting for other exports to finish' });
-    await own.enter(signal);
-    try {
-      await this.slots.enter(signal);
-      await work().finally(() => this.slots.leave());
-    } finally {
-      own.leave();
-      if (own.taken === 0) this.userSlots.delete(account);
     }
   }
 

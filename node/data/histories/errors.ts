@@ -88,5 +88,27 @@ export const historyErrors = defineErrors('histories', {
     say: 'The archive was not imported, because one of its files was deleted from the server during the import.',
     mend: 'Import the archive again.',
   },
+  'import-download': { kind: 'bad-request', say: 'The archive could not be downloaded. {reason}', mend: '' },
+  'import-archive-lost': {
+    kind: 'conflict',
+    say: 'The uploaded archive is no longer available: {reason}.',
+    mend: 'Upload it again.',
+  },
+  'import-changed': {
+    kind: 'conflict',
+    say: 'The import was interrupted, and the archive at its address has changed since.',
+    mend: 'Import the archive again.',
+  },
+  'import-interrupted': {
+    kind: 'conflict',
+    say: 'The node stopped unexpectedly {count} times while it read this archive.',
+    mend: 'Ask the administrator to check the memory and the log of the node.',
+  },
+  'import-ended': { kind: 'conflict', say: 'The import has been cancelled, or has failed at another node.', mend: '' },
+  'too-many-imports': {
+    kind: 'bad-request',
+    say: 'You have {max} unfinished imports of histories.',
+    mend: 'Wait until some have finished, or cancel them.',
+  },
   'bad-order': { kind: 'bad-request', say: 'The list cannot be sorted by {order}.', mend: 'Sort by one of: {known}.' },
 });

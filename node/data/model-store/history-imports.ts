@@ -25,7 +25,7 @@ export interface HistoryImportsDeps {
 export class HistoryImports {
   constructor(private readonly deps: HistoryImportsDeps) {}
 
-  /** Imports a parsed archive as a new history, and records a finished import job with the id `job`. */
+  /** Imports a parsed archive as a new history, and records a finished job with the id `job`. */
   async asHistory(
     account: string,
     store: ParsedModelStore,

@@ -12,10 +12,7 @@ import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.j
 import { parseUserJson } from '../../../protocol/runtime/input/json.js';
 import { streamJsonArrayItems } from '../../../protocol/runtime/input/json-list.js';
 import { UntrustedInputLimitTracker } from '../../../protocol/runtime/input/limits.js';
-import {
-  type ApiCallerCpuAndMemoryShare,
-  UNLIMITED_CPU_AND_MEMORY_SHARE,
-} from '../../../protocol/runtime/input/shares.js';
+import type { ApiCallerCpuAndMemoryShare } from '../../../protocol/runtime/input/shares.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { readArchiveFiles } from '../../formats/archives/archive.js';
 import { UnreadableArchiveError } from '../../formats/archives/unreadable-archive-error.js';
@@ -61,8 +58,11 @@ export interface ReadModelStoreOptions {
   /**
    * Whether the import creates a history. Such imports are written in slices, so they may have more items than others.
    */
-  isNewHistory?: boolean;
-  share?: ApiCallerCpuAndMemoryShare;
+  isNewHistory: boolean;
+  share: ApiCallerCpuAndMemoryShare;
+  signal: AbortSignal;
+  /** Called with the size of each part of a dataset's file that has been read. */
+  onBytes(bytes: number): void;
 }
 
 const FILES_MAX = 200_000;
@@ -105,6 +105,7 @@ export async function readModelStoreArchive(
   let bytesLeft = bytesMax;
   try {
     for await (const { path, content } of await readArchiveFiles(file)) {
+      options.signal.throwIfAborted();
       budget.spend('bytes', path.length);
       const name = path.split('/').at(-1) ?? '';
       const list = name === MODEL_STORE_FILES.provenance ? 'datasets' : LIST_BY_FILE.get(name);
@@ -121,7 +122,7 @@ export async function readModelStoreArchive(
         found.history = history === null ? undefined : read(name, modelStoreHistorySchema, history);
       } else if (dataset !== undefined) {
         if (files.size >= FILES_MAX) throw createInvalidModelStoreError(`it has more than ${FILES_MAX} files`);
-        const stored = await blobs.put(content, { sizeMax: bytesLeft });
+        const stored = await blobs.put(reported(content, options), { sizeMax: bytesLeft });
         bytesLeft -= stored.size;
         files.set(dataset, stored);
       } else if (workflow !== undefined) {
@@ -147,7 +148,7 @@ async function readList(
   list: ListName,
   content: AsyncIterable<Buffer>,
   { budget, listBudget }: { budget: UntrustedInputLimitTracker; listBudget: UntrustedInputLimitTracker },
-  { isNewHistory, share = UNLIMITED_CPU_AND_MEMORY_SHARE }: ReadModelStoreOptions,
+  { isNewHistory, share }: ReadModelStoreOptions,
 ): Promise<unknown[]> {
   const name = MODEL_STORE_FILES[list];
   const itemBudget = () => new UntrustedInputLimitTracker('importItem', `An item of ${name}`, budget);
@@ -195,6 +196,14 @@ export function createInvalidModelStoreError(reason: string, cause?: unknown) {
 async function* counted(content: AsyncIterable<Buffer>, budget: UntrustedInputLimitTracker): AsyncGenerator<Buffer> {
   for await (const chunk of content) {
     budget.spend('bytes', chunk.length);
+    yield chunk;
+  }
+}
+
+async function* reported(content: AsyncIterable<Buffer>, options: ReadModelStoreOptions): AsyncGenerator<Buffer> {
+  for await (const chunk of content) {
+    options.signal.throwIfAborted();
+    options.onBytes(chunk.length);
     yield chunk;
   }
 }

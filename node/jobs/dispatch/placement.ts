@@ -5,6 +5,7 @@
 import { wasJobUnableToRun } from '../../../protocol/account/outcome-rank.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
+import { isHistoryImportJob } from '../../data/model-store/import-job.js';
 import { getCopyAccess } from '../../data/sharing/copy-control.js';
 import { controlledCopyErrors } from '../../data/sharing/errors.js';
 import type { MissingToolOrReferenceData } from '../../toolbox/capabilities.js';
@@ -38,6 +39,8 @@ export type JobSchedulingDecision =
   | { in: 'operation' }
   /** The job copies its inputs to a file source, which the home node does itself (export-jobs.ts). */
   | { in: 'export' }
+  /** The job imports a history, which the home node does itself too (import-jobs.ts). */
+  | { in: 'import' }
   | { in: 'elsewhere'; peer: string; reason: string; lender?: string }
   | {
       in: 'waiting' | 'paused';
@@ -104,6 +107,7 @@ export function decideJobScheduling(
   if (!context.isHome) {
     return { in: 'waiting', reason: 'waiting for the account to return to this node', jobs: [], blobs: [] };
   }
+  if (isHistoryImportJob(job)) return { in: 'import' };
   if ((job.params[DATA_MANAGER_NODE_PARAMETER] ?? context.peerId) !== context.peerId) {
     const reason =
       'this data manager fills the data tables of another node, and will resume when your account is back on that node';

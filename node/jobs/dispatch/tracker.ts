@@ -29,6 +29,7 @@ import { JobDispatcher, type JobDispatcherDeps, type JobDispatcherOptions } from
 import { JobStartWriteCoalescer } from './early-start.js';
 import { ExportJobs, type ExportJobsDeps } from './export-jobs.js';
 import { createExpressionToolEvaluator } from './expression-job.js';
+import { ImportJobs, type ImportJobsDeps } from './import-jobs.js';
 import { InputFetcher, type InputFetcherDeps } from './input-fetcher.js';
 import { JobsAwaitingToolsOrData } from './job-needs.js';
 import { CollectionOperationJobs } from './operation-jobs.js';
@@ -39,6 +40,7 @@ export interface JobTrackerDeps extends JobDispatcherDeps {
   blobs: Pick<BlobStore, 'has' | 'adopt' | 'path' | 'put' | 'onAdded' | 'verify'>;
   bringBlob: InputFetcherDeps['bringBlob'];
   exportTransfers?: ExportJobsDeps['exportTransfers'];
+  historyImporter: ImportJobsDeps['historyImporter'];
   refresher: Pick<MetadataRefresher, 'isOutdated' | 'refreshForJob'> | undefined;
   /** Called when this node is done with a job that ran in a lent slot, with or without an outcome. */
   onLoanEnded?: (account: string) => void;
@@ -92,6 +94,7 @@ export class JobTracker {
   /** Remote jobs, each with the PeerId of the node that has its run or its uploaded files. */
   private readonly remoteJobs = new Map<TrackedJob, string>();
   readonly conversions: DatatypeConversionSubmitter;
+  readonly imports: ImportJobs;
   private readonly exports: ExportJobs;
   private readonly waiters = new WaitingJobIndex();
   private readonly listeners = new Listeners<JobStateChange>();
@@ -128,6 +131,7 @@ export class JobTracker {
       options,
     );
     this.exports = new ExportJobs({ ...deps, keeper: this }, options);
+    this.imports = new ImportJobs({ ...deps, keeper: this });
     this.prospects = new JobWaitExplainer({
       queue: deps.queue,
       clock: deps.clock,
@@ -271,6 +275,7 @@ export class JobTracker {
     this.needs.leave(item);
     const decision = this.placeOf(item, view);
     if (decision.in !== 'export') this.exports.abort(item.job);
+    if (decision.in !== 'import') this.imports.abort(item.job);
     if (decision.in !== 'reuse') this.searches?.abort(item.job);
     if (decision.in === 'queue') {
       this.enqueue(item, view, why);
@@ -293,6 +298,8 @@ export class JobTracker {
       this.searches?.begin(item);
     } else if (decision.in === 'export') {
       this.exports.begin(item, this.dispatcher.isTaking);
+    } else if (decision.in === 'import') {
+      this.imports.begin(item, this.dispatcher.isTaking);
     } else if (decision.in === 'elsewhere') {
       this.remoteJobs.set(item, decision.peer);
       item.lender = decision.lender;
@@ -450,6 +457,7 @@ export class JobTracker {
     if (!this.table.delete(item.job)) return;
     this.searches?.abort(item.job);
     this.exports.abort(item.job);
+    this.imports.abort(item.job);
     this.remoteJobs.delete(item);
     this.waiters.leave(item.job);
     this.needs.leave(item);

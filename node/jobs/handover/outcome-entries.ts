@@ -6,6 +6,7 @@ import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { KeyValueWriteOp } from '../../../protocol/runtime/store/store.js';
 import { storeText } from '../../data/datasets/value-content.js';
+import { buildArchiveReleaseDrafts } from '../../data/model-store/import-job.js';
 import { buildDiscoveredOutputEntries, type DiscoveredOutputList } from '../outputs/discovered-list.js';
 import { withoutListedPeeks } from '../rules/discovered-format.js';
 import { isLentJobOutcomeStale } from '../rules/fence.js';
@@ -75,7 +76,7 @@ export function buildOutcomeEntries(
       ];
   // The outcome comes last, so that a node with only a part of the log never shows the job as ended without its
   // datasets.
-  return [...made, createDraftEntry('job.outcome', outcome)];
+  return [...made, createDraftEntry('job.outcome', outcome), ...(job ? buildArchiveReleaseDrafts(view, job) : [])];
 }
 
 /**

@@ -44,6 +44,8 @@ export interface JobQueueRecord {
   resubmitted?: ResubmissionState;
   /** The items of an upload job, whose sources are stored on this node. */
   fetch?: SpooledUploadItem[];
+  /** For the import of a history: how often this node has begun to unpack the archive without an orderly end. */
+  unpackings?: number;
   /** Set if the job belongs to another node and runs in a slot lent by this node. */
   loan?: AcceptedLentJob;
   /** Set while a volunteer runs the job, or while its result is held back. */

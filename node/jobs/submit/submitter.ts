@@ -16,6 +16,7 @@ import { describeError, isDomainError } from '../../../protocol/runtime/errors.j
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { KeyValueWriteOp } from '../../../protocol/runtime/store/store.js';
 import { chooseJobCredentials } from '../../accounts/tool-credentials/groups.js';
+import { buildImportSubmissionDrafts } from '../../data/model-store/import-job.js';
 import { assertCopyOpen, hasControlledCopies, refreshCopyControls } from '../../data/sharing/copy-control.js';
 import { hasUnpairedDataset } from '../../toolbox/parameters/data-reference.js';
 import type { Tool } from '../../toolbox/tool.js';
@@ -23,6 +24,7 @@ import type { CollectionOperationRunner } from '../collection-ops/operator.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
 import { jobErrors } from '../errors.js';
 import type {
+  HistoryImportSubmission,
   ImplicitCollection,
   JobSubmission,
   JobSubmitOptions,
@@ -259,6 +261,24 @@ export class JobSubmitter {
       release(1);
       // Retain the spooled files if the write may have succeeded. If it did not, the next startup removes them.
       if (!isDomainError(error, 'store/unknown')) for (const path of spooled) await rm(path, { force: true });
+      throw error;
+    }
+  }
+
+  /** Submits the import of a history. The caller has checked the quota, before it stored an uploaded archive. */
+  async submitImport(account: string, submission: HistoryImportSubmission): Promise<string> {
+    const [job, history] = [this.deps.ids.next(), this.deps.ids.next()];
+    const plan: PlanWith = (_identity, _hid, createdAt, before) => ({
+      drafts: buildImportSubmissionDrafts(before, submission, { id: job, history, createdAt }),
+      hids: 0,
+      submitted: { job, outputs: {} },
+    });
+    const release = this.deps.queue.reserve(1);
+    try {
+      await this.accept(account, [{ plan, history, job }], submission.request);
+      return job;
+    } catch (error) {
+      release(1);
       throw error;
     }
   }

@@ -2,6 +2,7 @@
  * Seeded property tests for the parsers of user input: each returns a correct result of limited size or rejects the
  * input, and never crashes.
  */
+
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -23,6 +24,7 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { parseUserJson } from '../../../protocol/runtime/input/json.js';
 import { streamJsonArrayItems } from '../../../protocol/runtime/input/json-list.js';
 import { UNTRUSTED_INPUT_LIMITS, UntrustedInputLimitTracker } from '../../../protocol/runtime/input/limits.js';
+import { UNLIMITED_CPU_AND_MEMORY_SHARE } from '../../../protocol/runtime/input/shares.js';
 import { validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import {
   buildColumnDoublingRules,
@@ -233,7 +235,17 @@ describe('archives', () => {
     const file = join(scratch.path, 'archive');
     await writeFile(file, bytes);
     const put = async (content: AsyncIterable<Uint8Array>) => ({ blob: '', size: (await buffer(content)).length });
-    return readModelStoreArchive(file, { put }, { bytesMax: 1000, isNewHistory: true });
+    return readModelStoreArchive(
+      file,
+      { put },
+      {
+        bytesMax: 1000,
+        isNewHistory: true,
+        share: UNLIMITED_CPU_AND_MEMORY_SHARE,
+        signal: new AbortController().signal,
+        onBytes() {},
+      },
+    );
   }
 
   it('rejects exactly the members with .. in their path', () =>

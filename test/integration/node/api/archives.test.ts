@@ -32,10 +32,18 @@ async function setUp(options: Partial<NodeOptions> = {}) {
     const response = await api.server.app.inject({ method: 'GET', url, headers: { 'x-api-key': user.key } });
     return { status: response.statusCode, headers: response.headers, bytes: response.rawPayload };
   };
-  const send = (user: TestUser, archive: Buffer) => {
+  /** Imports an archive, and returns its job. */
+  const send = async (user: TestUser, archive: Buffer) => {
     const head = '--x\r\ncontent-disposition: form-data; name="archive_file"; filename="a.tar.gz"\r\n\r\n';
     const body = Buffer.concat([Buffer.from(head), archive, Buffer.from('\r\n--x--\r\n')]);
-    return user.request('POST', '/api/histories', body, { 'content-type': 'multipart/form-data; boundary=x' });
+    const sent = await user.request('POST', '/api/histories', body, {
+      'content-type': 'multipart/form-data; boundary=x',
+    });
+    expect(sent, sent.text).toMatchObject({
+      status: 200,
+      body: { tool_id: '__IMPORT_HISTORY__', message: expect.stringContaining("from source 'a.tar.gz'") },
+    });
+    return (await user.get(`/api/jobs/${sent.body.id}?full=true`)).body;
   };
   return { ...api, ana, history, paste, collection: created.body.id, bytes, send };
 }
@@ -86,10 +94,9 @@ describe('history archives', () => {
       expect((await bob.get(`/api/short_term_storage/${id}`)).status).toBe(404);
       const archive = await bytes(ana, `/api/short_term_storage/${id}`);
       expect(archive.status).toBe(200);
-      const sent = await send(bob, archive.bytes);
-      expect(sent, sent.text).toMatchObject({ status: 200, body: { state: 'ok', message: /reads/ } });
-      expect((await bob.get(`/api/jobs/${sent.body.id}`)).body).toMatchObject({ state: 'ok' });
+      const job = await send(bob, archive.bytes);
       const [created] = (await bob.get('/api/histories')).body;
+      expect(job).toMatchObject({ state: 'ok', history_id: created?.id });
       expect(created).toMatchObject({ name: 'imported from archive: reads / of ana', annotation: 'why' });
       const items = (await bob.get(`/api/histories/${created?.id}/contents?v=dev`)).body;
       expect(items.map((item) => [item.hid, item.history_content_type, item.visible])).toEqual([
@@ -143,12 +150,12 @@ describe('history archives', () => {
       // The next hid in this history would not be a safe integer.
       [createTarGz({ 'history_attrs.txt': HISTORY, 'datasets_attrs.txt': '[{"hid":9007199254740991}]' }), /0\.hid/],
     ] as const) {
-      const response = await send(ana, archive);
-      expect([response.status, response.body.err_msg]).toEqual([400, expect.stringMatching(reason)]);
+      expect(await send(ana, archive)).toMatchObject({ state: 'error', stderr: expect.stringMatching(reason) });
     }
+    expect((await ana.get('/api/histories/deleted')).body).toEqual([]);
     const lines = JSON.stringify([{ name: 'secret', extension: 'txt', file_name: '../../../../etc/passwd' }]);
     const traversal = await send(ana, createTarGz({ 'history_attrs.txt': HISTORY, 'datasets_attrs.txt': lines }));
-    expect(traversal.status).toBe(200);
+    expect(traversal).toMatchObject({ state: 'ok' });
     const [created] = (await ana.get('/api/histories')).body;
     const [item] = (await ana.get(`/api/histories/${created?.id}/contents`)).body;
     expect(item).toMatchObject({ name: 'secret', state: 'discarded' });
@@ -179,13 +186,13 @@ describe('history archives', () => {
     const { ana, user, send } = await setUp({ 'uploads.sizeMaxBytes': 100_000 });
     const lists = { 'history_attrs.txt': HISTORY, 'datasets_attrs.txt': '[]' };
     const half = '0'.repeat(60_000);
-    expect((await send(ana, createTarGz({ ...lists, 'datasets/a': half }))).status).toBe(200);
+    expect(await send(ana, createTarGz({ ...lists, 'datasets/a': half }))).toMatchObject({ state: 'ok' });
     const large = await send(ana, createTarGz({ ...lists, 'datasets/a': half, 'datasets/b': half }));
-    expect(large).toMatchObject({ status: 413, body: { err_msg: expect.stringContaining('100000 bytes') } });
+    expect(large).toMatchObject({ state: 'error', stderr: expect.stringContaining('100000 bytes') });
 
     const root = await user('root', { admin: true });
     await root.post('/api/quotas', { name: 'tiny', description: '', amount: '50 KB', default: 'registered' });
     const over = await send(await user('eve'), createTarGz({ ...lists, 'datasets/a': half }));
-    expect(over).toMatchObject({ status: 403, body: { err_msg: expect.stringContaining('disk quota') } });
+    expect(over).toMatchObject({ state: 'error', stderr: expect.stringContaining('disk quota') });
   });
 });

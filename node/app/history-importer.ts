@@ -1,0 +1,34 @@
+/** Builds the runner of the jobs that import histories. Called by services.ts. */
+
+import type { BulkAccountLogWriter } from '../data/bulk/changes.js';
+import { getFileSourceDeps } from '../data/file-sources/sources.js';
+import type { Datatypes } from '../formats/datatypes/datatypes.js';
+import { HistoryImporter } from '../jobs/upload/history-importer.js';
+import type { NetworkDataReplicationClient } from '../network/network-client.js';
+import type { NodeCore } from './core.js';
+
+interface HistoryImporterParts {
+  datatypes: Pick<Datatypes, 'get'>;
+  changes: BulkAccountLogWriter;
+  fetchBlob: NetworkDataReplicationClient['bringBlob'];
+}
+
+export function createHistoryImporter(core: NodeCore, { fetchBlob, ...parts }: HistoryImporterParts): HistoryImporter {
+  const { options, live, folder, key, log, blobs, ids, accounts, institutions, fileSourceCatalog } = core;
+  const { clock, logger } = core.runtime;
+  return new HistoryImporter(
+    {
+      ...{ ...parts, log, blobs, ids, fileSourceCatalog, clock, logger },
+      leases: core.guests,
+      bringBlob: ({ blob, size }, signal) => fetchBlob(blob, signal, undefined, undefined, size),
+      sourceDeps: () => getFileSourceDeps({ clock, options }),
+      isInstitutionNode: (peer) => institutions.idOfNode(peer) === institutions.id,
+      requireRoom: (account, bytes) => accounts.usage.requireRoom(account, bytes),
+    },
+    live.follow(() => ({
+      executor: key.peerId,
+      folder: folder.file('jobs'),
+      bytesMax: options['uploads.sizeMaxBytes'],
+    })),
+  );
+}
