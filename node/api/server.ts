@@ -52,6 +52,7 @@ import type { HttpRequestSideEffectTracker } from './http/effects.js';
 import { apiErrors, toGalaxyErrorResponse } from './http/errors.js';
 import { installSignInHandOff } from './http/hand-off.js';
 import { abortOnIdleBody, REQUEST_BODY_IDLE_TIMEOUT_MS } from './http/idle-bodies.js';
+import { sendInterimResponses } from './http/interim-responses.js';
 import { installJobRequestCheck } from './http/job-requests.js';
 import { applyMethodOverride } from './http/method-override.js';
 import { isAccountMovedError, sendAccountMoved } from './http/moved.js';
@@ -153,6 +154,8 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     discardBodyAfterResponse(request.raw, reply.raw, clock);
     // The Range header applies only to GET; HEAD describes the whole resource.
     if (request.method !== 'GET') delete request.headers.range;
+    if (request.method !== 'GET' && getTunnelPeer(request.raw) !== undefined)
+      sendInterimResponses(request.raw, reply.raw, clock);
     // Hold requests until startup completes, or a member would respond as a standalone node. Public routes are exempt,
     // because the coordinator probes this node's URL during startup.
     if (!request.routeOptions.config?.public) await options.opening;
