@@ -19,6 +19,7 @@ import { openIdProvidersSchema } from './accounts/openid/options.js';
 import { proxySignInSchema } from './accounts/vouching/proxy-header.js';
 import { fileSourcesSchema, linkedFoldersSchema } from './data/file-sources/file-sources.js';
 import { ANY_BATCH_SYSTEM } from './jobs/batch-systems.js';
+import { DEFAULT_TRANSFER_LIMITS } from './jobs/queue/transfer-allowance.js';
 import { RESOURCE_LIMIT_BACKENDS } from './jobs/runners/resource-limits.js';
 import { TIME_WINDOW_PATTERN } from './network/replication/hours.js';
 import { allowedPrivateHostSchema } from './remote/allowed-hosts.js';
@@ -347,6 +348,16 @@ export const NODE_OPTIONS = withRetiredOptions(['api.strictGalaxy'], {
     z.number().int().min(1).max(10_000),
     200,
     `Maximum number of this node's jobs that are pending or running in ${ANY_BATCH_SYSTEM}. Further jobs wait in the node's queue.`,
+  ),
+  'jobs.transfers': defineLiveOption(
+    z.number().int().min(1).max(1000),
+    DEFAULT_TRANSFER_LIMITS.transfersMax,
+    'Maximum number of downloads, by URL or from file sources, that run at a time. They use no job slot. A request for many files\ncounts once, because it fetches them one after another.',
+  ),
+  'jobs.transfersPerAccount': defineLiveOption(
+    z.number().int().min(1).max(1000),
+    DEFAULT_TRANSFER_LIMITS.transfersPerAccountMax,
+    'Maximum number of downloads that run for one user at a time. Keep it below jobs.transfers, so that others need not wait.',
   ),
   'jobs.offload': defineLiveOption(
     z.boolean(),

@@ -18,6 +18,7 @@ const PROBLEMS_LOGGED_MAX = 20;
 export const JOB_LIMIT_AND_ROUTING_OPTION_NAMES = [
   ...['jobs.slots', 'jobs.threads', 'jobs.cores', 'jobs.memoryMb', 'jobs.walltimeMinutes', 'jobs.processesMax'],
   ...['jobs.batchSlots', 'jobs.queueMax', 'jobs.conf', 'jobs.tpv', 'jobs.offload', 'interactive.walltimeMinutes'],
+  ...['jobs.transfers', 'jobs.transfersPerAccount'],
   ...['uploads.sizeMaxBytes', 'uploads.privateHosts', 'uploads.fileSources', 'storage.minFreeBytes'],
 ] as (keyof NodeOptions)[];
 
@@ -34,6 +35,7 @@ export function getJobLimits(options: NodeOptions) {
     walltimeMs: minutes === null ? null : Math.ceil(minutes * 60_000),
     processesMax: options['jobs.processesMax'],
     batchSlots: options['jobs.batchSlots'],
+    transfers: { transfersMax: options['jobs.transfers'], transfersPerAccountMax: options['jobs.transfersPerAccount'] },
     fetchBytesMax: options['uploads.sizeMaxBytes'],
     minFreeBytes: options['storage.minFreeBytes'],
     privateHosts: options['uploads.privateHosts'],

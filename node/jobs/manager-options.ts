@@ -3,6 +3,7 @@ import type { FileSource } from '../data/file-sources/file-sources.js';
 import { LinkedDatasetFileReader } from '../data/file-sources/linked-files.js';
 import { getFileSourceStateFolder } from '../data/file-sources/source-access.js';
 import type { JobTrackerOptions } from './dispatch/tracker.js';
+import { DEFAULT_TRANSFER_LIMITS, type TransferLimits } from './queue/transfer-allowance.js';
 
 export interface JobManagerOptions {
   dataFolder: string;
@@ -21,6 +22,7 @@ export interface JobManagerOptions {
   processesMax?: number;
   /** Maximum number of jobs that this node has in batch systems at a time. */
   batchSlots?: number;
+  transfers: TransferLimits;
   walltimeMs: number | null;
   logBytesMax: number;
   killGraceMs: number;
@@ -42,6 +44,7 @@ export interface JobManagerOptions {
 export const JOB_MANAGER_DEFAULT_OPTIONS = {
   coresPerJob: 1,
   threadsPerJob: 1,
+  transfers: DEFAULT_TRANSFER_LIMITS,
   walltimeMs: null,
   logBytesMax: 16 * 2 ** 20,
   killGraceMs: 5_000,
@@ -75,6 +78,7 @@ export function toJobTrackerOptions(options: JobManagerOptions, jobsFolder: stri
       processesMax,
     },
     batchSlots: options.batchSlots,
+    transfers: options.transfers,
     retryMs,
     retryMaxMs,
     startsClosed,

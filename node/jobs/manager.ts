@@ -30,7 +30,13 @@ import type { CollectionOperationRunnerDeps } from './collection-ops/operator.js
 import type { DataManagers } from './data-managers/data-managers.js';
 import type { JobRouterDeps } from './dispatch/router.js';
 import type { ToolProgramResolver } from './dispatch/run-sandbox.js';
-import { type JobStateChange, JobTracker, type JobTrackerDeps, type JobTrackerOptions } from './dispatch/tracker.js';
+import {
+  type JobStateChange,
+  JobTracker,
+  type JobTrackerDeps,
+  type JobTrackerOptions,
+  type SlotlessJobCounts,
+} from './dispatch/tracker.js';
 import { jobErrors } from './errors.js';
 import { readJobLogRange } from './handler/run-log.js';
 import { AbandonedJobReporter } from './handover/give-ups.js';
@@ -325,6 +331,10 @@ export class JobManager implements JobService, LifecycleService {
     return this.keeper.counts();
   }
 
+  countSlotless(): SlotlessJobCounts {
+    return this.keeper.countSlotless();
+  }
+
   /** The number of this machine's slots that jobs take. */
   get slotsUsed(): number {
     return this.deps.executor.figures?.().slotsTaken ?? 0;
@@ -332,7 +342,7 @@ export class JobManager implements JobService, LifecycleService {
 
   /** The components from which job metrics are read. */
   get watched(): {
-    keeper: Pick<JobTracker, 'get' | 'all' | 'onChange'>;
+    keeper: Pick<JobTracker, 'get' | 'all' | 'onChange' | 'countSlotless'>;
     executor: Pick<JobExecutor, 'slots' | 'figures'>;
   } {
     return { keeper: this.keeper, executor: this.deps.executor };

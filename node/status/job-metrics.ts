@@ -14,7 +14,7 @@ import type { JobPhase, TrackedJob } from '../jobs/queue/tracked.js';
 import type { JobExecutor } from '../jobs/run-spec.js';
 
 export interface JobMetricSources {
-  keeper: Pick<JobTracker, 'get' | 'all' | 'onChange'>;
+  keeper: Pick<JobTracker, 'get' | 'all' | 'onChange' | 'countSlotless'>;
   executor: Pick<JobExecutor, 'slots' | 'figures'>;
   log: Pick<AccountLog, 'onApplied'>;
   isLocked(): boolean;
@@ -23,11 +23,12 @@ export interface JobMetricSources {
 }
 
 const PHASES: readonly JobPhase[] = ['waiting', 'paused', 'queued', 'starting', 'running', 'ending', 'elsewhere'];
-const KINDS = ['tool', 'upload'] as const;
-const RUNNERS = ['local', 'batch', 'upload', 'lent'] as const;
+const KINDS = ['tool', 'upload', 'transfer'] as const;
+const RUNNERS = ['local', 'batch', 'upload', 'transfer', 'lent'] as const;
 const BUCKETS = [0.1, 1, 5, 15, 60, 300, 900, 3600, 4 * 3600, 24 * 3600];
 
-const kindOf = ({ note }: TrackedJob) => (note.fetch === undefined ? 'tool' : 'upload');
+const kindOf = ({ note, transfer }: TrackedJob) =>
+  transfer ? 'transfer' : note.fetch === undefined ? 'tool' : 'upload';
 const runnerOf = ({ note, lane }: TrackedJob) => (note.loan === undefined ? (lane ?? '') : 'lent');
 /** Whether a job is waiting to run. This includes `starting`, the phase of a job that is pending in a cluster. */
 const isQueued = ({ phase }: TrackedJob) => phase === 'queued' || phase === 'starting';
@@ -58,9 +59,21 @@ export function registerJobMetrics(metrics: Metrics, sources: JobMetricSources):
 
   metrics.gauges(
     'galaxy_job_runs',
-    `Active jobs by runner: local, batch (${ANY_BATCH_SYSTEM}), upload, or lent (jobs of other nodes).`,
+    `Active jobs by runner: local, batch (${ANY_BATCH_SYSTEM}), upload, transfer (downloads), or lent (jobs of other nodes).`,
     ['runner'],
     () => countByLabel(RUNNERS, all().filter(isActive), runnerOf),
+  );
+  const transfers = metrics.once(() => keeper.countSlotless().transfers);
+  metrics.gauges(
+    'galaxy_transfers',
+    'Downloads by URL and from file sources. The state is running or queued.',
+    ['state'],
+    () => toMetricSamples({ running: transfers().running, queued: transfers().queued }),
+  );
+  metrics.gauge(
+    'galaxy_transfers_limit',
+    'Maximum number of downloads that run at a time (jobs.transfers).',
+    () => transfers().limit,
   );
   const pool = metrics.once(() => executor.figures?.());
   metrics.gauge('galaxy_job_slots', 'Job slots on this machine (jobs.slots).', () => executor.slots());
@@ -86,7 +99,7 @@ function registerWaitMetrics(
   const queuedSince = new WeakMap<TrackedJob, number>();
   const waits = metrics.histogram(
     'galaxy_job_wait_seconds',
-    'Time from entering the queue to the start of the run. The kind is tool or upload.',
+    'Time from entering the queue to the start of the run. The kind is tool, upload or transfer.',
     ['kind'],
     BUCKETS,
   );
@@ -104,10 +117,11 @@ function registerWaitMetrics(
   });
   metrics.gauge(
     'galaxy_job_oldest_wait_seconds',
-    'How long the oldest queued job has waited. Resets when the node restarts.',
+    'How long the oldest queued job other than a download has waited. Resets when the node restarts.',
     () => {
       const now = clock.monotonic();
-      return (now - all().reduce((oldest, item) => Math.min(oldest, queuedSince.get(item) ?? now), now)) / 1000;
+      const jobs = all().filter(({ transfer }) => !transfer);
+      return (now - jobs.reduce((oldest, item) => Math.min(oldest, queuedSince.get(item) ?? now), now)) / 1000;
     },
   );
 }

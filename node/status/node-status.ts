@@ -27,6 +27,7 @@ import type { HistoryContentsQuery } from '../data/datasets/contents.js';
 import { type LiveJobStates, NO_LIVE_JOB_STATES } from '../data/datasets/item-info.js';
 import { listHistoryItems } from '../data/datasets/listing.js';
 import { refreshHistoryIndexes } from '../data/histories/account-indexes.js';
+import type { SlotlessJobCounts } from '../jobs/dispatch/tracker.js';
 import type { DrainStatus } from '../network/drain/report.js';
 import type {
   PeerNetworkStatusSnapshot,
@@ -43,7 +44,11 @@ export interface NodeStatusReporterDeps {
   version: string;
   /** Where browsers reach this node. */
   url: () => string;
-  jobs: { counts(): { queued: number; running: number; slots: number }; readonly bounds?: string };
+  jobs: {
+    counts(): { queued: number; running: number; slots: number };
+    countSlotless(): SlotlessJobCounts;
+    readonly bounds?: string;
+  };
   blobs: {
     usage(): { blobs: number; bytes: number; freeBytes: number };
     readonly folders?: { statusOfSeveral(): StorageStatus | undefined };
@@ -126,8 +131,11 @@ export interface NodeStatusReport {
     isBehind?: boolean;
   } | null;
   peers: NodeStatusPeerEntry[];
-  /** Job counts. `bounds` names the mechanism that enforces memory, core and process limits. */
-  jobs: { queued: number; running: number; slots: number; bounds?: string };
+  /**
+   * Job counts. `queued` and `running` exclude paused jobs and transfers. `bounds` names the mechanism that enforces
+   * memory, core and process limits.
+   */
+  jobs: SlotlessJobCounts & { queued: number; running: number; slots: number; bounds?: string };
   copies: {
     /** Number of other holders that must confirm a copy before data counts as safe. */
     wanted: number;
@@ -237,7 +245,11 @@ export class NodeStatusReporter {
               ...versionsOf(version, network),
             },
       peers,
-      jobs: { ...jobs.counts(), ...(jobs.bounds === undefined ? {} : { bounds: jobs.bounds }) },
+      jobs: {
+        ...jobs.counts(),
+        ...jobs.countSlotless(),
+        ...(jobs.bounds === undefined ? {} : { bounds: jobs.bounds }),
+      },
       copies: {
         wanted: copies.copies,
         paused: copies.paused,

@@ -68,7 +68,8 @@ export class NodeAdminOverviewService {
       ...this.deps.facts(),
     });
     const jobs = { waiting: 0, paused: 0, queued: 0, running: 0, ...this.ended };
-    for (const { phase, lender } of this.deps.jobs.all()) {
+    for (const { phase, lender, transfer } of this.deps.jobs.all()) {
+      if (transfer) continue;
       const state = phaseToJobState(phase, lender);
       jobs[state === 'new' ? 'waiting' : state] += 1;
     }

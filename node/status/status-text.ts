@@ -87,8 +87,12 @@ export function formatNodeStatus(
   }
   if (copies.lost?.objects)
     lines.push(`Lost: ${files(copies.lost)}; no holder has a copy. \`galaxy-node doctor\` lists the datasets.`);
+  const { transfers } = jobs;
   lines.push(
-    `Jobs: ${jobs.running} running, ${jobs.queued} queued, ${pluralise(jobs.slots, 'slot')}`,
+    `Jobs: ${jobs.running} running, ${jobs.queued} queued, ${jobs.paused > 0 ? `${jobs.paused} paused, ` : ''}${pluralise(jobs.slots, 'slot')}`,
+    ...(transfers.running + transfers.queued > 0
+      ? [`Downloads: ${transfers.running} running, ${transfers.queued} queued, at most ${transfers.limit} at a time`]
+      : []),
     ...(jobs.bounds === undefined
       ? []
       : [`Job resource limits: ${jobs.bounds === 'none' ? 'walltime only' : jobs.bounds}`]),

@@ -276,7 +276,7 @@ export class JobRunCompletionHandler {
     const problem = result.state === 'stopped' ? undefined : await this.inputProblem(item, ready, result);
     if (problem !== undefined) return this.handleLostRun(item, ready, problem);
     const again = await this.resubmission(item, result);
-    if (result.state === 'ok' && item.lane !== 'batch')
+    if (result.state === 'ok' && item.lane !== 'batch' && item.lane !== 'transfer')
       this.deps.runTimes.record(item.tool, result.endedAt - result.startedAt);
     let outcome: JobOutcome | undefined;
     for (let tries = 0; outcome === undefined; tries++) {

@@ -36,6 +36,7 @@ import { buildJobStartEntry } from '../queue/place.js';
 import type { JobQueue } from '../queue/queue.js';
 import { JobSlotAllocator } from '../queue/slots.js';
 import { JOB_ABORT_REASONS, type JobAbortReason, type TrackedJob } from '../queue/tracked.js';
+import { TransferAllowance, type TransferLimits } from '../queue/transfer-allowance.js';
 import { getLentJobAccountView } from '../rules/loan.js';
 import type { PersistedJobRunState } from '../run-folder/run-state.js';
 import { relocateBatchRun } from '../run-folder/shared-run.js';
@@ -101,6 +102,7 @@ export interface JobDispatcherOptions extends JobRunCompletionHandlerOptions {
   threads: number | undefined;
   memoryMb: number;
   limits: JobRunResourceLimits;
+  transfers: TransferLimits;
   /** Maximum number of jobs that this node has in batch systems at a time. */
   batchSlots?: number | undefined;
   /** Whether jobs wait until `open` is called. */
@@ -123,6 +125,7 @@ export class JobDispatcher {
   readonly router: JobRouter;
   readonly delegated: DelegatedRuns;
   readonly repeats: RepeatRuns;
+  readonly transfers: TransferAllowance;
   /** Run times observed on this machine since the node started, used for wait estimates. */
   readonly runTimes = new RecentJobDurationStats();
   private readonly slots: JobSlotAllocator;
@@ -141,6 +144,7 @@ export class JobDispatcher {
     this.intake = new JobStartGate(options.startsClosed, () => this.pump());
     this.throttle = new JobStartThrottle({ clock: deps.clock, onResume: () => this.pump() });
     this.router = new JobRouter(deps, options);
+    this.transfers = new TransferAllowance({ queue: deps.queue, onFree: () => this.pump() }, options);
     this.slots = new JobSlotAllocator(deps, {
       get batchSlots() {
         return options.batchSlots ?? DEFAULT_BATCH_SYSTEM_JOB_SLOTS;
@@ -165,6 +169,7 @@ export class JobDispatcher {
   /** Dispatches queued jobs until the queue is empty or no slot is free. */
   pump(): void {
     this.repeats.notice();
+    this.transfers.admitWaiting();
     while (!this.stopped) {
       const { takes } = this.intake;
       const item = this.slots.take(takes === 'all' && this.throttle.isPausing ? 'uploads' : takes);
@@ -174,9 +179,9 @@ export class JobDispatcher {
     }
   }
 
-  /** Whether the queue is empty and a slot is free. */
+  /** Whether a slot is free, and no job waits for one. */
   get isWaitingForWork(): boolean {
-    return !this.stopped && this.deps.queue.size === 0 && this.slots.free > 0;
+    return !this.stopped && this.deps.queue.sizeWithoutTransfers === 0 && this.slots.free > 0;
   }
 
   /**
@@ -185,6 +190,8 @@ export class JobDispatcher {
    * @returns The `job.started` entry for that batch, or undefined if the job has to wait.
    */
   takeEarly(item: TrackedJob, accepted: Promise<boolean>): DraftLogEntry | undefined {
+    // The allocator could otherwise choose a queued transfer.
+    if (this.deps.queue.size > 0) return undefined;
     this.deps.queue.push(item);
     if (this.slots.take(this.intake.takes) === undefined) {
       this.deps.queue.remove(item.job);

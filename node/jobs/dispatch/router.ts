@@ -19,6 +19,7 @@ import type { SpooledUploadItem } from '../job.js';
 import { isJobAt } from '../queue/place.js';
 import type { JobSlotKind } from '../queue/slots.js';
 import type { TrackedJob } from '../queue/tracked.js';
+import { buildTransferClaim, type TransferLimits } from '../queue/transfer-allowance.js';
 import {
   type JobResubmission,
   type JobRoutingInput,
@@ -55,6 +56,7 @@ export interface JobRouterOptions {
   threads: number | undefined;
   memoryMb: number;
   limits: JobRunResourceLimits;
+  transfers: TransferLimits;
 }
 
 export type JobRunResources = Pick<JobRunSpec, 'cores' | 'memoryMb' | 'limits' | 'slots' | 'batch'>;
@@ -130,6 +132,11 @@ export class JobRouter {
 
   /** Sets the kind and number of slots that the job needs. Must not be called while the job is in the queue. */
   place(item: TrackedJob, destination: JobDestination | undefined): void {
+    if (item.transfer) {
+      const claim = buildTransferClaim(item.account, this.options.transfers);
+      Object.assign(item, { destination: undefined, lane: 'transfer', cost: 0, claim });
+      return;
+    }
     const { lane, cost } = this.slotsFor(destination, item.note.loan !== undefined);
     const claim = destination && isJobAt(item, 'check') ? { ...destination.claim, ...CHECK_SHARE } : destination?.claim;
     Object.assign(item, { destination, lane, cost, claim });

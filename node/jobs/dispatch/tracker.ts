@@ -70,6 +70,11 @@ export interface JobStateChange {
   state: JobState;
 }
 
+export interface SlotlessJobCounts {
+  paused: number;
+  transfers: { running: number; queued: number; limit: number };
+}
+
 /** Number of jobs that are routed again before yielding to the event loop. */
 const REROUTE_BATCH_SIZE = 200;
 const ROLES_RETRY_MS = 10_000;
@@ -86,6 +91,8 @@ export class JobTracker {
   searches: ResultSearches | undefined;
   /** Other nodes' jobs, for which this one lends slots. */
   readonly loans = new Set<TrackedJob>();
+  /** The transfers that this node runs or has queued. */
+  readonly transfers = new Set<TrackedJob>();
   /** Queue records in batches that are being written. Their jobs are already in the view but are not tracked yet. */
   readonly accepting = new Set<readonly JobQueueRecord[]>();
   readonly enqueued = new Listeners();
@@ -100,6 +107,7 @@ export class JobTracker {
   private readonly listeners = new Listeners<JobStateChange>();
   private readonly unsubscribe: (() => void)[] = [];
   private runningCount = 0;
+  private pausedCount = 0;
 
   constructor(
     private readonly deps: JobTrackerDeps,
@@ -169,7 +177,8 @@ export class JobTracker {
 
   accountsWithQueuedJobs(): Set<string> {
     const accounts = new Set<string>();
-    for (const { account, phase } of this.table.values()) if (phase === 'queued') accounts.add(account);
+    for (const { account, phase, transfer } of this.table.values())
+      if (phase === 'queued' && !transfer) accounts.add(account);
     return accounts;
   }
 
@@ -203,11 +212,27 @@ export class JobTracker {
     return count;
   }
 
+  /** Counts the jobs that need or have a slot. Paused jobs and transfers do not. */
   counts(): { queued: number; running: number; slots: number } {
     const slots = this.deps.executor.slots();
     let lent = 0;
     for (const { lender } of this.remoteJobs.keys()) if (lender !== undefined) lent += 1;
-    return { queued: this.table.size - this.runningCount - lent, running: this.runningCount, slots };
+    const transfers = this.countQueueTransfers();
+    const queued = this.table.size - this.runningCount - this.pausedCount - lent - transfers.queued;
+    return { queued, running: this.runningCount - transfers.running, slots };
+  }
+
+  /** Counts what `counts` leaves out. */
+  countSlotless(): SlotlessJobCounts {
+    const [queued, direct] = [this.countQueueTransfers(), this.dispatcher.transfers.countDirect()];
+    const transfers = { running: queued.running + direct.running, queued: queued.queued + direct.queued };
+    return { paused: this.pausedCount, transfers: { ...transfers, limit: this.options.transfers.transfersMax } };
+  }
+
+  private countQueueTransfers(): { running: number; queued: number } {
+    let running = 0;
+    for (const { phase } of this.transfers) running += Number(isRunning(phase));
+    return { running, queued: this.transfers.size - running };
   }
 
   /** Returns the reason why no queued job can start, if there is one. */
@@ -228,6 +253,7 @@ export class JobTracker {
     const item = createTrackedJob(note, { attempt, crashes: Math.max(0, this.countAttempts(record) - note.forgiven) });
     this.table.set(note.job, item);
     if (note.loan !== undefined) this.loans.add(item);
+    if (item.transfer) this.transfers.add(item);
     // After a restart, only the loan still has them.
     this.deps.toolbox.siteDatatypes?.borrow(note.loan?.records.datatypes);
     if (!isReserved) this.deps.queue.admit(1);
@@ -449,6 +475,7 @@ export class JobTracker {
     item.reason = reason;
     item.isHindered = isHindered;
     this.runningCount += Number(isRunning(phase)) - Number(isRunning(before));
+    this.pausedCount += Number(phase === 'paused') - Number(before === 'paused');
     if (item.note.loan === undefined) this.emit(item.account, item.job, phaseToJobState(phase, item.lender));
     if (phase === 'paused' || before === 'paused') this.wake(this.waiters.of('job', item.job));
   }
@@ -462,6 +489,8 @@ export class JobTracker {
     this.waiters.leave(item.job);
     this.needs.leave(item);
     if (isRunning(item.phase)) this.runningCount -= 1;
+    if (item.phase === 'paused') this.pausedCount -= 1;
+    this.transfers.delete(item);
     this.deps.queue.finished();
     this.forgotten.tell(item);
     if (this.loans.delete(item)) this.deps.onLoanEnded?.(item.account);

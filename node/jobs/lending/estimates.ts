@@ -45,7 +45,8 @@ export class OffloadEstimates {
   /** Estimates the wait of a job that is not queued yet. */
   waitOfNew({ cost = 1 }: TrackedJob): LocalJobQueueWaitEstimate {
     const { prospects, queue } = this.side;
-    return this.estimateWait(prospects.waitMs({ jobs: queue.size, cost: queue.size }, cost), queue.size);
+    const ahead = queue.sizeWithoutTransfers;
+    return this.estimateWait(prospects.waitMs({ jobs: ahead, cost: ahead }, cost), ahead);
   }
 
   private estimateWait(expectedMs: number | undefined, costAhead: number): LocalJobQueueWaitEstimate {

@@ -120,7 +120,7 @@ export class JobOffloader implements LifecycleService {
 
   private get isIdle(): boolean {
     const { queue, needs } = this.deps.side;
-    return queue.size === 0 && needs.waiting.size === 0;
+    return queue.sizeWithoutTransfers === 0 && needs.waiting.size === 0;
   }
 
   /** Runs one round of offloading, and returns whether any job was offered. */

@@ -48,7 +48,7 @@ const KINDS_MAX = 5;
 /** Whether one of this node's own jobs waits for a slot, or for a tool or reference data. */
 export function isWaitingForPlace({ needs }: JobPoolSide, item: TrackedJob): boolean {
   if (item.note.loan !== undefined) return false;
-  return needs.waiting.has(item) || (item.phase === 'queued' && item.lane !== 'upload');
+  return needs.waiting.has(item) || (item.phase === 'queued' && item.note.fetch === undefined);
 }
 
 /** Returns the most frequent kinds among the first jobs. */

@@ -44,10 +44,16 @@ export class FairShareQueue<T extends FairShareQueueEntry> {
   private readonly byJob = new Map<string, { item: T; entry: JobQueueEntry; contest: Pool }>();
   private readonly counts = new Map<string, RunningJobCounter>();
   private readonly occupied = new Map<string, RunningJobCounter[]>();
+  private readonly laneSizes = new Map<string, number>();
   private stamps = 0;
 
   get size(): number {
     return this.byJob.size;
+  }
+
+  /** The number of queued jobs that wait for a slot, which transfers do not. */
+  get sizeWithoutTransfers(): number {
+    return this.size - (this.laneSizes.get('transfer') ?? 0);
   }
 
   has(job: string): boolean {
@@ -65,6 +71,7 @@ export class FairShareQueue<T extends FairShareQueueEntry> {
     const priority = item.claim?.priority || 0;
     const entry = { job: item.job, order: item.order, priority, cost: clamp(item.cost), line };
     this.byJob.set(item.job, { item, entry, contest });
+    this.laneSizes.set(lane, (this.laneSizes.get(lane) ?? 0) + 1);
     line.entries.add(entry);
     changed(contest, line);
   }
@@ -144,6 +151,7 @@ export class FairShareQueue<T extends FairShareQueueEntry> {
     const { entry, contest } = known;
     const { line } = entry;
     const { member } = line;
+    this.laneSizes.set(line.lane, (this.laneSizes.get(line.lane) ?? 1) - 1);
     line.entries.delete(entry);
     changed(contest, line);
     if (line.entries.size > 0) return true;

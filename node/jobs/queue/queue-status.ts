@@ -41,6 +41,7 @@ export class JobWaitExplainer {
     if (position === undefined || ahead === undefined) return undefined;
     const isOpen =
       item.lane !== 'batch' &&
+      item.lane !== 'transfer' &&
       item.lane !== 'remote' &&
       hindrance() === undefined &&
       queue.heldBy(item.job) === undefined;
@@ -70,6 +71,11 @@ export class JobWaitExplainer {
       const why = hindrance() ?? queue.heldBy(item.job)?.say ?? item.lending?.[0]?.replace(/\.$/, '');
       const waiting = `waiting until a node of ${item.destination?.institution} takes the job`;
       return { state: 'queued', reason: [waiting, why, item.reason].filter(Boolean).join('; ') };
+    }
+    if (item.lane === 'transfer') {
+      // Transfers start under the job lock and during a drain, so a reached limit is the better explanation.
+      const why = queue.heldBy(item.job)?.say ?? hindrance();
+      return { state: 'queued', reason: ['waiting to download', why, item.reason].filter(Boolean).join('; ') };
     }
     if (item.lane === 'batch' && hindrance() === undefined) {
       const why =

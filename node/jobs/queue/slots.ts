@@ -1,7 +1,7 @@
 /**
- * Allocates slots to the next job in the queue. Smaller jobs do not overtake one that needs several slots, or it would
- * starve; only uploads, which are short, use the free slots meanwhile. Uploads also have a few slots of their own, so that
- * they never wait for a computation. Batch jobs use no local slot.
+ * Allocates slots to the next job in the queue. Nothing overtakes a job that needs several slots, or it would starve.
+ * Uploads whose bytes have arrived also have a few slots of their own, so that they never wait for a computation or a
+ * download. Transfers (transfer-allowance.ts) and batch jobs use no local slot.
  */
 
 import type { JobExecutor } from '../run-spec.js';
@@ -13,14 +13,15 @@ import type { TrackedJob } from './tracked.js';
  * The kind of slot that a queued job waits for. `local` and `upload` share this machine's slots. A
  * `remote` job waits for another institution, and only the offloader takes it.
  */
-export type JobSlotKind = 'local' | 'upload' | 'batch' | 'remote';
+export type JobSlotKind = 'local' | 'upload' | 'transfer' | 'batch' | 'remote';
 
 const LOCAL: readonly JobSlotKind[] = ['local', 'upload'];
 const UPLOADS: readonly JobSlotKind[] = ['upload'];
+const TRANSFERS: readonly JobSlotKind[] = ['transfer'];
 const BATCH: readonly JobSlotKind[] = ['batch'];
 /** Maximum number of batch jobs prepared at a time. Commands are rendered on the thread that also serves requests. */
 const BATCH_PREPARED_MAX = 8;
-/** More than one, so that a long download does not hold up a class's small files. */
+/** More than one, so that a large archive does not hold up a class's small files. */
 const UPLOAD_ONLY_SLOTS = 2;
 
 export class JobSlotAllocator {
@@ -41,11 +42,12 @@ export class JobSlotAllocator {
   take(takes: JobStartGate['takes']): TrackedJob | undefined {
     if (takes === 'none' || this.deps.queue.size === 0) return undefined;
     const local = this.nextLocal(takes === 'all' ? LOCAL : UPLOADS);
-    const item = local ?? this.nextInUploadSlot() ?? (takes === 'all' ? this.nextInBatch() : undefined);
+    const item =
+      local ?? this.nextInUploadSlot() ?? this.nextTransfer() ?? (takes === 'all' ? this.nextInBatch() : undefined);
     if (item === undefined) return undefined;
     this.deps.queue.takeOut(item);
     if (item.lane === 'upload') Object.assign(item, { cost: local ? 1 : 0 });
-    if (item.cost === 0) this.inUploadSlots.add(item);
+    if (item.lane === 'upload' && !local) this.inUploadSlots.add(item);
     this.preparing.add(item);
     this.occupy(item);
     return item;
@@ -85,12 +87,15 @@ export class JobSlotAllocator {
   private nextLocal(lanes: readonly JobSlotKind[]): TrackedJob | undefined {
     const { free } = this;
     const item = free > 0 ? this.deps.queue.peek(lanes) : undefined;
-    if (item === undefined) return undefined;
-    return (item.cost ?? 1) <= free ? item : this.deps.queue.peek(UPLOADS);
+    return item !== undefined && (item.cost ?? 1) <= free ? item : undefined;
   }
 
   private nextInUploadSlot(): TrackedJob | undefined {
     return this.isReady && this.inUploadSlots.size < UPLOAD_ONLY_SLOTS ? this.deps.queue.peek(UPLOADS) : undefined;
+  }
+
+  private nextTransfer(): TrackedJob | undefined {
+    return this.isReady ? this.deps.queue.peek(TRANSFERS) : undefined;
   }
 
   private get isReady(): boolean {

@@ -10,6 +10,7 @@
 import { capitalise } from '../../../protocol/runtime/text/text.js';
 import type { InMemoryActiveJobState } from '../../data/datasets/job-state.js';
 import type { JobDestination } from '../destination.js';
+import { classifyUpload, type UploadTraits } from '../rules/transfers.js';
 import { describeQueuePosition, type FairShareQueueEntry, type JobQueue, type JobQueueRecord } from './queue.js';
 
 export type JobPhase = 'waiting' | 'paused' | 'queued' | 'starting' | 'running' | 'ending' | 'elsewhere';
@@ -44,6 +45,8 @@ export interface TrackedJob extends FairShareQueueEntry {
   isConsentWithdrawn?: boolean;
   /** Changed only through place.ts. */
   readonly note: JobQueueRecord;
+  /** Set if the job is a transfer that this node can run. */
+  transfer?: UploadTraits | undefined;
   /** The tool id. Empty if the job is not in the account log. */
   tool: string;
   /** The destination that the routing rules chose when the job was queued. Undefined for uploads. */
@@ -62,9 +65,9 @@ export interface TrackedJob extends FairShareQueueEntry {
   inputFetch?: 'deferred' | 'settled';
 }
 
-/** Whether a job that the dispatcher holds runs on this machine, and not in a batch system or on a volunteer. */
+/** Whether a job that the dispatcher holds computes on this machine, and not in a batch system or on a volunteer. */
 export function usesLocalSlot({ lane }: Pick<TrackedJob, 'lane'>): boolean {
-  return lane !== 'batch' && lane !== 'volunteer';
+  return lane !== 'batch' && lane !== 'volunteer' && lane !== 'transfer';
 }
 
 export interface RemoteJob {
@@ -97,7 +100,13 @@ export function createTrackedJob(
 ): TrackedJob {
   const { account, job, order } = note;
   const fresh = { phase: 'waiting', reason: 'new', isHindered: false } as const;
-  return { account, job, order, note, tool: '', startFailures: 0, ...fresh, ...history };
+  const transfer = findTransferTraits(note);
+  return { account, job, order, note, tool: '', startFailures: 0, ...fresh, ...history, ...(transfer && { transfer }) };
+}
+
+export function findTransferTraits({ fetch }: JobQueueRecord): UploadTraits | undefined {
+  const traits = fetch && classifyUpload(fetch);
+  return traits?.isTransfer ? traits : undefined;
 }
 
 const STATES: Record<JobPhase, InMemoryActiveJobState['state']> = {

@@ -107,7 +107,7 @@ export class VolunteerAssigner implements LifecycleService {
         () => this.estimates.listen(),
       ],
       pass: async (signal) => {
-        const hasWork = side.queue.size > 0 && presence.list().length > 0;
+        const hasWork = side.queue.sizeWithoutTransfers > 0 && presence.list().length > 0;
         rounds = !hasWork || (side.dispatcher.isTaking && (await this.round())) ? 0 : rounds + 1;
         if (!hasWork) return 'idle';
         // The wait on this node grows without any event when a run takes longer than expected.

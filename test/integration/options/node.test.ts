@@ -22,6 +22,7 @@ import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { initFolder } from '../../../protocol/trust/init-folder.js';
+import { buildUpload, fromUrl } from '../../fixtures/node/jobs/uploads.js';
 import { HANG_MS } from '../../support/deadlines.js';
 import { startOpenIdProvider } from '../../support/openid-provider.js';
 import { scratchFolder } from '../../support/processes.js';
@@ -351,4 +352,20 @@ it('passes new grace, scrub and interactive time limits to the services that use
   expect(deletion).toHaveProperty('options.graceMs', 10 * 86_400_000);
   expect(scrub).toHaveProperty('options.withinMs', 2 * 86_400_000);
   expect(jobs.jobSide.keeper.dispatcher).toHaveProperty('deps.interactiveWalltimeMs', 180_000);
+});
+
+it('applies new limits on downloads to those that are already queued', async () => {
+  await set('jobs.queueMax', 1000);
+  await set('jobs.transfers', 1);
+  await set('jobs.transfersPerAccount', 1);
+  const { jobs } = node.parts;
+  const upload = { ...buildUpload(fromUrl('https://example.org/a')), history };
+  const { job: first } = await jobs.submitFetch(account, upload);
+  const { job: second } = await jobs.submitFetch(account, upload);
+  const hasStarted = (job: string) => runs.some(({ spec }) => spec.job === job);
+  await expect.poll(() => hasStarted(first), { timeout: HANG_MS }).toBe(true);
+  await set('jobs.transfersPerAccount', 2);
+  await expect.poll(() => jobs.local(second)?.reason, { timeout: HANG_MS }).toMatch(/node runs 1 download at a time/);
+  await set('jobs.transfers', 2);
+  await expect.poll(() => hasStarted(second), { timeout: HANG_MS }).toBe(true);
 });

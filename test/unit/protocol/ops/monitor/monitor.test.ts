@@ -194,7 +194,12 @@ it("measures a job's wait from queueing to start, and counts it once", async () 
   const [metrics, clock, changes] = [Metrics.create(silentLogger), new ManualClock(), new Listeners<JobStateChange>()];
   const jobs = new Map<string, TrackedJob>();
   registerJobMetrics(metrics, {
-    keeper: { get: (job) => jobs.get(job), all: () => jobs.values(), onChange: (listener) => changes.add(listener) },
+    keeper: {
+      get: (job) => jobs.get(job),
+      all: () => jobs.values(),
+      onChange: (listener) => changes.add(listener),
+      countSlotless: () => ({ paused: 0, transfers: { running: 2, queued: 1, limit: 16 } }),
+    },
     ...{ executor: { slots: () => 2 }, log: { onApplied: () => () => {} } },
     ...{ isLocked: () => false, queueMax: () => 10, clock },
   });
@@ -217,6 +222,7 @@ it("measures a job's wait from queueing to start, and counts it once", async () 
     'galaxy_job_wait_seconds_sum{kind="tool"}': 8,
     'galaxy_job_wait_seconds_count{kind="tool"}': 1,
     'galaxy_job_runs{runner="batch"}': 1,
+    'galaxy_transfers{state="running"}': 2,
   });
 });
 
