@@ -3,7 +3,7 @@
  * in increasing precedence. Each option is declared with its schema, default and documentation. Unknown options are
  * rejected, so that a misspelt one is not silently ignored.
  */
-import { chmodSync, chownSync, existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import { chmodSync, chownSync, existsSync, readFileSync, realpathSync, type Stats, statSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { type Document, parseDocument } from 'yaml';
@@ -272,20 +272,36 @@ export function setInConfig<T extends OptionSpecs>(specs: T, text: string, name:
  * @throws `folder/unwritable`, or the errors of `loadConfig`
  */
 export function writeToConfig(specs: OptionSpecs, file: string, name: string, value: unknown): Encoding {
+  return writeAllToConfig(specs, file, { [name]: value });
+}
+
+/** Like `writeToConfig` for several options. The file is replaced once, so it gets all of them or none. */
+export function writeAllToConfig(specs: OptionSpecs, file: string, values: Record<string, unknown>): Encoding {
   const before = existsSync(file) ? statSync(file) : undefined;
   const { text, encoding } = before ? readText(file) : { text: '', encoding: 'UTF-8' as const };
   // Check that the whole file parses, since rewriting an invalid file could lose content.
   parseEntries(file, text, specs);
   const target = before ? realpathSync(file) : file;
-  writeDurably(dirname(target), basename(target), setInConfig(specs, text, name, value));
-  if (before === undefined) return encoding;
+  const next = Object.entries(values).reduce((all, [name, value]) => setInConfig(specs, all, name, value), text);
+  try {
+    replaceFile(target, next, before);
+  } catch (error) {
+    // A failure after the rename would otherwise leave values in the file that were reported as not saved.
+    if (before && next !== text && readText(target).text === next) replaceFile(target, text, before);
+    throw error;
+  }
+  return encoding;
+}
+
+function replaceFile(target: string, text: string, before: Stats | undefined): void {
+  writeDurably(dirname(target), basename(target), text);
+  if (before === undefined) return;
   // Preserve the group, through which a service often reads a root-owned file. If that is impossible, remove group
   // access.
   if (process.getuid?.() === 0 || process.getgroups?.().includes(before.gid)) {
     chownSync(target, statSync(target).uid, before.gid);
   }
   chmodSync(target, before.mode & (statSync(target).gid === before.gid ? 0o777 : 0o707));
-  return encoding;
 }
 
 function readText(file: string): { text: string; encoding: Encoding } {

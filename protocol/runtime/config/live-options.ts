@@ -19,7 +19,7 @@ import {
   type OptionValues,
   readConfig,
   validateOptionValue,
-  writeToConfig,
+  writeAllToConfig,
 } from './config.js';
 
 /** The sources of a process that was configured in code. It has no file, so changes last until it stops. */
@@ -63,6 +63,8 @@ export interface EffectiveConfig {
 
 /** Applies a prepared option change. It must not throw, and may return a promise for follow-up work. */
 export type ApplyConfigOptionChange = () => unknown;
+
+type ChangeMode = 'check' | 'take' | 'write';
 
 interface Preparer<V> {
   names: readonly (keyof V)[];
@@ -127,32 +129,47 @@ export class ReloadableConfig<T extends OptionSpecs> implements LifecycleService
     return this.change(name, value, 'write', by);
   }
 
+  /** Like `set` for several options, of which either all change or none. */
+  setAll(values: Record<string, unknown>, by?: string): Promise<ConfigOptionChangeResult[]> {
+    return this.changeAll(values, 'write', by);
+  }
+
   /**
    * Changes an option. `write` also saves it in the configuration file. A command that writes the file itself calls
    * with `check` (validate only) before writing, and with `take` (apply) afterwards.
    */
-  change(name: string, raw: unknown, how: 'check' | 'take' | 'write', by?: string): Promise<ConfigOptionChangeResult> {
+  async change(name: string, raw: unknown, how: ChangeMode, by?: string): Promise<ConfigOptionChangeResult> {
+    const [result] = await this.changeAll({ [name]: raw }, how, by);
+    return result as ConfigOptionChangeResult;
+  }
+
+  private changeAll(raw: Record<string, unknown>, how: ChangeMode, by?: string): Promise<ConfigOptionChangeResult[]> {
     return this.serialise(async () => {
-      const value = validateOptionValue(this.specs, name, raw, 'this change');
-      const taken = this.specs[name]?.live === true;
-      const changes = taken && !isDeepStrictEqual(value, this.configured[name]) ? { [name]: value } : {};
+      const checked = Object.entries(raw).map(([name, given]) => ({
+        name,
+        value: validateOptionValue(this.specs, name, given, 'this change'),
+        taken: this.specs[name]?.live === true,
+      }));
+      const differing = checked.filter(
+        ({ name, value, taken }) => taken && !isDeepStrictEqual(value, this.configured[name]),
+      );
+      const changes = Object.fromEntries(differing.map(({ name, value }) => [name, value]));
       const prepared = await this.prepared(changes, false);
       const { file = null } = this.sources;
-      if (how === 'write' && file !== null) writeToConfig(this.specs, file, name, raw);
+      if (how === 'write' && file !== null) writeAllToConfig(this.specs, file, raw);
       const { origins } = readConfig(this.specs, this.sources);
-      const overruledBy = origins[name] === 'flag' || origins[name] === 'environment' ? origins[name] : undefined;
       if (how !== 'check') {
-        if (taken) this.origins[name] = origins[name] === 'file' ? 'file' : 'run time';
-        else this.deps.log.info({ options: [name], by }, 'changed options take effect after a restart');
+        for (const { name, taken } of checked) {
+          if (taken) this.origins[name] = origins[name] === 'file' ? 'file' : 'run time';
+          else this.deps.log.info({ options: [name], by }, 'changed options take effect after a restart');
+        }
         await this.apply(changes, prepared, by);
       }
-      return {
-        option: name,
-        value: this.maskSecret(name, value),
-        file,
-        taken,
-        ...(overruledBy ? { overruledBy } : {}),
-      };
+      return checked.map(({ name, value, taken }) => {
+        const origin = origins[name];
+        const overruled = (origin === 'flag' || origin === 'environment') && { overruledBy: origin };
+        return { option: name, value: this.maskSecret(name, value), file, taken, ...overruled };
+      });
     });
   }
 

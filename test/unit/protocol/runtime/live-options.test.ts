@@ -1,4 +1,4 @@
-import { chmodSync, lstatSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { chmodSync, lstatSync, mkdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
@@ -51,6 +51,27 @@ function running(yaml: string, environment = {}, flags = {}) {
     live: new ReloadableConfig({ log, clock }, specs, values, sources),
   };
 }
+
+describe('setting several options', () => {
+  const YAML = '# mine\nslots: 2\n';
+
+  it('writes and applies them as one change', async () => {
+    const { live, values, file } = running(YAML);
+    const seen: unknown[] = [];
+    live.onChange(['slots', 'rules'], () => seen.push([values.slots, values.rules]));
+    await live.setAll({ slots: 5, rules: 'a' });
+    expect([seen, readFileSync(file, 'utf8')]).toEqual([[[5, 'a']], '# mine\nslots: 5\nrules: a\n']);
+  });
+
+  it.each(['a value is invalid', 'a service rejects one', 'the disk fails'])('changes none if %s', async (fault) => {
+    const { live, values, file } = running(YAML);
+    if (fault === 'a service rejects one') live.prepare(['rules'], () => Promise.reject(new Error('unreadable')));
+    // The new text is first written under this name.
+    if (fault === 'the disk fails') mkdirSync(`${file}.tmp`);
+    await expect(live.setAll({ slots: 5, rules: fault === 'a value is invalid' ? 7 : 'a' })).rejects.toThrow();
+    expect([values.slots, values.rules, readFileSync(file, 'utf8')]).toEqual([2, null, YAML]);
+  });
+});
 
 describe('setting an option', () => {
   it('writes the file, updates the value and derived settings, and notifies listeners', async () => {
