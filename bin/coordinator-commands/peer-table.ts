@@ -1,6 +1,7 @@
 /** Formats the output of `galaxy-coordinator peers` as an aligned table, with names sanitised for a terminal. */
 import type { OperatorPeerListing } from '../../coordinator/app/status.js';
 import { formatDeletionStatus } from '../../protocol/deletion/deletion-text.js';
+import { describeMemberStatus } from '../../protocol/membership/member-status.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { formatBytes, formatDuration, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { formatColumns } from '../cli/columns.js';
@@ -9,13 +10,12 @@ import { formatConditions } from './condition-text.js';
 import { formatCoordinatorStorageRebuild, formatCoordinatorStorageUsage } from './repository-text.js';
 
 export function formatPeerTable(listing: OperatorPeerListing): string[] {
-  const header = ['NAME', 'STATE', 'PRESENCE', 'LOCATION', 'JOBS', 'ACCOUNTS', 'AT RISK', 'FREE', 'SEEN', 'VERSION'];
+  const header = ['NAME', 'STATE', 'LOCATION', 'JOBS', 'ACCOUNTS', 'AT RISK', 'FREE', 'SEEN', 'VERSION'];
   const hasSharedNames = new Set(listing.peers.map(({ name }) => name)).size < listing.peers.length;
   if (hasSharedNames) header.push('PEER ID');
   const rows = listing.peers.map((peer) => [
     peer.name,
-    peer.receipt === null ? peer.state : `${peer.state} (receipt ${peer.receipt})`,
-    peer.stop && !peer.awayUntilMs ? 'stopped' : peer.presence,
+    formatStatus(peer),
     peer.location ? `${peer.location.lat.toFixed(1)},${peer.location.lon.toFixed(1)}` : '-',
     hasLoad(peer) ? `${peer.running}/${peer.slots}${peer.queued > 0 ? ` +${peer.queued}` : ''}` : '-',
     String(peer.accounts),
@@ -69,6 +69,12 @@ export function formatPeerTable(listing: OperatorPeerListing): string[] {
 }
 
 type PeerRow = OperatorPeerListing['peers'][number];
+
+function formatStatus({ status, state, presence, receipt }: PeerRow): string {
+  const text = describeMemberStatus(status);
+  if (receipt !== null) return `${text} (receipt ${receipt})${presence === 'left' ? ', left' : ''}`;
+  return state === 'draining' && status !== state ? `${text} (drain unfinished)` : text;
+}
 
 function hasLoad({ presence, isLoadKnown }: PeerRow): boolean {
   return presence === 'alive' && isLoadKnown;

@@ -2,13 +2,14 @@
 import type { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
 import type { NodeStatusPeerEntry, NodeStatusReport } from '../../node/status/node-status.js';
+import { describeMemberStatus } from '../../protocol/membership/member-status.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { formatBytes, formatDuration } from '../../protocol/runtime/text/amounts.js';
 import { formatColumns } from '../cli/columns.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { runCommandAndExit } from '../cli/run.js';
 
-const HEADER = ['NAME', 'LIVENESS', 'HEARTBEAT', 'STATE', 'RUNNING', 'QUEUED', 'FREE SLOTS', 'FREE SPACE', 'AT RISK'];
+const HEADER = ['NAME', 'STATE', 'HEARTBEAT', 'RUNNING', 'QUEUED', 'FREE SLOTS', 'FREE SPACE', 'AT RISK'];
 
 export function addPeersCommand(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
   addCommonFlags(program.command('peers'))
@@ -29,7 +30,7 @@ export function formatNodePeers({ network, peers }: Pick<NodeStatusReport, 'netw
   if (peers.length === 0) return ['No other node has joined the network yet.'];
   const lines = formatColumns([HEADER, ...peers.map(formatRow)]);
   const notes = [
-    ...(network.registered ? [] : ["This node is not connected to the coordinator; liveness is the members' view."]),
+    ...(network.registered ? [] : ["This node is not connected to the coordinator; the states are the members' view."]),
     ...(peers.every(({ heartbeat }) => heartbeat)
       ? []
       : ['A node has no heartbeat if it runs version 0.6.0, or if none has reached this node yet.']),
@@ -37,14 +38,13 @@ export function formatNodePeers({ network, peers }: Pick<NodeStatusReport, 'netw
   return notes.length === 0 ? lines : [...lines, '', ...notes];
 }
 
-function formatRow({ name, liveness, state, heartbeat }: NodeStatusPeerEntry): string[] {
-  const peer = [name, liveness ?? 'unknown'];
-  if (!heartbeat) return [...peer, 'none', state, '-', '-', '-', '-', '-'];
+function formatRow({ name, status, heartbeat }: NodeStatusPeerEntry): string[] {
+  const peer = [name, describeMemberStatus(status)];
+  if (!heartbeat) return [...peer, 'none', '-', '-', '-', '-', '-'];
   const { ageMs, running, queued, freeSlots, slots, freeBytes, atRiskBytes } = heartbeat;
   return [
     ...peer,
     `${formatDuration(Math.ceil(ageMs / 1000) * 1000)} ago`,
-    state,
     String(running),
     String(queued),
     `${freeSlots} of ${slots}`,

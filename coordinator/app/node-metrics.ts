@@ -1,11 +1,12 @@
 /** Metrics about the network's nodes: counts by state, and a few series per node. */
+import { MEMBER_STATUSES } from '../../protocol/membership/member-status.js';
 import type { Metrics } from '../../protocol/ops/monitor/metrics.js';
 import { countByLabel, msToSeconds } from '../../protocol/ops/monitor/samples.js';
 import type { CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { NetworkCondition } from '../members/conditions.js';
-import { type CoordinatorPeerView, getShownPresence, PEER_STATES } from '../members/peer.js';
-import type { PeerPresence } from '../members/presence.js';
+import type { CoordinatorPeerView } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
+import { getShownStatus, getStopTime } from '../members/shown-status.js';
 
 export interface NetworkNodeMetricsDeps {
   registry: Pick<MemberNodeRegistry, 'list'>;
@@ -13,13 +14,20 @@ export interface NetworkNodeMetricsDeps {
 }
 
 export const NODES_WITH_OWN_METRIC_SERIES_MAX = 1000;
-const PRESENCES: readonly PeerPresence[] = ['alive', 'away', 'unroutable', 'dead', 'left'];
+const PRESENCES = ['alive', 'away', 'stopped', 'unroutable', 'dead', 'left'] as const;
 /** Per-node labels. Nodes of one institution share a name, so the node number distinguishes them. */
 const LABELS = ['node', 'number'];
 
 /** Whether the node should be running: it has started before, and has neither left nor been revoked. */
 function isExpected({ record: { state }, presence }: CoordinatorPeerView): boolean {
   return state !== 'revoked' && state !== 'joined' && presence !== 'left';
+}
+
+function getPresenceLabel(peer: CoordinatorPeerView): (typeof PRESENCES)[number] {
+  const status = getShownStatus(peer);
+  if (status === 'stopped' || status === 'dead') return status;
+  if (status === 'silent') return 'unroutable';
+  return peer.presence === 'alive' || peer.presence === 'left' ? peer.presence : 'away';
 }
 
 /** Selects the nodes that get their own series. Nodes that are down come first, so that their alerts always fire. */
@@ -34,8 +42,8 @@ export function declareNetworkNodeMetrics(metrics: Metrics, { registry, director
   const all = metrics.once(() => registry.list());
   const expected = metrics.once(() => all().filter(isExpected));
   const shown = metrics.once(() => selectReportedNodes(expected()));
-  metrics.gauges('galaxy_network_nodes', `Nodes by state: ${PEER_STATES.join(', ')}.`, ['state'], () =>
-    countByLabel(PEER_STATES, all(), ({ record }) => record.state),
+  metrics.gauges('galaxy_network_nodes', `Nodes by state: ${MEMBER_STATUSES.join(', ')}.`, ['state'], () =>
+    countByLabel(MEMBER_STATUSES, all(), getShownStatus),
   );
   metrics.gauges(
     'galaxy_network_presence',
@@ -45,7 +53,7 @@ export function declareNetworkNodeMetrics(metrics: Metrics, { registry, director
       countByLabel(
         PRESENCES,
         all().filter(({ record }) => record.state !== 'revoked'),
-        getShownPresence,
+        getPresenceLabel,
       ),
   );
   metrics.gauge('galaxy_network_accounts', 'Accounts in the network.', () =>
@@ -80,8 +88,8 @@ export function declareNetworkNodeMetrics(metrics: Metrics, { registry, director
   );
   perNodeGauge(
     'galaxy_network_node_stopped_timestamp_seconds',
-    'When a node reported an orderly stop. Absent after a crash, and once the node is back.',
-    ({ record }) => msToSeconds(record.stop?.at),
+    'When an orderly stop of the node was reported. Absent after a crash, and once the node is back.',
+    ({ record }) => msToSeconds(getStopTime(record)),
   );
   perNodeGauge('galaxy_network_node_accounts', 'Accounts whose home is the node.', ({ record }) =>
     directory.homes(record.peerId),

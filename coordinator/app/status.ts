@@ -80,7 +80,7 @@ export function getCoordinatorStatus(
     networkUrl: adapters.networkUrl(),
     now: clock.now(),
     nodes: rows.filter((row) => row.state !== 'revoked' && row.presence !== 'left').length,
-    serving: rows.filter((row) => row.state === 'serving' && row.presence === 'alive').length,
+    serving: rows.filter((row) => row.status === 'serving').length,
     repository: repository.usage(),
     rebuild: rebuild.status(),
     scrub: scrub.status(),

@@ -57,7 +57,8 @@ type NodeCondition = Omit<NetworkCondition, 'node'>;
 
 export function listNodeConditions(facts: NodeConditionFacts): NetworkCondition[] {
   const { peerId, name, nodeNumber, state, presence } = facts.row;
-  if (state === 'revoked' || presence === 'left') return [];
+  const isResuming = facts.row.status === 'joining' && presence !== 'alive';
+  if (state === 'revoked' || presence === 'left' || isResuming) return [];
   const found =
     presence === 'alive' ? listRunningConditions(facts) : [describeAbsence(facts), ...listStrandedData(facts.row)];
   if (facts.failure !== undefined) {
@@ -106,7 +107,7 @@ function listRunningConditions({ row, fullSince, withheldSince, urlFailure }: No
 }
 
 function describeAbsence({ row, joinedAt, refusal }: NodeConditionFacts): NodeCondition {
-  const { name, state, presence, stop, awayUntilMs, lastHeardMs, reason } = row;
+  const { name, state, status, stop, awayUntilMs, lastHeardMs, reason } = row;
   if (refusal !== undefined) {
     return {
       code: 'node-refused',
@@ -136,12 +137,12 @@ function describeAbsence({ row, joinedAt, refusal }: NodeConditionFacts): NodeCo
       remedy: 'Wait for its return.',
     };
   }
-  if (stop !== undefined) {
+  if (status === 'stopped') {
     return {
       code: 'node-stopped',
       severity: 'warning',
-      cause: stopped,
-      sinceMs: stop.atMs,
+      cause: stopped || `${name} was stopped while it had no connection to the coordinator.`,
+      sinceMs: stop?.atMs ?? lastHeardMs,
       remedy: 'Ask its administrator to start it, and to drain it if it is to leave.',
     };
   }
@@ -153,7 +154,7 @@ function describeAbsence({ row, joinedAt, refusal }: NodeConditionFacts): NodeCo
     cause: `${name} cannot be reached: ${reason.replace(/has been silent for \d+ ms/, 'has fallen silent')}.${data}`,
     sinceMs: lastHeardMs,
     remedy:
-      presence === 'away'
+      status === 'unknown'
         ? 'Wait a moment, because the coordinator has just started.'
         : 'Ask its administrator to run `galaxy-node doctor`. Revoke it only if it will never return.',
   };

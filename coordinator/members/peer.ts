@@ -12,11 +12,13 @@
 import { z } from 'zod';
 import { announcedSignUpRulesSchema } from '../../protocol/calls/register.js';
 import { describeUnreplicatedWork, type StopReport, stopReportSchema } from '../../protocol/calls/stop-report.js';
+import type { MemberStatus } from '../../protocol/membership/member-status.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { compareVersions } from '../../protocol/wire/versions.js';
 import { type LastNodeReport, lastNodeReportSchema } from './last-report.js';
 import type { LatLon } from './location.js';
 import type { PeerPresence } from './presence.js';
+import { getShownReason, getShownStatus } from './shown-status.js';
 
 export const PEER_STATES = ['joined', 'joining', 'serving', 'draining', 'drained', 'revoked'] as const;
 export type PeerState = (typeof PEER_STATES)[number];
@@ -101,6 +103,8 @@ export const peerRecordSchema = z.object({
   awayUntil: z.number().optional(),
   /** When the node reported an orderly stop, and what only it had then. Cleared when the node restarts. */
   stop: z.object({ at: z.number(), waiting: stopReportSchema }).optional(),
+  /** How other members saw the node's latest process end, and when they reported that. Cleared when it is heard. */
+  end: z.object({ boot: z.number(), isOrderly: z.boolean(), at: z.number() }).optional(),
   report: lastNodeReportSchema.optional(),
 });
 export type PeerRecord = z.output<typeof peerRecordSchema>;
@@ -130,6 +134,8 @@ export interface CoordinatorPeerView {
   readonly load: PeerLoad | undefined;
   /** Whether the node has had time to register since the coordinator started, and has not. */
   readonly isOverdue?: boolean;
+  /** Whether the node was drained, is known to have started again, and still has time to register. */
+  readonly isResuming?: boolean;
   /** Wall-clock time since which the node has reported a full disk. */
   readonly fullSince?: number | undefined;
   readonly url: PublicUrlCheckResult;
@@ -148,6 +154,8 @@ export interface OperatorNodeListEntry {
   peerId: string;
   name: string;
   nodeNumber: number;
+  /** What the node does at present. Screens show this, and not the two values from which it is derived. */
+  status: MemberStatus;
   state: PeerState;
   presence: PeerPresence;
   reason: string;
@@ -228,6 +236,7 @@ export function applyRegistrationToRecord(
   const keepsState = resumed && before.state !== 'joined';
   return {
     ...(keepsState ? before : { ...withPeerState(before, 'joining'), awayUntil: undefined, stop: undefined }),
+    end: undefined,
     last: { boot, bootNonce, storeId, ...(mark === undefined ? {} : { mark }) },
     version,
     oldest: hello.oldest,
@@ -277,9 +286,10 @@ export function toOperatorNodeListEntry(peer: CoordinatorPeerView): OperatorNode
     peerId: peer.record.peerId,
     name: peer.record.name,
     nodeNumber: peer.record.nodeNumber,
+    status: getShownStatus(peer),
     state: peer.record.state,
     presence: getShownPresence(peer),
-    reason: peer.presenceReason,
+    reason: getShownReason(peer),
     location: peer.location ?? null,
     publicUrl: peer.record.publicUrl,
     urlVerified: peer.url.verified,

@@ -5,6 +5,7 @@
  */
 
 import type { StopReport } from '../../protocol/calls/stop-report.js';
+import type { MemberStatus } from '../../protocol/membership/member-status.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../protocol/runtime/store/store.js';
@@ -48,6 +49,7 @@ import {
 } from './presence.js';
 import { type PeerRecordChange, PeerRecordWriter } from './record-writer.js';
 import { isNodeFull, toUserRoutingCandidateNode, type UserRoutingCandidateNode } from './routing.js';
+import { applyEndToRecord, getShownReason, getShownStatus, type MemberEnd } from './shown-status.js';
 
 interface Entry {
   record: PeerRecord;
@@ -57,6 +59,10 @@ interface Entry {
   heard: PeerContactState;
   presence: PeerPresence;
   presenceReason: string;
+  /** The status as last computed. Undefined until the entry is first reviewed. */
+  status?: MemberStatus;
+  /** When a drained node was found to have started again, until it registers. */
+  resumedAtMs?: number | undefined;
   lostAtMs: number | undefined;
   wellSinceMs: number | undefined;
   awaySinceMs?: number;
@@ -205,6 +211,7 @@ export class MemberNodeRegistry {
     if (record.publicUrl !== before.publicUrl) entry.url = createInitialPublicUrlCheck(record.publicUrl);
     this.setRecord(entry, record);
     entry.heard = { open: true, lastHeardMs: this.deps.clock.monotonic(), lagMs: hello.lagMs };
+    entry.resumedAtMs = undefined;
     if (!resumed) {
       entry.load = undefined;
       entry.drainAnnounced = false;
@@ -244,6 +251,10 @@ export class MemberNodeRegistry {
     if (Math.abs(now - (entry.record.report?.at ?? 0)) >= LAST_REPORT_SAVE_INTERVAL_MS) this.saveReport(entry);
     if (entry.location === undefined) entry.estimatedLocation = this.deps.locate?.(entry.record);
     entry.logPartners = more.logPartners;
+    if (entry.record.end !== undefined) {
+      entry.record = { ...entry.record, end: undefined };
+      this.writer.persist(entry.record, this.deps.uncounted);
+    }
     if (more.publicUrl !== entry.record.publicUrl) {
       entry.record = { ...entry.record, publicUrl: more.publicUrl };
       entry.url = createInitialPublicUrlCheck(more.publicUrl);
@@ -336,6 +347,19 @@ export class MemberNodeRegistry {
     entry.record = { ...entry.record, stop: { at: this.deps.clock.now(), waiting } };
     await this.deps.store.commit([this.writer.op(entry.record)]);
     this.deps.log.info({ peer: peerId, name: entry.record.name, waiting }, 'peer reported that it is stopping');
+    this.updatePresence(entry);
+    this.emit(entry);
+  }
+
+  /** Records how other members saw a peer's process end, unless the coordinator still hears the peer. */
+  ended(peerId: string, end: MemberEnd): void {
+    const entry = this.peers.get(peerId);
+    if (entry === undefined || entry.presence === 'alive') return;
+    const record = applyEndToRecord(entry.record, end, this.deps.clock.now());
+    if (record === entry.record) return;
+    entry.record = record;
+    this.writer.persist(record, this.deps.uncounted);
+    this.updatePresence(entry);
     this.emit(entry);
   }
 
@@ -430,10 +454,11 @@ export class MemberNodeRegistry {
     // A change of presence is announced only once, so one listener's error must not keep it from the others.
     const errors: unknown[] = [];
     for (const entry of this.peers.values()) {
-      const before = entry.presence;
+      const { presence, status } = entry;
       this.updatePresence(entry);
       entry.expected.forgetOld();
-      if (entry.presence !== before) this.listeners.tell(this.view(entry), (error) => errors.push(error));
+      if (entry.presence !== presence || entry.status !== status)
+        this.listeners.tell(this.view(entry), (error) => errors.push(error));
     }
     if (errors.length > 0) throw errors[0];
   }
@@ -452,18 +477,24 @@ export class MemberNodeRegistry {
       // A later lag of the coordinator, perhaps from the failover itself, must not revive a lost node.
       lagMs: entry.presence === 'alive' ? getLagMs(this.deps.clock) : 0,
     });
-    if (result.presence !== entry.presence) {
-      const { peerId, name } = entry.record;
-      this.deps.log.info(
-        { peer: peerId, name, presence: result.presence, reason: result.reason },
-        'peer presence changed',
-      );
-    }
     entry.presence = result.presence;
     entry.presenceReason = result.reason;
     entry.lostAtMs = result.lostAtMs;
     const isHealthy = result.presence === 'alive' && state === 'serving' && awayUntil === undefined;
     entry.wellSinceMs = isHealthy ? (entry.wellSinceMs ?? this.deps.clock.monotonic()) : undefined;
+    this.updateStatus(entry);
+  }
+
+  private updateStatus(entry: Entry): void {
+    const peer = this.view(entry);
+    const { status: from } = entry;
+    const status = getShownStatus(peer);
+    entry.status = status;
+    // A change between two states has its own line in the log.
+    if (from === undefined || from === status || (from in PEER_STATE_TRANSITIONS && status === peer.record.state))
+      return;
+    const { peerId, name } = peer.record;
+    this.deps.log.info({ peer: peerId, name, status, reason: getShownReason(peer) }, 'peer status changed');
   }
 
   private awayUntil({ record: { awayUntil } }: Entry): number | undefined {
@@ -495,6 +526,7 @@ export class MemberNodeRegistry {
     const record = reconcileDrainedRecord(entry.record, departure);
     if (record === entry.record) return;
     if (record.state !== 'drained') entry.drainAnnounced = false;
+    if (record.state === 'joining' && !entry.heard.open) entry.resumedAtMs = this.deps.clock.monotonic();
     this.setRecord(entry, record);
     this.writer.persist(record);
   }
@@ -554,6 +586,7 @@ export class MemberNodeRegistry {
       lastHeardAt: lastHeardMs === undefined ? undefined : Math.round(clock.now() - (clock.monotonic() - lastHeardMs)),
       load,
       isOverdue: isAwaited && record.state !== 'revoked' && clock.monotonic() - this.startedAtMs >= REGISTRATION_DUE_MS,
+      isResuming: entry.resumedAtMs !== undefined && clock.monotonic() - entry.resumedAtMs < REGISTRATION_DUE_MS,
       fullSince: entry.fullSince,
       url,
       awayUntil,

@@ -35,6 +35,7 @@ import { type CoordinatorAccountDirectory, getFailbackTarget } from '../director
 import type { CoordinatorRestoreDetector } from '../directory/terms.js';
 import { decideNodeRegistration, type NodeRegistrationDecision } from '../members/admission.js';
 import type { DepartureTracker } from '../members/departures.js';
+import { hearEndedMembers } from '../members/ended-members.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { getOtherNodeVersions } from '../members/versions.js';
 import type { CoordinatorAccountErasureService } from '../repository/erasures.js';
@@ -417,6 +418,7 @@ export class NodeRegistrationServer {
         this.deps.registry.heard(session.peer, message, message);
         this.deps.heads.observe(session.peer, message.heads);
         this.hearResumptions(session, message.resumptions ?? []);
+        hearEndedMembers(this.deps, session.peer, message.ended ?? []);
         this.deps.reports.observe(session.peer, message.written, message.delivery);
         session.failingTasks = message.failingTasks;
         const hasProblem = this.problemOf(session.peer, 'operator') !== null;

@@ -7,6 +7,7 @@ import type { PeerStatus } from '../../protocol/calls/register.js';
 import { isSignificantFreeSpaceChange } from '../../protocol/membership/announcement.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { CoordinatorPeerView } from '../members/peer.js';
+import { getStopTime } from '../members/shown-status.js';
 import { FIELDS_FOR_PREVIOUS_RELEASE } from './previous-release.js';
 
 /**
@@ -76,6 +77,7 @@ export function toPeerStatus(peer: CoordinatorPeerView): PeerStatus {
     ...(record.last ? { boot: record.last.boot, storeId: record.last.storeId } : {}),
     routable: peer.routable,
     ...(peer.awayUntil === undefined ? {} : { awayUntil: Math.round(peer.awayUntil) }),
+    ...(getStopTime(record) !== undefined && { isStopped: true }),
     addresses: record.addresses.slice(0, 32),
     publicUrl: peer.url.verified ? record.publicUrl : null,
     ...(record.signInUrl ? { signInUrl: record.signInUrl } : {}),

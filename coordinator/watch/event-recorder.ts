@@ -10,6 +10,7 @@ import type { CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { NodeInvitationService } from '../directory/invitations.js';
 import type { CoordinatorPeerView } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
+import { getShownReason, getShownStatus, getStopTime } from '../members/shown-status.js';
 import type { NetworkEventLog, NewNetworkEvent } from './event-log.js';
 
 /** Account moves between the same two nodes within this time are reported as one event. */
@@ -49,8 +50,10 @@ export function describePeerChanges(
   if (after.awayUntil !== undefined && before.awayUntil === undefined) {
     add('warn', 'is going away temporarily', `it expects to be back by ${formatUtcDateTime(after.awayUntil)}`);
   }
-  if (stop !== undefined && state !== 'drained') {
-    if (was.stop === undefined) {
+  const reason = humaniseDurationInText(getShownReason(after));
+  if (getStopTime(after.record) !== undefined && state !== 'drained') {
+    if (stop === undefined && getStopTime(was) === undefined) add('warn', 'was stopped', reason);
+    if (stop !== undefined && was.stop === undefined) {
       const left = describeUnreplicatedWork(stop.waiting);
       if (left === '') add('plain', 'was stopped', 'all its data has a copy elsewhere');
       else add('warn', 'was stopped', `only this node has ${left}`);
@@ -60,14 +63,14 @@ export function describePeerChanges(
     // A stopped node is not expected to respond.
     return described;
   }
-  if (after.presence !== before.presence) {
-    const reason = humaniseDurationInText(after.presenceReason);
-    // Skip the first registration after a coordinator start, which would add one useless event per node.
-    if (after.presence === 'alive' && before.presence !== 'away' && !isNewStart) add('good', 'is responding again');
-    if (after.presence === 'unroutable') add('warn', 'is not responding and receives no new users', reason);
-    if (after.presence === 'dead') add('bad', 'is considered dead', reason);
-    if (after.presence === 'left') add('plain', 'has left', reason);
+  const [from, to] = [getShownStatus(before), getShownStatus(after)];
+  if (to !== from) {
+    const wasLost = from === 'silent' || from === 'dead';
+    if (wasLost && after.presence === 'alive' && !isNewStart) add('good', 'is responding again');
+    if (to === 'silent') add('warn', 'is not responding and receives no new users', reason);
+    if (to === 'dead') add('bad', 'is considered dead', reason);
   }
+  if (after.presence === 'left' && before.presence !== 'left') add('plain', 'has left', reason);
   if (before.fullSince === undefined && after.fullSince !== undefined)
     add('bad', 'has a full disk', 'its users cannot upload, and it gets no new ones');
   if (before.fullSince !== undefined && after.fullSince === undefined) add('good', 'has free space again');
@@ -154,7 +157,7 @@ function whyMoved(home: CoordinatorPeerView | undefined): string {
   if (home === undefined) return 'the previous home node is no longer a member';
   if (home.record.state !== 'serving') return `the previous home node is ${home.record.state}`;
   if (home.awayUntil !== undefined) return 'the previous home node is temporarily away';
-  if (home.record.stop !== undefined) return 'the previous home node was stopped';
+  if (getStopTime(home.record) !== undefined) return 'the previous home node was stopped';
   return home.routable
     ? 'the user or an operator prefers the new home node'
     : 'the previous home node is not responding';

@@ -1,7 +1,8 @@
 /**
  * Types of the data that the coordinator sends to the dashboard. The browser app compiles against this file, so it
- * imports nothing.
+ * imports only files that import nothing.
  */
+import type { MemberStatus } from '../../protocol/membership/member-status.js';
 
 export interface MapCoordinates {
   lat: number;
@@ -21,6 +22,7 @@ export interface DashboardNodeRow {
   peerId: string;
   name: string;
   nodeNumber: number;
+  status: MemberStatus;
   state: 'joined' | 'joining' | 'serving' | 'draining' | 'drained' | 'revoked';
   presence: 'away' | 'alive' | 'unroutable' | 'dead' | 'left';
   reason: string;

@@ -425,7 +425,10 @@ groups:
 
       - alert: GalaxyManyNodesDown
         expr: |
-          count by (job, instance) (galaxy_network_node_up == 0 unless galaxy_network_node_away_until_timestamp_seconds)
+          count by (job, instance) (
+            galaxy_network_node_up == 0
+            unless (galaxy_network_node_away_until_timestamp_seconds or galaxy_network_node_stopped_timestamp_seconds)
+          )
           > clamp_min(0.3 * count by (job, instance) (galaxy_network_node_up), 1)
         for: 2m
         labels:
@@ -433,8 +436,8 @@ groups:
         annotations:
           summary: "{{ $value }} nodes are down at once"
           description: >-
-            More than 30 % of the nodes, and at least two, are unreachable. The likely cause is the coordinator's own
-            connection.
+            More than 30 % of the nodes, and at least two, are unreachable and reported no stop. The likely cause is the
+            coordinator's own connection.
           action: >-
             Check the coordinator's network and firewall first.
 

@@ -293,7 +293,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
   /** Returns a snapshot of the libp2p adapter's state, for the node's status page. */
   facts(): PeerNetworkStatusSnapshot {
     const { network } = this;
-    const { refusal } = network.registration;
+    const { refusal, exclusion } = network.registration;
     const { separate } = this.services.placement;
     const nameOf = (peer: string) => network.peers.nameOf(peer);
     const describe = (name: string) => describeOtherNode(name, network.peers.domain);
@@ -305,7 +305,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
       problem: refusal && describeError(refusal),
       coordinatorVersion: network.registration.coordinatorVersion,
       coordinatorSites: network.coordinators.roster?.seats.flatMap(({ institution }) => institution ?? []),
-      reachable: network.registration.exclusion ? undefined : network.reachable,
+      reachable: exclusion ? undefined : network.reachable,
       diagnosis: {
         ...network.registration.diagnosis,
         credential: network.members.get(this.deps.core.key.peerId)?.credential ?? null,
@@ -323,6 +323,8 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
       routeTo: (peer) => network.peers.routeTo(peer),
       relay: this.deps.core.options['network.relay'] ? network.host.figures?.()?.relay : undefined,
       livenessOf: (peer) => network.peers.liveness(peer),
+      // No member talks to an excluded node, which would take them all for dead.
+      memberStatusOf: (peer) => (exclusion ? 'unknown' : network.peers.getMemberStatus(peer)),
       heartbeatOf: (peer) => network.detection.getHeartbeat(peer),
       unfetched: separate.listUnfetched().map(({ peer, ...rest }) => ({ ...rest, name: nameOf(peer) })),
       waitingFor: (account) => [

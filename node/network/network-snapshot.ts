@@ -2,6 +2,7 @@
 import type { PeerStatus } from '../../protocol/calls/register.js';
 import type { MemberHeartbeat } from '../../protocol/membership/heartbeats.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
+import type { MemberStatus } from '../../protocol/membership/member-status.js';
 import type { CircuitRelayCounters, FastChannelCounters } from '../../protocol/runtime/p2p/host.js';
 import type { PeerRouteKind } from '../../protocol/runtime/p2p/routes.js';
 import type { BlobRepairBacklogTotals } from './replication/blob-replicator.js';
@@ -34,6 +35,7 @@ export interface PeerNetworkStatusSnapshot {
   repair?: ReplicaRepairStatus;
   /** Returns a peer's liveness, as reported by the coordinator or, while that is down, by the members. */
   livenessOf?: (peer: string) => Liveness | undefined;
+  memberStatusOf: (peer: string) => MemberStatus;
   heartbeatOf: (peer: string) => MemberHeartbeat | undefined;
   routeTo?: (peer: string) => PeerRouteKind | undefined;
   /** What this node relays for other members. Absent unless it has agreed to. */

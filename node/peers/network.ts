@@ -50,6 +50,7 @@ import { rankLikelyHolders } from '../network/replication/placement.js';
 import { CoordinatorListTracker } from './coordinators.js';
 import { FailureDetectionService } from './detection.js';
 import { dialOnDemand } from './dial-on-demand.js';
+import { EndedPeerReporter } from './ended-peers.js';
 import { GameDayFaultInjector } from './faults.js';
 import { checkOwnRevocation } from './join.js';
 import { EpochZeroLogWriterValidator } from './origin-check.js';
@@ -159,6 +160,7 @@ export class NodePeerNetwork implements LifecycleService {
   readonly fastLane: FastTransferChannel;
   private readonly origins: EpochZeroLogWriterValidator;
   private readonly resumptions: ResumptionStore;
+  private readonly endedPeers: EndedPeerReporter;
   private readonly startGate: NodeStartGate;
   private readonly lifecycle: ServiceLifecycleManager;
   private readonly heads: UnreportedAccountLogHeads;
@@ -280,6 +282,7 @@ export class NodePeerNetwork implements LifecycleService {
       { network: record.network },
     );
     this.resumptions = new ResumptionStore({ store: deps.store, members, detection: this.detection, clock, log });
+    this.endedPeers = new EndedPeerReporter({ detection: this.detection, peers: this.peers });
     this.fastLane = new FastTransferChannel({ host, clock, random, log });
     this.lanes = new ReplicationTransport({
       host,
@@ -357,6 +360,7 @@ export class NodePeerNetwork implements LifecycleService {
             .filter(({ account }) => !deps.placement().policy.isLocalOnly(account)),
           mark: lineage.now.mark,
           resumptions: this.resumptions.listUnreported(),
+          ended: this.endedPeers.takeReports(),
         }),
         onWelcome: (welcome) => this.onWelcome(welcome),
         onAway: () => {
@@ -551,6 +555,7 @@ export class NodePeerNetwork implements LifecycleService {
 
   private async onWelcome(welcome: RegistrationWelcome): Promise<void> {
     this.startGate.admit();
+    this.endedPeers.reportAgain();
     const seat = welcome.roster === undefined ? undefined : getActiveCoordinatorEntry(this.coordinators.roster);
     const next: JoinedNetworkRecord = {
       ...this.record,

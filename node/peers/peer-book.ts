@@ -8,6 +8,7 @@ import { basename, dirname } from 'node:path';
 import { listPeerSocketAddresses } from '../../protocol/calls/peer-sockets.js';
 import type { PeerStatus } from '../../protocol/calls/register.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
+import type { MemberStatus } from '../../protocol/membership/member-status.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { writeDurably } from '../../protocol/runtime/data-folder.js';
 import { describeError } from '../../protocol/runtime/errors.js';
@@ -25,9 +26,19 @@ import type { ReplicaHolder, ReplicaHolderList } from '../network/replication/ho
 import { PeerConnectionManager } from './contacts.js';
 import type { FailureDetectionService } from './detection.js';
 import { NodeListScanThrottle } from './paced.js';
+import { getPeerStatus } from './peer-status.js';
 
 /** The fields of a status whose change is worth saving. */
-const STABLE_FIELDS = ['peerId', 'state', 'addresses', 'publicUrl', 'signInUrl', 'capacityBytes', 'version'] as const;
+const STABLE_FIELDS = [
+  'peerId',
+  'state',
+  'addresses',
+  'publicUrl',
+  'signInUrl',
+  'capacityBytes',
+  'version',
+  'isStopped',
+] as const;
 
 /** The members' own failure detection results, which apply only while the coordinator is unreachable (`counts`). */
 export interface GossipLivenessView {
@@ -168,6 +179,26 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
     const { boot, addresses, capacityBytes, freeBytes, spareCores } = announcement;
     const base = known ?? { peerId: peer, publicUrl: null, slots: 0, queued: 0, running: 0 };
     return { ...base, state, routable, boot, addresses, capacityBytes, freeBytes, spareCores };
+  }
+
+  /** Returns the status as the coordinator last reported it. */
+  getReportedStatus(peer: string): PeerStatus | undefined {
+    return this.known.get(peer);
+  }
+
+  /** Returns what pages, commands and metrics say about a peer. */
+  getMemberStatus(peer: string): MemberStatus {
+    const { host, clock } = this.deps;
+    const gossip = this.deps.word?.();
+    const detected = gossip?.get(peer);
+    return getPeerStatus({
+      reported: this.known.get(peer),
+      detected,
+      state: this.status(peer)?.state,
+      liveness: this.liveness(peer),
+      isConfirmed: !gossip?.counts() || host.isConnected(peer) || (detected !== undefined && this.isInformed),
+      now: clock.now(),
+    });
   }
 
   /** Returns a member that is still part of the network, and is known to run an older version. */

@@ -156,7 +156,10 @@ export function findNodeHealthIssues(
       const { reason } = network.reachable;
       note('notice', `The public URL failed its check: ${reason}.`, getRejectedPublicUrlHint(reason));
     }
-    const gone = peers.filter(({ liveness, awayUntil }) => liveness === 'dead' && awayUntil === undefined);
+    // A peer that is only suspected may be reconnecting, as all do after the coordinator's restart.
+    const gone = peers.filter(
+      ({ status, liveness }) => status === 'dead' || (status === 'silent' && liveness === 'dead'),
+    );
     if (gone.length > 0) {
       const subject =
         gone.length === 1

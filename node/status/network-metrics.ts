@@ -2,6 +2,8 @@
  * Metrics of a node's coordinator connection, peers and replication. A standalone node reports `galaxy_member` as 0 and
  * omits the other series, because its operator has chosen not to replicate.
  */
+
+import type { MemberStatus } from '../../protocol/membership/member-status.js';
 import { registerP2pMetrics } from '../../protocol/ops/monitor/host-metrics.js';
 import type { Metrics } from '../../protocol/ops/monitor/metrics.js';
 import { booleanToGauge, countByLabel, msToSeconds, toMetricSamples } from '../../protocol/ops/monitor/samples.js';
@@ -14,7 +16,20 @@ export interface NetworkMetricSources {
   replication: Pick<ReplicationDurabilityTracker, 'recentStatus' | 'lagMs'>;
 }
 
-const MEMBER_STATES = ['alive', 'suspect', 'dead', 'away', 'left', 'unknown'];
+const MEMBER_STATES = ['alive', 'suspect', 'dead', 'away', 'left', 'unknown'] as const;
+const MEMBER_STATE_LABELS: Record<MemberStatus, (typeof MEMBER_STATES)[number]> = {
+  joined: 'unknown',
+  joining: 'alive',
+  serving: 'alive',
+  draining: 'alive',
+  drained: 'left',
+  revoked: 'left',
+  away: 'away',
+  stopped: 'left',
+  silent: 'suspect',
+  dead: 'dead',
+  unknown: 'unknown',
+};
 /** Maximum age of the replication status that a scrape reuses. Each heartbeat computes that status anyway. */
 const STATUS_AGE_MS = 5000;
 
@@ -111,9 +126,6 @@ export function registerNetworkMetrics(metrics: Metrics, { neighbours, replicati
 
 function membersByState(info: PeerNetworkStatusSnapshot | undefined) {
   if (info === undefined) return [];
-  const away = new Set(info.statuses.filter(({ awayUntil }) => awayUntil !== undefined).map(({ peerId }) => peerId));
   const nodes = info.holders.filter(({ kind }) => kind === 'node');
-  return countByLabel(MEMBER_STATES, nodes, ({ peer }) =>
-    away.has(peer) ? 'away' : (info.livenessOf?.(peer) ?? 'unknown'),
-  );
+  return countByLabel(MEMBER_STATES, nodes, ({ peer }) => MEMBER_STATE_LABELS[info.memberStatusOf(peer)]);
 }

@@ -17,6 +17,7 @@ import type { BlobGarbageCollectionStatus } from '../../protocol/deletion/deleti
 import type { AccountRebuildStatus } from '../../protocol/log/rebuild-monitor.js';
 import type { MemberHeartbeat } from '../../protocol/membership/heartbeats.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
+import type { MemberStatus } from '../../protocol/membership/member-status.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { FailingTask, TaskMonitor } from '../../protocol/runtime/logging/task-monitor.js';
 import type { CircuitRelayCounters } from '../../protocol/runtime/p2p/host.js';
@@ -76,6 +77,9 @@ export interface NodeStatusReporterDeps {
 export interface NodeStatusPeerEntry {
   name: string;
   kind: 'node' | 'repository';
+  /** What the peer does at present. */
+  status: MemberStatus;
+  /** The state that the peer last announced, which it keeps while it is down. */
   state: PeerStatus['state'] | 'unknown';
   connected: boolean;
   /** How the peer is connected, unless by plain TCP. */
@@ -336,9 +340,13 @@ export function buildNodeStatusPeerEntries(
     holders,
     statuses,
     livenessOf,
+    memberStatusOf,
     heartbeatOf,
     routeTo,
-  }: Pick<PeerNetworkStatusSnapshot, 'holders' | 'statuses' | 'livenessOf' | 'heartbeatOf' | 'routeTo'>,
+  }: Pick<
+    PeerNetworkStatusSnapshot,
+    'holders' | 'statuses' | 'livenessOf' | 'memberStatusOf' | 'heartbeatOf' | 'routeTo'
+  >,
   admin: boolean,
 ): NodeStatusPeerEntry[] {
   const byId = new Map(statuses.map((status) => [status.peerId, status]));
@@ -347,6 +355,8 @@ export function buildNodeStatusPeerEntries(
     .slice(0, PEERS_MAX)
     .map(({ peer, domain, kind, connected, reachable, capacityBytes, freeBytes }) => {
       const status = byId.get(peer);
+      const repositoryStatus = connected ? 'serving' : 'silent';
+      const shown = kind === 'repository' ? repositoryStatus : memberStatusOf(peer);
       const route = routeTo?.(peer) ?? 'tcp';
       const details = {
         peerId: peer,
@@ -360,15 +370,21 @@ export function buildNodeStatusPeerEntries(
       return {
         name: domain,
         kind,
+        status: shown,
         state: kind === 'repository' ? ('serving' as const) : (status?.state ?? ('unknown' as const)),
         connected,
         ...(route !== 'tcp' && { route }),
-        liveness: kind === 'repository' ? (connected ? 'alive' : null) : (livenessOf?.(peer) ?? null),
+        liveness: kind === 'repository' ? (connected ? 'alive' : null) : toShownLiveness(livenessOf?.(peer), shown),
         onDemand: !connected && reachable === true,
-        ...(status?.awayUntil === undefined ? {} : { awayUntil: status.awayUntil }),
+        ...(shown === 'away' && status?.awayUntil !== undefined && { awayUntil: status.awayUntil }),
         ...(admin && kind === 'node' ? { heartbeat: heartbeatOf(peer) ?? null, details } : {}),
       };
     });
+}
+
+/** A node that has missed a peer's shutdown acts as if the peer had failed, but the coordinator knows better. */
+function toShownLiveness(liveness: Liveness | undefined, status: MemberStatus): Liveness | null {
+  return liveness === 'dead' && (status === 'stopped' || status === 'away') ? 'left' : (liveness ?? null);
 }
 
 /**

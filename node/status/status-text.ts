@@ -48,13 +48,10 @@ export function formatNodeStatus(
     lines.push(
       `Network "${network.name}" (${network.url}): ${registration}; ${connected} of ${pluralise(peers.length, 'peer')} connected`,
     );
-    const gone = peers
-      .filter((peer) => peer.liveness === 'dead' && peer.awayUntil === undefined)
-      .map(({ name }) => describeOtherNode(name, node.name));
-    if (gone.length > 0) {
-      const by = network.registered ? 'the coordinator' : 'the members';
-      lines.push(`Down, according to ${by}: ${formatNames(gone)}`);
-    }
+    const by = network.registered ? 'the coordinator' : 'the members';
+    const labels = { dead: `Down, according to ${by}`, silent: 'Not responding', stopped: 'Stopped' };
+    for (const [wanted, label] of Object.entries(labels))
+      lines.push(...listPeers(report, label, ({ kind, status }) => kind === 'node' && status === wanted));
     lines.push(...connectionText(report));
     for (const { name, awayUntil } of peers) {
       if (awayUntil !== undefined)
@@ -115,11 +112,17 @@ export function formatNodeStatus(
   return lines;
 }
 
-function connectionText({ node, network, peers, copies }: NodeStatusReport): string[] {
-  const line = (label: string, matches: (peer: NodeStatusReport['peers'][number]) => boolean) => {
-    const names = peers.filter(matches).map(({ name }) => describeOtherNode(name, node.name));
-    return names.length === 0 ? [] : [`${label}: ${formatNames(names)}`];
-  };
+type PeerFilter = (peer: NodeStatusReport['peers'][number]) => boolean;
+
+/** Returns one line that names the matching peers, or none. */
+function listPeers({ node, peers }: NodeStatusReport, label: string, matches: PeerFilter): string[] {
+  const names = peers.filter(matches).map(({ name }) => describeOtherNode(name, node.name));
+  return names.length === 0 ? [] : [`${label}: ${formatNames(names)}`];
+}
+
+function connectionText(report: NodeStatusReport): string[] {
+  const { network, copies } = report;
+  const line = (label: string, matches: PeerFilter) => listPeers(report, label, matches);
   const isWaiting = copies.atRisk.objects > 0 || copies.logEntriesAtRisk > 0;
   const { circuits = 0, bytes = 0 } = network?.relay ?? {};
   return [
@@ -127,7 +130,8 @@ function connectionText({ node, network, peers, copies }: NodeStatusReport): str
     ...line('Connected through a relay', ({ route }) => route === 'relay'),
     ...line(
       `${isWaiting ? 'Copies may be waiting for nodes that are up' : 'Up'}, but reachable neither directly nor through a relay`,
-      ({ liveness, connected, onDemand }) => liveness === 'alive' && !connected && !onDemand,
+      ({ status, liveness, connected, onDemand }) =>
+        status !== 'unknown' && liveness === 'alive' && !connected && !onDemand,
     ),
     ...(network?.relay ? [`Relaying ${pluralise(circuits, 'connection')}; ${formatBytes(bytes)} since the start`] : []),
   ];

@@ -139,6 +139,7 @@ export type AccountLogHead = z.output<typeof accountLogHeadSchema>;
 
 export const HEARTBEAT_FAILING_TASKS_MAX = 5;
 export const HEARTBEAT_RESUMPTIONS_MAX = 4;
+export const HEARTBEAT_ENDED_MEMBERS_MAX = 4;
 
 /** What a node has yet to send to the repository's store `storeId`. */
 const deliveryReportSchema = z.object({
@@ -189,6 +190,8 @@ export const nodeToCoordinatorHeartbeatSchema = peerLoadSchema.extend({
   failingTasks: z.array(shortTextSchema).max(HEARTBEAT_FAILING_TASKS_MAX).optional(),
   /** Announcements of nodes that have started since the departure in their credentials. */
   resumptions: z.array(signedTokenSchema).max(HEARTBEAT_RESUMPTIONS_MAX).optional(),
+  /** The last announcements of members that have shut down or failed, and that the coordinator does not hear. */
+  ended: z.array(signedTokenSchema).max(HEARTBEAT_ENDED_MEMBERS_MAX).optional(),
 });
 
 /** Reports that a command has finished. `code` is the error code if it failed. */
@@ -260,6 +263,8 @@ export const peerStatusSchema = z.object({
   routable: z.boolean(),
   /** Announced end of the peer's temporary absence. */
   awayUntil: unixMillisSchema.optional(),
+  /** Set once the peer has shut down in order, until it registers again. */
+  isStopped: z.boolean().optional(),
   addresses: multiaddrs,
   publicUrl: z.string().max(512).nullable(),
   /** Where the peer signs its institution's users in, if it does. It is not verified, and may be on a private network. */

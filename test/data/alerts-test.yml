@@ -41,11 +41,14 @@ tests:
     input_series:
       - { series: 'galaxy_network_node_up{instance="c",node="Stopped"}', values: 0x10 }
       - { series: 'galaxy_network_node_stopped_timestamp_seconds{instance="c",node="Stopped"}', values: 1x10 }
+      - { series: 'galaxy_network_node_up{instance="c",node="Stopped too"}', values: 0x10 }
+      - { series: 'galaxy_network_node_stopped_timestamp_seconds{instance="c",node="Stopped too"}', values: 1x10 }
     promql_expr_test:
       - expr: *firing
         eval_time: 9m
         exp_samples:
           - { labels: '{alertname="GalaxyNodeStopped",instance="c",node="Stopped"}', value: 1 }
+          - { labels: '{alertname="GalaxyNodeStopped",instance="c",node="Stopped too"}', value: 1 }
 
   - name: what is critical fires within minutes, and a drain, a restart or a new network does not
     interval: 1m

@@ -48,8 +48,8 @@ it("`galaxy-node peers` shows a peer's new load, and no heartbeat for the member
     ],
   });
   const text = await network.text('uppsala', 'peers');
-  expect(text).toMatch(/Freiburg +\w+ +\d+ s ago +serving +0 +0 +5 of 5 /);
-  expect(text).toMatch(/Melbourne +\w+ +none +serving /);
+  expect(text).toMatch(/Freiburg +serving +\d+ s ago +0 +0 +5 of 5 /);
+  expect(text).toMatch(/Melbourne +serving +none /);
 });
 
 itWithPrograms('chromium')("the node's page shows the heartbeats to an administrator", async () => {

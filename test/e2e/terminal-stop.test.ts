@@ -90,7 +90,7 @@ it('`stop` exits with 0, and names what remains to its caller and at the coordin
   expect(stdout).toMatch(
     /^Stored only on this node .* 1 file, 70.0 kB.*\nReplication is paused.*\nThe node is stopping.$/,
   );
-  expect(await listPeers()).toMatch(/Leaver +serving +stopped .*Only Leaver has .*1 file, 70.0 kB/s);
+  expect(await listPeers()).toMatch(/Leaver +stopped .*Only Leaver has .*1 file, 70.0 kB/s);
 });
 
 it('SIGINT without a terminal moves no user', async () => {
@@ -133,6 +133,6 @@ itWithPrograms('script')("SIGINT acts as `stop` at a script's node that has inhe
   await uploadAsNewUser(url, 1000);
   process.kill(DataFolder.running(folder)?.pid ?? expect.fail('the node does not run'), 'SIGINT');
   expect(await exited).toBe(0);
-  expect(await listPeers()).toMatch(/Leaver +serving +stopped/);
+  expect(await listPeers()).toMatch(/Leaver +stopped/);
   expect((await network.peers()).find(({ name }) => name === LEAVER.name)).toMatchObject({ awayUntilMs: null });
 });

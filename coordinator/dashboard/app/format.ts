@@ -26,6 +26,14 @@ export const formatCount = (value: number) => NUMBER.format(value);
 export const formatTimeOfDay = (ms: number) => TIME.format(ms);
 export const formatDay = (ms: number) => DAY.format(ms);
 export const formatDateTime = (ms: number) => `${formatDay(ms)}, ${formatTimeOfDay(ms).slice(0, 5)}`;
+/** The coordinator writes the times in its sentences in UTC, which must not appear beside the page's own. */
+export function localiseTimes(text: string): string {
+  return text.replace(/(\d{4}-\d\d-\d\d) (\d\d:\d\d) UTC/g, (written, day: string, time: string) => {
+    const ms = Date.parse(`${day}T${time}Z`);
+    return Number.isNaN(ms) ? written : formatDateTime(ms);
+  });
+}
+
 export const columnTitle = (name: string) => capitalise(name.replaceAll('_', ' '));
 
 export function formatWithUnit(value: number, unit: PlotUnit): string {

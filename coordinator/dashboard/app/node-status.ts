@@ -1,9 +1,8 @@
 /**
- * Combines a node's state and presence into one display status. Each has its own shape, so that nothing depends on
- * colour alone.
+ * How the dashboard displays a node's status. Each has its own shape or label, so that nothing depends on colour alone.
  */
 import type { DashboardNetworkEvent, DashboardNodeRow } from '../../watch/views.js';
-import { formatBytes } from './format.js';
+import { formatBytes, localiseTimes } from './format.js';
 
 export interface StatusBadge {
   label: string;
@@ -34,7 +33,9 @@ export const NODE_STATUS_STYLES = {
   stopped: { label: 'Stopped', tone: 'warn', shape: STATUS_ICON_PATHS.frame },
   draining: { label: 'Draining', tone: 'warn', shape: STATUS_ICON_PATHS.down },
   away: { label: 'Away', tone: 'plain', shape: STATUS_ICON_PATHS.pause },
-  starting: { label: 'Starting', tone: 'plain', shape: STATUS_ICON_PATHS.ring },
+  unknown: { label: 'Not heard yet', tone: 'plain', shape: STATUS_ICON_PATHS.ring },
+  joined: { label: 'Not started', tone: 'plain', shape: STATUS_ICON_PATHS.ring },
+  joining: { label: 'Starting', tone: 'plain', shape: STATUS_ICON_PATHS.ring },
   serving: { label: 'Serving', tone: 'good', shape: STATUS_ICON_PATHS.dot },
   drained: { label: 'Drained', tone: 'plain', shape: STATUS_ICON_PATHS.dash },
   revoked: { label: 'Revoked', tone: 'plain', shape: STATUS_ICON_PATHS.square },
@@ -42,24 +43,20 @@ export const NODE_STATUS_STYLES = {
 export type NodeDisplayStatus = keyof typeof NODE_STATUS_STYLES;
 export const STATUSES_BY_SEVERITY = Object.keys(NODE_STATUS_STYLES) as NodeDisplayStatus[];
 
-export function getNodeStatus(node: DashboardNodeRow): NodeDisplayStatus {
-  const { state, presence, awayUntilMs, stop, problem, conditions = [] } = node;
-  if (state === 'revoked' || state === 'drained') return state;
-  if (awayUntilMs !== null) return 'away';
-  if (stop) return 'stopped';
-  if (state === 'joined') return 'starting';
-  if (presence === 'dead') return 'dead';
-  if (presence !== 'alive') return 'silent';
-  if (problem !== null || conditions.some(({ severity }) => severity !== 'notice')) return 'troubled';
-  return state === 'joining' ? 'starting' : state;
+/** Returns the coordinator's status of a node, unless the node runs and has a problem. */
+export function getNodeStatus({ status, problem, conditions = [] }: DashboardNodeRow): NodeDisplayStatus {
+  const isRunning = status === 'joining' || status === 'serving' || status === 'draining';
+  const hasProblem = problem !== null || conditions.some(({ severity }) => severity !== 'notice');
+  return isRunning && hasProblem ? 'troubled' : status;
 }
 
 /** Returns the reason why the node is not serving normally, or an empty string. */
 export function getStatusReason(node: DashboardNodeRow): string {
   if (node.state === 'revoked') return '';
+  const reason = localiseTimes(node.reason);
   if (node.stop && node.presence !== 'alive')
-    return node.stop.waitingText ? `${node.reason}, and only this node has ${node.stop.waitingText}` : node.reason;
-  if (node.problem !== null || node.presence !== 'alive') return node.problem ?? node.reason;
+    return node.stop.waitingText ? `${reason}, and only this node has ${node.stop.waitingText}` : reason;
+  if (node.problem !== null || node.presence !== 'alive') return node.problem ?? reason;
   const has = (wanted: string) => node.conditions?.some(({ code }) => code === wanted);
   if (has('node-full')) return 'its disk is full';
   if (has('replication-paused')) return 'its replication is paused, with data at risk';

@@ -1,8 +1,7 @@
 // Refreshes the table every second from /api/network/peers.json. Names are untrusted, so they are never inserted as
 // HTML.
 const INTERVAL_MS = 1000;
-const TONE = { serving: 'good', joining: 'wait', draining: 'wait', drained: 'wait', joined: 'wait', revoked: 'bad' };
-const PRESENCE_TONE = { alive: 'good', away: 'wait', unroutable: 'bad', dead: 'bad', left: '' };
+const TONES = { serving: 'good', drained: '', silent: 'bad', dead: 'bad', revoked: 'bad' };
 
 function bytes(count) {
   const units = ['B', 'kB', 'MB', 'GB', 'TB', 'PB'];
@@ -30,10 +29,11 @@ function cell(text, tone, title) {
   return td;
 }
 
-function presenceCell({ presence, awayUntilMs, stop, reason }) {
-  if (awayUntilMs && presence === 'away')
-    return cell(`away, back by ${new Date(awayUntilMs).toLocaleTimeString()}`, 'wait', reason);
-  return stop ? cell('stopped', 'wait', reason) : cell(presence, PRESENCE_TONE[presence], reason);
+function statusCell({ status, awayUntilMs, receipt, problem, presence, reason }) {
+  if (status === 'away') return cell(`away, back by ${new Date(awayUntilMs).toLocaleTimeString()}`, 'wait');
+  const text = (status === 'silent' ? 'not responding' : status) + (receipt ? `, receipt ${receipt}` : '');
+  if (problem) return cell(`${text}; ${problem}`, 'bad', problem);
+  return cell(text, TONES[status] ?? 'wait', presence === 'alive' ? '' : reason);
 }
 
 function atRiskCell({ atRiskBytes, isAtRiskKnown }) {
@@ -46,13 +46,7 @@ function row(peer, now) {
   const tr = document.createElement('tr');
   tr.append(
     cell(peer.name, '', peer.peerId),
-    peer.problem
-      ? cell(`${peer.state}; ${peer.problem}`, 'bad', peer.problem)
-      : cell(
-          peer.receipt ? `${peer.state}, receipt ${peer.receipt}` : peer.state,
-          peer.presence === 'left' ? '' : TONE[peer.state],
-        ),
-    presenceCell(peer),
+    statusCell(peer),
     cell(peer.location ? `${peer.location.lat.toFixed(1)}, ${peer.location.lon.toFixed(1)}` : 'unknown'),
     cell(hasLoad ? `${peer.running} of ${peer.slots} running, ${peer.queued} queued` : '–'),
     cell(String(peer.accounts)),
@@ -91,7 +85,7 @@ async function refresh() {
     if (!response.ok) throw new Error(`status ${response.status}`);
     const { network, peers, repository, rebuild, deletion, copies, now, leftBefore, notice } = await response.json();
     const present = peers.filter((peer) => peer.presence !== 'left').length;
-    const serving = peers.filter((peer) => peer.state === 'serving' && peer.presence === 'alive').length;
+    const serving = peers.filter((peer) => peer.status === 'serving').length;
     document.getElementById('network').textContent = network;
     document.title = `${serving} serving · ${network}`;
     document.getElementById('peers').replaceChildren(...peers.map((peer) => row(peer, now)));

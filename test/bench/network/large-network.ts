@@ -125,8 +125,8 @@ export class LargeNetwork {
     const lines = this.programs.flatMap(({ errors }) => errors);
     const count = (pattern: RegExp) => lines.filter((line) => pattern.test(line)).length;
     return {
-      deaths: count(/"(to|presence)":"dead"/),
-      suspicions: count(/"to":"suspect"|"presence":"unroutable"/),
+      deaths: count(/"(to|status)":"dead"/),
+      suspicions: count(/"to":"suspect"|"status":"silent"/),
     };
   }
 }

@@ -201,7 +201,7 @@ describe('drain verification at the coordinator', () => {
     expect(coordinator.peers().peers[0]).toMatchObject({ state: 'drained', presence: 'left', receipt: '1' });
     const table = formatPeerTable(coordinator.peers());
     expect(table[0]).toContain('1 node and 1 that left');
-    expect(table.find((line) => line.startsWith('Uppsala'))).toMatch(/drained \(receipt 1\)\s+left/);
+    expect(table.find((line) => line.startsWith('Uppsala'))).toMatch(/drained \(receipt 1\), left/);
     const listing = { ...coordinator.peers(), peers: [], leftBefore: 2 };
     expect(formatPeerTable(listing).at(-1)).toBe(
       '2 nodes left over a month ago. To list all nodes: galaxy-coordinator peers --all',

@@ -80,7 +80,14 @@ describe('doctor', () => {
   });
 
   it('lists live peers that are not connected, and missing programs', () => {
-    const peer = { kind: 'node', state: 'serving', connected: false, onDemand: false, liveness: 'alive' } as const;
+    const peer = {
+      kind: 'node',
+      status: 'serving',
+      state: 'serving',
+      connected: false,
+      onDemand: false,
+      liveness: 'alive',
+    } as const;
     const peers = [
       { ...peer, name: 'Lund' },
       { ...peer, name: 'Oslo', onDemand: true },

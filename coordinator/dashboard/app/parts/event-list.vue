@@ -2,7 +2,7 @@
 /** A paged list of events, newest first. The first page updates live. */
 import { computed, ref, watch } from 'vue';
 import type { DashboardNetworkEventPage } from '../../../watch/views.js';
-import { capitalise, formatDay, formatTimeOfDay } from '../format.js';
+import { capitalise, formatDay, formatTimeOfDay, localiseTimes } from '../format.js';
 import { now, summary } from '../live.js';
 import { STATUS_ICON_PATH_BY_TONE } from '../node-status.js';
 import { useApiQuery } from '../requests.js';
@@ -38,7 +38,7 @@ const today = computed(() => formatDay(now.value));
       <div>
         <a v-if="!node && event.nodes[0]" class="plain-link" :href="`#/nodes/${event.nodes[0]}`">{{ event.text }}</a>
         <span v-else>{{ event.text }}</span>
-        <p v-if="event.reason && !isGlance" class="quiet">{{ capitalise(event.reason) }}</p>
+        <p v-if="event.reason && !isGlance" class="quiet">{{ capitalise(localiseTimes(event.reason)) }}</p>
       </div>
       <time class="quiet" :datetime="new Date(event.at).toISOString()">
         <span v-if="formatDay(event.at) !== today">{{ formatDay(event.at) }}</span>

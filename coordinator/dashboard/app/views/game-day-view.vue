@@ -26,9 +26,7 @@ const {
 });
 const { problem, act } = useAction();
 const game = computed(() => response.value?.game);
-const serving = computed(() =>
-  [...nodes.value.values()].filter(({ state, presence }) => state === 'serving' && presence === 'alive'),
-);
+const serving = computed(() => [...nodes.value.values()].filter(({ status }) => status === 'serving'));
 const form = ref({ node: '', kind: 'cut', seconds: 30 });
 const name = computed(() => nodes.value.get(form.value.node)?.name);
 const dialog = useTemplateRef('dialog');

@@ -49,11 +49,11 @@ const totals = computed(() => {
     sums.atRisk += node.atRiskBytes;
     if (node.isAtRiskKnown === false) sums.unreported += 1;
     sums.localOnly += node.localOnlyBytes ?? 0;
-    if (standing === 'dead' || standing === 'silent') sums.lost += 1;
+    if (standing === 'dead' || standing === 'silent' || standing === 'unknown') sums.lost += 1;
     if (standing === 'troubled') sums.troubled += 1;
     if (standing === 'stopped') sums.stopped += 1;
     if (node.presence !== 'alive') continue;
-    if (node.state === 'serving') sums.serving += 1;
+    if (node.status === 'serving') sums.serving += 1;
     sums.running += node.running;
     sums.slots += node.slots;
     sums.queued += node.queued;

@@ -87,6 +87,7 @@ describe('the node status report', () => {
       holders: [holder('b', 'Freiburg'), holder('c', 'the main repository', 'repository'), holder('a', 'Brno')],
       statuses: [peerStatus('b')],
       livenessOf: (peer) => (peer === 'b' ? 'alive' : undefined),
+      memberStatusOf: (peer) => (peer === 'b' ? 'serving' : 'unknown'),
       heartbeatOf: (peer) => (peer === 'b' ? heartbeat : undefined),
       waitingFor: (of) => (of === account ? [{ name: 'Brno', changes: 3, what: '3 datasets' }] : []),
     };
@@ -104,13 +105,22 @@ describe('the node status report', () => {
       {
         name: 'the main repository',
         kind: 'repository',
+        status: 'serving',
         state: 'serving',
         connected: true,
         liveness: 'alive',
         ...near,
       },
-      { name: 'Brno', kind: 'node', state: 'unknown', connected: true, liveness: null, ...near },
-      { name: 'Freiburg', kind: 'node', state: 'serving', connected: false, liveness: 'alive', onDemand: true },
+      { name: 'Brno', kind: 'node', status: 'unknown', state: 'unknown', connected: true, liveness: null, ...near },
+      {
+        name: 'Freiburg',
+        kind: 'node',
+        status: 'serving',
+        state: 'serving',
+        connected: false,
+        liveness: 'alive',
+        onDemand: true,
+      },
     ]);
     expect(report.waitingElsewhere).toEqual([{ name: 'Brno', changes: 3, what: '3 datasets' }]);
     await fixture.accounts.grantAdmin(account);
@@ -126,9 +136,12 @@ describe('the node status report', () => {
 
   it('lists at most 1000 peers', () => {
     const holders = Array.from({ length: 1500 }, (_, n) => holder(String(n), `institution ${n}`));
-    expect(buildNodeStatusPeerEntries({ holders, statuses: [], heartbeatOf: () => undefined }, false)).toHaveLength(
-      1000,
-    );
+    expect(
+      buildNodeStatusPeerEntries(
+        { holders, statuses: [], memberStatusOf: () => 'unknown', heartbeatOf: () => undefined },
+        false,
+      ),
+    ).toHaveLength(1000);
   });
 });
 
