@@ -139,7 +139,6 @@ async function assemble(
     siteUrl: site.siteUrl,
     opening: site.opening.ended,
     onRequest: site.onRequest,
-    setOption: (...change) => live.set(...change),
     acceptVolunteer: domain.acceptVolunteer,
   });
   const awayMs = () => options['network.awayMinutes'] * 60_000;

@@ -52,8 +52,6 @@ export interface NodeHttpServerDeps {
   /** Resolves when the node has started. Incoming requests wait until then. */
   opening: Promise<void>;
   onRequest: RequestStartListener;
-  /** Validates an option's value, saves it durably in the configuration file and applies it to `core.options`. */
-  setOption: NodeCore['live']['set'];
   /** Takes volunteers' WebSockets once the node has started. The requests are not authenticated. */
   acceptVolunteer?: PeerSocketAcceptor;
 }
@@ -143,7 +141,8 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
           canStop: (signal) => deps.canStop({}, () => {}, signal),
           users: () => listUserStorageSummaries(accounts),
           missingTools: () => listMissingWorkflowTools(accounts, core.log, domain.toolbox),
-          setOption: deps.setOption,
+          isHome: (account) => accounts.isHome(account),
+          setOptions: (values, by) => core.live.setAll(values, by),
           clock,
         }),
         preferredNodeRoutes({ prefer: (...choice) => core.neighbours.now.prefer(...choice) }),

@@ -15,16 +15,11 @@ import {
   type NodeHealthIssue,
 } from './health.js';
 import type { NodeStatusReport } from './node-status.js';
+import { SETTINGS_FORM_OPTIONS } from './settings-form.js';
 import { describeVolunteers, type VolunteerOverview, type VolunteerSource } from './volunteers.js';
 
 /** The options that administrators can change on the /node page. */
-export const WEB_EDITABLE_OPTIONS = [
-  'replication.paused',
-  'replication.maxBytesPerSecond',
-  'replication.hours',
-  'storage.capacityBytes',
-  'jobs.slots',
-] as const;
+export const WEB_EDITABLE_OPTIONS = ['replication.paused', ...SETTINGS_FORM_OPTIONS] as const;
 
 export interface NodeAdminOverviewServiceDeps {
   report: () => NodeStatusReport;

@@ -41,6 +41,8 @@ const OWN_FILES = [
   'node/node.js',
   'node/admin.js',
   'node/parts.js',
+  'node/settings.js',
+  'node/standing.js',
   'node/node.css',
   'node/course.js',
   'node/course.css',

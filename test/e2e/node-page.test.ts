@@ -135,14 +135,19 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
     await shows('#stop-more', 'belong to bob@example.org');
     await browser.screenshot('abandoned-upload');
     await bob.visitor.fetch(String(begun.headers.location), { method: 'DELETE', headers });
+    await browser.page.locator('#stop-more', { hasNotText: 'bob@example.org' }).waitFor();
   });
 
-  it('saves replication limits and hours to the configuration file, and explains an invalid value', async () => {
+  it('saves replication limits and hours to the configuration file, and nothing if one value is invalid', async () => {
     const { page } = browser;
     await page.getByLabel('Replication limit, MB/s').fill('12.5');
     await page.getByLabel('Hours for additional copies').fill('at night');
     await page.keyboard.press('Enter');
-    await shows('#switches-say', /Not saved\..*22:00-06:00/);
+    await shows('#switches-say', /Nothing was saved\. “Hours for additional copies”.*22:00-06:00/);
+    expect(await page.locator('#fields [aria-invalid=true]').inputValue()).toBe('at night');
+    await browser.screenshot('invalid-setting');
+    const { switches } = (await sendControlCommand(data, 'overview', {})) as { switches: object };
+    expect(switches).toMatchObject({ 'replication.maxBytesPerSecond': null });
     await page.getByLabel('Hours for additional copies').fill('22:00-06:00');
     await page.keyboard.press('Enter');
     await shows('#switches-say', 'Saved and applied.');
@@ -156,7 +161,7 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
     await page.getByLabel('Space for other nodes, GB').fill('0');
     await page.getByLabel('Job slots').fill('3');
     await page.keyboard.press('Enter');
-    await shows('#switches-say', 'A flag of the start command will override jobs.slots');
+    await shows('#switches-say', 'A flag of the start command will override “Job slots”');
     expect(await sendControlCommand(data, 'overview', {})).toMatchObject({
       health: { concerns: [] },
       switches: { 'storage.capacityBytes': 0, 'jobs.slots': 3 },
@@ -235,6 +240,30 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
       expect(await findDashboardViewProblems(browser, `manual-${path.replace(/\W/g, '-')}`)).toEqual([]);
     },
   );
+
+  it("names a drain's steps in words", async () => {
+    const { page } = browser;
+    await page.goto(`${url}/node`);
+    await shows('#line', 'serving');
+    const say = 'handing accounts over to their new homes';
+    const drain = { state: 'draining', say, steps: [{ name: 'accounts', say, done: false }] };
+    await page.route('**/api/node/status', async (route) =>
+      route.fulfill({ json: { ...(await (await route.fetch()).json()), drain } }),
+    );
+    await shows('#drain-steps li', 'Handing accounts over to their new homes');
+    await page.unrouteAll({ behavior: 'wait' });
+  });
+
+  it("keeps an administrator's figures when the page's address leads to another node", async () => {
+    const { page } = browser;
+    await page.route('**/api/node/status', async (route) => {
+      const status = await (await route.fetch()).json();
+      return route.fulfill({ json: { ...status, node: { ...status.node, name: 'Lyon', peerId: 'other' } } });
+    });
+    await shows('#notice', 'This address now leads to your new home, Lyon.');
+    expect(await page.locator('#name').innerText()).toBe(DEMO_INSTITUTIONS.uppsala.name);
+    await page.unrouteAll({ behavior: 'wait' });
+  });
 
   it('status --watch shows the loss of the coordinator, and keeps running when the node stops', async () => {
     await browser.page.goto(`${url}/node`);

@@ -8,7 +8,7 @@ export interface DrainStatus {
   state: 'serving' | 'draining' | 'drained';
   step: string | null;
   say: string | null;
-  steps: { name: string; done: boolean }[];
+  steps: { name: string; say: string; done: boolean }[];
   /** When the drain started, in ms since the Unix epoch. */
   startedAt: number | null;
   deadlineAt: number | null;

@@ -132,7 +132,7 @@ export class DrainProgressTracker {
       state,
       step: this.step?.name ?? null,
       say: this.step?.say ?? null,
-      steps: steps.map(({ name }) => ({ name, done: record?.done.includes(name) ?? false })),
+      steps: steps.map(({ name, say }) => ({ name, say, done: record?.done.includes(name) ?? false })),
       startedAt: record?.startedAt ?? null,
       deadlineAt: record?.deadlineAt ?? null,
       overdue: this.overdue,

@@ -40,7 +40,7 @@ let ada: SimulatedUser;
 let account: string;
 let history: string;
 
-const set = (name: keyof NodeOptions, value: unknown) => serverDeps.setOption(name, value);
+const set = (name: keyof NodeOptions, value: unknown) => serverDeps.core.live.set(name, value);
 const anonymous = () => new SimulatedUser(node.describe().url);
 const statusOf = async (...request: Parameters<SimulatedUser['fetch']>) => (await ada.fetch(...request)).status;
 

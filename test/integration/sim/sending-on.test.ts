@@ -117,6 +117,8 @@ it("a drained node sends its former users to the network's address, while it sti
       const page = await visitor.open(PATH);
       expect(page).toMatchObject({ status: 410, body: expect.stringContaining(`href="${wayOn.link(PATH)}"`) });
       expect(page.body).not.toContain('local-only');
+      const { drain } = (await world.until(home.command('status'))) as NodeStatusReport;
+      expect(drain?.steps).toContainEqual({ name: 'freeze', say: 'making this node read-only', done: true });
 
       await scene.restart(home);
       await scene.until('the node has registered', () => home.parts.neighbours.now.facts()?.registered === true);

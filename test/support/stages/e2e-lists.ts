@@ -104,6 +104,7 @@ export const NETWORK_E2E_FILES = [
   'import-galaxy',
   'institution',
   'ldap',
+  'leaving-screens',
   'lent-job',
   'namespaces',
   'nearest',

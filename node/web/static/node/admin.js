@@ -1,6 +1,5 @@
 /**
- * The administrator's section of the /node page: health, shutdown readiness, jobs, volunteers, disk usage and
- * replication settings.
+ * The administrator's section of the /node page: health, shutdown readiness, jobs, volunteers and disk usage.
  */
 import {
   byId,
@@ -14,7 +13,9 @@ import {
   requestJson,
   setText,
   setVisible,
+  withCode,
 } from './parts.js';
+import { prepareSettings } from './settings.js';
 
 const JOBS = [
   ['running', 'Running'],
@@ -25,15 +26,6 @@ const JOBS = [
   ['error', 'Failed since start'],
 ];
 
-/** The editable options. The typed number is multiplied by `unit` to give the option's value. */
-const FIELDS = [
-  { option: 'jobs.slots', label: 'Job slots', hint: 'Jobs that run at the same time', unit: 1, isLocal: true },
-  { option: 'replication.maxBytesPerSecond', label: 'Replication limit, MB/s', hint: 'Empty: no limit', unit: 1e6 },
-  { option: 'replication.hours', label: 'Hours for additional copies', hint: 'For example 22:00-06:00. Empty: always' },
-  { option: 'storage.capacityBytes', label: 'Space for other nodes, GB', hint: 'Empty: all free space', unit: 1e9 },
-];
-
-const OVERRIDE_SOURCES = { flag: 'A flag of the start command', environment: 'An environment variable' };
 /** Timeout for slow requests, longer than the node's own limit of one minute. */
 const SLOW_MS = 90_000;
 const TOOLS_SHOWN = 25;
@@ -42,20 +34,24 @@ const STORAGE_DOTS = { ok: 'good', missing: 'bad', unresponsive: 'bad', 'read-on
 const NO_VOLUNTEERS =
   "There are none. `galaxy-node pool invite` lets a workstation or cloud machine run this node's jobs.";
 
-/** Each option's input element, with the text of the last value received from the node. */
-const inputs = new Map();
-let isSaving = false;
+const LEAVING_REFRESH_MS = 10_000;
+
+let isInitialized = false;
+/** The details of leaving, while they are open: the summary for which they were last requested, and when. */
+let leaving;
 
 export async function drawAdmin({ isAdmin, network }) {
   for (const part of document.querySelectorAll('[data-admin]')) part.hidden = !isAdmin;
   if (!isAdmin) return;
-  if (inputs.size === 0) initialize();
-  const { health, stop, jobs, switches, volunteers, storage } = await requestJson('/api/node/admin');
+  if (!isInitialized) initialize();
+  const drawSettings = prepareSettings(Boolean(network));
+  const report = await requestJson('/api/node/admin');
+  const { health, stop, jobs, volunteers, storage } = report;
   const worst = { problem: 'bad', notice: 'wait' }[health.concerns[0]?.level] ?? 'good';
   renderIfChanged('health-say', [worst, health.say], () => [createStatusDot(worst), health.say]);
   renderIfChanged('concerns', health.concerns, () =>
     health.concerns.map(({ what, mend }) =>
-      createElement('li', [what, ' ', createElement('span', withCode(mend), { className: 'quiet' })]),
+      createElement('li', [...withCode(what), ' ', createElement('span', withCode(mend), { className: 'quiet' })]),
     ),
   );
   renderIfChanged('stop-say', stop, () => [
@@ -69,82 +65,42 @@ export async function drawAdmin({ isAdmin, network }) {
   );
   drawStorage(storage);
   drawVolunteers(volunteers);
-  for (const id of ['copying', 'stop-ask']) setVisible(id, Boolean(network));
-  for (const { option, isLocal } of FIELDS) inputs.get(option).box.hidden = !network && !isLocal;
-  if (!isSaving) drawSwitches(switches);
+  drawSettings(report);
+  setVisible('stop-ask', Boolean(network));
+  refreshLeaving(stop.say);
 }
 
 function initialize() {
-  for (const [index, field] of FIELDS.entries()) {
-    const id = `field-${index}`;
-    const input = createElement('input', '', { id, inputMode: field.unit ? 'decimal' : 'text', autocomplete: 'off' });
-    input.setAttribute('aria-describedby', `${id}-hint`);
-    const label = createElement('label', field.label, { htmlFor: id });
-    const box = createElement('div', [label, input, createElement('small', field.hint, { id: `${id}-hint` })]);
-    inputs.set(field.option, { input, box, shown: '' });
-    byId('fields').append(box);
-  }
-  byId('copying-on').addEventListener('change', ({ target }) => save([['replication.paused', !target.checked]]));
-  byId('switches').addEventListener('submit', (event) => {
-    event.preventDefault();
-    const changed = FIELDS.filter(({ option }) => inputs.get(option).input.value !== inputs.get(option).shown);
-    save(changed.map((field) => [field.option, typedValue(field)]));
-  });
-  byId('stop-ask').addEventListener('click', drawLeaving);
+  isInitialized = true;
+  byId('stop-ask').addEventListener('click', toggleLeaving);
   byId('users-ask').addEventListener('click', drawUsers);
   byId('missing-ask').addEventListener('click', drawMissingTools);
   drawUsers();
   drawMissingTools();
 }
 
-/**
- * Converts a field's text to an option value. Non-numeric text is sent as typed, so that the node reports the error.
- */
-function typedValue({ option, unit }) {
-  const text = inputs.get(option).input.value.trim();
-  if (text === '') return null;
-  const number = Number(text);
-  return unit && Number.isFinite(number) ? Math.round(number * unit) : text;
+function toggleLeaving() {
+  leaving = leaving ? undefined : { at: 0 };
+  byId('stop-ask').setAttribute('aria-expanded', String(Boolean(leaving)));
+  drawLeaving(leaving ? ['Estimating…'] : []);
+  refreshLeaving();
 }
 
-/** Shows the node's option values, preserving unsaved edits except in the option that was just `saved`. */
-function drawSwitches(switches, saved) {
-  const copying = byId('copying-on');
-  copying.checked = !switches['replication.paused'];
-  copying.setAttribute('aria-checked', String(copying.checked));
-  for (const { option, unit } of FIELDS) {
-    const field = inputs.get(option);
-    const value = switches[option];
-    const text = value === null ? '' : String(unit ? value / unit : value);
-    if (option === saved || field.input.value === field.shown) field.input.value = text;
-    field.shown = text;
-  }
-}
-
-async function save(changes) {
-  isSaving = true;
-  setText('switches-say', '');
-  try {
-    const sentences = [changes.length === 0 ? 'Nothing was changed.' : 'Saved and applied.'];
-    for (const [option, value] of changes) {
-      const { switches, overruledBy } = await requestJson('/api/node/admin/switches', { option, value });
-      drawSwitches(switches, option);
-      if (overruledBy)
-        sentences.push(`${OVERRIDE_SOURCES[overruledBy]} will override ${option} at the next reload or start.`);
-    }
-    setText('switches-say', sentences.join(' '));
-  } catch (error) {
-    setText('switches-say', `Not saved. ${error.message}`);
-  } finally {
-    isSaving = false;
-  }
-}
-
-async function drawLeaving() {
+/** The estimate costs more than the rest of the page, so it is renewed only now and then, or with a new summary. */
+async function refreshLeaving(summary) {
+  const opened = leaving;
+  if (opened === undefined || opened.isLoading) return;
+  if (summary === opened.summary && Date.now() - opened.at < LEAVING_REFRESH_MS) return;
+  opened.isLoading = true;
   const lines = await requestJson('/api/node/admin/can-stop', undefined, SLOW_MS).then(
     ({ text }) => text.slice(1),
     (error) => [`Could not get the shutdown estimate: ${error.message}`],
   );
+  Object.assign(opened, { isLoading: false, summary, at: Date.now() });
+  if (leaving === opened) drawLeaving(lines);
+}
+
+function drawLeaving(lines) {
   renderIfChanged('stop-more', lines, () => lines.map((line) => createElement('li', withCode(line))));
 }
 
@@ -152,11 +108,15 @@ async function drawLeaving() {
 async function drawUsers() {
   setText('users-say', 'Counting…');
   try {
-    const { largest, total } = await requestJson('/api/node/admin/users', undefined, SLOW_MS);
-    const some = total > largest.length ? `; these ${largest.length} use the most space` : '';
+    const { largest, total, homed } = await requestJson('/api/node/admin/users', undefined, SLOW_MS);
+    const others =
+      total > homed
+        ? ` The list also has ${formatCount(total - homed, 'user')} of this institution at other nodes.`
+        : '';
+    const some = total > largest.length ? ` These ${largest.length} use the most space.` : '';
     setText(
       'users-say',
-      `This node is home to ${formatCount(total, 'user')} as of ${new Date().toLocaleTimeString()}${some}.`,
+      `This node is home to ${formatCount(homed, 'user')} as of ${new Date().toLocaleTimeString()}.${others}${some}`,
     );
     renderIfChanged('users-rows', largest, () => largest.map((user) => userRow(user, largest[0].bytes)));
     foldIfEmpty('users', total === 0);
@@ -231,17 +191,13 @@ function shareCell(value, most) {
 }
 
 function userRow(user, most) {
+  const notes = [...(user.state === 'active' ? [] : [user.state]), ...(user.isHome ? [] : ['at another node'])];
   return createElement('tr', [
-    createElement('td', user.state === 'active' ? user.email : `${user.email} (${user.state})`, { className: 'name' }),
+    createElement('td', notes.length === 0 ? user.email : `${user.email} (${notes.join(', ')})`, { className: 'name' }),
     number(formatGalaxySize(user.bytes)),
     shareCell(user.bytes, most),
     number(user.quotaBytes === null ? 'unlimited' : formatGalaxySize(user.quotaBytes)),
     number(String(user.histories)),
     number(String(user.openJobs)),
   ]);
-}
-
-/** Renders the backquoted parts of a message as code elements. */
-function withCode(text) {
-  return text.split('`').map((part, index) => (index % 2 === 1 ? createElement('code', part) : part));
 }

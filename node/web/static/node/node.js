@@ -11,11 +11,14 @@ import {
   formatCount,
   formatDuration,
   formatGalaxySize,
+  formatTime,
   renderIfChanged,
   requestJson,
   setText,
   setVisible,
+  withCode,
 } from './parts.js';
+import { drawFailure, drawStanding } from './standing.js';
 
 const POLL_INTERVAL_MS = 2000;
 let network;
@@ -117,13 +120,17 @@ function drawDatasets({ name, items }, joined) {
   );
 }
 
-const PEER_STATES = {
+const PEER_STATUSES = {
+  joined: ['', 'not started yet'],
+  joining: ['wait', 'starting'],
   serving: ['good', 'serving'],
   draining: ['wait', 'leaving'],
   drained: ['', 'has left'],
-  joining: ['wait', 'joining'],
-  joined: ['', 'not seen yet'],
   revoked: ['bad', 'revoked'],
+  away: ['', 'away'],
+  stopped: ['wait', 'stopped'],
+  silent: ['wait', 'not responding'],
+  dead: ['bad', 'dead'],
   unknown: ['', 'unknown'],
 };
 
@@ -139,14 +146,7 @@ function drawPeers({ network: joined, peers }) {
   renderIfChanged(
     'network-say',
     [joined.name, joined.url, joined.registered, joined.problem, joined.registered || lastContact],
-    () => [
-      `${joined.name}, `,
-      link,
-      joined.registered
-        ? ': this node is connected to the coordinator.'
-        : `: the coordinator is unreachable (last contact: ${lastContact}). This node keeps working without it.`,
-      joined.problem ? ` The coordinator rejects this node: ${joined.problem}` : '',
-    ],
+    () => [`${joined.name}, `, link, ...withCode(describeRegistration(joined, lastContact))],
   );
   const detailed = peers.some(({ details }) => details);
   renderIfChanged('peers-head', detailed, () =>
@@ -155,8 +155,9 @@ function drawPeers({ network: joined, peers }) {
     ),
   );
   renderIfChanged('peers-rows', peers, () =>
-    peers.map(({ name, kind, state, connected, liveness, onDemand, awayUntil, heartbeat, details }) => {
-      const [colour, word] = PEER_STATES[state] ?? PEER_STATES.unknown;
+    peers.map(({ name, kind, status, connected, onDemand, awayUntil, heartbeat, details }) => {
+      const [colour, word] = PEER_STATUSES[status] ?? PEER_STATUSES.unknown;
+      const until = awayUntil ? `, back by ${formatTime(awayUntil)}` : '';
       const more = details
         ? [
             ...describeHeartbeat(heartbeat).map((text) => createElement('td', text)),
@@ -168,12 +169,18 @@ function drawPeers({ network: joined, peers }) {
         : [createElement('td', '', { colSpan: HEARTBEAT_TITLES.length + 1 })];
       return createElement('tr', [
         createElement('td', kind === 'repository' ? 'The main repository' : name, { className: 'name' }),
-        createElement('td', [createStatusDot(colour), word], { className: 'state' }),
-        createElement('td', connection({ connected, liveness, onDemand, awayUntil }), { className: 'state' }),
+        createElement('td', [createStatusDot(colour), word + until], { className: 'state' }),
+        createElement('td', describeConnection(connected, onDemand), { className: 'state' }),
         ...(detailed ? more : []),
       ]);
     }),
   );
+}
+
+function describeRegistration({ registered, problem }, lastContact) {
+  if (problem) return `: the coordinator rejects this node. ${problem}`;
+  if (registered) return ': this node is connected to the coordinator.';
+  return `: the coordinator is unreachable (last contact: ${lastContact}). This node keeps working without it.`;
 }
 
 function describeHeartbeat(heartbeat) {
@@ -188,17 +195,21 @@ function describeHeartbeat(heartbeat) {
   ];
 }
 
-function connection({ connected, liveness, onDemand, awayUntil }) {
-  if (awayUntil) return `away, back by ${new Date(awayUntil).toLocaleTimeString()}`;
+function describeConnection(connected, onDemand) {
   if (connected) return 'connected';
-  if (onDemand) return 'on demand';
-  return { dead: 'unreachable', left: 'has stopped' }[liveness] ?? 'not connected';
+  return onDemand ? 'on demand' : 'not connected';
 }
+
+const capitalise = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 
 function drawDrain({ drain }) {
   setVisible('drain', Boolean(drain));
   if (!drain) return;
-  setText('drain-say', drain.waiting ? `${drain.say ?? ''} Waiting: ${drain.waiting}` : (drain.say ?? drain.state));
+  const isDone = drain.state === 'drained';
+  setText('drain-title', isDone ? 'This node has left the network' : 'This node is leaving the network');
+  const doing = isDone ? 'All users and data are at other nodes' : capitalise(drain.say ?? 'starting the drain');
+  setText('drain-say', `${doing}.${drain.waiting ? ` Waiting: ${drain.waiting}` : ''}`);
+  setVisible('drain-bar', !isDone);
   const bar = byId('drain-bar');
   if (drain.bytesTotal) bar.value = (drain.bytesDone ?? 0) / drain.bytesTotal;
   else bar.removeAttribute('value');
@@ -206,26 +217,16 @@ function drawDrain({ drain }) {
   const rate = drain.bytesPerSecond ? `, ${formatBytes(drain.bytesPerSecond)} a second` : '';
   const end = drain.estimateMs ? `, about ${formatDuration(drain.estimateMs)} to go` : '';
   setText('drain-left', `${left}${rate}${end}`);
-  renderIfChanged('drain-steps', drain.steps, () =>
-    drain.steps.map(({ name, done }) =>
-      createElement('li', `${name}${done ? ': done' : ''}`, { className: done ? 'done' : '' }),
+  renderIfChanged('drain-steps', [drain.steps, isDone], () =>
+    drain.steps.map(({ say, done }) =>
+      createElement('li', `${capitalise(say)}${done || isDone ? ': done' : ''}`, {
+        className: done || isDone ? 'done' : '',
+      }),
     ),
   );
 }
 
 function drawNode({ node, jobs, disk, deletion, network: joined }) {
-  document.title = `${node.name}: this node`;
-  setText('name', node.name);
-  const state = {
-    serving: 'serving',
-    draining: 'leaving the network',
-    drained: 'has left the network',
-    away: 'stopping temporarily',
-  }[node.state];
-  setText(
-    'line',
-    `${state}, ${joined ? `a node of ${joined.name}` : 'standalone'}, up for ${formatDuration(node.uptimeSeconds * 1000)}`,
-  );
   const reach = joined?.reachable;
   const facts = [
     ['Address', node.url],
@@ -257,9 +258,12 @@ function toBeDeleted({ waiting, heldUp }) {
   return names.length === 0 ? amount : `${amount}; waiting for ${names.slice(0, 10).join(', ')}`;
 }
 
-/** In a network, loads follow.js once so that this page also follows the user to a new home node. */
-function followOnce({ network: joined, node }) {
-  if (!joined || network) return;
+/**
+ * In a network, loads follow.js once so that this page also follows the user to a new home node. An administrator's page
+ * is about this node, and stays.
+ */
+function followOnce({ network: joined, node, isAdmin }) {
+  if (!joined || network || isAdmin) return;
   network = joined.url;
   window.galaxyNetwork = { url: joined.url, account: null, node: node.peerId };
   for (const name of ['banner.js', 'follow.js']) {
@@ -272,8 +276,11 @@ function followOnce({ network: joined, node }) {
 
 async function refresh() {
   try {
-    const [status, mine] = await Promise.all([requestJson('/api/node/status'), requestJson('/api/node/datasets')]);
+    // The status comes first, because only its error says why a node has left the network.
+    const status = await requestJson('/api/node/status');
+    const mine = await requestJson('/api/node/datasets');
     failures = 0;
+    if (!drawStanding(status)) return;
     drawNode(status);
     drawDrain(status);
     drawSafety(status);
@@ -281,22 +288,10 @@ async function refresh() {
     drawPeers(status);
     await drawAdmin(status);
     setVisible('main', true);
-    setText('notice', '');
     followOnce(status);
   } catch (error) {
     failures += 1;
-    if (error.message === 'signed-out') {
-      setVisible('main', false);
-      setText('line', '');
-      renderIfChanged('notice', 'signed-out', () => [
-        createElement('a', 'Sign in', { href: '/login/start?redirect=/node' }),
-        ' to see this node and the copies of your data.',
-      ]);
-    } else if (failures > 1 || error.name === 'TimeoutError') {
-      const failed =
-        error instanceof TypeError || error.name === 'TimeoutError' ? 'the node is not responding' : error.message;
-      setText('notice', `This page may be out of date: ${failed}. Retrying…`);
-    }
+    drawFailure(error, failures > 1);
   }
 }
 

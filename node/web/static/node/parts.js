@@ -34,6 +34,8 @@ export function formatDuration(ms) {
   return hours < 48 ? `${hours} h ${minutes % 60} min` : `${Math.floor(hours / 24)} days`;
 }
 
+export const formatTime = (time) => new Date(time).toLocaleString([], { dateStyle: 'medium', timeStyle: 'short' });
+
 export const formatCount = (count, one) => `${count.toLocaleString('en')} ${one}${count === 1 ? '' : 's'}`;
 
 /** Creates an element with text or children. Text is never parsed as HTML. */
@@ -41,6 +43,12 @@ export function createElement(tag, content, fields = {}) {
   const element = Object.assign(document.createElement(tag), fields);
   element.append(...[content].flat().filter((part) => part !== undefined && part !== ''));
   return element;
+}
+
+/** Renders a message of the node: its backquoted parts as code, and its times in the browser's zone, like the page's own. */
+export function withCode(message) {
+  const text = message.replace(/(\d{4}-\d\d-\d\d) (\d\d:\d\d) UTC/g, (_, day, time) => formatTime(`${day}T${time}Z`));
+  return text.split('`').map((part, index) => (index % 2 === 1 ? createElement('code', part) : part));
 }
 
 export function createStatusDot(kind) {
@@ -72,12 +80,16 @@ export function foldIfEmpty(id, isEmpty) {
 
 /**
  * Requests JSON from the node, with PUT if there is a body. The timeout prevents a hung node from appearing healthy.
+ * The error of a rejected request has the response's `status`, and `moved` if it sends the user to another node.
  */
 export async function requestJson(path, body, withinMs = 20_000) {
   const sent = body === undefined ? {} : { method: 'PUT', body: JSON.stringify(body) };
   const headers = { accept: 'application/json', ...(body === undefined ? {} : { 'content-type': 'application/json' }) };
   const response = await fetch(path, { headers, cache: 'no-store', signal: AbortSignal.timeout(withinMs), ...sent });
-  if (response.status === 401 || response.status === 403) throw new Error('signed-out');
-  if (!response.ok) throw new Error((await response.json().catch(() => ({}))).err_msg ?? `status ${response.status}`);
-  return response.json();
+  if (response.ok) return response.json();
+  const { status } = response;
+  const { err_msg: message = `The response has the status ${status}.`, moved } = await response
+    .json()
+    .catch(() => ({}));
+  throw Object.assign(new Error(message), { status, moved });
 }
