@@ -5,6 +5,7 @@ import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import { formatDuration, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { getJobState, isUploadJob, type JobState } from '../data/datasets/job-state.js';
+import { isHistoryImportJob } from '../data/model-store/import-job.js';
 import type { JobDestination } from '../jobs/destination.js';
 import { jobErrors } from '../jobs/errors.js';
 import type { IdleMemberReport } from '../jobs/lending/idle-members.js';
@@ -63,7 +64,7 @@ export function createJobCliCommandHandlers(deps: {
       const { tool, toolVersion, attempts, outcome } = record;
       const state = getJobState(record, local);
       const reason = outcome?.message ?? local?.reason ?? '';
-      const route = isUploadJob(record) ? null : deps.jobs.routeOf(view, record);
+      const route = isUploadJob(record) || isHistoryImportJob(record) ? null : deps.jobs.routeOf(view, record);
       const lending = deps.jobs.lendingOf(job);
       const place = describeJobPlace(record, local, 'this node')?.text ?? null;
       const preferred = state === 'queued' && route ? await deps.findPreferredNode(view.account) : undefined;
@@ -75,7 +76,9 @@ export function createJobCliCommandHandlers(deps: {
         ...(outcome && place ? [place] : []),
         ...(outcome ? formatResourcesUsed(outcome.metrics ?? {}) : []),
         ...(route === null
-          ? ['An upload runs on the node that received the file; routing rules do not apply.']
+          ? [
+              `${isUploadJob(record) ? 'An upload runs on the node that received the file' : "An import runs on its account's home node"}; routing rules do not apply.`,
+            ]
           : routeText(route, outcome !== undefined)),
         ...(reuse.length > 0 ? ['Reuse of published results:', ...reuse.map((line) => `  ${line}`)] : []),
         ...(lending.length > 0 ? ['Offloading to other nodes:', ...lending.map((line) => `  ${line}`)] : []),
@@ -122,7 +125,7 @@ function explainReuse(job: JobRecord, isEnabled: boolean): string[] {
   if (outcome?.reusedFrom)
     return [`The result is that of job ${outcome.reusedFrom.job} in the history ${outcome.reusedFrom.history}.`];
   if (notReused) return notReused;
-  if (isUploadJob(job) || job.copiedFrom !== undefined) return [];
+  if (isUploadJob(job) || isHistoryImportJob(job) || job.copiedFrom !== undefined) return [];
   if (!isEnabled && !useCached) return [];
   if (!useCached) {
     const obstacle = outcome?.digests?.obstacle;

@@ -1,7 +1,7 @@
 /** The way back to the real 0.6.0, before and after a folder gets format 4. The tests build on each other. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { runJsonCommand } from '../../bin/demo/network.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
@@ -10,8 +10,9 @@ import { silentLogger } from '../../protocol/runtime/logging/logger.js';
 import { raiseToGatedFormat } from '../../protocol/runtime/store/migrations/gated-format.js';
 import { openStore } from '../../protocol/runtime/store/store.js';
 import { hashFilesInFolder } from '../support/folder-hash.js';
+import { buildHistoryArchive, startArchiveServer, waitForImport } from '../support/history-import.js';
 import { killAllPrograms, runProgramToExit, scratchFolder, spawnProgram } from '../support/processes.js';
-import { buildNodeStartArguments } from '../support/stand-alone.js';
+import { buildNodeStartArguments, eventually } from '../support/stand-alone.js';
 import { ensureReleaseBuilt, hasRelease } from '../support/upgrade/built-release.js';
 import { UpgradeTestUser } from '../support/upgrade/user.js';
 
@@ -20,6 +21,7 @@ const folder = join(scratch.path, 'node');
 const previous = () => ({ packageFolder: ensureReleaseBuilt('0.6.0') });
 const command = (...args: string[]) => runJsonCommand('galaxy-node', [...args, '--data', folder]);
 const readInfo = () => DataFolder.open(folder, 'node').info;
+const more = ['--set', 'uploads.privateHosts=["127.0.0.1"]'];
 let listen = getLoopbackAddress(1, 47);
 let user: UpgradeTestUser;
 
@@ -29,7 +31,7 @@ afterAll(async () => {
 });
 
 async function whileRunning(release: { packageFolder?: string }, work: (url: string) => Promise<void>): Promise<void> {
-  const program = spawnProgram('galaxy-node', buildNodeStartArguments({ folder, listen }), release);
+  const program = spawnProgram('galaxy-node', buildNodeStartArguments({ folder, listen, more }), release);
   const { url } = await program.ready;
   listen = new URL(url).host;
   await work(url);
@@ -45,6 +47,27 @@ describe.skipIf(!hasRelease('0.6.0') && process.env.CI !== 'true')('0.6.0 (needs
     expect(readInfo()).toMatchObject({ format: 3, createdWith: expect.any(String) });
     await whileRunning(previous(), () => user.expectUnchanged());
     expect(readInfo()).not.toHaveProperty('createdWith');
+  });
+
+  it('lets the import of a history wait, which this version then finishes', async () => {
+    const server = await startArchiveServer(buildHistoryArchive('reads', ['ACGT\n']));
+    onTestFinished(server.close);
+    server.isHolding = true;
+    let job = '';
+    await whileRunning({}, async () => {
+      ({ id: job } = await user.post('/api/histories', { archive_source: `${server.url}/reads.tar?token=secret` }));
+    });
+    await whileRunning(previous(), async () => {
+      const isWaiting = async () =>
+        /waiting for .*__IMPORT_HISTORY__/.test(JSON.stringify(await user.script.api(`/api/jobs/${job}`)));
+      await eventually('the job waits for its tool', isWaiting);
+    });
+    server.release();
+    await whileRunning({}, async () => {
+      expect(await waitForImport(user.script, job)).toMatchObject({ state: 'ok' });
+      await user.note();
+    });
+    expect(server.requests.at(-1)).toBe('/reads.tar?token=secret');
   });
 
   it('refuses a folder of format 4, and its backup, and changes nothing', async () => {

@@ -7,11 +7,11 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { createDeferred } from '../../../protocol/runtime/waiting/deferred.js';
-import { SharedSlots } from '../../../protocol/runtime/waiting/shared-slots.js';
 import { historyErrors } from '../../data/histories/errors.js';
 import { changeJobRecord } from '../queue/place.js';
 import type { JobQueue } from '../queue/queue.js';
 import { JOB_LOST_ATTEMPTS_MAX, type JobPhase, type TrackedJob } from '../queue/tracked.js';
+import type { TransferAllowance } from '../queue/transfer-allowance.js';
 import type { HistoryImporter } from '../upload/history-importer.js';
 
 export interface ImportJobsDeps {
@@ -21,6 +21,7 @@ export interface ImportJobsDeps {
     get(job: string): TrackedJob | undefined;
     move(item: TrackedJob, phase: JobPhase, reason: string): void;
   };
+  transfers: Pick<TransferAllowance, 'run'>;
   queue: Pick<JobQueue<TrackedJob>, 'record'>;
   store: Pick<KeyValueStore, 'commit'>;
   clock: Clock;
@@ -39,13 +40,12 @@ export class ImportJobs {
   /** Includes the runs that have been stopped but have not ended yet. */
   private readonly runs = new Set<ImportRun>();
   private readonly current = new Map<string, ImportRun>();
-  private readonly transfers = new SharedSlots({ totalMax: 8, perOwnerMax: 2 });
 
   constructor(private readonly deps: ImportJobsDeps) {}
 
   /** Starts an import, unless it is running. */
   begin(item: TrackedJob, mayStart: boolean): void {
-    const { historyImporter, keeper, background, clock } = this.deps;
+    const { historyImporter, transfers, keeper, background, clock } = this.deps;
     if (this.current.has(item.job)) return;
     keeper.move(item, 'waiting', mayStart ? 'preparing the import' : 'this node is not starting jobs at the moment');
     if (!mayStart || historyImporter === undefined || background.signal.aborted) return;
@@ -65,7 +65,8 @@ export class ImportJobs {
           signal,
           onStatus,
           onStored: (blob) => run.blobs.add(blob),
-          runTransfer: (work) => this.transfers.run(item.account, signal, work),
+          runTransfer: (work) =>
+            transfers.run(item.account, signal, work, (why) => onStatus('waiting', `waiting to download; ${why}`)),
           runUnpacking: (work) => this.countCrashes(item, work),
         });
       },
@@ -74,6 +75,11 @@ export class ImportJobs {
         end();
       },
     });
+  }
+
+  /** Lists the jobs whose import has begun. */
+  list(): TrackedJob[] {
+    return Array.from(this.current.values(), ({ item }) => item);
   }
 
   /** Stops a job's import, if it has one. */

@@ -139,7 +139,7 @@ export class JobTracker {
       options,
     );
     this.exports = new ExportJobs({ ...deps, keeper: this }, options);
-    this.imports = new ImportJobs({ ...deps, keeper: this });
+    this.imports = new ImportJobs({ ...deps, keeper: this, transfers: this.dispatcher.transfers });
     this.prospects = new JobWaitExplainer({
       queue: deps.queue,
       clock: deps.clock,
@@ -212,27 +212,21 @@ export class JobTracker {
     return count;
   }
 
-  /** Counts the jobs that need or have a slot. Paused jobs and transfers do not. */
+  /** Counts the jobs that need or have a slot. Paused jobs, transfers and imports of histories do not. */
   counts(): { queued: number; running: number; slots: number } {
     const slots = this.deps.executor.slots();
     let lent = 0;
     for (const { lender } of this.remoteJobs.keys()) if (lender !== undefined) lent += 1;
-    const transfers = this.countQueueTransfers();
+    const transfers = countByPhase([...this.transfers, ...this.imports.list()]);
     const queued = this.table.size - this.runningCount - this.pausedCount - lent - transfers.queued;
     return { queued, running: this.runningCount - transfers.running, slots };
   }
 
   /** Counts what `counts` leaves out. */
   countSlotless(): SlotlessJobCounts {
-    const [queued, direct] = [this.countQueueTransfers(), this.dispatcher.transfers.countDirect()];
+    const [queued, direct] = [countByPhase([...this.transfers]), this.dispatcher.transfers.countDirect()];
     const transfers = { running: queued.running + direct.running, queued: queued.queued + direct.queued };
     return { paused: this.pausedCount, transfers: { ...transfers, limit: this.options.transfers.transfersMax } };
-  }
-
-  private countQueueTransfers(): { running: number; queued: number } {
-    let running = 0;
-    for (const { phase } of this.transfers) running += Number(isRunning(phase));
-    return { running, queued: this.transfers.size - running };
   }
 
   /** Returns the reason why no queued job can start, if there is one. */
@@ -600,4 +594,9 @@ export class JobTracker {
 
 function isRunning(phase: JobPhase): boolean {
   return phase === 'starting' || phase === 'running' || phase === 'ending';
+}
+
+function countByPhase(items: readonly TrackedJob[]): { running: number; queued: number } {
+  const running = items.filter(({ phase }) => isRunning(phase)).length;
+  return { running, queued: items.length - running };
 }

@@ -18,7 +18,7 @@ export function buildJobErrorReport(
     ['Tool', `${job.tool}, version ${job.toolVersion}`],
     ['Job', job.id],
     ['Dataset', dataset && `${dataset.hid}: ${dataset.name} (${dataset.id})`],
-    ['History', `${view.get('history', job.history)?.name} (${job.history})`],
+    ['History', `${view.get('history', job.history)?.name ?? 'not created'} (${job.history})`],
     ['State', outcome?.state],
     ['Exit code', outcome?.exitCode],
     ['Node', outcome?.executor],

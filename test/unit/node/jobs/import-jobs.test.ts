@@ -1,9 +1,10 @@
-import { readdir } from 'node:fs/promises';
+import { readdir, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { BulkAccountLogWriteService } from '../../../../node/data/bulk/changes.js';
 import type { HistoryArchiveSource } from '../../../../node/data/model-store/import-job.js';
+import { DEFAULT_TRANSFER_LIMITS } from '../../../../node/jobs/queue/transfer-allowance.js';
 import { HistoryImporter, type HistoryImporterDeps } from '../../../../node/jobs/upload/history-importer.js';
 import { fetchFailureErrors } from '../../../../protocol/blobs/fetch-failure.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
@@ -107,6 +108,7 @@ it('reports its progress without a slot, and is no reason for a stop or a drain 
   await untilHalfway(job);
   expect(node.jobs.local(job)?.state).toBe('running');
   expect([node.jobs.running(), node.jobs.uploadsLeft, await listHistories()]).toEqual([[], 0, []]);
+  expect(node.jobs.counts()).toMatchObject({ queued: 0, running: 0 });
   server.release();
   expect(await node.ended(job)).toMatchObject({ state: 'ok', exitCode: 0 });
   expect(await listHistories()).toEqual(WHOLE);
@@ -114,6 +116,26 @@ it('reports its progress without a slot, and is no reason for a stop or a drain 
   const last = view.items(view.get('job', job)?.history ?? '').datasets.find(({ hid }) => hid === 150);
   expect(String(await node.bytes(last?.id ?? ''))).toBe(TEXTS.at(-1));
   await waitFor(async () => expect(await readdir(join(node.folder, 'jobs'))).toEqual(['spool']));
+});
+
+it("waits for the account's allowance of downloads, unless its archive was uploaded", async () => {
+  server.isHolding = true;
+  for (let count = 0; count < DEFAULT_TRANSFER_LIMITS.transfersPerAccountMax; count++)
+    await untilHalfway(await submitUrl());
+  const last = await submitUrl();
+  expect(await node.ended((await submitUploaded()).job)).toMatchObject({ state: 'ok' });
+  expect(node.jobs.local(last)?.reason).toBe('waiting to download; each user may run 4 downloads at a time');
+});
+
+it('reads a file source only at the institution where it was chosen', async () => {
+  await writeFile(join(node.folder, 'reads.tar'), ARCHIVE);
+  await utimes(join(node.folder, 'reads.tar'), 1, 1);
+  replacements = createFileSourceGuards(node.node, [{ id: 'lab', label: 'Lab', doc: '', folder: node.folder }]);
+  const url = 'gxfiles://lab/reads.tar';
+  const foreign = await node.ended(await submit({ kind: 'url', url, node: 'node-b' }));
+  expect(foreign.message).toContain("was chosen at another institution's server");
+  await node.ended(await submit({ kind: 'url', url, node: node.node }));
+  expect(await listHistories()).toEqual(WHOLE);
 });
 
 it.each(['close', 'crash'] as const)('begins again after a %s during the download', async (stop) => {
