@@ -30,6 +30,7 @@ const PAGE_SCRIPTS: Record<string, (page: PageFacts) => unknown> = {
   'visitor.js': (page) => page.isReadOnly,
   'charts.js': always,
   'uploads.js': always,
+  'imports.js': always,
   'signed-in.js': always,
   'landing.js': always,
   'api-keys.js': always,

@@ -150,6 +150,7 @@ export const NETWORK_E2E_FILES = [
   'usage',
   'volunteer-rights',
   'way-back',
+  'history-import',
   'history-recovery',
   'imported-site',
 ];
