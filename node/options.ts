@@ -573,7 +573,7 @@ export const NODE_OPTIONS = withRetiredOptions(['api.strictGalaxy'], {
   'network.directBytesMin': defineOption(
     z.number().int().nonnegative().nullable(),
     8 * 2 ** 20,
-    'Proxied downloads and resumable uploads of at least this many bytes are redirected to publicUrl, if the client supports it. null: never.',
+    'Proxied downloads of at least this many bytes are redirected to publicUrl if the client supports it, and resumable uploads if it asks. null: never.',
   ),
   'network.quietMinutes': defineLiveOption(
     z.number().min(0.01).max(10_080),

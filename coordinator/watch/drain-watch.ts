@@ -49,6 +49,10 @@ export function estimateDrainProgress({ since, most, looks }: DrainProgressHisto
     else stuck.push(what.toLowerCase());
     return { what, unit, left, total, state: 'going' };
   });
+  if (last?.accounts && last.accounts === most.accounts) {
+    const say = 'No estimate yet: accounts move once the node has handed over its tools and finished its uploads.';
+    return { since, steps, leftMs: null, say };
+  }
   if (stuck.length > 0) {
     return { since, steps, leftMs: null, say: `No estimate yet: the step "${stuck[0]}" has made no progress.` };
   }

@@ -37,6 +37,7 @@ import {
 } from '../../protocol/runtime/p2p/listen.js';
 import { getTunnelPeer, isSafeToRetryRequest } from '../../protocol/wire/http-proxy.js';
 import { API_BODY_BYTES_MAX } from '../../protocol/wire/limits.js';
+import { deferUploadChunks } from '../../protocol/wire/upload-chunks.js';
 import { accountHomeErrors } from '../network/homes/home-errors.js';
 import { installCourseReturn } from './courses/page-routes.js';
 import { installDirectDownloads } from './entrance/direct-transfers.js';
@@ -128,6 +129,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     frameworkErrors: (error, request, reply) => fail(error, request, reply as FastifyReply),
   });
   app.server.headersTimeout = HEADERS_TIMEOUT_MS;
+  deferUploadChunks(app.server);
 
   installRouteRuleCheck(app);
   installImportedPrefixes(app, deps, options.opening);

@@ -106,7 +106,8 @@ function createHomeServices(
       stopHandover.begin();
       replicators.setPaused(false);
     },
-    atWork: () => atWork.accounts(),
+    // An upload may be paused for days, and can continue only at a node that has its bytes.
+    atWork: () => [...new Set([...atWork.accounts(), ...uploads.listUnusedOwners()])],
     onlyHere,
     bringAway: (waitMs, onLeft, signal) => stopHandover.send({ waitMs, onLeft, signal }),
   });

@@ -9,10 +9,12 @@
 
 import http, { type IncomingMessage, type ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
+import { finished } from 'node:stream';
 import type { Clock } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
 import { isChangeWait, MAY_WAIT_HEADER } from '../runtime/http/change-waits.js';
 import { REQUEST_ID_HEADER } from '../runtime/http/request-id.js';
+import { REQUEST_BODY_DISCARD_BYTES_MAX } from '../runtime/http/rest-of-body.js';
 import { isJobSubmission, SUBMISSION_BURST_HEADER, SUBMISSION_SLOT_WAIT_MS } from '../runtime/http/submission-queue.js';
 import { runWithTimeout } from '../runtime/waiting/deadline.js';
 import {
@@ -24,6 +26,7 @@ import {
 } from './http-tunnel.js';
 import { LIBP2P_PROTOCOL_LIMITS } from './limits.js';
 import { ReplayableRequestBody, RequestReplayMemoryBudget } from './replayable-body.js';
+import { isLargeUploadChunk } from './upload-chunks.js';
 
 export type HttpProxyOutcome =
   { kind: 'answered' } | { kind: 'moved' } | { kind: 'unreached'; error: Error } | { kind: 'broken'; error: Error };
@@ -141,6 +144,8 @@ function send(
     const headers = headersForNode(request, forwarded, isRelay);
     const tunnel = deps.agent.createTunnelId(target.peerId);
     if (tunnel !== undefined) headers[TUNNEL_ID_HEADER] = tunnel;
+    const isChunk = isLargeUploadChunk(request);
+    if (isChunk) headers.expect = '100-continue';
     const upstream = http.request({
       agent: deps.agent,
       host: target.peerId,
@@ -159,11 +164,15 @@ function send(
       resolve(outcome);
     };
 
-    upstream.once('socket', (socket) => {
-      identifyTunnel({ socket, headers });
+    const sendBody = () => {
       reached = true;
       // A client disconnect is handled through `response`, not through the body stream.
       body.sendTo(upstream);
+    };
+    upstream.once('socket', (socket) => {
+      identifyTunnel({ socket, headers });
+      if (isChunk) upstream.once('continue', sendBody);
+      else sendBody();
     });
     upstream.on('timeout', () => upstream.destroy(new Error('the node did not respond in time')));
     upstream.on('information', () => {});
@@ -181,6 +190,16 @@ function send(
       }
       body.release();
       const passed = headersForClient(upstreamResponse, target, extra);
+      if (isChunk && isChunkCutShort(request, upstreamResponse)) {
+        isSettled = true;
+        body.stop(upstream);
+        upstreamResponse.on('error', () => {});
+        upstream.destroy();
+        return void finished(request.resume(), () => {
+          response.writeHead(204, passed).end();
+          settle({ kind: 'answered' });
+        });
+      }
       response.writeHead(upstreamResponse.statusCode ?? 502, upstreamResponse.statusMessage, passed);
       if (upstreamResponse.headers['content-type']?.startsWith('text/event-stream')) response.flushHeaders();
       pipeResponse(upstreamResponse, response, () => {
@@ -198,7 +217,10 @@ function send(
     });
     upstream.once('close', () => {
       if (!isSettled && !response.headersSent)
-        settle({ kind: 'broken', error: new Error('the node closed the connection') });
+        settle({
+          kind: isChunk && !reached ? 'unreached' : 'broken',
+          error: new Error('the node closed the connection'),
+        });
     });
   });
 }
@@ -244,6 +266,14 @@ function copyUnparsedBody(upstreamResponse: IncomingMessage, response: ServerRes
     await new Promise<void>((resolve, reject) => write(bytes, (error) => (error ? reject(error) : resolve())));
     if (copiesWrites) tunnel.giveBack?.(bytes);
   };
+}
+
+/**
+ * Whether a node has stored only the start of a chunk, because the account is moving. Most clients read no response
+ * before they have sent everything, so the proxy first discards the rest, however slowly it arrives.
+ */
+function isChunkCutShort({ complete, headers }: IncomingMessage, { statusCode }: IncomingMessage): boolean {
+  return statusCode === 204 && !complete && Number(headers['content-length']) <= REQUEST_BODY_DISCARD_BYTES_MAX;
 }
 
 /** Whether a response says that the account has moved: a 307 (pages) or 410 with the `x-galaxy-moved` header. */

@@ -36,6 +36,7 @@ from bioblend.galaxy import GalaxyInstance
 url, key, history, path = sys.argv[1:]
 galaxy = GalaxyInstance(url, key=key)
 uploader = galaxy.get_tus_uploader(path, chunk_size=700000)
+uploader.client.headers["X-Galaxy-Direct"] = "1"
 uploader.upload_chunk()
 print(uploader.url, flush=True)
 sys.stdin.read()
@@ -80,7 +81,7 @@ async function atEachMachine(check: () => Promise<void>): Promise<void> {
 async function transferWithBioBlend(): Promise<void> {
   name.bytes = 0;
   await run('/usr/bin/python3', ['-c', BIOBLEND, name.url, getTestPassword('ada'), history, file]);
-  expect(name.bytes).toBeLessThan(READS.length / 4);
+  expect(Math.round(name.bytes / READS.length)).toBe(1);
 }
 
 async function signIn({ page }: TestBrowser): Promise<void> {
@@ -147,7 +148,7 @@ it('accepts sign-ups, sign-ins, sharing links and anonymous requests at each mac
   await visit();
 });
 
-itWithPrograms('python3')('lets BioBlend upload and download directly at the home', () =>
+itWithPrograms('python3')('lets BioBlend upload through the shared name, and download directly at the home', () =>
   atEachMachine(transferWithBioBlend),
 );
 

@@ -38,6 +38,17 @@ export function getDirectTransferUrl(request: FastifyRequest, { options, server 
 }
 
 /**
+ * Like `getDirectTransferUrl`, for a new upload. Its URL must outlast this node, so it stays at the proxy unless the
+ * client asks otherwise, or the account's placement rules exclude a machine behind the network's address.
+ */
+export function getDirectUploadUrl(request: FastifyRequest, deps: Deps, account: string, bytes: number | undefined) {
+  const isRestricted = deps.server?.detour?.()?.routes?.mayUseNetworkName(account) === false;
+  return isRestricted || request.headers[DIRECT_HEADER] === '1'
+    ? getDirectTransferUrl(request, deps, bytes)
+    : undefined;
+}
+
+/**
  * Redirects an upload chunk to the network's address if the account has moved and this node may not proxy for it. A
  * direct upload's URL still points at the former home. Returns whether a response was sent.
  */

@@ -6,6 +6,7 @@
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import { admitUploadChunk } from '../../../protocol/wire/upload-chunks.js';
 import { uploadErrors } from '../../data/datasets/errors.js';
 import { findUriSource, listSourceUris, USER_FOLDER_URI } from '../../data/file-sources/file-sources.js';
 import { toBareUri } from '../../data/file-sources/institution-uris.js';
@@ -14,7 +15,7 @@ import type { UploadJobItem, UploadJobSubmission, UploadSource } from '../../job
 import { checkUploadCollectionShape, resolveUpload } from '../../jobs/upload/plan.js';
 import type { PlannedUploadItem } from '../../jobs/upload/planned-item.js';
 import { submitWithFiles } from '../../jobs/upload/submit-files.js';
-import { getDirectTransferUrl } from '../entrance/direct-transfers.js';
+import { getDirectUploadUrl } from '../entrance/direct-transfers.js';
 import { isAnonymousCaller, requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -55,17 +56,23 @@ export const uploadRoutes: ApiRouteRegistrar<UploadDepKeys | 'accounts' | 'libra
     scope.addContentTypeParser('*', (_request, _payload, done) => done(null));
     const tus = async (request: FastifyRequest, reply: FastifyReply) => {
       const { account } = requireUserOrAnonymousAccount(request);
-      // Check for an account move before TUS takes over, so that the client gets the standard "moved" response.
-      await uploads.whenSettled(account);
       if (request.method === 'POST') await deps.accounts.usage.requireRoom(account, lengthOf(request));
+      // Check for an account move just before TUS takes over, so that the client gets the standard "moved" response.
+      await uploads.whenSettled(account);
       reply.hijack();
+      admitUploadChunk(reply.raw);
       // Copy the headers that hooks have set, because Fastify does not send them for a hijacked reply.
       for (const [name, value] of Object.entries(reply.getHeaders())) {
         if (value !== undefined) reply.raw.setHeader(name, value);
       }
       rewriteTusResponse(
         reply.raw,
-        getDirectTransferUrl(request, deps, request.headers['upload-defer-length'] ? undefined : lengthOf(request)),
+        getDirectUploadUrl(
+          request,
+          deps,
+          account,
+          request.headers['upload-defer-length'] ? undefined : lengthOf(request),
+        ),
       );
       await uploads.handle(account, request.raw, reply.raw);
     };

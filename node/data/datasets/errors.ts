@@ -162,7 +162,7 @@ export const uploadErrors = defineErrors('uploads', {
   'not-found': {
     kind: 'not-found',
     say: 'You have no finished upload with id {id}.',
-    mend: 'Upload the file again. An upload can be used once and expires after {days} days.',
+    mend: 'Upload the file again. An upload can be used once, expires after {days} days, and is lost if its node fails.',
   },
   incomplete: {
     kind: 'conflict',

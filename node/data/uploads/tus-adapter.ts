@@ -26,7 +26,8 @@ export function toTusError(error: DomainError): TusError {
 }
 
 export function uploadNotFound(): TusError {
-  return { status_code: 404, body: 'There is no such upload.\n' };
+  const causes = 'It has been used, has expired, or was lost when its node failed.';
+  return { status_code: 404, body: `There is no such upload. ${causes} Send the file again.\n` };
 }
 
 /**

@@ -24,7 +24,7 @@ export interface AccountMoveUploadHandoverDeps {
   carrying: AccountMoveUploadServices | undefined;
   store: FileStore;
   declared: UploadSpaceReservations;
-  /** Aborts the account's upload requests, and waits for requests that have claimed an upload. */
+  /** Waits until no request writes or claims one of the account's uploads. */
   hush: (account: string) => Promise<void>;
   freeBytes: () => Promise<number>;
   /** Throws if there is not enough disk space for `size` more bytes. */
@@ -33,11 +33,12 @@ export interface AccountMoveUploadHandoverDeps {
   clock: Clock;
 }
 
-/** How long a request waits for an upload to be fetched from another node. The fetch continues after the timeout. */
-const FETCH_WAIT_MS = 15_000;
+/**
+ * How long a request waits for a handover, or for an upload to be fetched from another node. Both take a while for large
+ * files, and scripts do not retry. Proxies end a silent request after 120 s. A fetch continues after the timeout.
+ */
+const REQUEST_WAIT_MS = 90_000;
 const FETCH_TIMEOUT_MS = 60 * 60 * 1000;
-/** How long a request waits for an account's handover to finish. */
-const MOVE_WAIT_MS = 10_000;
 const MOVE_POLL_MS = 100;
 
 export class AccountMoveUploadHandover {
@@ -110,12 +111,8 @@ export class AccountMoveUploadHandover {
     this.leaving.clear();
   }
 
-  /**
-   * Checks that the account is not moving to another node.
-   * @throws `uploads/moving`
-   */
-  assertStays(account: string): void {
-    if (this.leaving.has(account)) throw uploadErrors('moving');
+  isLeaving(account: string): boolean {
+    return this.leaving.has(account);
   }
 
   /**
@@ -125,7 +122,7 @@ export class AccountMoveUploadHandover {
    */
   async whenSettled(account: string): Promise<void> {
     const { clock, carrying } = this.deps;
-    const end = clock.monotonic() + MOVE_WAIT_MS;
+    const end = clock.monotonic() + REQUEST_WAIT_MS;
     while (this.leaving.has(account)) {
       if (carrying?.whenHere === undefined || clock.monotonic() >= end) throw uploadErrors('moving');
       await carrying.whenHere(account);
@@ -135,11 +132,9 @@ export class AccountMoveUploadHandover {
 
   /**
    * Fetches an upload that a former home node handed over, if there is one with this id.
-   * @throws `uploads/moving`, `uploads/arriving` on timeout, the errors of `admitBytes`, or an error if no holder is
-   * reachable
+   * @throws `uploads/arriving` on timeout, the errors of `admitBytes`, or an error if no holder is reachable
    */
   async bring(account: string, id: string): Promise<void> {
-    this.assertStays(account);
     const name = `${account}/${id}`;
     let coming = this.fetching.get(name);
     if (coming === undefined) {
@@ -148,7 +143,7 @@ export class AccountMoveUploadHandover {
     }
     const arriving = coming;
     const late = () => uploadErrors('arriving', { id });
-    await runWithTimeout(this.deps.clock, FETCH_WAIT_MS, undefined, (limit) =>
+    await runWithTimeout(this.deps.clock, REQUEST_WAIT_MS, undefined, (limit) =>
       raceWithAbortSignal(arriving, limit, late),
     );
   }

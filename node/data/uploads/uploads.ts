@@ -11,16 +11,17 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { FileStore } from '@tus/file-store';
-import { EVENTS, Server } from '@tus/server';
+import { ERRORS, EVENTS, Server } from '@tus/server';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { createFoldersDurably, fsyncPath } from '../../../protocol/runtime/folders.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
-import { createDeferred } from '../../../protocol/runtime/waiting/deferred.js';
 import type { ContentScan } from '../../formats/datatypes/content-scan.js';
 import { uploadErrors } from '../datasets/errors.js';
 import { exposeRawBody, handleTusRequest, replaceBodyWriter, uploadNotFound } from './tus-adapter.js';
+import { UploadActivityTracker } from './upload-activity.js';
 import { UploadAdmission } from './upload-admission.js';
 import { PARTIAL_SUFFIX, removeExpiredUploads, removePartialUploads } from './upload-cleanup.js';
 import { AccountMoveUploadHandover, type AccountMoveUploadServices } from './upload-handover.js';
@@ -76,6 +77,7 @@ const FORM_FILE_NAME_MAX = 255;
 const PER_ACCOUNT_MAX = 500;
 /** An account's total upload limit, as a multiple of the maximum file size. Enough for two pairs of files. */
 const LARGEST_PER_ACCOUNT = 4;
+const RETRY_SECONDS = 2;
 const UPLOADS_MAX = 50_000;
 const UPLOAD_ID = /^[0-9a-f]{32}$/;
 /** Upload metadata key that holds the owner's account id. */
@@ -86,7 +88,11 @@ interface RequestContext {
   account: string;
   id?: string;
   request: IncomingMessage;
-  ended: Promise<void>;
+  response: ServerResponse;
+  /** Whether the request began before the account's move, which therefore waits for it. */
+  isInTime: boolean;
+  /** Aborts when the move waits no longer for the rest of the body. */
+  signal: AbortSignal;
 }
 
 export class Uploads implements LifecycleService {
@@ -98,10 +104,8 @@ export class Uploads implements LifecycleService {
   private readonly reservations: UploadSpaceReservations;
   /** Context of each request, for the TUS hooks, which receive only the request. */
   private readonly contexts = new WeakMap<IncomingMessage, RequestContext>();
-  private readonly current = new Set<RequestContext>();
+  private readonly activity: UploadActivityTracker;
   private readonly handover: AccountMoveUploadHandover;
-  /** Uploads claimed by requests that have not finished yet, by upload id. */
-  private readonly claims = new Map<string, { account: string; ended: Promise<void> }>();
   private readonly background: BackgroundTasks;
   private readonly admission: UploadAdmission;
   /** Paths of the multipart form files being received. */
@@ -114,6 +118,7 @@ export class Uploads implements LifecycleService {
     this.incoming = join(options.folder, 'incoming');
     this.claimed = join(options.folder, 'claimed');
     this.background = new BackgroundTasks(deps);
+    this.activity = new UploadActivityTracker(deps);
     this.reservations = new UploadSpaceReservations(deps, {
       perAccountMax: PER_ACCOUNT_MAX,
       get bytesPerAccountMax() {
@@ -129,7 +134,7 @@ export class Uploads implements LifecycleService {
         carrying: deps.carrying,
         store: this.store,
         declared: this.reservations,
-        hush: (account) => this.stopRequests(account),
+        hush: (account) => this.activity.finish(account).then(() => this.writer.whenFlushed()),
         freeBytes: () => this.admission.freeBytes(),
         admitBytes: (size, free) => this.admission.admitBytes(size, free),
         background: this.background,
@@ -144,6 +149,8 @@ export class Uploads implements LifecycleService {
       // A relative `Location` header is correct behind any proxy.
       relativeLocation: true,
       allowedOrigins: () => false,
+      // For a page with a pass, whose origin the API server allows.
+      exposedHeaders: ['*'],
       namingFunction: () => randomHex(this.deps.random, 16),
       getFileIdFromRequest: (_request, last) => (last !== undefined && UPLOAD_ID.test(last) ? last : undefined),
       onUploadCreate: async (request, upload) => {
@@ -155,21 +162,29 @@ export class Uploads implements LifecycleService {
       onIncomingRequest: async (request, id) => {
         const context = this.getContext(request);
         exposeRawBody(request, context.request);
+        if (!context.isInTime) throw uploadErrors('moving');
         if (request.method === 'POST') return;
         await this.handover.bring(context.account, id);
-        const upload = await this.store.getUpload(id);
+        const upload = await this.store.getUpload(id).catch((error: unknown) => {
+          throw error === ERRORS.FILE_NOT_FOUND ? uploadNotFound() : error;
+        });
         // Report another account's upload as not found.
         if (upload.metadata?.[ACCOUNT] !== context.account) throw uploadNotFound();
         context.id = id;
         if (request.method === 'PATCH') await this.admission.resume(id, request.headers.get('upload-length'));
       },
-      onResponseError: (_request, error) => this.admission.explain(error),
+      onResponseError: (request, error) => {
+        // A response to HEAD has no text, so only this header tells a client that its bytes are still on their way.
+        if (isDomainError(error, 'uploads/moving') || isDomainError(error, 'uploads/arriving'))
+          this.getContext(request).response.setHeader('retry-after', RETRY_SECONDS);
+        return this.admission.explain(error);
+      },
     });
     replaceBodyWriter(this.tus, (body, { id, offset }, bytesMax, signal) =>
       this.writer.append(join(this.incoming, id), body, {
         offset,
         bytesMax,
-        signal,
+        signal: AbortSignal.any([signal, this.contexts.get(body)?.signal ?? signal]),
         onWritten: (size) => this.reservations.arrived(id, size),
       }),
     );
@@ -224,7 +239,8 @@ export class Uploads implements LifecycleService {
    * use.
    */
   async erase(account: string): Promise<void> {
-    await this.stopRequests(account);
+    await this.activity.abort(account);
+    await this.writer.whenFlushed();
     for (const name of await readdir(this.incoming)) {
       if (!name.endsWith('.json')) continue;
       const id = name.slice(0, -'.json'.length);
@@ -233,15 +249,6 @@ export class Uploads implements LifecycleService {
       await rm(join(this.incoming, name), { force: true });
       this.reservations.forget(id);
     }
-  }
-
-  /** Aborts the account's upload requests, and waits for the requests that have claimed an upload to finish. */
-  private async stopRequests(account: string): Promise<void> {
-    const visits = [...this.current].filter((context) => context.account === account);
-    for (const { request } of visits) request.destroy();
-    const claims = [...this.claims.values()].filter((claim) => claim.account === account);
-    await Promise.all([...visits, ...claims].map(({ ended }) => ended));
-    await this.writer.whenFlushed();
   }
 
   /** Number of uploads, finished or not, that no job has claimed. Their content exists only on this node. */
@@ -258,28 +265,26 @@ export class Uploads implements LifecycleService {
     return this.reservations.idsOf(account).length > 0;
   }
 
-  /** Takes a snapshot of the upload requests in progress. `left` is the number of them that are still running. */
+  /** Takes a snapshot of the files that are arriving in forms, which cannot resume. `left` counts the unfinished ones. */
   underWay(): { readonly left: number } {
-    const { current, receiving } = this;
-    const [visits, forms] = [[...current], [...receiving]];
+    const { receiving } = this;
+    const forms = [...receiving];
     return {
       get left() {
-        return visits.filter((one) => current.has(one)).length + forms.filter((one) => receiving.has(one)).length;
+        return forms.filter((one) => receiving.has(one)).length;
       },
     };
   }
 
   /** Handles one TUS request of `account` on the raw connection. */
   async handle(account: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const { ended, end } = createDeferred();
-    const context: RequestContext = { account, request, ended };
+    const { signal, end } = this.activity.beginTransfer(account, request);
+    const context: RequestContext = { account, request, response, signal, isInTime: !this.handover.isLeaving(account) };
     this.contexts.set(request, context);
-    this.current.add(context);
     try {
       await handleTusRequest(this.tus, request, response);
     } finally {
       if (context.id !== undefined) await this.settle(context.id);
-      this.current.delete(context);
       end();
     }
   }
@@ -289,9 +294,18 @@ export class Uploads implements LifecycleService {
    * @throws `uploads/not-found`, `uploads/incomplete`, `uploads/moving`, `uploads/arriving`
    */
   async claim(account: string, id: string, name?: string): Promise<UploadedFile> {
+    // A move waits for the claims that it finds, so a request with several files must not wait for the move in turn.
+    while (this.handover.isLeaving(account) && !this.activity.hasClaim(account)) await this.whenSettled(account);
+    const end = this.activity.beginClaim(account);
+    return this.takeFile(account, id, name, end).catch((error: unknown) => {
+      end();
+      throw error;
+    });
+  }
+
+  private async takeFile(account: string, id: string, name: string | undefined, end: () => void) {
     const missing = () => uploadErrors('not-found', { id, days: UPLOAD_KEEP_DAYS });
     if (!UPLOAD_ID.test(id)) throw missing();
-    await this.whenSettled(account);
     await this.handover.bring(account, id);
     const upload = await this.store.getUpload(id).catch(() => undefined);
     if (upload === undefined || upload.metadata?.[ACCOUNT] !== account) throw missing();
@@ -306,19 +320,13 @@ export class Uploads implements LifecycleService {
     await rename(from, path).catch((cause: unknown) => {
       throw uploadErrors('not-found', { id, days: UPLOAD_KEEP_DAYS }, { cause });
     });
-    const { ended, end } = createDeferred();
-    this.claims.set(id, { account, ended });
-    const settle = () => {
-      this.claims.delete(id);
-      end();
-    };
     const declared = this.reservations.forget(id);
     const release = async () => {
       try {
         await rename(path, from);
         if (declared !== undefined) this.reservations.restore(id, declared);
       } finally {
-        settle();
+        end();
       }
     };
     try {
@@ -327,7 +335,7 @@ export class Uploads implements LifecycleService {
       await fsyncPath(path);
       await fsyncPath(this.claimed);
       const fileName = name || upload.metadata?.filename || 'Uploaded file';
-      return { path, name: fileName, size: upload.size, scan: await scanner?.end(path), release, accepted: settle };
+      return { path, name: fileName, size: upload.size, scan: await scanner?.end(path), release, accepted: end };
     } catch (error) {
       await release();
       throw error;
@@ -366,8 +374,6 @@ export class Uploads implements LifecycleService {
   private async begin(id: string, account: string, size: number | undefined): Promise<void> {
     this.admission.requireOpen();
     const free = await this.admission.freeBytes();
-    // An upload that started after the account's uploads were handed over would be left on this node.
-    this.handover.assertStays(account);
     this.admission.admitBytes(size ?? 0, free);
     this.reservations.declare(id, account, size);
   }

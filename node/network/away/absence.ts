@@ -61,7 +61,7 @@ export interface TemporaryNodeShutdownDeps extends AccountHandoverDeps {
   };
   /** The leases of all accounts that this node serves, including failed-over accounts. */
   guests: AccountHandoverDeps['leases'];
-  /** Returns the accounts of active users, most recently active first. */
+  /** Returns the accounts of active users, most recently active first, and then those with paused uploads. */
   atWork: () => string[];
   gate: Pick<DrainIncomingDataGate, 'close'>;
   jobs: Omit<DrainJobControl, 'running' | 'resumeTaking' | 'abandon'> & {

@@ -1,12 +1,11 @@
 /**
- * The drain step that waits until uploads in progress have arrived and become datasets, because their content exists
- * only on this node. Queued jobs move with their accounts. New uploads are accepted until the accounts have moved (step
- * `jobs`).
- * At this step's deadline, upload jobs continue in the background and are awaited in `jobs`, and unfinished transfers
- * are aborted. Partial and unused uploads move with their account (step `accounts`), and the client resumes them on the
- * new home.
+ * The drain step that waits until files in forms have arrived and upload jobs have become datasets, because their
+ * content exists only on this node. New uploads are accepted until the accounts have moved (step `jobs`). At this
+ * step's deadline, upload jobs continue in the background and are awaited in `jobs`.
+ * Resumable uploads are not awaited. They move with their account (step `accounts`), and continue at the new home.
  */
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import type { AccountHandoverUploadHooks } from '../homes/hand-over.js';
 import {
   getDrainStepDeadline,
@@ -18,7 +17,7 @@ import {
 export interface DrainUploadControl extends AccountHandoverUploadHooks {
   close(reason: string): void;
   reopen(): void;
-  /** Snapshots the upload requests in progress. `left` counts how many of those are still sending. */
+  /** Snapshots the files that are arriving in forms. `left` counts how many of those are still being sent. */
   underWay(): { readonly left: number };
 }
 
@@ -72,9 +71,11 @@ export class AwaitUserUploadsDrainStep implements NodeDrainStep {
     const sending = uploads.underWay();
     for (;;) {
       const digests = references.digestsLeft;
-      const left = sending.left + jobs.uploadsLeft + digests;
+      const uploading = sending.left + jobs.uploadsLeft;
+      const left = uploading + digests;
       report({
         objects: left,
+        ...(uploading > 0 && { say: `${pluralise(uploading, 'upload')} left` }),
         ...(digests > 0 && { say: 'hashing the reference data that submitted jobs and workflows use' }),
       });
       if (left === 0 || clock.monotonic() >= this.endMs) return undefined;

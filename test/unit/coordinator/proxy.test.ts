@@ -19,6 +19,7 @@ import {
 } from '../../../protocol/wire/http-proxy.js';
 import { KeyedSemaphore, serveHttpTunnelStream, TunnelAgent } from '../../../protocol/wire/http-tunnel.js';
 import { LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS } from '../../../protocol/wire/limits.js';
+import { admitUploadChunk, deferUploadChunks } from '../../../protocol/wire/upload-chunks.js';
 import { HANG_MS } from '../../support/deadlines.js';
 import { MemoryNetwork } from '../../support/memory-streams.js';
 
@@ -34,6 +35,7 @@ async function open(node: Handler, options: { proxy?: HttpProxyRequestOptions; p
   const network = new MemoryNetwork();
   const clock = systemClock;
   const nodeServer = http.createServer(node);
+  deferUploadChunks(nodeServer);
   await network
     .host('node')
     .handle(LIBP2P_PROTOCOLS.http, LIBP2P_PROTOCOL_LIMITS.http, (stream) =>
@@ -155,6 +157,37 @@ describe('bodies', () => {
     await arrived;
     await new Promise((resolve) => setImmediate(resolve));
     expect(reached?.readableLength).toBeLessThan(MIB);
+  });
+});
+
+describe('a large chunk of an upload', () => {
+  const chunk = { method: 'PATCH', path: `/api/upload/resumable_upload/${'a'.repeat(32)}` };
+
+  it('stays unread, and so can go to the new home, if the node does not admit it', async () => {
+    const { front, ask, outcomes } = await open(
+      (_request, response) => response.writeHead(410, { 'x-galaxy-moved': 'x', 'x-galaxy-effect': 'none' }).end(),
+      { proxy: { holdMoved: true, body: { sendTo: () => sends++, stop: () => {}, release: () => {} } } },
+    );
+    let sends = 0;
+    front.on('request', (request: IncomingMessage) => request.resume());
+    await ask(chunk, Buffer.alloc(2 * MIB));
+    expect([outcomes, sends]).toEqual([[{ kind: 'moved' }], 0]);
+  });
+
+  it('that the node has cut short is answered only when the client has sent all of it', async () => {
+    const cut = Promise.withResolvers<void>();
+    const { port, front } = await open((request, response) => {
+      admitUploadChunk(response);
+      request.socket.once('close', () => cut.resolve());
+      request.once('data', () => response.writeHead(204, { 'upload-offset': '5' }).end());
+    });
+    const proxied = once(front, 'request');
+    const sending = http.request({ ...chunk, port, host: '127.0.0.1', headers: { 'content-length': 2 * MIB } });
+    sending.write('first');
+    await cut.promise;
+    expect(((await proxied)[1] as ServerResponse).headersSent).toBe(false);
+    const [response] = await once(sending.end(Buffer.alloc(2 * MIB - 5)), 'response');
+    expect(response).toMatchObject({ statusCode: 204, headers: { 'upload-offset': '5' } });
   });
 });
 

@@ -1,5 +1,5 @@
 import { readdir, readFile, stat, utimes, writeFile } from 'node:fs/promises';
-import { request } from 'node:http';
+import { type IncomingMessage, request } from 'node:http';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { Uploads } from '../../../../node/data/uploads/uploads.js';
@@ -105,15 +105,12 @@ it.each(['before', 'during'])('an account can move when an upload is interrupted
   sending.write('first piece');
   const received = () => readFile(join(folder, 'uploads', 'incoming', getSessionId(location)), 'utf8');
   await expect.poll(received, { timeout: HANG_MS }).toBe('first piece');
-  const inProgress = uploads.underWay();
-  expect(inProgress.left).toBe(1);
+  // A drain does not wait for an upload that can resume.
+  expect(uploads.underWay().left).toBe(0);
 
-  if (when === 'before') {
-    sending.destroy();
-    await expect.poll(() => inProgress.left, { timeout: HANG_MS }).toBe(0);
-  }
+  if (when === 'before') sending.destroy();
   await uploads.leave(account, AbortSignal.timeout(HANG_MS));
-  expect(inProgress.left).toBe(0);
+  sending.destroy();
 
   uploads.stay(account);
   expect((await send(ana, 'HEAD', location, {})).headers.get('upload-offset')).toBe('11');
@@ -460,7 +457,7 @@ describe('moving uploads with their account to a new home node', () => {
     await uploads.stop();
   });
 
-  it('aborts a transfer in progress and moves the content received so far', async () => {
+  it('cuts a slow chunk short with success, and moves the content received so far', async () => {
     const { uploads, account, create, ana, url, send, folder } = await setUpMove();
     const location = (await create(ana, 100)).headers.get('location') ?? '';
     const headers = {
@@ -470,15 +467,27 @@ describe('moving uploads with their account to a new home node', () => {
       'content-type': 'application/offset+octet-stream',
     };
     const sending = request(url + location, { method: 'PATCH', headers });
-    const aborted = new Promise((resolve) => sending.once('error', resolve));
+    const answered = new Promise<IncomingMessage>((resolve) => sending.on('error', () => {}).once('response', resolve));
     sending.write('0123456789');
     const file = join(folder, 'uploads', 'incoming', getSessionId(location));
     // Check the file directly, because a HEAD request would abort the transfer.
     await vi.waitFor(async () => expect((await stat(file)).size).toBe(10), { timeout: HANG_MS });
     await uploads.leave(account, never);
-    await aborted;
+    expect(await answered).toMatchObject({ statusCode: 204, headers: { 'upload-offset': '10' } });
+    sending.destroy();
     uploads.stay(account);
     expect((await send(ana, 'HEAD', location, {})).headers.get('upload-offset')).toBe('10');
+  });
+
+  it('lets a request that has claimed one file claim the next, although the move has begun', async () => {
+    const { uploads, account, sent, left } = await setUpMove();
+    const [first, second] = [getSessionId(await sent(whole)), getSessionId(await sent(whole))];
+    const files = [await uploads.claim(account, first)];
+    const gone = uploads.leave(account, never);
+    files.push(await uploads.claim(account, second));
+    for (const file of files) await file.release();
+    await gone;
+    expect(await left()).toEqual([]);
   });
 
   it('waits for a claimed upload, and moves it if the claim is released', async () => {

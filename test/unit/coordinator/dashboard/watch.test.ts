@@ -184,4 +184,6 @@ it("a drain's remaining time is that of its slowest step, and unknown while a st
   const view = estimateDrainProgress({ since: 0, most: {}, looks });
   expect([view.leftMs, view.steps.map(({ state }) => state)]).toEqual([90_000, ['going', 'done', 'going', 'waiting']]);
   expect(estimateDrainProgress({ since: 0, most: {}, looks: looks.slice(0, 2) }).leftMs).toBeNull();
+  const waiting = estimateDrainProgress({ since: 0, most: { accounts: 10 }, looks: looks.slice(0, 1) });
+  expect(waiting.say).toContain('finished its uploads');
 });
