@@ -12,6 +12,7 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import type { Signer } from '../../protocol/trust/identity.js';
+import { PAGE_PASS_KIND, type PagePass, type PagePassClaims } from '../../protocol/trust/page-pass.js';
 import { signToken } from '../../protocol/trust/signed.js';
 import { issueSignInTicket } from '../../protocol/trust/ticket.js';
 import { VerifiedTokenCache } from '../../protocol/trust/token-cache.js';
@@ -106,6 +107,17 @@ export class GatewayBrowserSessions {
     const byPassword = cookie === undefined ? undefined : this.open(cookie, this.cookies)?.byPassword;
     const id = randomHex(this.deps.random, 16);
     return issueSignInTicket(this.deps.signer, { id, account, node, nonceHash, byPassword }, this.deps.clock.now());
+  }
+
+  issuePagePass(claims: PagePassClaims, lifetimeMs: number): string {
+    const issuedAt = this.deps.clock.now();
+    const pass: PagePass = { ...claims, issuedAt, expiresAt: issuedAt + lifetimeMs };
+    return signToken(this.deps.signer, PAGE_PASS_KIND, pass);
+  }
+
+  /** The PeerId that signs these tokens. */
+  get issuer(): string {
+    return this.deps.signer.peerId;
   }
 
   private issue(

@@ -6,6 +6,7 @@
 import { z } from 'zod';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
+import { PAGE_PASS_KIND } from '../../protocol/trust/page-pass.js';
 import { VerifiedTokenCache } from '../../protocol/trust/token-cache.js';
 import { entityIdSchema } from '../../protocol/wire/ids.js';
 import { getViewerLinkAccount } from '../../protocol/wire/viewer-links.js';
@@ -66,30 +67,35 @@ export async function identifyCallerByCookie(
   return { account, isShown: account !== undefined } satisfies GatewayCallerIdentity;
 }
 
+const sessionClaims = z.object({ account: entityIdSchema, expiresAt: z.number() });
+
 /**
- * Finds the account that a node's session cookie names. A client that signed in at an entrance while the coordinator
- * was away has no other cookie. The session only routes the request, and the home checks it.
+ * Finds the account that a node's session cookie or a page pass names. A client that signed in at an entrance while the
+ * coordinator was away has no other cookie, and a page of another origin has none at all. These tokens only route the
+ * request, and the home checks them.
  */
-export class NodeSessionCookieResolver {
-  private readonly tokens = new VerifiedTokenCache(
-    'session',
-    z.object({ account: entityIdSchema, expiresAt: z.number() }),
-  );
+export class NodeSessionResolver {
+  private readonly tokens = {
+    session: new VerifiedTokenCache('session', sessionClaims),
+    pass: new VerifiedTokenCache(PAGE_PASS_KIND, sessionClaims),
+  };
 
   constructor(
     private readonly deps: Pick<GatewayCallerDeps, 'directory'> & {
+      sessions: Pick<GatewayBrowserSessions, 'issuer'>;
       registry: Pick<MemberNodeRegistry, 'get'>;
       clock: Clock;
     },
   ) {}
 
-  async account(token: string | undefined): Promise<AccountDirectoryEntry | undefined> {
-    const { directory, registry, clock } = this.deps;
-    if (!token) return undefined;
+  async account(kind: 'session' | 'pass', token: unknown): Promise<AccountDirectoryEntry | undefined> {
+    const { directory, sessions, registry, clock } = this.deps;
+    if (typeof token !== 'string' || token === '') return undefined;
     try {
-      const session = this.tokens.open(
+      const session = this.tokens[kind].open(
         token,
-        ({ payload, signer }) => payload.expiresAt > clock.now() && registry.get(signer) !== undefined,
+        ({ payload, signer }) =>
+          payload.expiresAt > clock.now() && (signer === sessions.issuer || registry.get(signer) !== undefined),
       );
       return session && directory.byId(session.account);
     } catch (error) {

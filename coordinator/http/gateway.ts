@@ -20,6 +20,7 @@ import {
 } from '../../protocol/runtime/http/timing-page.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
+import { PAGE_PASS_HEADER } from '../../protocol/trust/page-pass.js';
 import { SIGN_IN_RETURN_TO_NODE_PATH, verifyReturnUrlToken } from '../../protocol/trust/return-url.js';
 import { getTunnelPeer, type HttpProxyDeps, mayHoldRequest } from '../../protocol/wire/http-proxy.js';
 import {
@@ -46,7 +47,7 @@ import {
   type GatewayCallerIdentity,
   identifyCallerByCookie,
   identifyGatewayCaller,
-  NodeSessionCookieResolver,
+  NodeSessionResolver,
 } from './caller-identity.js';
 import { PerClientConcurrencyLimiter } from './client-limiter.js';
 import { GATEWAY_HOME_NODE_RECHECK_MS, GATEWAY_WAIT_FOR_HOME_NODE_MS, GatewayRequestForwarder } from './delivery.js';
@@ -116,7 +117,7 @@ export class CoordinatorHttpGateway {
   private readonly clientLimiter: PerClientConcurrencyLimiter;
   private readonly moves: AccountMoveRateLimiter;
   private readonly delivery: GatewayRequestForwarder;
-  private readonly nodeSessions: NodeSessionCookieResolver;
+  private readonly nodeSessions: NodeSessionResolver;
   private readonly visitors: VisitorRouting;
 
   constructor(
@@ -126,7 +127,7 @@ export class CoordinatorHttpGateway {
     this.clientLimiter = new PerClientConcurrencyLimiter(deps, options);
     this.moves = new AccountMoveRateLimiter(deps);
     this.delivery = new GatewayRequestForwarder(deps);
-    this.nodeSessions = new NodeSessionCookieResolver(deps);
+    this.nodeSessions = new NodeSessionResolver(deps);
     this.visitors = new VisitorRouting(deps);
   }
 
@@ -164,7 +165,9 @@ export class CoordinatorHttpGateway {
       const isEntering =
         getUrlPath(facts.url) === NODE_SIGN_IN_PATH || getUrlPath(facts.url) === SIGN_IN_RETURN_TO_NODE_PATH;
       if (visit.account === undefined && !isEntering && extractApiKey(facts) === undefined) {
-        visit.account = await this.nodeSessions.account(request.cookies[SESSION_COOKIE]);
+        visit.account =
+          (await this.nodeSessions.account('session', request.cookies[SESSION_COOKIE])) ??
+          (await this.nodeSessions.account('pass', request.headers[PAGE_PASS_HEADER]));
         visit.hasOnlySession = visit.account !== undefined;
       }
       requireApprovedProxy(this.deps, request.raw, visit.account);
@@ -274,12 +277,17 @@ export class CoordinatorHttpGateway {
       retryAfterMs,
       reasons,
       ...(hold ? { hold } : {}),
+      ...(home && { origin: this.getBrowserOrigin(home) }),
       ...this.describeUnchangedHome(home?.record.peerId === pageNode ? home : undefined),
     };
   }
 
   private describeUnchangedHome(node: CoordinatorPeerView | undefined) {
-    return node && { isHere: true, origin: new URL(getDirectBaseUrl(node) || this.options.networkUrl()).origin };
+    return node && { isHere: true, origin: this.getBrowserOrigin(node) };
+  }
+
+  private getBrowserOrigin(node: CoordinatorPeerView): string {
+    return new URL(getDirectBaseUrl(node) || this.options.networkUrl()).origin;
   }
 
   /** Handles `/api/network/institutions`: lists the institutions for a newcomer whose address has this domain. */

@@ -123,6 +123,10 @@ export async function serveAccountDirectoryRpc(deps: AccountDirectoryRpcDeps): P
       const { sessionsAfter } = await requireHome(account, peer);
       return { handOff: sessions.issueHandOff(account, undefined, sessionsAfter) };
     }),
+    defineRpcHandler(accountDirectoryCalls.pagePass, async ({ claims, lifetimeMs }, { peer }) => {
+      await requireHome(claims.account, peer);
+      return { pass: sessions.issuePagePass(claims, lifetimeMs) };
+    }),
     defineRpcHandler(accountDirectoryCalls.putKey, async ({ isReminder, ...key }, { peer }) => {
       await requireHome(key.account, peer);
       const isKnown = key.revoked ? await directory.isKeyRevoked(key.hash) : await directory.byKeyHash(key.hash);

@@ -41,6 +41,7 @@ import {
 import { getApiKeyHashFromLogin, type SecretCipher } from './auth/api-keys.js';
 import { LinkedIdentities } from './auth/identities.js';
 import { LoginVerifier } from './auth/logins.js';
+import { PagePassIssuer } from './auth/page-passes.js';
 import { type PasswordChangeRequest, PasswordChanges } from './auth/password-changes.js';
 import type { PasswordHasher, PasswordHashingOptions } from './auth/passwords.js';
 import { OpenedSharingLinks } from './auth/presented-links.js';
@@ -126,6 +127,7 @@ export interface SignInResult {
 
 export class Accounts implements LifecycleService {
   readonly sessions: SessionTokenService;
+  readonly passes: PagePassIssuer;
   readonly links: OpenedSharingLinks;
   readonly viewerLinks: ViewerLinks;
   readonly admins: Admins;
@@ -157,6 +159,7 @@ export class Accounts implements LifecycleService {
     const { clock, random, signer, leases, store } = deps;
     const trust = deps.trust ?? (() => ({ issuers: [signer.peerId], coordinator: undefined, admits: () => false }));
     this.sessions = new SessionTokenService({ clock, random, signer, leases, trust }, options);
+    this.passes = new PagePassIssuer({ sessions: this.sessions, directory: deps.directory, signer, trust });
     this.links = new OpenedSharingLinks(deps.sealer);
     this.toolCredentials = new ToolCredentials(deps);
     this.viewerLinks = new ViewerLinks({ ...deps, trust, mustBeHere: (account) => this.mustBeHere(account) });

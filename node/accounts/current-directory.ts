@@ -3,7 +3,9 @@
  * An account whose name was already taken when this node joined stays in the local directory, which continues to serve
  * it. For every account that the network's directory knows, that directory is authoritative.
  */
+
 import { isDomainError } from '../../protocol/runtime/errors.js';
+import type { PagePassClaims } from '../../protocol/trust/page-pass.js';
 import {
   type PasswordVerifier,
   retryOnCoordinatorFailover,
@@ -92,6 +94,10 @@ export class DelegatingUserDirectory implements UserDirectory {
 
   handOff(account: string): Promise<string | undefined> {
     return this.directoryFor(account).handOff(account);
+  }
+
+  async signPagePass(claims: PagePassClaims, lifetimeMs: number): Promise<string | undefined> {
+    return this.directoryFor(claims.account).signPagePass?.(claims, lifetimeMs);
   }
 
   retryDuringTakeover<T>(request: () => Promise<T>): Promise<T> {

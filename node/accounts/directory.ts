@@ -3,6 +3,7 @@
  * (local-directory.ts); a member queries the coordinator (peers/remote-directory.ts). The composition root injects the
  * implementation.
  */
+import type { PagePassClaims } from '../../protocol/trust/page-pass.js';
 
 export interface UserDirectoryAccount {
   account: string;
@@ -66,6 +67,11 @@ export interface UserDirectory {
    * @throws `directory/away`
    */
   handOff(account: string): Promise<string | undefined>;
+  /**
+   * Has the coordinator sign a page pass. Absent, or without a result, on a standalone node.
+   * @throws `directory/away`, or the error of a coordinator that lacks the call
+   */
+  signPagePass?(claims: PagePassClaims, lifetimeMs: number): Promise<string | undefined>;
   /**
    * Repeats an idempotent request that fails with `directory/away` while the coordinator's standby may be taking over.
    */

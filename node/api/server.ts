@@ -57,6 +57,7 @@ import { sendInterimResponses } from './http/interim-responses.js';
 import { installJobRequestCheck } from './http/job-requests.js';
 import { applyMethodOverride } from './http/method-override.js';
 import { isAccountMovedError, sendAccountMoved } from './http/moved.js';
+import { installPagePassCors } from './http/page-pass.js';
 import { installFairScheduling } from './http/request-share.js';
 import type { ApiRouteDepsAndOptions, ApiServerOptions } from './http/route-file.js';
 import { getRouteRules } from './http/route-rules.js';
@@ -244,6 +245,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     const resource = getApiResourceName(url);
     if (resource !== undefined) served.add(resource);
   });
+  installPagePassCors(app, deps);
   installProxySignIn(app, context);
   installImportedHostMarking(app, deps);
   installCourseReturn(app, deps);

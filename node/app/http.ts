@@ -20,6 +20,7 @@ import { ticketSignInRoutes } from '../api/site/enter.js';
 import { networkVisitRoutes } from '../api/site/network-visit.js';
 import { nodeAdminRoutes } from '../api/site/node-admin.js';
 import { nodeStatusRoutes } from '../api/site/node-status.js';
+import { pagePassRoutes } from '../api/site/page-passes.js';
 import { dataPlacementRoutes, enforceDataPlacementOnProxies } from '../api/site/placement.js';
 import { preferredNodeRoutes } from '../api/site/preferred-node.js';
 import { reachabilityRoutes } from '../api/site/reachability.js';
@@ -134,6 +135,7 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
         noteForwardedRequests(core.reachability),
         ticketSignInRoutes({ tickets, homes }),
         networkVisitRoutes,
+        pagePassRoutes,
         reachabilityRoutes({ signer }),
         nodeStatusRoutes({ status: deps.status }),
         nodeAdminRoutes({

@@ -10,6 +10,7 @@ import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js
 import { collectOwnerPages, type OwnerPage } from '../../protocol/log/owner-pages.js';
 import { DomainError } from '../../protocol/runtime/errors.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
+import type { PagePassClaims } from '../../protocol/trust/page-pass.js';
 import type { RpcMethodDefinition } from '../../protocol/wire/rpc.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import type { UserDirectory, UserDirectoryAccount } from '../accounts/directory.js';
@@ -81,6 +82,11 @@ export class AccountDirectoryClient implements UserDirectory {
 
   async handOff(account: string): Promise<string> {
     return (await this.callDirectory(accountDirectoryCalls.handOff, { account })).handOff;
+  }
+
+  async signPagePass(claims: PagePassClaims, lifetimeMs: number): Promise<string> {
+    return (await this.callDirectory(accountDirectoryCalls.pagePass, { claims, lifetimeMs: Math.ceil(lifetimeMs) }))
+      .pass;
   }
 
   retryDuringTakeover<T>(request: () => Promise<T>): Promise<T> {

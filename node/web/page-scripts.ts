@@ -21,6 +21,9 @@ const PAGE_SCRIPTS: Record<string, (page: PageFacts) => unknown> = {
   // First, because the page stops unless the next script has run.
   'chart-guard.js': always,
   'client-hook.js': always,
+  // Ahead of the scripts that watch requests, so that they see only the outcome of a repeated one.
+  'page-requests.js': (page) => page.network,
+  'page-work.js': (page) => page.network,
   'events.js': always,
   'banner.js': (page) => page.network,
   'follow.js': (page) => page.network,
@@ -31,6 +34,7 @@ const PAGE_SCRIPTS: Record<string, (page: PageFacts) => unknown> = {
   'charts.js': always,
   'uploads.js': always,
   'imports.js': always,
+  'upload-recovery.js': (page) => page.network,
   'signed-in.js': always,
   'landing.js': always,
   'api-keys.js': always,

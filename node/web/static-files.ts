@@ -28,7 +28,6 @@ const DAY_MS = 24 * 3_600_000;
 /** The node's own files below `OWN_FILES_PATH`, by their paths in `static/`. */
 const OWN_FILES = [
   ...PAGE_SCRIPT_NAMES,
-  'events-worker.js',
   'home-move.js',
   'genome-browser.js',
   'status.js',
@@ -110,6 +109,11 @@ export async function registerStaticFiles(app: FastifyInstance, sources: StaticF
       reply.header('cache-control', 'public, no-cache').sendFile(name, own),
     );
   }
+  // A worker has its own policy. This one reads the event stream at a new home too, which may be any node.
+  app.get(`${OWN_FILES_PATH}/events-worker.js`, asFile, (_request, reply) => {
+    reply.header(CSP_HEADER, buildContentSecurityPolicy({ 'connect-src': '*' }));
+    return reply.header('cache-control', 'public, no-cache').sendFile('events-worker.js', own);
+  });
   app.get('/static/galaxy-node/example-counts.tsv', asFile, (_request, reply) =>
     reply.header('cache-control', 'public, no-cache').type('text/plain; charset=utf-8').send(simulateExampleCounts()),
   );

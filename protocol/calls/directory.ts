@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import { CHANGED_ACCOUNT_OBJECT_KINDS } from '../account/changed-objects.js';
+import { PAGE_PASS_LIFETIME_MS_MAX, pagePassClaimsSchema } from '../trust/page-pass.js';
 import { defineCall } from '../wire/rpc.js';
 import { email, entityId, passwordHash, peerId, sha256HexSchema, signedTokenSchema, username } from './shapes.js';
 // Registers the error definitions, so that callers can rebuild remote errors from their codes.
@@ -93,6 +94,19 @@ export const accountDirectoryCalls = {
     name: 'handOff',
     request: z.object({ account: entityId }),
     response: z.object({ handOff }),
+  }),
+  /**
+   * Signs a page pass for a user who is signed in at the calling home node. New in 0.7.0.
+   * @throws `directory/not-home`
+   */
+  pagePass: defineCall({
+    protocol,
+    name: 'pagePass',
+    request: z.object({
+      claims: pagePassClaimsSchema,
+      lifetimeMs: z.number().int().positive().max(PAGE_PASS_LIFETIME_MS_MAX),
+    }),
+    response: z.object({ pass: signedTokenSchema }),
   }),
   /**
    * Registers or revokes an API key.

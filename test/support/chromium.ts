@@ -19,9 +19,9 @@ const FLAGS = [
   '--disable-background-networking',
   '--disable-component-update',
   '--disable-sync',
-  // Block external hosts, which third-party pages refer to but no test may contact.
-  '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*, EXCLUDE localhost',
 ];
+/** Blocks external hosts, which third-party pages refer to but no test may contact. */
+const HOST_RULES = 'MAP * ~NOTFOUND, EXCLUDE 127.*, EXCLUDE localhost';
 const NOTE_VIOLATIONS = `addEventListener('securitypolicyviolation', (event) =>
   noteViolation([event.effectiveDirective, event.blockedURI, 'in', event.documentURI].join(' ')))`;
 /** Timeout for page actions. Generous, because two cores may be shared with a build. */
@@ -56,8 +56,11 @@ export class TestBrowser {
     private readonly name: string,
   ) {}
 
-  /** Launches Chromium with a new profile. `name` is the prefix of its screenshot file names. */
-  static async open(name: string, { bypassCSP = false } = {}): Promise<TestBrowser> {
+  /**
+   * Launches Chromium with a new profile. `name` is the prefix of its screenshot file names. With `testNamesAt`, the
+   * names under `.test` lead to that address, and their certificates are accepted.
+   */
+  static async open(name: string, { bypassCSP = false, testNamesAt = '' } = {}): Promise<TestBrowser> {
     // Prefer the headless shell: it has the same engine without the browser UI, and uses less CPU.
     const executablePath = programPath('chromium-headless-shell') ?? programPath('chromium');
     if (executablePath === undefined) throw new Error('chromium is not installed');
@@ -69,7 +72,9 @@ export class TestBrowser {
         viewport: { width: 1400, height: 850 },
         acceptDownloads: true,
         bypassCSP,
-        args: FLAGS,
+        args: testNamesAt
+          ? [...FLAGS, `--host-resolver-rules=MAP *.test ${testNamesAt}, ${HOST_RULES}`, '--ignore-certificate-errors']
+          : [...FLAGS, `--host-resolver-rules=${HOST_RULES}`],
       });
       context.setDefaultTimeout(PAGE_WAIT_MS);
       context.setDefaultNavigationTimeout(PAGE_WAIT_MS);

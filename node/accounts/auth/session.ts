@@ -13,6 +13,12 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
 import type { Signer } from '../../../protocol/trust/identity.js';
 import { checkLease } from '../../../protocol/trust/lease.js';
+import {
+  PAGE_PASS_KIND,
+  type PagePass,
+  type PagePassClaims,
+  pagePassSchema,
+} from '../../../protocol/trust/page-pass.js';
 import { signToken } from '../../../protocol/trust/signed.js';
 import { type VerifiedToken, VerifiedTokenCache } from '../../../protocol/trust/token-cache.js';
 import { REGISTRATION_CLOCK_SKEW_MS_MAX } from '../../../protocol/wire/limits.js';
@@ -79,6 +85,7 @@ export interface SessionTokenServiceDeps {
 
 export class SessionTokenService {
   private readonly tokens = new VerifiedTokenCache(KIND, sessionSchema);
+  private readonly passes = new VerifiedTokenCache(PAGE_PASS_KIND, pagePassSchema);
 
   constructor(
     private readonly deps: SessionTokenServiceDeps,
@@ -129,8 +136,26 @@ export class SessionTokenService {
 
   /** Returns the session in a token, or undefined if the token is invalid, expired or from an untrusted issuer. */
   open(token: string): SessionTokenClaims | undefined {
+    return this.openValid(this.tokens, token);
+  }
+
+  /** Signs a page pass with this node's own authority, which ends with its revocation. */
+  signPass(claims: PagePassClaims): string {
+    const { clock, leases, signer } = this.deps;
+    const issuedAt = clock.now();
+    const { lease } = authorityOf(leases.current(claims.account));
+    const pass: PagePass = { ...claims, issuedAt, expiresAt: issuedAt + Math.floor(this.lifeMs), lease };
+    return signToken(signer, PAGE_PASS_KIND, pass);
+  }
+
+  /** Like `open`, for a page pass. The two kinds differ, so that a pass cannot serve as a cookie, which is renewed. */
+  openPass(token: string): PagePass | undefined {
+    return this.openValid(this.passes, token);
+  }
+
+  private openValid<S extends z.ZodType<SessionTokenClaims>>(kind: VerifiedTokenCache<S>, token: string) {
     try {
-      return this.tokens.open(token, (opened) => this.isValid(opened));
+      return kind.open(token, (opened) => this.isValid(opened));
     } catch (error) {
       if (isDomainError(error)) return undefined;
       throw error;

@@ -6,7 +6,7 @@ import type { AccountIdOrLogin } from '../../../protocol/calls/fallback-routing.
 import { getViewerLinkAccount } from '../../../protocol/wire/viewer-links.js';
 import { accountOfApiKey, getApiKeyHashFromLogin, getApiKeyLogin } from '../../accounts/auth/api-keys.js';
 import { isRelayedRequest } from '../http/administration.js';
-import { getRequestApiKey, isMasterKey, SESSION_COOKIE } from '../http/auth.js';
+import { findDecidingPass, getRequestApiKey, isMasterKey, SESSION_COOKIE } from '../http/auth.js';
 import type { ApiRouteDepsAndOptions } from '../http/route-file.js';
 import { parseBasicAuth } from '../users/user-keys.js';
 
@@ -33,6 +33,8 @@ export function getRequestUserRef(
     const account = accountOfApiKey(key);
     return account === undefined ? undefined : { account };
   }
+  const pass = findDecidingPass(request, { accounts });
+  if (pass !== undefined) return { account: pass.account };
   const session = token ? accounts.sessions.open(token) : undefined;
   return session === undefined || session.visitor ? undefined : { account: session.account };
 }

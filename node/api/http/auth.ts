@@ -1,9 +1,9 @@
 /**
- * Authenticates each request by API key, master key or session cookie before any handler runs. Authorisation is left to
- * the domain services.
+ * Authenticates each request by API key, master key, session cookie or page pass before any handler runs.
+ * Authorisation is left to the domain services.
  * To prevent CSRF, a state-changing request with a cookie must come from this origin, checked by SameSite=Lax, Origin
  * and Sec-Fetch-Site. The sign-in and sign-up forms also carry Galaxy's session_csrf_token. Requests with an API key
- * need none of these checks.
+ * or a page pass need none of these checks.
  */
 
 import { createHash, hash, timingSafeEqual } from 'node:crypto';
@@ -17,6 +17,7 @@ import {
 } from '../../../protocol/runtime/addresses.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
+import type { PagePass } from '../../../protocol/trust/page-pass.js';
 import { getTunnelPeer } from '../../../protocol/wire/http-proxy.js';
 import { REPORT_LINK_ROUTE, VIEWER_LINK_ROUTE } from '../../../protocol/wire/viewer-links.js';
 import type { SignInResult } from '../../accounts/accounts.js';
@@ -28,6 +29,7 @@ import type { ApiCaller, ApiDeps } from './context.js';
 import { apiErrors } from './errors.js';
 import { createIncompleteMarker } from './incomplete.js';
 import { clearRedirectCounter, isPageLoad, isRedirectLoop, isSignInPage } from './moved.js';
+import { openPagePass, requirePassableRoute } from './page-pass.js';
 import { getRouteRules } from './route-rules.js';
 import { applyBodyRunAs, runAs, takeBodyRunAs } from './run-as.js';
 import { authenticateViewer, identifyReportReader } from './viewer-auth.js';
@@ -48,8 +50,9 @@ const SIGN_IN_PATHS = /^\/(user|authnz)\//;
 
 declare module 'fastify' {
   interface FastifyRequest {
-    /** The caller's session, if the request was authenticated by cookie. */
+    /** The caller's session, if the request was authenticated by cookie or by a page pass. */
     session: SessionTokenClaims | undefined;
+    pagePass: PagePass | undefined;
     /** The client's IP address, for throttling failed attempts. Computed on access. */
     readonly clientAddress: string;
     /** Whether the request was allowed only because of admin rights. The audit log records such requests. */
@@ -76,6 +79,7 @@ export interface AuthOptions {
 export function installAuth(app: FastifyInstance, deps: AuthDeps, options: AuthOptions = {}): void {
   app.decorateRequest('caller');
   app.decorateRequest('session');
+  app.decorateRequest('pagePass');
   app.decorateRequest('usesAdminRights', false);
   const parsed = (texts: readonly string[]) => ({ texts, ranges: texts.map(parseCidr) });
   let proxies = parsed(deps.options.trustedProxies);
@@ -100,7 +104,9 @@ export function installAuth(app: FastifyInstance, deps: AuthDeps, options: AuthO
     }
     const key = getRequestApiKey(request);
     const gate = { origins: options.origins, whenHere: allowRemoteAdmin(deps, request, options.whenHere) };
+    const pass = key === undefined ? findDecidingPass(request, deps) : undefined;
     if (key !== undefined) request.caller = await callerByKey(deps, request, key, gate);
+    else if (pass !== undefined) await callerByPass(deps, request, pass, options);
     else await callerBySession(deps, request, reply, gate);
     const { admin, account } = request.caller;
     if (admin && account !== undefined && !deps.accounts.isHome(account)) request.caller.isAway = true;
@@ -226,9 +232,11 @@ export async function recheckCredentials(
   const whenHere = isAway || actingAdmin ? async () => {} : undefined;
   if (via === 'api-key' && !(await accounts.keys.accountOf(getRequestApiKey(request) ?? '', whenHere)))
     throw apiErrors('bad-key');
-  if (via === 'session' && !(await accounts.sessionOf(request.cookies[SESSION_COOKIE] ?? '', whenHere))) {
-    throw apiErrors('sign-in-needed');
-  }
+  if (via !== 'session') return;
+  const session = request.pagePass
+    ? openPagePass(request, { accounts })
+    : accounts.sessions.open(request.cookies[SESSION_COOKIE] ?? '');
+  if (!session || !(await accounts.viewOfSession(session, whenHere))) throw apiErrors('sign-in-needed');
 }
 
 /** Whether the caller is not signed in, with or without an anonymous account. */
@@ -359,6 +367,22 @@ async function callerByKey(
   const found = await accounts.keys.accountOf(key, whenHere);
   if (!found) throw apiErrors('bad-key');
   return runAs(deps, request, { ...found, admin: accounts.isAdmin(found.account), via: 'api-key' });
+}
+
+/** Returns the request's page pass, unless it has an authentic session cookie, which may be that of a later sign-in. */
+export function findDecidingPass(request: FastifyRequest, deps: Pick<ApiDeps, 'accounts'>): PagePass | undefined {
+  const pass = openPagePass(request, deps);
+  return pass && deps.accounts.sessions.open(request.cookies[SESSION_COOKIE] ?? '') === undefined ? pass : undefined;
+}
+
+/** A pass gives no administrator's rights, and gets no cookie. */
+async function callerByPass({ accounts }: AuthDeps, request: FastifyRequest, pass: PagePass, options: AuthOptions) {
+  const view = await accounts.viewOfSession(pass, options.whenHere);
+  if (view === undefined) return;
+  requirePassableRoute(request);
+  request.session = pass;
+  request.pagePass = pass;
+  request.caller = { account: pass.account, view, admin: false, via: 'session' };
 }
 
 async function callerBySession(

@@ -122,6 +122,11 @@ export const apiErrors = defineErrors('api', {
     mend: 'Open the {what} in a browser and print it to a PDF file.',
   },
   'too-large': { kind: 'too-large', say: 'The request is too large: {limit}.', mend: '' },
+  'page-moved': {
+    kind: 'forbidden',
+    say: 'This page was loaded from your previous node, and cannot show or change your settings.',
+    mend: 'Open your Galaxy in a new tab.',
+  },
   'cross-site': {
     kind: 'forbidden',
     say: 'The request came from another site and was refused.',

@@ -3,13 +3,15 @@
  * shorter lists. The caller controls the result: never use it for access control.
  */
 import type { FastifyRequest } from 'fastify';
+import { PAGE_PASS_HEADER } from '../../../protocol/trust/page-pass.js';
 
 /**
  * Whether the request comes from Galaxy's web client. Falls back to `Referer`, because browsers send `Sec-Fetch-Site`
  * only over HTTPS and to localhost.
  */
 export function isWebClient({ caller, headers }: Pick<FastifyRequest, 'caller' | 'headers'>): boolean {
-  return !hasKey(caller) && (headers['sec-fetch-site'] === 'same-origin' || headers.referer !== undefined);
+  if (hasKey(caller)) return false;
+  return headers['sec-fetch-site'] === 'same-origin' || headers.referer !== undefined || PAGE_PASS_HEADER in headers;
 }
 
 /**

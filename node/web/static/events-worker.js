@@ -13,6 +13,8 @@ let lastId;
 let hasNewTab = false;
 /** The node whose answers arrive, or undefined after a failure. */
 let node;
+/** Where the stream is, and with which headers to ask for it, once a tab has stayed open through a move. */
+let route;
 let running = new AbortController();
 
 function tell(type, data) {
@@ -24,8 +26,8 @@ const resubscribe = () => node !== undefined && tell('open', node);
 
 /** Reads one response. Returns the pause that the node asks for if it does not keep the stream open. */
 async function readStream(signal, onAlive) {
-  const headers = { accept: 'text/event-stream', ...(lastId && { 'last-event-id': lastId }) };
-  const url = `/api/events/stream?keepalive=${self.name}&recent=${hasNewTab}`;
+  const headers = { accept: 'text/event-stream', ...route?.headers, ...(lastId && { 'last-event-id': lastId }) };
+  const url = `${route?.base ?? ''}/api/events/stream?keepalive=${self.name}&recent=${hasNewTab}`;
   const response = await fetch(url, { headers, cache: 'no-store', signal });
   if (!response.headers.get('content-type')?.startsWith('text/event-stream')) throw new Error('not a stream');
   const sender = response.headers.get('x-galaxy-node');
@@ -73,19 +75,30 @@ async function keepReading(signal) {
   }
 }
 
+function restart() {
+  running.abort();
+  running = new AbortController();
+  node = undefined;
+  if (ports.size > 0) void keepReading(running.signal);
+}
+
 function serve(port) {
   port.onmessage = ({ data: request }) => {
     if (request === 'resubscribe') return resubscribe();
+    if (typeof request === 'object') {
+      // Each tab repeats its own pass after an error, which must not cut the pause short.
+      const isElsewhere = request.base !== route?.base;
+      route = request;
+      return isElsewhere ? restart() : undefined;
+    }
     const isJoining = request === 'join';
     if (isJoining) ports.add(port);
     else ports.delete(port);
     if (!isJoining && ports.size > 0) return;
     // A new tab may have signed in, so it gets a new stream.
-    running.abort();
-    running = new AbortController();
-    node = undefined;
+    route = undefined;
     hasNewTab = isJoining;
-    if (isJoining) void keepReading(running.signal);
+    restart();
   };
 }
 

@@ -38,14 +38,24 @@
   async function checkNode() {
     // From the answer to a request with the session, follow.js learns that the node is gone or the account has moved.
     const answer = await window.fetch('/api/whoami').catch(() => {});
+    // A rerouted page loads the new home's client in any case.
+    if (window.galaxyRequests?.describeRoute()) return;
     const file = answer && (await window.fetch(clientFile, { method: 'HEAD', cache: 'no-store' }).catch(() => {}));
     if (file?.status !== 404 || isReloading) return;
     isReloading = true;
-    location.reload();
+    if (window.galaxyWork) window.galaxyWork.whenIdle(() => location.reload());
+    else location.reload();
   }
+
+  function shareRoute() {
+    const route = window.galaxyRequests?.describeRoute();
+    if (route) port?.postMessage(route);
+  }
+  window.addEventListener('galaxyroute', shareRoute);
 
   function onMessage({ data: { type, data } }) {
     if (type === 'error' || (type === 'open' && data !== (node ?? data))) void checkNode();
+    if (type === 'error') shareRoute();
     if (type === 'open') node = data;
     if (type !== 'history_update') return emit(type, data);
     for (const id of JSON.parse(data).history_ids) changed.add(id);
@@ -74,6 +84,7 @@
       source = Object.assign(new EventTarget(), { close });
       port ??= startWorker();
       port.postMessage('join');
+      shareRoute();
       return source;
     },
   });

@@ -8,10 +8,21 @@
   const HANDLED_STATUSES = new Set([401, 403, 404, 409, 410, 423]);
   const DUMP_WAIT_MS = 3000;
   let banner;
+  /** The message that returns after any other until the user closes it, and what to do then. */
+  let kept;
 
   function hide() {
+    if (kept) return showBanner(kept.text);
     banner?.remove();
     banner = undefined;
+  }
+
+  function onClose() {
+    if (banner.dataset.text === kept?.text) {
+      kept.onClose();
+      kept = undefined;
+    }
+    hide();
   }
 
   /** Shows a banner. Screen readers announce a live region only if it exists before its text. */
@@ -31,7 +42,7 @@
     const close = Object.assign(document.createElement('button'), {
       type: 'button',
       textContent: 'Close',
-      onclick: hide,
+      onclick: onClose,
     });
     close.style.cssText =
       'flex:none;padding:0;border:0;background:none;color:#ffe14d;font:inherit;text-decoration:underline;cursor:pointer';
@@ -61,9 +72,20 @@
     if (status < 400) return hide();
     if (status === 403 && reasonIn(responseText)) replaceDump(responseText, reasonIn(responseText));
     if (HANDLED_STATUSES.has(status)) return;
+    // In a network, the upload continues at whichever node answers next, and follow.js reports the wait.
+    if (window.galaxyNetwork && status >= 502 && status <= 504) return;
     const reason = reasonIn(responseText) ?? 'The node gave no reason.';
     showBanner(`Your upload was rejected. ${reason} This page keeps retrying until you reload it.`);
   }
+
+  window.galaxyUploadBanner = {
+    show: showBanner,
+    hide,
+    keep(text, onClose) {
+      kept = { text, onClose };
+      showBanner(text);
+    },
+  };
 
   const openArguments = new WeakMap();
   const { open, send } = XMLHttpRequest.prototype;

@@ -104,6 +104,8 @@ export const NETWORK_E2E_FILES = [
   'import-galaxy',
   'institution',
   'ldap',
+  'leaving',
+  'leaving-proxied',
   'leaving-screens',
   'lent-job',
   'namespaces',

@@ -72,6 +72,7 @@ function openPage() {
     XMLHttpRequest: Xhr,
     URL,
   };
+  window.window = window;
   runInNewContext(SCRIPT, window);
   const call = (method: string, url: string, status: number, body: unknown = '') => {
     const request = new Xhr() as unknown as { open(...args: unknown[]): void; send(...args: unknown[]): void };

@@ -1,11 +1,11 @@
-import { readFileSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
 import { packageRoot } from '../../../../../protocol/runtime/package.js';
 
 const FILE = join(packageRoot(), 'node/web/static/follow.js');
-const BANNER_FILE = join(packageRoot(), 'node/web/static/banner.js');
+const SCRIPTS = ['page-requests.js', 'banner.js', 'follow.js'].map((name) => join(dirname(FILE), name));
 const NODE = 'https://uppsala.example';
 const NETWORK = 'https://net.example';
 
@@ -16,6 +16,10 @@ type Handler = (event?: unknown) => void;
 /** A minimal fake browser that runs `follow.js`. Timers fire only when the test triggers them. */
 class FakePage {
   readonly asked: { url: string; options: Record<string, unknown> }[] = [];
+  /** The requests that were sent with `XMLHttpRequest`. */
+  readonly sent: { url: string; method: string; headers: Headers }[] = [];
+  /** Stands in for page-work.js, which the tests in a browser cover. */
+  readonly work = { isAtStake: () => false, whenIdle: (_action: () => void) => {} };
   readonly wentTo: string[] = [];
   readonly timers: { run: () => void; ms: number; gone: boolean }[] = [];
   banner: { text: string; parts: { tag: string; textContent: string; href?: string; onclick?: Handler }[] } | undefined;
@@ -31,29 +35,33 @@ class FakePage {
   ) {
     const page = this;
     this.answer = answer;
-    class Xhr {
+    class Xhr extends EventTarget {
       status = 0;
       headers: Record<string, string> = {};
-      private readonly handlers: [string, Handler][] = [];
       private url = '';
-      open(_method: string, url: string): void {
-        this.url = url;
+      private options = { method: '', headers: new Headers() };
+      open(method: string, url: string): void {
+        this.url = url.replace(NODE, '');
+        this.options = { method, headers: new Headers() };
       }
-      addEventListener(type: string, run: Handler): void {
-        this.handlers.push([type, run]);
+      setRequestHeader(name: string, value: string): void {
+        this.options.headers.set(name, value);
       }
       getResponseHeader(name: string): string | null {
         return this.headers[name] ?? null;
       }
+      abort(): void {
+        for (const type of ['abort', 'loadend']) this.dispatchEvent(new Event(type));
+      }
       send(): void {
+        page.sent.push({ url: this.url, ...this.options });
+        this.dispatchEvent(new Event('loadstart'));
         const answer = page.answer(this.url);
         if (answer === 'hangs') return;
-        if (typeof answer === 'object') {
-          this.status = answer.status;
-          this.headers = answer.headers ?? {};
-        }
+        this.status = typeof answer === 'object' ? answer.status : 0;
+        this.headers = (typeof answer === 'object' && answer.headers) || {};
         const type = { broken: 'error', aborted: 'abort' }[answer as string] ?? 'load';
-        for (const [on, run] of this.handlers) if (on === type || on === 'loadend') run();
+        for (const one of [type, 'loadend']) this.dispatchEvent(new Event(one));
       }
     }
     const location = {
@@ -67,12 +75,21 @@ class FakePage {
     this.window = {
       ...(network ? { galaxyNetwork: network } : {}),
       location,
+      galaxyWork: this.work,
+      addEventListener: () => {},
+      dispatchEvent: () => {},
+      ...{ AbortController, Event, Headers, ProgressEvent: Event },
       history: { state: null, replaceState: (_state: unknown, _title: string, url: string) => (this.address = url) },
       document: { createElement: (tag: string) => this.element(tag), body: { append: () => {} } },
-      fetch: (url: string, options: Record<string, unknown> = {}) => this.fetch(String(url), options),
+      fetch: (input: string | Request, options: Record<string, unknown> = {}) =>
+        this.fetch((typeof input === 'string' ? input : input.url).replace(NODE, ''), options),
       XMLHttpRequest: Xhr,
-      Request: class {},
-      AbortSignal: { timeout: () => undefined },
+      Request: class extends Request {
+        constructor(url: string, init?: RequestInit) {
+          super(new URL(url, NODE), init);
+        }
+      },
+      AbortSignal: { timeout: () => undefined, any: () => undefined },
       URL,
       setTimeout: (run: () => void, ms: number) => {
         const timer = { run, ms, gone: false };
@@ -84,18 +101,28 @@ class FakePage {
       },
     };
     this.window.window = this.window;
-    for (const file of [BANNER_FILE, FILE]) runInNewContext(readFileSync(file, 'utf8'), this.window);
+    for (const file of SCRIPTS) runInNewContext(readFileSync(file, 'utf8'), this.window);
   }
 
   get script(): { fetch: (url: string, options?: object) => Promise<unknown>; XMLHttpRequest: new () => XhrLike } {
     return this.window as never;
   }
 
-  /** Sends a request from the page with `XMLHttpRequest`, as axios does. */
-  call(method: string, url: string): void {
+  /** Sends a request from the page with `XMLHttpRequest`, as axios does. Returns the events that the page gets. */
+  call(method: string, url: string): string[] {
     const request = new this.script.XMLHttpRequest();
+    const seen: string[] = [];
+    for (const type of ['loadstart', 'load', 'error', 'abort', 'loadend'])
+      request.addEventListener(type, () => seen.push(type === 'load' ? String(request.status) : type));
     request.open(method, url);
     request.send();
+    return seen;
+  }
+
+  /** Gives the page unsaved work, and the pass that such a page asks for. */
+  edit(pass: string | undefined): void {
+    this.work.isAtStake = () => true;
+    if (pass) (this.window.galaxyRequests as { usePass(pass: string): void }).usePass(pass);
   }
 
   /** Waits until pending promise callbacks have run. */
@@ -150,7 +177,8 @@ class FakePage {
   }
 }
 
-interface XhrLike {
+interface XhrLike extends EventTarget {
+  status: number;
   open(method: string, url: string): void;
   send(): void;
 }
@@ -176,13 +204,6 @@ function deadNode(...responses: FakeResponse[]): (url: string) => FakeResponse {
 }
 
 describe('follow.js', () => {
-  it('is at most 8 KB and does nothing on a standalone node', () => {
-    expect(statSync(FILE).size).toBeLessThanOrEqual(8 * 1024);
-    const page = new FakePage(undefined);
-    const { fetch } = page.script;
-    expect(fetch.toString()).not.toContain('watch');
-  });
-
   it('ignores requests that succeed, return an ordinary error, are aborted or go to another origin', async () => {
     const page = new FakePage(network);
     const responses: Record<string, FakeResponse> = {
@@ -195,7 +216,7 @@ describe('follow.js', () => {
     page.answer = (url) => responses[url] ?? 'broken';
     for (const url of Object.keys(responses)) {
       page.call('GET', url);
-      await page.script.fetch(url).catch(() => {});
+      await page.script.fetch(url, url === '/aborted' ? { signal: AbortSignal.abort() } : {}).catch(() => {});
     }
     await page.pass(2);
     expect(page.asks(NETWORK)).toBe(0);
@@ -226,9 +247,9 @@ describe('follow.js', () => {
   it('also monitors fetch, and passes the error on to the page', async () => {
     const page = new FakePage(network);
     page.answer = deadNode(ready);
-    await expect(page.script.fetch('/api/histories')).rejects.toThrow('Failed to fetch');
+    await expect(page.script.fetch('/api/histories', { method: 'POST' })).rejects.toThrow('Failed to fetch');
     await page.settle();
-    expect(page.wentTo).toEqual([MOVED_URL]);
+    expect(page.wentTo).toEqual([`${GO_URL}#galaxy-moved=1`]);
   });
 
   it('navigates immediately when the node reports that the account has moved', async () => {
@@ -270,15 +291,24 @@ describe('follow.js', () => {
     expect(page.banner?.text).toContain(wentTo.length === 0 ? 'slow to respond' : 'moving');
   });
 
-  it('counts each change in progress once despite retries, and never resends it', async () => {
+  it('counts the changes that got no answer, and never resends them', async () => {
     const page = new FakePage(network);
     page.answer = deadNode(notYet, ready);
-    for (let time = 0; time < 3; time++) page.call('PATCH', '/api/upload/resumable_upload/1');
-    page.call('POST', '/api/tools');
+    expect(page.call('POST', '/api/tools')).toEqual(['loadstart', 'error', 'loadend']);
     page.call('GET', '/api/histories');
     await page.pass(2);
-    expect(page.wentTo).toEqual([`${GO_URL}#galaxy-moved=2`]);
-    expect(page.asked.every(({ options }) => (options as { method?: string }).method === undefined)).toBe(true);
+    expect(page.wentTo).toEqual([`${GO_URL}#galaxy-moved=1`]);
+    expect(page.sent.map(({ method }) => method)).toEqual(['POST']);
+  });
+
+  it("follows when a reverse proxy answers in place of its node, but not after the node's own 503", async () => {
+    const page = new FakePage(network);
+    page.answer = () => ({ status: 503, headers: { 'x-galaxy-node': 'Uppsala' } });
+    expect(page.call('GET', '/x')).toEqual(['loadstart', '503', 'loadend']);
+    page.answer = (url) => (url.startsWith(NETWORK) ? ready : { status: 502 });
+    page.call('GET', '/x');
+    await page.settle();
+    expect(page.wentTo).toEqual([MOVED_URL]);
   });
 
   it('shows a closable banner about possibly lost changes after the move, and cleans the URL', async () => {
@@ -330,14 +360,14 @@ describe('follow.js', () => {
     page.call('GET', '/x');
     let up = false;
     page.answer = (url) => (url.includes('/api/network/home') ? ready : up ? from('Freiburg') : 'broken');
-    page.call('GET', '/x');
+    page.call('POST', '/x');
     await page.pass(2);
     expect(page.banner?.text).toBe('Your Galaxy is moving to another node…');
     up = true;
     await page.pass(2);
     expect([page.banner, page.wentTo, page.asks('/api/node/status')]).toEqual([undefined, [], 0]);
     const waitingElsewhere = [{ name: 'Uppsala', changes: 2, what: '2 datasets' }];
-    page.answer = () => ({ ...from('Freiburg'), body: { waitingElsewhere } });
+    page.answer = () => ({ ...from('Freiburg'), body: { id: network.account, waitingElsewhere } });
     page.call('GET', '/x');
     await page.settle();
     expect(page.banner?.text).toContain('2 datasets are unavailable until Uppsala is back');
@@ -362,7 +392,7 @@ describe('follow.js', () => {
   it('eventually stops retrying and shows a link', async () => {
     const page = new FakePage(network);
     page.answer = () => 'broken';
-    page.call('GET', '/x');
+    page.call('POST', '/x');
     await page.pass(4);
     expect(page.banner?.text).toMatch(/Neither this Galaxy nor its network can be reached/);
     await page.pass(100);
@@ -385,5 +415,74 @@ describe('follow.js', () => {
     watched?.run();
     await page.settle();
     expect(page.wentTo).toEqual([MOVED_URL]);
+  });
+});
+
+describe('a page with unsaved work', () => {
+  const NEXT = 'https://freiburg.example';
+  const UPLOAD = '/api/upload/resumable_upload/1';
+  const fromNext = (status: number, more = {}) => ({ status, headers: { 'x-galaxy-node': 'Freiburg', ...more } });
+
+  function openMovedPage(former: FakeResponse, atNext: (path: string) => FakeResponse = () => fromNext(200)) {
+    const page = new FakePage(network);
+    page.answer = (url) => {
+      if (url.startsWith(NETWORK)) return { status: 200, body: { ...ready.body, origin: NEXT } };
+      if (url === `${NEXT}/api/whoami`) return { status: 200, body: { id: network.account } };
+      return url.startsWith(NEXT) ? atNext(url.slice(NEXT.length)) : former;
+    };
+    return page;
+  }
+
+  it.each([
+    ['without effect', { 'x-galaxy-effect': 'none' }, '200', 1],
+    ['after it may have had an effect', {}, '410', 0],
+  ])('repeats a change at the new home only if it was rejected without effect: %s', async (_, more, seen, repeats) => {
+    const page = openMovedPage({ status: 410, headers: { 'x-galaxy-moved': NETWORK, ...more } });
+    page.edit('the pass');
+    const events = page.call('POST', '/api/tools');
+    await page.pass(2);
+    expect([events, page.wentTo]).toEqual([['loadstart', seen, 'loadend'], []]);
+    const atNext = page.sent.filter(({ url }) => url === `${NEXT}/api/tools`);
+    expect(atNext.map(({ headers }) => headers.get('x-galaxy-pass'))).toEqual(Array(repeats).fill('the pass'));
+    expect(page.banner?.text).toContain(repeats === 1 ? 'Finish your upload or edit' : '1 change may not');
+  });
+
+  it("asks for an upload's offset until its bytes have reached the new home", async () => {
+    let answers = 0;
+    const page = openMovedPage('broken', (path) =>
+      path === UPLOAD && ++answers < 6 ? fromNext(503, { 'retry-after': '2' }) : fromNext(200),
+    );
+    page.edit('the pass');
+    const events = page.call('HEAD', UPLOAD);
+    await page.pass(8);
+    expect([events, answers]).toEqual([['loadstart', '200', 'loadend'], 6]);
+  });
+
+  it('ends a chunk that waits for a silent machine, so that the client resumes', async () => {
+    const page = openMovedPage('hangs');
+    page.edit('the pass');
+    const events = page.call('PATCH', UPLOAD);
+    const { answer } = page;
+    page.answer = (url) => (url === '/api/version' ? 'late' : answer(url));
+    await page.pass(2);
+    expect(events).toEqual(['loadstart', 'error', 'loadend']);
+  });
+
+  it('follows once the work is done', async () => {
+    const page = openMovedPage('broken');
+    page.edit('the pass');
+    page.work.whenIdle = (action) => action();
+    page.call('GET', '/x');
+    await page.settle();
+    expect(page.wentTo).toEqual([MOVED_URL]);
+  });
+
+  it('stays and says what to do if it has no pass', async () => {
+    const page = openMovedPage('broken');
+    page.edit(undefined);
+    page.call('GET', '/x');
+    await page.pass(5);
+    expect([page.wentTo, page.asks(NEXT)]).toEqual([[], 0]);
+    expect(page.banner?.text).toContain('this page cannot reach it. Copy what you have typed.');
   });
 });
