@@ -4,6 +4,10 @@ import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 
 export type WorkflowFormat = 'ga' | 'format2';
 export type ArchiveFormat = 'tar.gz' | 'rocrate.zip';
+export interface ArchiveRequest {
+  store_content_uri: string;
+  model_store_format: ArchiveFormat;
+}
 export interface DataReference {
   src: 'hda' | 'hdca';
   id: string;
@@ -98,7 +102,7 @@ export class Server extends GalaxyApiClient {
   }
 
   /** Exports a history or an invocation, and returns the fields of the request that imports it. */
-  async exportArchive(path: string, format: ArchiveFormat): Promise<object> {
+  async exportArchive(path: string, format: ArchiveFormat): Promise<ArchiveRequest> {
     const request = { model_store_format: format, include_files: true, include_hidden: true, include_deleted: true };
     const prepared = await this.post<{ storage_request_id: string }>(`${path}/prepare_store_download`, request);
     const download = `short_term_storage/${prepared.storage_request_id}`;
@@ -107,10 +111,33 @@ export class Server extends GalaxyApiClient {
     return { store_content_uri: `base64://${archive.toString('base64')}`, model_store_format: format };
   }
 
-  async importHistory(archive: object): Promise<string> {
-    const { id } = await this.post('histories/from_store', archive);
+  /** Imports a `tar.gz` archive in a job, as the web client and BioBlend do, and any other within the request. */
+  async importHistory(archive: ArchiveRequest): Promise<string> {
+    const isJob = archive.model_store_format === 'tar.gz';
+    const { id } = await (isJob ? this.importInJob(archive) : this.post('histories/from_store', archive));
     await this.waitForJobs(id);
     return id;
+  }
+
+  /** At Galaxy, the job does not name the history that it creates, so this looks for a new one. */
+  private async importInJob({ store_content_uri: uri }: ArchiveRequest): Promise<{ id: string }> {
+    const listImported = async () =>
+      (await this.get<{ id: string; name: string }[]>('histories')).filter(({ name }) => name.startsWith('imported'));
+    const known = new Set((await listImported()).map(({ id }) => id));
+    const form = new FormData();
+    form.set('archive_source', '');
+    form.set('archive_file', new Blob([Buffer.from(uri.slice('base64://'.length), 'base64')]), 'history.tar.gz');
+    const sent = new Response(form);
+    const headers = { 'content-type': sent.headers.get('content-type') ?? '' };
+    const body = Buffer.from(await sent.arrayBuffer());
+    const { id } = await this.api<{ id: string }>('/api/histories', { method: 'POST', headers, body });
+    const { state, stderr } = await waitFor(`${this.name} has imported the history`, async () => {
+      const job = await this.get<{ state: string; stderr: string }>(`jobs/${id}?full=true`);
+      return !ACTIVE_STATES.has(job.state) && job;
+    });
+    const created = (await listImported()).find((history) => !known.has(history.id));
+    if (state !== 'ok' || created === undefined) throw new Error(`the import ended as ${state}: ${stderr}`);
+    return created;
   }
 
   /** Returns the outermost of the imported invocations. */
