@@ -30,7 +30,6 @@ import { withLagMeter } from '../protocol/runtime/waiting/loop-lag.js';
 import type { NodeKey } from '../protocol/trust/identity.js';
 import type { CreateCoordinatorHttpServer } from './app/adapters.js';
 import { type DoubtfulAffiliations, listDoubtfulAffiliations } from './app/affiliations.js';
-import { previewRevocation } from './app/conditions.js';
 import { type EntranceNodeListEntry, listEntrances, setEntranceApproval } from './app/entrances.js';
 import { COORDINATOR_DATA_FOLDER_MIGRATIONS } from './app/migrations.js';
 import {
@@ -40,11 +39,11 @@ import {
   type RehomeResult,
   type RehomeSelector,
   rehomeUsers,
-  revokeNode,
   setNodeLocation,
 } from './app/operator.js';
 import type { DashboardSignInControl } from './app/operator-page.js';
 import { attestReceipt } from './app/receipt-standing.js';
+import { dismissLoss, previewRevocation, type RevocationPreview, revokeNode } from './app/revocation.js';
 import type { ActiveOrStandbyServices, CoordinatorListenAddresses } from './app/role.js';
 import { createCoordinatorRole } from './app/role.js';
 import { addStandbyToCoordinatorList, removeStandby } from './app/standby-services.js';
@@ -124,18 +123,23 @@ export interface Coordinator {
   /** Lists the nodes. Nodes that left long ago are included only if `all` is set. */
   peers(all?: boolean): OperatorPeerListing;
   /**
-   * Permanently revokes a node, given its PeerId or name.
+   * Permanently revokes a node, given its PeerId or name. One that may have the only copy of any data needs `acceptsLoss`.
+   * @throws `coordinator/loss-not-accepted`, and the errors of `previewRevocation`
+   */
+  revoke(who: string, reason: string, acceptsLoss?: boolean): Promise<RevocationPreview>;
+  /**
+   * Describes what revoking a node would lose.
    * @throws `coordinator/no-such-peer`, `coordinator/peer-ambiguous`
    */
-  revoke(who: string, reason: string): Promise<{ peerId: string; name: string }>;
+  previewRevocation(who: string): RevocationPreview;
   /**
-   * Describes what revoking a node would lose, in whole sentences.
-   * @throws the errors of `revoke`
+   * Stops reporting the data that was lost with the revoked nodes of this name or PeerId.
+   * @throws `coordinator/not-revoked`
    */
-  previewRevocation(who: string): { peerId: string; name: string; losses: string[] };
+  dismissLoss(who: string): Promise<{ name: string }>;
   /**
    * Grants or withdraws a node's approval as an entrance.
-   * @throws `coordinator/no-entrance`, and the errors of `revoke`
+   * @throws `coordinator/no-entrance`, and the errors of `previewRevocation`
    */
   setEntrance(who: string, isApproved: boolean): Promise<EntranceNodeListEntry>;
   entrances(): EntranceNodeListEntry[];
@@ -148,7 +152,7 @@ export interface Coordinator {
   previewRehome(who: RehomeSelector, to: string): Promise<RehomePreview>;
   /**
    * Corrects a node's location, given as 'LAT,LON'.
-   * @throws `coordinator/bad-location`, and the errors of `revoke`
+   * @throws `coordinator/bad-location`, and the errors of `previewRevocation`
    */
   locate(who: string, at: string): ReturnType<typeof setNodeLocation>;
   /** Lists the accounts whose e-mail domain only another institution names. */
@@ -260,7 +264,8 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
         return active().doors.page;
       },
       peers: (all) => buildOperatorPeerListing(active().core, active().doors, all),
-      revoke: async (who, reason) => revokeNode(active().core, who, reason),
+      revoke: async (who, reason, acceptsLoss = false) => revokeNode(active().core, who, reason, acceptsLoss),
+      dismissLoss: async (who) => dismissLoss(active().core, who),
       previewRevocation: (who) => previewRevocation(active().core, who),
       setEntrance: async (who, isApproved) => setEntranceApproval(active().core, who, isApproved),
       entrances: () => listEntrances(active().core),

@@ -47,6 +47,16 @@ export const coordinatorErrors = defineErrors('coordinator', {
     say: 'Several members are called "{peer}": {members}.',
     mend: 'Specify the member by its PeerId. `galaxy-coordinator peers` shows it beside the name.',
   },
+  'loss-not-accepted': {
+    kind: 'conflict',
+    say: '{name} was not revoked, because data could be lost. {losses}.',
+    mend: 'To lose nothing, have the node started if necessary, and drained. To revoke it anyway, confirm the loss: add --yes to the command, or tick the box in the dashboard.',
+  },
+  'not-revoked': {
+    kind: 'not-found',
+    say: 'No revoked node has the name or PeerId "{peer}".',
+    mend: '`galaxy-coordinator peers` lists the nodes and their states.',
+  },
   'no-such-user': {
     kind: 'not-found',
     say: 'No user in this network has the e-mail address or public name "{login}".',

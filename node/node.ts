@@ -32,6 +32,7 @@ import { joinNetworkAndSaveRecord } from './app/join-command.js';
 import { registerNodeMetrics } from './app/metrics.js';
 import {
   createReplication,
+  createRiskReporter,
   type NodeServices,
   openNodeDrainService,
   startMemberNetworkClient,
@@ -232,6 +233,7 @@ async function createServices(
     domain,
     ledger,
     replication,
+    risk: createRiskReporter(core, domain, replication),
     secondHolder,
     gate,
     drain,

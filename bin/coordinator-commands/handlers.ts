@@ -22,7 +22,9 @@ const inviteArgs = z.object({
 const revokeArgs = z.object({
   who: z.string().min(1).max(200),
   reason: z.string().trim().min(1).max(500),
+  acceptsLoss: z.boolean().default(false),
 });
+const peerArgs = revokeArgs.pick({ who: true });
 const entranceArgs = z.object({ who: z.string().min(1).max(200), isApproved: z.boolean() });
 const rehomeArgs = z
   .object({
@@ -73,12 +75,12 @@ function currentHandlers(coordinator: Coordinator, finish: () => void): Record<s
     'gate-open': async () => ({ ...(await coordinator.openReleaseGate()) }),
     'usage-refresh': () => coordinator.parts.usage.refresh(),
     revoke: async (args) => {
-      const { who, reason } = parse(revokeArgs, args);
-      const { losses } = coordinator.previewRevocation(who);
-      return { ...(await coordinator.revoke(who, reason)), losses };
+      const { who, reason, acceptsLoss } = parse(revokeArgs, args);
+      return { ...(await coordinator.revoke(who, reason, acceptsLoss)) };
     },
     // A command of its own, so that a coordinator which ignores an argument cannot revoke instead.
-    'revoke-preview': async (args) => coordinator.previewRevocation(parse(revokeArgs.pick({ who: true }), args).who),
+    'revoke-preview': async (args) => ({ ...coordinator.previewRevocation(parse(peerArgs, args).who) }),
+    'dismiss-loss': async (args) => coordinator.dismissLoss(parse(peerArgs, args).who),
     rehome: async (args) => coordinator.rehome(...parseRehomeArguments(args)),
     'rehome-preview': async (args) => coordinator.previewRehome(...parseRehomeArguments(args)),
     locate: async (args) => {

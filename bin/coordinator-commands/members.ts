@@ -1,4 +1,4 @@
-/** `galaxy-coordinator revoke`, `rehome` and `locate`: revoke a node, move accounts, and correct a node's location. */
+/** `galaxy-coordinator rehome` and `locate`: move accounts, and correct a node's location. */
 
 import type { Command } from 'commander';
 import type { NodeRelocation, RehomePreview, RehomeResult, SkippedAccount } from '../../coordinator/app/operator.js';
@@ -11,45 +11,7 @@ import { sendCoordinatorCommand } from './source.js';
 
 type RehomeFlags = CommonCliFlags & { from?: string; domain?: string; to: string; dryRun?: boolean };
 
-interface Revocation {
-  peerId: string;
-  name: string;
-  losses: string[];
-}
-
-function formatRevocation({ name, peerId, losses }: Revocation, isDryRun = false): string[] {
-  const lines = losses.map((loss) => `  ${loss}`);
-  if (!isDryRun) {
-    const advice = losses.length > 0 ? ['Ask its administrator to keep the data folder:', ...lines] : [];
-    return [`${name} (${peerId}) no longer belongs to the network.`, ...advice];
-  }
-  if (losses.length === 0)
-    return [
-      `${name} (${peerId}) has not been revoked. It has reported nothing that only it has, which only a drain proves.`,
-    ];
-  return [
-    `${name} (${peerId}) has not been revoked. What only it has would be lost to the network:`,
-    ...lines,
-    'To lose nothing, ask its administrator to start it if necessary, and to run `galaxy-node drain` instead.',
-  ];
-}
-
-export function addRevokeAndRehomeCommands(program: Command): void {
-  addCommonFlags(program.command('revoke'))
-    .description("Revoke a node's membership of the network, immediately and permanently.")
-    .argument('<peer>', "the node's name or PeerId")
-    .requiredOption('--reason <text>', 'reason for the revocation, visible to all members')
-    .option('--dry-run', 'only say what would be lost')
-    .addHelpText('after', '\nExample:\n  $ galaxy-coordinator revoke 12D3KooW… --reason "key was stolen" --dry-run\n')
-    .action((who: string, flags: CommonCliFlags & { reason: string; dryRun?: boolean }) =>
-      runCommandAndExit(async () => {
-        const command = flags.dryRun ? 'revoke-preview' : 'revoke';
-        const result = (await sendCoordinatorCommand(flags, command, { who, reason: flags.reason })) as Revocation;
-        printResult(flags, result, () => formatRevocation(result, flags.dryRun).map(sanitiseListForDisplay));
-        return 0;
-      }, flags),
-    );
-
+export function addRehomeAndLocateCommands(program: Command): void {
   addCommonFlags(program.command('rehome'))
     .description(
       'Move one user, or all users of a node or an e-mail domain, to another home node. They are not moved back automatically.',

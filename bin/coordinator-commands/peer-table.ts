@@ -80,9 +80,9 @@ function hasLoad({ presence, isLoadKnown }: PeerRow): boolean {
   return presence === 'alive' && isLoadKnown;
 }
 
-function formatAtRisk({ atRiskBytes, isAtRiskKnown }: PeerRow): string {
-  if (atRiskBytes === 0) return isAtRiskKnown ? '-' : 'unknown';
-  return formatBytes(atRiskBytes) + (isAtRiskKnown ? '' : '?');
+function formatAtRisk({ riskText, isAtRiskKnown }: PeerRow): string {
+  if (riskText === '') return isAtRiskKnown ? '-' : 'unknown';
+  return riskText + (isAtRiskKnown ? '' : '?');
 }
 
 function formatLastContact({ lastHeardMs, state }: PeerRow, now: number): string {

@@ -17,8 +17,9 @@ import { readStandbyEnrolmentFile } from './enrolment.js';
 import { addEntranceNodeCommands } from './entrances.js';
 import { addReleaseGateCommand } from './gate.js';
 import { addInviteCommands } from './invite.js';
-import { addRevokeAndRehomeCommands } from './members.js';
+import { addRehomeAndLocateCommands } from './members.js';
 import { addDrainReceiptCommands } from './receipt.js';
+import { addRevokeCommands } from './revoke.js';
 import { COORDINATOR_CONFIG_SPEC, readCoordinatorOptions } from './source.js';
 import { addStandbyCommands } from './standby.js';
 import { addCoordinatorInitAndStartCommands } from './start.js';
@@ -27,7 +28,17 @@ import { addCoordinatorStorageCommands } from './storage.js';
 
 const HELP_GROUPS: CommandGroups = {
   'Run a coordinator': ['init', 'start', 'stop', 'status', 'doctor', 'config', 'service'],
-  'Manage members': ['invite', 'invitations', 'withdraw', 'revoke', 'locate', 'rehome', 'affiliations', 'receipt'],
+  'Manage members': [
+    'invite',
+    'invitations',
+    'withdraw',
+    'revoke',
+    'dismiss-loss',
+    'locate',
+    'rehome',
+    'affiliations',
+    'receipt',
+  ],
   'Watch the network': ['peers', 'dashboard', 'report', 'query'],
   'Prepare for failures': ['backup', 'restore', 'storage', 'standby', 'promote', 'entrance'],
   Upgrade: ['version', 'upgrade', 'gate'],
@@ -59,7 +70,8 @@ Example:
     async () => (await import('../doctor/coordinator.js')).createCoordinatorDoctorChecks,
   );
   addDashboardCommands(program);
-  addRevokeAndRehomeCommands(program);
+  addRevokeCommands(program);
+  addRehomeAndLocateCommands(program);
   addAffiliationsCommand(program);
   addEntranceNodeCommands(program);
   addStandbyCommands(program);

@@ -1,5 +1,7 @@
 /** The check of `galaxy-node doctor` for datasets whose files no holder has. */
+
 import type { LostDataset, LostFileReport } from '../../node/commands/lost-files.js';
+import { describeHolding } from '../../protocol/risk/wording.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { describeError, sanitiseForDisplay } from '../../protocol/runtime/errors.js';
@@ -36,8 +38,9 @@ export function assessLostFiles(report: LostFileReport): DoctorCheckResult {
   if (lostFiles > 0) {
     const named = datasets.slice(0, NAMED_MAX).map(formatDataset);
     if (lostDatasets > named.length) named.push(`and ${lostDatasets - named.length} more`);
+    const what = `${pluralise(lostFiles, 'file')} of ${pluralise(lostDatasets, 'dataset')}${named.length > 0 ? `: ${named.join('; ')}` : ''}`;
     return createDoctorFailure(
-      `Lost, because no holder has a copy: ${pluralise(lostFiles, 'file')} of ${pluralise(lostDatasets, 'dataset')}${named.length > 0 ? `: ${named.join('; ')}` : ''}.`,
+      describeHolding({ place: { is: 'nowhere' }, amount: { objects: lostFiles }, what }),
       'Tell the owners. Uploading the same content again, for example from a backup, repairs a dataset; purging it ends this finding.',
     );
   }

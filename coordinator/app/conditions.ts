@@ -3,12 +3,7 @@
 import { readBackupStatus } from '../../protocol/ops/backup/record.js';
 import { findReleaseRefusal } from '../../protocol/releases/refusal.js';
 import { formatFailingTask } from '../../protocol/runtime/logging/task-monitor.js';
-import {
-  listNodeConditions,
-  listRevocationLosses,
-  type NetworkCondition,
-  sortConditions,
-} from '../members/conditions.js';
+import { listNodeConditions, type NetworkCondition, sortConditions } from '../members/conditions.js';
 import { type CoordinatorPeerView, toOperatorNodeListEntry } from '../members/peer.js';
 import type { StatusAudience } from '../peers/commands.js';
 import { describeCompleteness, type RepositoryCompleteness } from '../repository/completeness.js';
@@ -36,23 +31,6 @@ export function listNetworkConditions(
   return sortConditions([...ofNodes, ...listCoordinatorConditions(core, completeness)]);
 }
 
-/** Describes what revoking a node would lose, without changing anything. */
-export function previewRevocation(
-  { registry, directory }: Pick<CoordinatorCore, 'registry' | 'directory'>,
-  selector: string,
-): { peerId: string; name: string; losses: string[] } {
-  const peer = registry.find(selector);
-  const { peerId, name } = peer.record;
-  const isLastOfInstitution = !registry
-    .list()
-    .some(
-      ({ record }) =>
-        record.name === name && record.peerId !== peerId && !['drained', 'revoked'].includes(record.state),
-    );
-  const facts = { accounts: directory.homes(peerId), isLastOfInstitution };
-  return { peerId, name, losses: listRevocationLosses(toOperatorNodeListEntry(peer), facts) };
-}
-
 /** Judges the version of the node's latest connection or, if it has made none, of its last registration. */
 function findVersionRefusal({ releaseCheck, releaseGate }: CoordinatorCore, { record }: CoordinatorPeerView) {
   const { version, oldest } = releaseGate.statement;
@@ -72,7 +50,7 @@ function listPeerConditions(
   const withheldAgeMs = peer.load?.withheldAgeMs;
   const text = failures.problemOf(peerId, 'operator');
   return listNodeConditions({
-    row: toOperatorNodeListEntry(peer),
+    row: toOperatorNodeListEntry(peer, core.directory.homes(peerId) > 0),
     joinedAt,
     fullSince: peer.fullSince,
     withheldSince: withheldAgeMs === undefined ? undefined : (peer.lastHeardAt ?? 0) - withheldAgeMs,

@@ -46,6 +46,7 @@ import type { NodeAccountLogPositionTracker } from '../repository/heads.js';
 import type { CoordinatorStorageRebuilder } from '../repository/rebuild.js';
 import type { NodeToCoordinatorLogWatermarks } from '../repository/reports.js';
 import type { CoordinatorDataRepository } from '../repository/repository.js';
+import { StrandedHeadKeeper } from '../repository/stranded-heads.js';
 import type { CoordinatorWriteQuorumGuard } from '../standby/authority.js';
 import type { StandbyChangeFeeds } from '../standby/feed.js';
 import { AccountDirectoryChangeReplicator } from '../standby/second-machine.js';
@@ -93,6 +94,7 @@ export interface CoordinatorCore
   registry: MemberNodeRegistry;
   departures: DepartureTracker;
   heads: NodeAccountLogPositionTracker;
+  strandedHeads: StrandedHeadKeeper;
   /** Asks other nodes whether they can reach a lost node. */
   witnesses: IndirectNodeProber;
   homes: HomeNodeAssigner;
@@ -155,6 +157,10 @@ export async function createCoordinatorCore(
   const hosts = await createCoordinatorLibp2pHosts(base, registries);
   const services = { ...registries, ...homes, ...access, ...hosts };
   const storage = createCoordinatorDataStorage(base, services, later);
+  const strandedHeads = base.lifecycle.add(
+    'stranded heads',
+    new StrandedHeadKeeper({ ...base, ...services, ...storage }),
+  );
   const usage = createCoordinatorUsageStatistics(base, services, storage);
   const { reminders, sources, rebuild } = createCoordinatorStorageRecovery(base, services, storage);
   const maintenance = createBlobCleanupAndRepair(base, services, storage, rebuild);
@@ -188,6 +194,7 @@ export async function createCoordinatorCore(
     releaseCheck: hosts.releaseCheck,
     gateOpener: new ReleaseGateOpener({ ...base, ...services }),
     ...storage,
+    strandedHeads,
     usage,
     reminders,
     rebuild,

@@ -27,10 +27,11 @@ import { RoleEventRecorder, type StandbySnapshot } from '../watch/role-events.js
 import { explainUserRouting } from '../watch/routing-view.js';
 import { GeoTrafficFlowCounter } from '../watch/traffic-flows.js';
 import type { DashboardCondition } from '../watch/views.js';
-import { listNetworkConditions, previewRevocation } from './conditions.js';
+import { listNetworkConditions } from './conditions.js';
 import type { CoordinatorCore } from './core.js';
-import { inviteNode, revokeNode } from './operator.js';
+import { inviteNode } from './operator.js';
 import { getReceiptStanding } from './receipt-standing.js';
+import { previewRevocation, revokeNode } from './revocation.js';
 import { getStandbyStatusSeenByActive } from './standby-services.js';
 import { buildPeerListing, type NetworkUrlAndPeerProblemSource } from './status.js';
 
@@ -105,8 +106,8 @@ export function createOperatorDashboard({ core, facts, lifecycle, reports }: Ope
       getStanding: (receipt) => getReceiptStanding(core, receipt),
     }),
     invite: (invitation) => inviteNode(core, invitation),
-    revoke: (who, reason) => revokeNode(core, who, reason),
-    listLosses: (who) => previewRevocation(core, who).losses,
+    revoke: (who, reason, acceptsLoss) => revokeNode(core, who, reason, acceptsLoss),
+    previewRevocation: (who) => previewRevocation(core, who),
     explain: (address) => explainUserRouting(core, address),
     isSecure: () => url().startsWith('https:'),
     isOwnOrigin: listen !== null,

@@ -2,14 +2,11 @@
 import { DAY_MS } from '../../protocol/deletion/decision.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import { getEmailDomain, matchesEmailDomain } from '../../protocol/runtime/text/email-domain.js';
-import { getNodeRevocationDbKey } from '../../protocol/trust/members.js';
-import { issueRevocation } from '../../protocol/trust/revocation.js';
 import { type AccountDirectoryEntry, getPreferredHome } from '../directory/directory.js';
 import { coordinatorErrors } from '../errors.js';
 import { LOG_COPY_TIMEOUT_MS } from '../homes/log-copies.js';
 import { type LatLon, parseLocation } from '../members/location.js';
 import { greatCircleKm } from '../members/routing.js';
-import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { CoordinatorCore } from './core.js';
 import { changeMemberCredential } from './credential-change.js';
 
@@ -24,29 +21,6 @@ export function inviteNode(
     lobby: lobby.addresses(),
     networkUrl: options.publicUrl ?? undefined,
   });
-}
-
-export async function revokeNode(
-  core: Pick<
-    CoordinatorCore,
-    'options' | 'key' | 'clock' | 'store' | 'counters' | 'members' | 'registry' | 'secondMachine'
-  >,
-  selector: string,
-  reason: string,
-): Promise<{ peerId: string; name: string }> {
-  const { key, clock, store, counters, members, registry } = core;
-  const network = core.options.networkName;
-  const { peerId, name } = registry.find(selector).record;
-  if (members.revocationOf(peerId) === undefined) {
-    const { number, op } = counters.nextRevocation();
-    await store.commit([op]);
-    await members.merge([issueRevocation(key, { network, number, peerId, name, reason }, clock.now())]);
-  }
-  await core.secondMachine.secure(
-    [{ ns: COORDINATOR_STORE_NAMESPACES.members, key: getNodeRevocationDbKey(peerId) }],
-    'mergeable',
-  );
-  return { peerId, name };
 }
 
 export interface NodeRelocation {

@@ -46,9 +46,9 @@ export interface DashboardApiDeps {
   registry: Pick<MemberNodeRegistry, 'find'>;
   invitations: Pick<NodeInvitationService, 'list' | 'withdraw'>;
   invite: (invitation: { name: string; at?: string; days?: number }) => Promise<{ line: string; expiresAt: number }>;
-  revoke: (who: string, reason: string) => Promise<object>;
+  revoke: (who: string, reason: string, acceptsLoss: boolean) => Promise<object>;
   /** Describes what revoking a node would lose. */
-  listLosses: (who: string) => string[];
+  previewRevocation: (who: string) => Pick<DashboardNodeDetails, 'losses' | 'needsConfirmation'>;
   explain: (address: string) => UserRoutingExplanation;
   clock: Clock;
   isSecure: () => boolean;
@@ -72,6 +72,7 @@ const invitation = z.object({
   at: line(100).optional(),
   days: z.number().positive().max(365).optional(),
 });
+const revocation = z.object({ name: line(200), reason: line(500), acceptsLoss: z.boolean().default(false) });
 const eventQuery = z.object({
   limit: positiveInteger(1000).default(50),
   before: positiveInteger(Number.MAX_SAFE_INTEGER).optional(),
@@ -138,10 +139,12 @@ function addMonitoringRoutes(app: FastifyInstance, deps: DashboardApiDeps): void
   app.get('/nodes/:id', async (request): Promise<DashboardNodeDetails> => {
     const { peerId } = registry.find(parseDashboardInput(idParams, request.params).id).record;
     const { span } = parseDashboardInput(z.object({ span: z.enum(['hour', 'day']).default('hour') }), request.query);
+    const { losses, needsConfirmation } = deps.previewRevocation(peerId);
     return {
       load: loads.of(peerId, span, clock.now()),
       drain: drains.of(peerId),
-      losses: deps.listLosses(peerId),
+      losses,
+      needsConfirmation,
     };
   });
   // Uses POST so that the user's IP address does not appear in proxy access logs.
@@ -159,9 +162,9 @@ function addMembership(app: FastifyInstance, deps: DashboardApiDeps): void {
   );
   app.post('/nodes/:id/revoke', async (request) => {
     const { peerId, name } = registry.find(parseDashboardInput(idParams, request.params).id).record;
-    const body = parseDashboardInput(z.object({ name: line(200), reason: line(500) }), request.body);
+    const body = parseDashboardInput(revocation, request.body);
     if (body.name !== name.trim()) throw dashboardErrors('not-confirmed', { name });
-    return deps.revoke(peerId, body.reason);
+    return deps.revoke(peerId, body.reason, body.acceptsLoss);
   });
   app.get('/receipts', () => receipts.list());
   app.get('/receipts/:number', async (request) => {

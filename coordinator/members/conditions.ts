@@ -2,8 +2,9 @@
  * What is wrong in a network, each with its cause, age and remedy. Commands, the dashboard and the metrics all show this
  * one list, which app/conditions.ts assembles. Pure.
  */
+import { isMissing } from '../../protocol/risk/assessment.js';
 import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
-import { formatBytes, formatDuration, formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
+import { formatDuration, formatUtcDateTime } from '../../protocol/runtime/text/amounts.js';
 import type { OperatorNodeListEntry } from './peer.js';
 
 /** `critical`: users or data are affected now. `notice`: the state is intended, or has always been so. */
@@ -16,6 +17,7 @@ export type NetworkConditionCode =
   | 'node-not-started'
   | 'node-refused'
   | 'data-stranded'
+  | 'data-lost'
   | 'node-full'
   | 'node-failing'
   | 'replication-paused'
@@ -57,10 +59,12 @@ type NodeCondition = Omit<NetworkCondition, 'node'>;
 
 export function listNodeConditions(facts: NodeConditionFacts): NetworkCondition[] {
   const { peerId, name, nodeNumber, state, presence } = facts.row;
+  const node = { peerId, name, nodeNumber };
+  if (state === 'revoked') return listMissingData(facts.row).map((condition) => ({ ...condition, node }));
   const isResuming = facts.row.status === 'joining' && presence !== 'alive';
-  if (state === 'revoked' || presence === 'left' || isResuming) return [];
+  if (presence === 'left' || isResuming) return [];
   const found =
-    presence === 'alive' ? listRunningConditions(facts) : [describeAbsence(facts), ...listStrandedData(facts.row)];
+    presence === 'alive' ? listRunningConditions(facts) : [describeAbsence(facts), ...listMissingData(facts.row)];
   if (facts.failure !== undefined) {
     found.push({
       code: 'node-failing',
@@ -70,7 +74,7 @@ export function listNodeConditions(facts: NodeConditionFacts): NetworkCondition[
       remedy: 'Ask its administrator to run `galaxy-node status`.',
     });
   }
-  return found.map((condition) => ({ ...condition, node: { peerId, name, nodeNumber } }));
+  return found.map((condition) => ({ ...condition, node }));
 }
 
 function listRunningConditions({ row, fullSince, withheldSince, urlFailure }: NodeConditionFacts): NodeCondition[] {
@@ -89,7 +93,7 @@ function listRunningConditions({ row, fullSince, withheldSince, urlFailure }: No
     found.push({
       code: 'replication-paused',
       severity: 'warning',
-      cause: `Replication is paused at ${row.name}, which has ${formatBytes(row.atRiskBytes)} at risk.`,
+      cause: [`Replication is paused at ${row.name}.`, ...row.risk.findings.map(({ text }) => text)].join(' '),
       sinceMs: withheldSince,
       remedy: 'Ask its administrator to run `galaxy-node config set replication.paused false`.',
     });
@@ -146,7 +150,7 @@ function describeAbsence({ row, joinedAt, refusal }: NodeConditionFacts): NodeCo
       remedy: 'Ask its administrator to start it, and to drain it if it is to leave.',
     };
   }
-  const data = row.atRiskBytes > 0 || row.isAtRiskKnown ? '' : ' Whether it has data at risk is unknown.';
+  const data = row.risk.findings.some(isMissing) || row.isAtRiskKnown ? '' : ' Whether it has data at risk is unknown.';
   return {
     code: 'node-down',
     severity: 'warning',
@@ -160,41 +164,15 @@ function describeAbsence({ row, joinedAt, refusal }: NodeConditionFacts): NodeCo
   };
 }
 
-function listStrandedData({ name, stop, atRiskBytes, lastHeardMs, state }: OperatorNodeListEntry): NodeCondition[] {
-  if (state === 'drained' || (stop === undefined ? atRiskBytes === 0 : stop.waitingText === '')) return [];
-  return [
-    {
-      code: 'data-stranded',
-      severity: 'critical',
-      cause:
-        stop === undefined
-          ? `${name} last reported ${formatBytes(atRiskBytes)} at risk, of which it may have the only copy.`
-          : `Only ${name} has ${stop.waitingText}.`,
-      sinceMs: lastHeardMs,
-      remedy: 'Have the node started with its data folder, and do not revoke it before it has sent that data.',
-    },
-  ];
-}
-
-/** Describes what a revocation would put out of reach, in whole sentences. It knows only what the node has reported. */
-export function listRevocationLosses(
-  row: OperatorNodeListEntry,
-  { accounts, isLastOfInstitution }: { accounts: number; isLastOfInstitution: boolean },
-): string[] {
-  const { name, state, localOnlyBytes } = row;
-  if (state === 'revoked' || state === 'drained' || state === 'joined') return [];
-  const losses = listStrandedData(row).map(({ cause }) => cause);
-  if (!row.isAtRiskKnown) {
-    const since = row.lastHeardMs === null ? '' : ` since ${formatUtcDateTime(row.lastHeardMs)}`;
-    losses.push(`${name} has not reported${since}, so it is unknown what data only it has now.`);
-  }
-  if (state === 'draining') losses.push('Its drain has not finished, so it may still have last copies.');
-  if (localOnlyBytes) losses.push(`${name} has ${formatBytes(localOnlyBytes)} of local-only data with too few copies.`);
-  if (accounts > 0)
-    losses.push(`It is the home of ${pluralise(accounts, 'account')}, whose work on it would be interrupted.`);
-  if (isLastOfInstitution && accounts > 0)
-    losses.push(`No other node belongs to ${name}, so any local-only accounts would have no home.`);
-  return losses;
+function listMissingData({ peerId, risk, lastHeardMs }: OperatorNodeListEntry): NodeCondition[] {
+  const dismissal = ` Once they have what can be saved, run \`galaxy-coordinator dismiss-loss ${peerId}\`.`;
+  return risk.findings.filter(isMissing).map(({ state, text, remedy }) => ({
+    code: state === 'lost' ? 'data-lost' : 'data-stranded',
+    severity: 'critical',
+    cause: text,
+    sinceMs: lastHeardMs,
+    remedy: state === 'lost' ? remedy + dismissal : remedy,
+  }));
 }
 
 /** Orders conditions by severity, and then the oldest first. */

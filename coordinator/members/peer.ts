@@ -10,14 +10,22 @@
  */
 
 import { z } from 'zod';
-import { announcedSignUpRulesSchema } from '../../protocol/calls/register.js';
-import { describeUnreplicatedWork, type StopReport, stopReportSchema } from '../../protocol/calls/stop-report.js';
+import { accountLogHeadSchema, announcedSignUpRulesSchema } from '../../protocol/calls/register.js';
+import {
+  describeUnreplicatedWork,
+  type NodeRiskReport,
+  type StopReport,
+  stopReportSchema,
+} from '../../protocol/calls/stop-report.js';
 import type { MemberStatus } from '../../protocol/membership/member-status.js';
+import type { RiskAssessment } from '../../protocol/risk/assessment.js';
+import { describeAmount } from '../../protocol/risk/wording.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { compareVersions } from '../../protocol/wire/versions.js';
 import { type LastNodeReport, lastNodeReportSchema } from './last-report.js';
 import type { LatLon } from './location.js';
 import type { PeerPresence } from './presence.js';
+import { assessMemberRisk, type MemberRiskInputs } from './risk.js';
 import { getShownReason, getShownStatus } from './shown-status.js';
 
 export const PEER_STATES = ['joined', 'joining', 'serving', 'draining', 'drained', 'revoked'] as const;
@@ -45,6 +53,7 @@ export interface PeerLoad {
   roomBytes?: number | undefined;
   /** Bytes that the node has accepted but not yet fully replicated. */
   atRiskBytes: number;
+  risk?: NodeRiskReport | undefined;
   /** Set while replication is paused and data is at risk: the age of the oldest such data. */
   withheldAgeMs?: number | undefined;
   localOnlyBytes?: number | undefined;
@@ -106,6 +115,10 @@ export const peerRecordSchema = z.object({
   /** How other members saw the node's latest process end, and when they reported that. Cleared when it is heard. */
   end: z.object({ boot: z.number(), isOrderly: z.boolean(), at: z.number() }).optional(),
   report: lastNodeReportSchema.optional(),
+  /** The log positions that the node had announced by that report, and that the repository lacked. */
+  heads: z.array(accountLogHeadSchema).optional(),
+  /** Set for a revoked node whose data counts as lost no longer, because the operator has dealt with it. */
+  isLossDismissed: z.boolean().optional(),
 });
 export type PeerRecord = z.output<typeof peerRecordSchema>;
 
@@ -177,7 +190,11 @@ export interface OperatorNodeListEntry {
   freeBytes: number;
   /** False if the node has no current report, so that the four figures above are outdated or 0. */
   isLoadKnown: boolean;
-  /** The last reported amount, or 0 without a report. */
+  /** What is at risk or lost at the node, by its last report. */
+  risk: RiskAssessment;
+  /** The totals of `risk` in words. Empty if there is nothing. */
+  riskText: string;
+  /** The size of the files in `risk.atRisk`. */
   atRiskBytes: number;
   /** False if the node has no current report, so that `atRiskBytes` may be too low. */
   isAtRiskKnown: boolean;
@@ -274,14 +291,31 @@ export function getShownPresence({ presence, isOverdue }: CoordinatorPeerView): 
 /** Returns the report of the latest heartbeat, which may be from before the coordinator's restart. */
 export function getLastNodeReport({ load, lastHeardAt, record }: CoordinatorPeerView): LastNodeReport | undefined {
   if (load === undefined || lastHeardAt === undefined) return record.report;
-  return { at: lastHeardAt, atRiskBytes: load.atRiskBytes, localOnlyBytes: load.localOnlyBytes };
+  return { at: lastHeardAt, atRiskBytes: load.atRiskBytes, localOnlyBytes: load.localOnlyBytes, risk: load.risk };
 }
 
-export function toOperatorNodeListEntry(peer: CoordinatorPeerView): OperatorNodeListEntry {
+export function getMemberRiskInputs(peer: CoordinatorPeerView, isHome: boolean): MemberRiskInputs {
+  const { name, state, stop, isLossDismissed } = peer.record;
+  const inputs = { name, report: getLastNodeReport(peer), stop, isHome };
+  if (state === 'joined' || state === 'drained') return { ...inputs, standing: 'gone' };
+  if (state === 'revoked') return { ...inputs, standing: isLossDismissed ? 'gone' : 'revoked' };
+  return { ...inputs, standing: peer.routable ? 'up' : 'down' };
+}
+
+function describeTotals({ atRisk, lost }: RiskAssessment): string {
+  const lostText = describeAmount(lost);
+  return lostText === '' ? describeAmount(atRisk) : `lost: ${lostText}`;
+}
+
+/** `isHome` says whether the directory lists accounts at the node. Assuming so can only overstate what is at risk. */
+export function toOperatorNodeListEntry(peer: CoordinatorPeerView, isHome = true): OperatorNodeListEntry {
   const isMember = !['joined', 'drained', 'revoked'].includes(peer.record.state);
-  const report = isMember ? getLastNodeReport(peer) : peer.load && getLastNodeReport(peer);
   const stop = peer.record.state === 'revoked' || peer.record.state === 'drained' ? undefined : peer.record.stop;
-  const isReportOutdated = stop !== undefined && report !== undefined && report.at <= stop.at;
+  const inputs = getMemberRiskInputs(peer, isHome);
+  const risk = assessMemberRisk(inputs);
+  // The local-only data that only a silent node has is unavailable, and so is in `risk` already.
+  const isLocalOnlyApart = inputs.standing === 'up' || !inputs.report?.risk?.countedElsewhere.bytes;
+  const localOnlyBytes = isMember && isLocalOnlyApart ? inputs.report?.localOnlyBytes : undefined;
   return {
     peerId: peer.record.peerId,
     name: peer.record.name,
@@ -306,9 +340,11 @@ export function toOperatorNodeListEntry(peer: CoordinatorPeerView): OperatorNode
     running: peer.load?.running ?? 0,
     freeBytes: peer.load?.freeBytes ?? 0,
     isLoadKnown: peer.presence === 'alive' && peer.load !== undefined,
-    atRiskBytes: Math.max(isReportOutdated ? 0 : (report?.atRiskBytes ?? 0), stop?.waiting.bytes ?? 0),
+    risk,
+    riskText: describeTotals(risk),
+    atRiskBytes: risk.atRisk.bytes,
     isAtRiskKnown: !isMember || peer.routable || stop !== undefined,
-    ...(report?.localOnlyBytes ? { localOnlyBytes: report.localOnlyBytes } : {}),
+    ...(localOnlyBytes ? { localOnlyBytes } : {}),
     version: peer.record.version,
     isBehind: isBehind(peer),
   };

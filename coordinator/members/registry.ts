@@ -4,6 +4,7 @@
  * report are persisted. Presence is held only in memory, so it is unknown after a restart until nodes register.
  */
 
+import type { AccountLogHead } from '../../protocol/calls/register.js';
 import type { StopReport } from '../../protocol/calls/stop-report.js';
 import type { MemberStatus } from '../../protocol/membership/member-status.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
@@ -19,7 +20,7 @@ import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { RegisteringNodeKnownStatus } from './admission.js';
 import { reconcileDrainedRecord, withRecoveredDeparture } from './departure-rules.js';
 import { RoutedUsersNotYetArrived } from './expected-users.js';
-import { LAST_REPORT_SAVE_INTERVAL_MS } from './last-report.js';
+import { isReportDue } from './last-report.js';
 import type { LatLon } from './location.js';
 import { EventLoopLagTracker } from './loop-lateness.js';
 import {
@@ -144,7 +145,7 @@ export class MemberNodeRegistry {
   }
 
   rows(): OperatorNodeListEntry[] {
-    return this.list().map(toOperatorNodeListEntry);
+    return this.list().map((peer) => toOperatorNodeListEntry(peer));
   }
 
   /**
@@ -245,10 +246,11 @@ export class MemberNodeRegistry {
     const entry = this.requireEntry(peerId);
     if (entry.load !== undefined && load.sequence <= entry.load.sequence) return;
     entry.heard = { open: true, lastHeardMs: this.deps.clock.monotonic(), lagMs: load.lagMs };
+    const previous = entry.load;
     entry.load = load;
     const now = this.deps.clock.now();
     entry.fullSince = isNodeFull(load) ? (entry.fullSince ?? now) : undefined;
-    if (Math.abs(now - (entry.record.report?.at ?? 0)) >= LAST_REPORT_SAVE_INTERVAL_MS) this.saveReport(entry);
+    if (isReportDue(entry.record.report, previous?.risk, load.risk, now)) this.saveReport(entry);
     if (entry.location === undefined) entry.estimatedLocation = this.deps.locate?.(entry.record);
     entry.logPartners = more.logPartners;
     if (entry.record.end !== undefined) {
@@ -389,6 +391,20 @@ export class MemberNodeRegistry {
     return { op: this.writer.op(entry.record), done, abandon };
   }
 
+  /** Durably stores the latest report of a peer that is about to be revoked. A drained one has nothing to lose. */
+  saveLastReport(peerId: string): Promise<void> {
+    const peer = this.view(this.requireEntry(peerId));
+    return this.amend(peerId, { report: getLastNodeReport(peer), isLossDismissed: peer.record.state === 'drained' });
+  }
+
+  saveHeads(peerId: string, heads: AccountLogHead[]): Promise<void> {
+    return this.amend(peerId, { heads: heads.length > 0 ? heads : undefined });
+  }
+
+  dismissLoss(peerId: string): Promise<void> {
+    return this.amend(peerId, { isLossDismissed: true, heads: undefined });
+  }
+
   /** Forgets an orderly stop, after which the peer may have run again without this record showing it. */
   forgetStop(peerId: string): void {
     const entry = this.requireEntry(peerId);
@@ -442,6 +458,13 @@ export class MemberNodeRegistry {
 
   onChange(listener: (peer: CoordinatorPeerView) => void): () => void {
     return this.listeners.add(listener);
+  }
+
+  /** Durably stores fields on which no node relies, so that the write counter does not advance. */
+  private amend(peerId: string, fields: Partial<PeerRecord>): Promise<void> {
+    const entry = this.requireEntry(peerId);
+    entry.record = { ...entry.record, ...fields };
+    return (this.deps.uncounted ?? this.deps.store).commit([this.writer.op(entry.record)]);
   }
 
   private saveReport(entry: Entry): void {

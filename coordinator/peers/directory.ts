@@ -56,7 +56,10 @@ export interface AccountDirectoryRpcDeps {
   signIn: SignInPasswordVerifier;
   reminders: AccountDirectoryRecovery;
   /** Returns the account's unreplicated changes that are stranded on other nodes. */
-  waiting: (account: string, except: string) => Promise<({ name: string } & UnreplicatedAccountChangeCounts)[]>;
+  waiting: (
+    account: string,
+    except: string,
+  ) => Promise<({ name: string; isRevoked?: boolean } & UnreplicatedAccountChangeCounts)[]>;
   /** Returns the repository's account log. Available once the repository has started. */
   logs: () => Pick<AccountLog, 'ownerOf' | 'listedFor'>;
   clock: Clock;

@@ -1,7 +1,7 @@
 /**
  * Tracks the log position that each node reports for each account. Compared with the repository, this shows which
- * changes are stranded on a crashed node, so that users can be told. It is held only in memory: after a restart,
- * earlier changes are unknown until their node delivers them.
+ * changes are stranded on a crashed node, so that users can be told. It is held in memory, and
+ * stranded-heads.ts stores the part that must survive a restart.
  */
 
 import {
@@ -10,7 +10,7 @@ import {
   countChangedObjects,
 } from '../../protocol/account/changed-objects.js';
 import { type AccountLogSegmentKey, formatSegmentKey } from '../../protocol/account/entry.js';
-import type { AccountLogHead } from '../../protocol/calls/register.js';
+import { type AccountLogHead, HEARTBEAT_CHANGES_PER_ACCOUNT_MAX } from '../../protocol/calls/register.js';
 import type { VersionVector } from '../../protocol/log/segment.js';
 
 const ACCOUNTS_MAX = 100_000;
@@ -27,7 +27,11 @@ const ITEMS_PER_SEGMENT_MAX = 200;
  */
 const TOTAL_LIMITS = { itemsMax: 400_000 };
 
+/** Limits of what is stored in one member's record. Further changes are counted in log entries, or not at all. */
+const STORED_LIMITS = { headsMax: 2000, itemsMax: 2000 };
+
 interface Head {
+  key: AccountLogSegmentKey;
   peer: string;
   seq: number;
   /** The items of the entries up to this one were dropped. */
@@ -47,6 +51,8 @@ export class NodeAccountLogPositionTracker {
   private readonly accounts = new Map<string, Map<string, Head>>();
   /** The heads that list items, ordered from least to most recently reported. */
   private readonly itemised = new Set<Head>();
+  /** Each peer's heads that the repository is not known to have. */
+  private readonly undelivered = new Map<string, Set<Head>>();
   private itemCount = 0;
 
   constructor(private readonly limits = TOTAL_LIMITS) {}
@@ -60,13 +66,16 @@ export class NodeAccountLogPositionTracker {
       const known = segments.get(name);
       if (known === undefined || known.seq < seq) {
         const earlier = known && this.takeItems(known);
+        if (known) this.undelivered.get(known.peer)?.delete(known);
         const head = {
+          key,
           peer,
           seq,
           unlistedUntil: known?.unlistedUntil ?? 0,
           things: things && mergeItems(earlier, things),
         };
         segments.set(name, head);
+        this.undelivered.set(peer, (this.undelivered.get(peer) ?? new Set<Head>()).add(head));
         if (head.things?.size) this.itemised.add(head);
         this.itemCount += head.things?.size ?? 0;
       }
@@ -106,6 +115,39 @@ export class NodeAccountLogPositionTracker {
     return missing;
   }
 
+  /** Returns the peer's heads that the repository lacks, in the form that `observe` takes. */
+  async listUndelivered(
+    peer: string,
+    vectorOf: (account: string) => Promise<VersionVector>,
+  ): Promise<AccountLogHead[]> {
+    const found: AccountLogHead[] = [];
+    let items = 0;
+    for (const head of [...(this.undelivered.get(peer) ?? [])]) {
+      if (found.length >= STORED_LIMITS.headsMax) break;
+      const { key, seq, unlistedUntil, things } = head;
+      const has = (await vectorOf(key.account))[formatSegmentKey(key)]?.seq ?? 0;
+      if (seq <= has) {
+        this.undelivered.get(peer)?.delete(head);
+        continue;
+      }
+      const lacking = unlistedUntil <= has ? things && [...things.values()].filter((one) => one.seq > has) : undefined;
+      const room = Math.min(HEARTBEAT_CHANGES_PER_ACCOUNT_MAX, STORED_LIMITS.itemsMax - items);
+      const listed = lacking !== undefined && lacking.length <= room ? lacking : undefined;
+      items += listed?.length ?? 0;
+      found.push({ ...key, seq, things: listed });
+    }
+    return found;
+  }
+
+  /** Forgets the changes that the peer has announced and never delivered. */
+  forget(peer: string): void {
+    for (const head of this.undelivered.get(peer) ?? []) {
+      this.takeItems(head);
+      this.accounts.get(head.key.account)?.delete(formatSegmentKey(head.key));
+    }
+    this.undelivered.delete(peer);
+  }
+
   private trim(): void {
     for (const [account, segments] of this.accounts) {
       if (this.accounts.size <= ACCOUNTS_MAX) break;
@@ -123,6 +165,7 @@ export class NodeAccountLogPositionTracker {
     for (const [name, head] of segments) {
       if (segments.size <= segmentsMax) break;
       this.takeItems(head);
+      this.undelivered.get(head.peer)?.delete(head);
       segments.delete(name);
     }
   }

@@ -42,6 +42,9 @@ export async function listNodesWithStrandedChanges(
   const missing = heads.missing(account, await repository.accounts.vector(account));
   missing.delete(except);
   return [...missing]
-    .map(([peer, lacks]) => ({ name: registry.get(peer)?.record.name ?? peer, ...lacks }))
+    .map(([peer, lacks]) => {
+      const { name = peer, state } = registry.get(peer)?.record ?? {};
+      return { name, ...lacks, ...(state === 'revoked' && { isRevoked: true }) };
+    })
     .slice(0, WAITING_MAX);
 }

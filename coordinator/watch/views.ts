@@ -1,8 +1,9 @@
 /**
  * Types of the data that the coordinator sends to the dashboard. The browser app compiles against this file, so it
- * imports only files that import nothing.
+ * imports only types of pure modules.
  */
 import type { MemberStatus } from '../../protocol/membership/member-status.js';
+import type { RiskAssessment } from '../../protocol/risk/assessment.js';
 
 export interface MapCoordinates {
   lat: number;
@@ -42,6 +43,9 @@ export interface DashboardNodeRow {
   freeBytes: number;
   /** False if the node has no current report, so that the four figures above are outdated or 0. */
   isLoadKnown?: boolean;
+  risk: RiskAssessment;
+  /** The totals of `risk` in words. Empty if there is nothing. */
+  riskText: string;
   atRiskBytes: number;
   /** False if the node has no current report, so that `atRiskBytes` may be too low. */
   isAtRiskKnown?: boolean;
@@ -145,6 +149,8 @@ export interface DashboardNodeDetails {
   drain: DashboardDrainProgress | null;
   /** What revoking the node would lose, in whole sentences. */
   losses: string[];
+  /** Whether a revocation must accept those losses. */
+  needsConfirmation: boolean;
 }
 
 export interface UserRoutingExplanation {

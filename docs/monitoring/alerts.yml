@@ -423,6 +423,17 @@ groups:
           action: >-
             Run "galaxy-coordinator status" for the amount. Have the node started, and do not revoke it before that.
 
+      - alert: GalaxyDataLost
+        expr: galaxy_network_condition{code="data-lost"} == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "Data was lost with the revoked node {{ $labels.node }}"
+          description: >-
+            That node had the only copy of some changes or files, and their users have been told.
+          action: >-
+            See "Recover data from a revoked node" in docs/operate/recovery.md. Then run "galaxy-coordinator dismiss-loss".
+
       - alert: GalaxyManyNodesDown
         expr: |
           count by (job, instance) (

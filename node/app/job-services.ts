@@ -127,7 +127,7 @@ export async function createJobManager(
 interface JobServicesDeps {
   jobs: JobManager;
   bringBlob: FetchAccountBlob;
-  missingFiles: Pick<LiveJobStates, 'isLost' | 'lostSuffixes'>;
+  missingFiles: Pick<LiveJobStates, 'isLost' | 'placeOf' | 'lostSuffixes'>;
   /**
    * Returns the service that e-mails users about their jobs. It is built later because it must start after the mail
    * service.

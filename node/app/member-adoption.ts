@@ -13,6 +13,7 @@ import type { UnreachableNodeItemDetector } from '../network/homes/waiting-ids.j
 import { trackAdoptedBlobs } from '../network/replication/adopted-blobs.js';
 import { listNonServingPeers } from '../network/replication/blob-finder.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
+import type { FileCensus } from '../network/replication/file-census.js';
 import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
 import type { ReplicationDurabilityTracker } from '../network/replication/replication.js';
 import type { NodePeerNetwork } from '../peers/network.js';
@@ -25,8 +26,9 @@ export interface AccountHomeChangeHandlerDeps {
   network: Pick<NodePeerNetwork, 'directory' | 'peers'>;
   replication: Pick<ReplicationDurabilityTracker, 'adopt'>;
   blobReplicator: Pick<BlobReplicator, 'survey'>;
+  fileCensus: Pick<FileCensus, 'rescan'>;
   holders: Pick<HolderAbsenceMonitor, 'isLost'>;
-  waiting: Pick<StrandedAccountChangesTracker, 'look'>;
+  waiting: Pick<StrandedAccountChangesTracker, 'look' | 'forget'>;
   waitingIds: Pick<UnreachableNodeItemDetector, 'arrives' | 'left'>;
   elsewhere: Pick<RemoteJobMonitor, 'look'>;
   reporter: () => Pick<ToolCapabilityReporter, 'adopted' | 'released'>;
@@ -53,6 +55,7 @@ export class AccountHomeChangeHandler implements HomeNodeChangeListener {
   async adopted(account: string, view: AccountView): Promise<void> {
     const { jobs, scheduler } = this.deps.domain;
     this.deps.reporter().adopted(account);
+    this.deps.fileCensus.rescan();
     await this.applyRevocations(account);
     await this.deps.waiting.look(account);
     await jobs.across.adopt(account, this.findRemoteRuns(view));
@@ -64,6 +67,8 @@ export class AccountHomeChangeHandler implements HomeNodeChangeListener {
   released(account: string): Promise<void> {
     const { jobs, scheduler } = this.deps.domain;
     this.deps.waitingIds.left(account);
+    this.deps.waiting.forget(account);
+    this.deps.fileCensus.rescan();
     this.deps.reporter().released(account);
     scheduler.release(account);
     void this.deps.domain.archiveExports.release(account);

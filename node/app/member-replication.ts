@@ -7,6 +7,7 @@ import { AccountLogSyncWatermarkTracker } from '../network/deletion/log-watermar
 import { trackAdoptedBlobs } from '../network/replication/adopted-blobs.js';
 import { BlobReplicator } from '../network/replication/blob-replicator.js';
 import { DeliveryReporter } from '../network/replication/delivery-report.js';
+import { FileCensus } from '../network/replication/file-census.js';
 import { FileWorthTracker } from '../network/replication/file-worth.js';
 import { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
 import { HolderBlobInventoryAuditor } from '../network/replication/inventories.js';
@@ -18,7 +19,7 @@ import type { NodePeerNetwork } from '../peers/network.js';
 import { createRoleGroupQuotaSyncServices } from './member-institutions.js';
 import type { JoinedNodeServicesDeps } from './member-peers.js';
 import { createBlobRules, createDataPlacementServices } from './member-placement.js';
-import { isServedBy } from './missing-files.js';
+import { isServedBy, isStoredBy } from './missing-files.js';
 
 /**
  * Timeout of one blob push. It is long because a push may be a terabyte; the transfer channel detects stalls itself.
@@ -86,6 +87,21 @@ export function createMemberReplication(
       pushDeadlineMs: BLOB_PUSH_TIMEOUT_MS,
       paused: options['replication.paused'],
     })),
+  );
+  const fileCensus = new FileCensus(
+    {
+      ledger,
+      blobs,
+      isStored: isStoredBy(core),
+      holders,
+      getDomains: () => replication.blobDomains(),
+      fileWorth,
+      blobReplicator,
+      onUnlocated: onMissed,
+      clock,
+      logger,
+    },
+    live.follow(() => ({ copies: options['replication.copies'] })),
   );
   network.lanes.watchLogPushes((peer, push, bytes) => blobReplicator.yieldToLog(peer, push, bytes));
   const institutions = createRoleGroupQuotaSyncServices(deps, network, holders, (_id, needed) =>
@@ -166,6 +182,7 @@ export function createMemberReplication(
     inventories,
     watermark,
     fileWorth,
+    fileCensus,
     deliveryReporter,
     restoredHolders,
   };

@@ -244,6 +244,7 @@ function createServices(deps: JoinedNodeServicesDeps, network: NodePeerNetwork) 
     network,
     replication: deps.replication,
     blobReplicator,
+    fileCensus: base.fileCensus,
     holders,
     waiting: base.waiting,
     waitingIds: base.waitingIds,
@@ -330,6 +331,7 @@ function listInStartOrder(
     ['entries of lost nodes', services.orphaned],
     ['worth of files', services.fileWorth],
     ['blob replicator', services.blobReplicator],
+    ['census of files', services.fileCensus],
     ["custody of institutions' logs", institutions.custody],
     ["follower of institutions' logs", institutions.follower],
     [
@@ -353,6 +355,7 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
   readonly detour: Services['detour'];
   readonly logReplicator: Services['logReplicator'];
   readonly blobReplicator: Services['blobReplicator'];
+  readonly fileCensus: Services['fileCensus'];
   readonly holders: Services['holders'];
   readonly bundles: Services['bundles'];
   readonly leaving: Services['leaving'];
@@ -386,6 +389,7 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
     this.detour = services.detour;
     this.logReplicator = services.logReplicator;
     this.blobReplicator = services.blobReplicator;
+    this.fileCensus = services.fileCensus;
     this.holders = services.holders;
     this.bundles = services.bundles;
     this.leaving = services.leaving;

@@ -31,7 +31,7 @@ import type { AccountServedHereGate } from '../network/homes/home-gate.js';
 import { findHomeNodeOffer, type HomeNodeOffer } from '../network/homes/home-offer.js';
 import type { AccountHomeManager } from '../network/homes/homes.js';
 import type { RemoteAccountReader } from '../network/homes/other-homes.js';
-import { toWaitingChanges } from '../network/homes/stranded-changes.js';
+import type { MissingAccountChanges } from '../network/homes/stranded-changes.js';
 import type { UnreachableNodeItemDetector } from '../network/homes/waiting-ids.js';
 import { DataLibraryAccountLogLocator } from '../network/institutions/library-links.js';
 import { selectSignInSites } from '../network/institutions/sign-in-sites.js';
@@ -43,6 +43,7 @@ import type { NodeExclusion } from '../network/own-state.js';
 import type { OutsideInstitutionCopyEraser } from '../network/placement/outside-copies.js';
 import { isBlobHeldByAnyPeer } from '../network/replication/blob-finder.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
+import type { FileCensus } from '../network/replication/file-census.js';
 import { listPossibleMemberHolders, type PossibleFileHolders } from '../network/replication/file-search.js';
 import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
 import type { AccountLogReplicator } from '../network/replication/log-replicator.js';
@@ -296,7 +297,6 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
     const { refusal, exclusion } = network.registration;
     const { separate } = this.services.placement;
     const nameOf = (peer: string) => network.peers.nameOf(peer);
-    const describe = (name: string) => describeOtherNode(name, network.peers.domain);
     return {
       name: this.deps.record.network,
       url: network.networkUrl,
@@ -327,16 +327,30 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
       memberStatusOf: (peer) => (exclusion ? 'unknown' : network.peers.getMemberStatus(peer)),
       heartbeatOf: (peer) => network.detection.getHeartbeat(peer),
       unfetched: separate.listUnfetched().map(({ peer, ...rest }) => ({ ...rest, name: nameOf(peer) })),
-      waitingFor: (account) => [
-        ...this.services.waiting
-          .of(account)
-          .map((stranded) => toWaitingChanges(stranded, `${describe(stranded.name)} is back`)),
-        ...separate.listUnfetched(account).map(({ peer, changes }) => {
-          const name = nameOf(peer);
-          return toWaitingChanges({ name, changes, things: undefined }, `this node can fetch from ${describe(name)}`);
-        }),
-      ],
     };
+  }
+
+  get fileCensus(): FileCensus {
+    return this.services.fileCensus;
+  }
+
+  findMissingChanges(account: string): MissingAccountChanges {
+    const { waiting, placement } = this.services;
+    const { peers } = this.network;
+    const { leases } = this.deps.core;
+    const describe = (name: string) => describeOtherNode(name, peers.domain);
+    // The coordinator answers only an account's home, and knows no account with epoch 0.
+    const isQuerying = (leases.current(account)?.epoch ?? 0) > 0 && waiting.refresh(account);
+    const stranded = waiting.of(account).map(({ name, isRevoked, ...counts }) => ({
+      ...counts,
+      place: { is: isRevoked ? ('revoked' as const) : ('down' as const), node: describe(name) },
+    }));
+    const unfetched = placement.separate.listUnfetched(account).map(({ peer, changes }) => ({
+      changes,
+      things: undefined,
+      place: { is: 'unfetchable' as const, node: describe(peers.nameOf(peer)) },
+    }));
+    return { changes: [...stranded, ...unfetched], isChecking: isQuerying || leases.isArriving(account) };
   }
 
   separateLocalOnly(status: ReplicationStatus): ReplicationStatus {

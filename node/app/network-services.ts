@@ -11,6 +11,7 @@ import { hasUnsharedKey } from '../accounts/url-secrets/url-secrets.js';
 import type { ApiServer } from '../api/server.js';
 import { getReaderRefusal } from '../api/site/visitor-pages.js';
 import type { JobManager } from '../jobs/manager.js';
+import { countUnreplicatedWork } from '../network/away/absence.js';
 import { NodeDrainService } from '../network/drain/drain.js';
 import type { DrainIncomingDataGate } from '../network/drain/gate.js';
 import { waitUntilPagesStopPolling } from '../network/drain/quiet.js';
@@ -19,10 +20,12 @@ import type { JoinedNetworkRecord } from '../network/network-record.js';
 import { ReplicationLedger } from '../network/replication/ledger.js';
 import { ReplicationDurabilityTracker } from '../network/replication/replication.js';
 import { WriteReplicationWaiter } from '../network/replication/second-holder.js';
+import { NodeRiskReporter } from '../status/risk.js';
 import { getSignInUrl } from './account-services.js';
 import type { NodeCore } from './core.js';
 import type { AccountErasureServices } from './erasure.js';
 import type { JoinedNodeServicesDeps } from './member-peers.js';
+import { isStoredBy } from './missing-files.js';
 import type { NodeFeatureServices } from './services.js';
 import type { NodeHttpUrlsAndActivity } from './site.js';
 
@@ -54,6 +57,7 @@ export function createReplication(
         isForeignSafe: (...args) => neighbours.now.logReplicator.isForeignSafe(...args),
         uploadsLeft,
         missingFiles,
+        countUnlocated: () => neighbours.now.fileCensus.count().unlocated,
         separateLocalOnly: (status) => neighbours.now.separateLocalOnly(status),
       },
       live.follow(() => ({ copies: options['replication.copies'] })),
@@ -67,6 +71,22 @@ export function createReplication(
     ),
   );
   return { ledger, replication, secondHolder };
+}
+
+export function createRiskReporter(
+  core: NodeCore,
+  { jobs, uploads, missingFiles }: NodeFeatureServices,
+  replication: ReplicationDurabilityTracker,
+): NodeRiskReporter {
+  return new NodeRiskReporter({
+    replication,
+    countOnlyHere: () => countUnreplicatedWork({ onlyHere: () => replication.onlyHere(), jobs, uploads }),
+    missingFiles,
+    isAlone: () => core.neighbours.isAlone,
+    network: () => core.neighbours.now,
+    isStored: isStoredBy(core),
+    clock: core.runtime.clock,
+  });
 }
 
 export function openNodeDrainService(
@@ -105,6 +125,7 @@ export interface NodeServices {
   domain: NodeFeatureServices;
   ledger: ReplicationLedger;
   replication: ReplicationDurabilityTracker;
+  risk: NodeRiskReporter;
   secondHolder: WriteReplicationWaiter;
   gate: DrainIncomingDataGate;
   drain: NodeDrainService;
@@ -160,11 +181,10 @@ export async function startMemberNetworkClient(
   await member.start();
 }
 
-function currentLoad({ core, domain: { jobs, volunteers }, replication, drain }: NodeServices) {
+function currentLoad({ core, domain: { jobs, volunteers }, risk, drain }: NodeServices) {
   const { options, blobs } = core;
   const helping = volunteers.summary();
   const { queued, running, slots } = jobs.counts();
-  const { atRisk, localOnly } = replication.shownStatus();
   return {
     state: drain.state,
     slots,
@@ -174,9 +194,7 @@ function currentLoad({ core, domain: { jobs, volunteers }, replication, drain }:
     spareCores: jobs.spareCores() || undefined,
     freeBytes: blobs.usage().freeBytes,
     roomBytes: blobs.room(),
-    atRiskBytes: atRisk.bytes,
-    withheldAgeMs: options['replication.paused'] && atRisk.bytes > 0 ? atRisk.oldestAgeMs : undefined,
-    localOnlyBytes: localOnly?.bytes,
+    ...risk.reportToNetwork(),
     volunteers: helping.connected > 0 ? helping : undefined,
     hasFreeVolunteer: volunteers.assigner.hasFreeVolunteer || undefined,
     publicUrl: options.publicUrl,

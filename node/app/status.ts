@@ -4,8 +4,7 @@ import type { HealthAndMetricsService } from '../../protocol/ops/monitor/monitor
 import { findStandbyRuleViolation } from '../../protocol/placement/decisions.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { formatIsolationWarning } from '../jobs/isolation/requirement.js';
-import { countUnreplicatedWork } from '../network/away/absence.js';
-import { createCanStopCommand, describeUnreplicatedWork } from '../network/away/command.js';
+import { createCanStopCommand } from '../network/away/command.js';
 import { getOwnNodeState } from '../network/own-state.js';
 import { NodeStatusReporter } from '../status/node-status.js';
 import { NodeAdminOverviewService } from '../status/overview.js';
@@ -13,7 +12,7 @@ import { UserDataLocationDescriber } from '../status/user-copies.js';
 import type { NodeServices } from './network-services.js';
 
 export function createStatusReports(
-  { core, domain, replication, secondHolder, drain }: NodeServices,
+  { core, domain, replication, risk, secondHolder, drain }: NodeServices,
   monitor: HealthAndMetricsService,
   url: () => string,
 ) {
@@ -36,6 +35,7 @@ export function createStatusReports(
     rebuilds: core.log.rebuilds,
     tasks: core.runtime.logger.tasks,
     replication: { status: () => replication.shownStatus(), durability: (...item) => replication.durability(...item) },
+    risk,
     secondHolder,
     network: () => neighbours.now.facts(),
     getState: () => {
@@ -54,6 +54,7 @@ export function createStatusReports(
     blobs,
     holders: neighbours.holders,
     replication,
+    risk,
     secondHolder,
     status,
   });
@@ -69,14 +70,13 @@ export function createStatusReports(
       leaving: () => neighbours.now.leaving,
       drainState: () => drain.state,
     },
-    () => replication.shownStatus().lost?.objects ?? 0,
+    () => risk.assess(),
     () => replication.shownStatus().localOnly,
   );
   const overview = new NodeAdminOverviewService({
     report: () => status.report({ admin: true }),
     jobs: jobs.watched.keeper,
     volunteers,
-    onlyHere: () => describeUnreplicatedWork(countUnreplicatedWork(localData)),
     facts: () => ({
       unready: monitor.readiness().reasons.map(({ code }) => code),
       roomBytes: blobs.room(),

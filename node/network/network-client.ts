@@ -39,6 +39,7 @@ import type { AccountErasureAuthority } from './erasure/authority.js';
 import type { NodeToNodeHttpProxyServices } from './failover/fallback-router.js';
 import { type AccountServedHereGate, SwitchableAccountServedHereGate } from './homes/home-gate.js';
 import type { HomeNodeOffer } from './homes/home-offer.js';
+import type { MissingAccountChanges } from './homes/stranded-changes.js';
 import type { UnreachableNodeItemDetector } from './homes/waiting-ids.js';
 import type { DataLibraryAccountLogLocator } from './institutions/library-links.js';
 import type { JoinedNetworkRecord } from './network-record.js';
@@ -47,6 +48,7 @@ import type { NodeExclusion } from './own-state.js';
 import type { OutsideInstitutionCopyEraser } from './placement/outside-copies.js';
 import type { ReplicationSendStats } from './replication/blob-replicator.js';
 import { SwitchableHolderList } from './replication/current-holders.js';
+import { createEmptyCensusTotals, type FileCensus } from './replication/file-census.js';
 import type { PossibleFileHolders } from './replication/file-search.js';
 import type { ReplicaHolderList } from './replication/holders.js';
 import type { AccountLogReplicator } from './replication/log-replicator.js';
@@ -108,6 +110,9 @@ export interface NetworkDataReplicationClient {
   readonly outsideCopies?: Pick<OutsideInstitutionCopyEraser, 'begin' | 'list'>;
   /** The replication state of entries that other nodes wrote for accounts whose home is this node. */
   readonly logReplicator: Pick<AccountLogReplicator, 'foreignAtRisk' | 'isForeignSafe'>;
+  readonly fileCensus: Pick<FileCensus, 'count' | 'isLocating'>;
+  /** Returns the known changes of an account that exist only on other nodes, and have not reached this home. */
+  findMissingChanges(account: string): MissingAccountChanges;
   /** Counts the local-only data that its institution cannot copy further apart from the data at risk. */
   separateLocalOnly(status: ReplicationStatus): ReplicationStatus;
   /** Whether replication is paused. */
@@ -281,6 +286,8 @@ export const standaloneNetworkClient: NetworkClient = {
   // A standalone node has no peers that could still need the blobs.
   mayDelete: async () => [],
   logReplicator: { foreignAtRisk: () => 0, isForeignSafe: () => false },
+  fileCensus: { count: createEmptyCensusTotals, isLocating: false },
+  findMissingChanges: () => ({ changes: [], isChecking: false }),
   separateLocalOnly: (status) => status,
   asks: () => () => {},
   nodesWith: async () => [],

@@ -42,8 +42,6 @@ export interface PeerNetworkStatusSnapshot {
   relay?: CircuitRelayCounters | undefined;
   /** The changes to restricted accounts that other holders have, and that this node cannot fetch at the moment. */
   unfetched?: { name: string; changes: number; reason: string }[];
-  /** Returns the account's known changes that exist only on other nodes and have not reached this home node. */
-  waitingFor?: (account: string) => readonly UserChangesWaitingOnOtherNode[];
 }
 
 export interface PeerConnectionDiagnostics {
@@ -64,14 +62,4 @@ export interface ReplicaRepairStatus extends BlobRepairBacklogTotals {
   missing: UnreachableReplicaHolder[];
   /** Time since a holder's confirmed copies were last checked; null if never. */
   comparedAgoMs: number | null;
-}
-
-export interface UserChangesWaitingOnOtherNode {
-  /** The name of the node that holds the changes. */
-  name: string;
-  changes: number;
-  /** A readable summary of the changes, such as "2 datasets and 1 history". */
-  what: string;
-  /** What the changes wait for, such as "Uppsala is back". */
-  until?: string;
 }

@@ -165,7 +165,7 @@ export class AccountDirectoryClient implements UserDirectory {
   /** Returns the account's changes that still exist only on the other nodes that wrote them. */
   async waiting(account: string): Promise<StrandedAccountChanges[]> {
     const { waiting } = await this.callDirectory(accountDirectoryCalls.waiting, { account });
-    return waiting.map(({ name, changes, things }) => ({ name, changes, things }));
+    return waiting.map(({ things, ...others }) => ({ ...others, things }));
   }
 
   /** Lists all leases assigned to this node, fetching them page by page. */

@@ -1,6 +1,7 @@
 /** Derives health issues from a node's status report, most severe first, each with a suggested fix. No I/O. */
 
 import type { ServerNotReadyReason } from '../../protocol/ops/monitor/readiness.js';
+import { isMissing } from '../../protocol/risk/assessment.js';
 import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
 import { formatFailingTask } from '../../protocol/runtime/logging/task-monitor.js';
 import { formatBytes, formatDuration, pluralise } from '../../protocol/runtime/text/amounts.js';
@@ -62,19 +63,16 @@ const FAULTS: Partial<Record<ServerNotReadyReason, [what: string, mend: string]>
 export function findNodeHealthIssues(
   report: Pick<
     NodeStatusReport,
-    'network' | 'copies' | 'scrub' | 'peers' | 'failingTasks' | 'unfetched' | 'storage'
+    'network' | 'copies' | 'risk' | 'scrub' | 'peers' | 'failingTasks' | 'unfetched' | 'storage'
   > & {
     node?: { name: string };
   },
   inputs: LocalNodeHealthCheckFacts,
 ): NodeHealthIssue[] {
-  const { network, copies, scrub, peers } = report;
+  const { network, copies, risk, scrub, peers } = report;
   const found: NodeHealthIssue[] = [];
   const note = (level: NodeHealthIssue['level'], what: string, hint: string) => found.push({ level, what, mend: hint });
-  if (copies.lost?.objects) {
-    const what = `Lost, because no holder has a copy: ${pluralise(copies.lost.objects, 'file')}.`;
-    note('problem', what, '`galaxy-node doctor` lists the datasets.');
-  }
+  for (const { text, remedy } of risk.findings.filter(isMissing)) note('problem', text, remedy);
   for (const fault of inputs.unready.map((reason) => FAULTS[reason])) if (fault) note('problem', ...fault);
   if (report.storage) found.push(...findStorageIssues(report.storage));
   for (const task of report.failingTasks ?? [])
@@ -141,10 +139,11 @@ export function findNodeHealthIssues(
       );
     }
     const usualMs = inputs.hasHours && inputs.lagMs <= AT_RISK_USUAL_MS ? AT_RISK_WITH_HOURS_MS : AT_RISK_USUAL_MS;
-    if (copies.atRisk.objects > 0 && copies.atRisk.oldestAgeMs > usualMs) {
+    const waiting = risk.findings.filter((finding) => !isMissing(finding) && finding.amount.objects > 0);
+    if (waiting.length > 0 && copies.atRisk.objects > 0 && copies.atRisk.oldestAgeMs > usualMs) {
       note(
         'problem',
-        `${formatBytes(copies.atRisk.bytes)} have had too few copies for up to ${formatDuration(copies.atRisk.oldestAgeMs)}.`,
+        `${waiting.map(({ text }) => text).join(' ')} Files have had too few copies for up to ${formatDuration(copies.atRisk.oldestAgeMs)}.`,
         'Check replication.maxBytesPerSecond and replication.hours, and that other nodes are reachable and have free space.',
       );
     }

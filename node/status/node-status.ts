@@ -18,6 +18,7 @@ import type { AccountRebuildStatus } from '../../protocol/log/rebuild-monitor.js
 import type { MemberHeartbeat } from '../../protocol/membership/heartbeats.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
 import type { MemberStatus } from '../../protocol/membership/member-status.js';
+import type { RiskAssessment } from '../../protocol/risk/assessment.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { FailingTask, TaskMonitor } from '../../protocol/runtime/logging/task-monitor.js';
 import type { CircuitRelayCounters } from '../../protocol/runtime/p2p/host.js';
@@ -30,13 +31,10 @@ import { listHistoryItems } from '../data/datasets/listing.js';
 import { refreshHistoryIndexes } from '../data/histories/account-indexes.js';
 import type { SlotlessJobCounts } from '../jobs/dispatch/tracker.js';
 import type { DrainStatus } from '../network/drain/report.js';
-import type {
-  PeerNetworkStatusSnapshot,
-  ReplicaRepairStatus,
-  UserChangesWaitingOnOtherNode,
-} from '../network/network-snapshot.js';
+import type { PeerNetworkStatusSnapshot, ReplicaRepairStatus } from '../network/network-snapshot.js';
 import type { OwnNodeState } from '../network/own-state.js';
 import type { DatasetDurability, ReplicationStatus } from '../network/replication/replication.js';
+import type { AccountRisk, DatasetWhereabouts, NodeRiskReporter, WaitingData } from './risk.js';
 import { sumVolunteers, type VolunteerSource, type VolunteerTotals } from './volunteers.js';
 
 export interface NodeStatusReporterDeps {
@@ -66,6 +64,7 @@ export interface NodeStatusReporterDeps {
     status(): ReplicationStatus;
     durability(view: AccountView, dataset: DatasetRecord): Promise<DatasetDurability>;
   };
+  risk: Pick<NodeRiskReporter, 'assess' | 'ofAccount' | 'ofFiles'>;
   secondHolder?: { isAvailable(account?: string): boolean };
   /** Returns the network's state, or undefined on a standalone node. */
   network: () => PeerNetworkStatusSnapshot | undefined;
@@ -160,6 +159,10 @@ export interface NodeStatusReport {
      */
     hasSecondHolder?: boolean;
   };
+  /** What is at risk or lost of the data that this node answers for, and where it is. */
+  risk: RiskAssessment;
+  /** What the caller's account is missing. Absent without an account. */
+  accountRisk?: AccountRisk;
   disk: { objects: number; bytes: number; freeBytes: number };
   /** Included only for administrators, and only if the node has several storage folders. */
   storage?: StorageStatus;
@@ -170,7 +173,7 @@ export interface NodeStatusReport {
   /** Progress of replacing lost or possibly lost copies. Null on a standalone node. */
   repair: ReplicaRepairStatus | null;
   drain: Omit<DrainStatus, 'receipt'> | null;
-  waitingElsewhere: UserChangesWaitingOnOtherNode[];
+  waitingElsewhere: WaitingData[];
   /** Changes to restricted accounts that cannot be fetched from their holders. Included only for administrators. */
   unfetched?: PeerNetworkStatusSnapshot['unfetched'];
   /** What keeps the LDAP directory's rules from applying. Included only for administrators, and only if anything does. */
@@ -183,7 +186,7 @@ export interface NodeStatusReport {
   volunteers?: VolunteerTotals;
 }
 
-export interface DatasetReplicationInfo {
+export interface DatasetReplicationInfo extends DatasetWhereabouts {
   id: string;
   hid: number;
   name: string;
@@ -213,11 +216,20 @@ export class NodeStatusReporter {
     return this.deps.getState();
   }
 
-  report({ admin, account }: { admin: boolean; account?: string | undefined }): NodeStatusReport {
+  report({
+    admin,
+    account,
+    view,
+  }: {
+    admin: boolean;
+    account?: string | undefined;
+    view?: AccountView | undefined;
+  }): NodeStatusReport {
     const { clock, identity, version, url, jobs, blobs, deletion, replication, secondHolder } = this.deps;
     const network = this.deps.network();
     const drain = this.deps.drain?.();
     const copies = replication.status();
+    const own = account === undefined ? undefined : this.deps.risk.ofAccount(account, view);
     const disk = blobs.usage();
     const peers = network === undefined ? [] : buildNodeStatusPeerEntries(network, admin);
     // Until the node has registered, it may not know all members.
@@ -273,13 +285,15 @@ export class NodeStatusReporter {
         ...describeLocalOnly(copies),
         ...(network && secondHolder && { hasSecondHolder: secondHolder.isAvailable(account) }),
       },
+      risk: this.deps.risk.assess(copies),
+      ...(own && { accountRisk: own.risk }),
       disk: { objects: disk.blobs, bytes: disk.bytes, freeBytes: disk.freeBytes },
       ...(storage && { storage }),
       deletion: deletion?.status() ?? null,
       scrub: this.deps.scrub?.status() ?? null,
       repair: network?.repair ?? null,
       drain: drain === undefined || drain.state === 'serving' ? null : toShownDrainStatus(drain, admin),
-      waitingElsewhere: account === undefined ? [] : [...(network?.waitingFor?.(account) ?? [])],
+      waitingElsewhere: own?.waiting ?? [],
       ...(admin && network?.unfetched?.length ? { unfetched: network.unfetched } : {}),
       ...(admin && { failingTasks: this.deps.tasks?.listFailing() ?? [] }),
       ...(admin && this.deps.ldap?.problems.length ? { ldapProblems: this.deps.ldap.problems } : {}),
@@ -329,6 +343,7 @@ export class NodeStatusReporter {
       state,
       holders: holders.map(({ name, confirmedAt }) => ({ name, confirmedAt: confirmedAt })),
       copies,
+      ...(dataset.purged ? {} : this.deps.risk.ofFiles(files)),
       ...(linked ? { staysAt: linked.nodeName } : {}),
     };
   }

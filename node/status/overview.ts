@@ -6,7 +6,7 @@
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import type { JobStateChange } from '../jobs/dispatch/tracker.js';
 import { phaseToJobState, type TrackedJob } from '../jobs/queue/tracked.js';
-import { UNREPLICATED_WORK_HINT } from '../network/away/command.js';
+import { judgeStop } from '../network/away/command.js';
 import type { NodeOptions } from '../options.js';
 import {
   findNodeHealthIssues,
@@ -21,12 +21,12 @@ import { describeVolunteers, type VolunteerOverview, type VolunteerSource } from
 /** The options that administrators can change on the /node page. */
 export const WEB_EDITABLE_OPTIONS = ['replication.paused', ...SETTINGS_FORM_OPTIONS] as const;
 
+const STANDALONE_STOP = { may: true, say: 'Yes. The node keeps its data and resumes at the next start.' };
+
 export interface NodeAdminOverviewServiceDeps {
   report: () => NodeStatusReport;
   jobs: { all(): Iterable<TrackedJob>; onChange(listener: (change: JobStateChange) => void): unknown };
   volunteers?: VolunteerSource;
-  /** Describes the data that exists only on this node. Returns an empty string if the machine can be switched off. */
-  onlyHere: () => string;
   facts: () => Omit<LocalNodeHealthCheckFacts, 'minFreeBytes' | 'hasHours'>;
   options: Pick<NodeOptions, (typeof WEB_EDITABLE_OPTIONS)[number] | 'storage.minFreeBytes'>;
 }
@@ -68,7 +68,7 @@ export class NodeAdminOverviewService {
       const state = phaseToJobState(phase, lender);
       jobs[state === 'new' ? 'waiting' : state] += 1;
     }
-    const { may, say } = this.stop(report.network === null);
+    const { may, say } = report.network === null ? STANDALONE_STOP : judgeStop(report.risk);
     const running = ` Still running: ${pluralise(jobs.running, 'job')}. Jobs on this machine would be restarted.`;
     const volunteers = this.deps.volunteers && describeVolunteers(this.deps.volunteers);
     return {
@@ -79,12 +79,5 @@ export class NodeAdminOverviewService {
       ...(volunteers && { volunteers }),
       ...(report.storage && { storage: report.storage }),
     };
-  }
-
-  private stop(isAlone: boolean): NodeAdminOverviewReport['stop'] {
-    if (isAlone) return { may: true, say: 'Yes. The node keeps its data and resumes at the next start.' };
-    const left = this.deps.onlyHere();
-    if (left === '') return { may: true, say: 'Yes. All user data on this node has a copy elsewhere.' };
-    return { may: false, say: `Not yet. Only this node has ${left}. ${UNREPLICATED_WORK_HINT}` };
   }
 }

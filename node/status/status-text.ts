@@ -2,6 +2,9 @@
 
 import type { BlobScrubStatus } from '../../protocol/blobs/scrub.js';
 import { formatAccountRebuilds } from '../../protocol/log/rebuild-monitor.js';
+import { hasData } from '../../protocol/risk/amount.js';
+import { formatFinding, isMissing } from '../../protocol/risk/assessment.js';
+import { describeAmount } from '../../protocol/risk/wording.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
 import { formatFailingTask } from '../../protocol/runtime/logging/task-monitor.js';
@@ -69,12 +72,10 @@ export function formatNodeStatus(
       );
     }
     lines.push(...formatCoordinatorVersionWarning(node.version, network.coordinatorVersion));
-    const { safe, atRisk } = copies;
+    const { safe } = copies;
     lines.push(
       `Safe (${pluralise(copies.wanted, 'other holder')}): ${pluralise(safe.objects, 'file')}, ${formatBytes(safe.bytes)}`,
-      atRisk.objects === 0 && copies.logEntriesAtRisk === 0
-        ? 'At risk: nothing'
-        : `At risk: ${pluralise(atRisk.objects, 'file')}, ${formatBytes(atRisk.bytes)}, the oldest for ${formatDuration(atRisk.oldestAgeMs)}; ${pluralise(copies.logEntriesAtRisk, 'change')}`,
+      ...atRiskText(report),
     );
     lines.push(...formatLocalOnlyData(copies), ...formatUnfetchedChanges(report));
     if (report.repair) lines.push(...repairText(report.repair), ...comparisonText(report.repair));
@@ -82,8 +83,7 @@ export function formatNodeStatus(
     else if (copies.hasSecondHolder === false)
       lines.push('No other holder responds: new changes are on this node only.');
   }
-  if (copies.lost?.objects)
-    lines.push(`Lost: ${files(copies.lost)}; no holder has a copy. \`galaxy-node doctor\` lists the datasets.`);
+  lines.push(...report.risk.findings.filter(({ state }) => state === 'lost').map(formatFinding));
   const { transfers } = jobs;
   lines.push(
     `Jobs: ${jobs.running} running, ${jobs.queued} queued, ${jobs.paused > 0 ? `${jobs.paused} paused, ` : ''}${pluralise(jobs.slots, 'slot')}`,
@@ -110,6 +110,16 @@ export function formatNodeStatus(
   lines.push(...(report.failingTasks ?? []).map(formatFailingTask));
   for (const { file, message } of problems.slice(0, 20)) lines.push(`Tool not loaded: ${file}: ${message}`);
   return lines;
+}
+
+function atRiskText({ risk: { atRisk, findings }, copies }: NodeStatusReport): string[] {
+  if (!hasData(atRisk)) return ['At risk: nothing'];
+  const age = atRisk.objects > 0 ? `; the oldest file for ${formatDuration(copies.atRisk.oldestAgeMs)}` : '';
+  const places = findings.filter(({ state }) => state !== 'lost');
+  return [
+    `At risk: ${describeAmount(atRisk)}${age}`,
+    ...places.map((finding) => `  ${isMissing(finding) ? formatFinding(finding) : finding.text}`),
+  ];
 }
 
 type PeerFilter = (peer: NodeStatusReport['peers'][number]) => boolean;

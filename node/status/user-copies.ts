@@ -5,6 +5,7 @@ import {
   getDatasetContent,
   listUnpurged,
 } from '../../protocol/account/records.js';
+import { formatFinding } from '../../protocol/risk/assessment.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { EventLoopYielder } from '../../protocol/runtime/event-loop-yielder.js';
 import { LruCache } from '../../protocol/runtime/lru-cache.js';
@@ -13,6 +14,7 @@ import { findHolder, type ReplicaHolderList } from '../network/replication/holde
 import type { ReplicationDurabilityTracker } from '../network/replication/replication.js';
 import type { WriteReplicationWaiter } from '../network/replication/second-holder.js';
 import type { NodeStatusReporter } from './node-status.js';
+import type { NodeRiskReporter } from './risk.js';
 
 /**
  * Maximum number of datasets that the home page counts. For larger accounts it covers only the current history's
@@ -36,13 +38,15 @@ export interface UserDataLocationDescriberDeps {
   holders: ReplicaHolderList;
   replication: Pick<ReplicationDurabilityTracker, 'durability'>;
   secondHolder: Pick<WriteReplicationWaiter, 'isAvailable'>;
-  status: Pick<NodeStatusReporter, 'datasets' | 'report'>;
+  risk: Pick<NodeRiskReporter, 'ofAccount' | 'ofFiles'>;
+  status: Pick<NodeStatusReporter, 'datasets'>;
 }
 
 /** Numbers of datasets. */
 export interface DatasetSafetyCounts {
   safe: number;
   atRisk: number;
+  unavailable: number;
   lost: number;
 }
 
@@ -68,7 +72,7 @@ export class UserDataLocationDescriber {
    * home page is opened often, and does not refresh itself.
    */
   async status(view: AccountView | undefined, page: 'home' | 'status'): Promise<UserDataStatus> {
-    const { identity, networkName, status } = this.deps;
+    const { identity, networkName, risk } = this.deps;
     const network = networkName();
     // The default name would only repeat the words that follow it.
     const node = identity.name === 'Galaxy node' ? 'a Galaxy node' : `${identity.name}, a Galaxy node`;
@@ -78,15 +82,15 @@ export class UserDataLocationDescriber {
     }
     const place = `You are at ${node} in the network "${network}".`;
     if (view === undefined) return { paragraphs: [place, 'Sign in to see how many copies your data has.'] };
-    const { waitingElsewhere } = status.report({ admin: false, account: view.account });
     const { text, counts } = await (page === 'home' ? this.summariseSome(view) : this.summariseAll(view));
-    const paragraphs = [
-      place,
-      text,
-      ...this.limits(view.account),
-      ...waitingElsewhere.map(({ name, what, until = `${name} is back` }) => `Unavailable until ${until}: ${what}.`),
-    ];
-    return { paragraphs, counts };
+    const missing = risk.ofAccount(view.account, view).risk.findings.map(formatFinding);
+    return { paragraphs: [place, ...missing, text, ...this.limits(view.account)], counts };
+  }
+
+  /** Whether some of the account's data is missing, or may turn out to be. */
+  mayMissData(account: string): boolean {
+    const { findings, isChecking } = this.deps.risk.ofAccount(account).risk;
+    return findings.length > 0 || isChecking;
   }
 
   /** Describes where a dataset of this account is stored. */
@@ -100,20 +104,20 @@ export class UserDataLocationDescriber {
   private async describe(view: AccountView, dataset: DatasetRecord): Promise<string> {
     const { identity, networkName, isHome } = this.deps;
     if (!hasFiles(view, dataset)) return 'This dataset has no stored content.';
-    if ((await this.deps.replication.durability(view, dataset)).state === 'lost')
-      return 'A file of this dataset is lost: no node has an intact copy.';
+    const { missing } = this.deps.risk.ofFiles(getDatasetContent(view, dataset)?.files ?? []);
+    if (missing !== undefined) return missing.text;
     if (networkName() === undefined) {
       return `This dataset has 1 copy, at ${identity.name}. This node is not part of a network.`;
     }
     const place = `You are at ${identity.name}.`;
     if (!isHome(view.account))
       return `${place} This dataset's copies are tracked by its owner's node, so they are not shown here.`;
-    const { places, isSafe, wanted } = await this.copiesOf(view, dataset);
+    const { places, share, wanted } = await this.copiesOf(view, dataset);
     const count =
       places.length === 0
         ? 'No copy of this dataset is confirmed at the moment.'
         : `This dataset has ${copiesText(places.length)}, at ${LIST.format(places)}.`;
-    if (isSafe) return `${place} ${count} It is safe if this node is lost.`;
+    if (share === 'safe') return `${place} ${count} It is safe if this node is lost.`;
     const risk = `It counts as at risk until it is stored, with its latest changes, in ${pluralise(wanted, 'other place')}.`;
     return [place, count, risk, ...this.limits(view.account)].join(' ');
   }
@@ -146,13 +150,13 @@ export class UserDataLocationDescriber {
   }
 
   private async tally(view: AccountView, datasets: Iterable<DatasetRecord>): Promise<CopyTally> {
-    const tally = { safe: 0, atRisk: 0, lost: 0, fewest: Number.POSITIVE_INFINITY, most: 0 };
+    const tally = { safe: 0, atRisk: 0, unavailable: 0, lost: 0, fewest: Number.POSITIVE_INFINITY, most: 0 };
     const stored: DatasetRecord[] = [];
     await new EventLoopYielder('counting copies').each(datasets, (one) => hasFiles(view, one) && stored.push(one));
     for (let start = 0; start < stored.length; start += DATASETS_MAX) {
       const batch = stored.slice(start, start + DATASETS_MAX);
-      for (const { places, isSafe, isLost } of await Promise.all(batch.map((one) => this.copiesOf(view, one)))) {
-        tally[isLost ? 'lost' : isSafe ? 'safe' : 'atRisk'] += 1;
+      for (const { places, share } of await Promise.all(batch.map((one) => this.copiesOf(view, one)))) {
+        tally[share] += 1;
         tally.fewest = Math.min(tally.fewest, places.length);
         tally.most = Math.max(tally.most, places.length);
       }
@@ -180,21 +184,27 @@ export class UserDataLocationDescriber {
       const holder = findHolder(this.deps.holders, peer);
       return holder?.serving && (holder.absence === undefined || holder.absence === 'away');
     });
+    const atRisk = this.deps.risk.ofFiles(files).missing ? 'unavailable' : 'atRisk';
+    const share: keyof DatasetSafetyCounts = state === 'safe' || state === 'lost' ? state : atRisk;
     return {
       places: [...own, ...others.map(({ name }) => name).sort()],
-      isSafe: state === 'safe',
-      isLost: state === 'lost',
+      share,
       wanted: copies,
     };
   }
 }
 
 function describeTally({ fewest, most, ...counts }: CopyTally, opening: string, allSafe: string) {
-  const total = counts.safe + counts.atRisk + counts.lost;
+  const total = counts.safe + counts.atRisk + counts.unavailable + counts.lost;
   if (total === 0) return { text: 'The details of each dataset show how many copies it has, and where.' };
   const share = (label: string, count: number) =>
     count === 0 ? [] : [`${label}: ${count} of ${pluralise(total, 'dataset')}.`];
-  const state = [...share('Lost', counts.lost), ...share('At risk', counts.atRisk)].join(' ') || allSafe;
+  const state =
+    [
+      ...share('Lost', counts.lost),
+      ...share('Unavailable', counts.unavailable),
+      ...share('At risk', counts.atRisk),
+    ].join(' ') || allSafe;
   return { text: `${opening} ${fewest < most ? `${fewest} to ` : ''}${copiesText(most)}. ${state}`, counts };
 }
 

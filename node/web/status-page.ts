@@ -10,7 +10,10 @@ import { renderParagraphs } from './welcome-sections.js';
 export const STATUS_PAGE_PATH = '/node/mine';
 export const STATUS_PAGE_TITLE = 'Your home and your data';
 
-const SHARES = { safe: 'Safe', atRisk: 'At risk', lost: 'Lost' } satisfies Record<keyof DatasetSafetyCounts, string>;
+const SHARES = { safe: 'Safe', atRisk: 'At risk', unavailable: 'Unavailable', lost: 'Lost' } satisfies Record<
+  keyof DatasetSafetyCounts,
+  string
+>;
 
 export function renderStatusPage(
   name: string,

@@ -297,6 +297,8 @@ export const accountDirectoryCalls = {
             /** Number of changed items, or of log entries if the node did not report items. */
             changes: z.number().int().positive(),
             things: z.record(z.enum(CHANGED_ACCOUNT_OBJECT_KINDS), z.number().int().nonnegative()).optional(),
+            /** Set if that node has been revoked, so that the changes are lost. */
+            isRevoked: z.boolean().optional(),
           }),
         )
         .max(64),

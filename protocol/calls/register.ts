@@ -24,6 +24,7 @@ import {
   unixMillisSchema,
   version,
 } from './shapes.js';
+import { nodeRiskReportSchema } from './stop-report.js';
 // Registers the error definitions, so that callers can rebuild remote errors from their codes.
 import './register-errors.js';
 import { coordinatorListTokenSchema } from '../trust/coordinator-list.js';
@@ -61,6 +62,8 @@ export const peerLoadSchema = z.object({
   roomBytes: z.number().int().nonnegative().optional(),
   /** Bytes that the node has accepted but not yet fully replicated. */
   atRiskBytes: z.number().int().nonnegative(),
+  /** Absent up to release 0.6.0. */
+  risk: nodeRiskReportSchema.optional(),
   /** Set while replication is paused and data is at risk: the age of the oldest such data. */
   withheldAgeMs: z.number().nonnegative().optional(),
   /** Local-only bytes that lack copies because their institution has too few nodes. Not part of `atRiskBytes`. */

@@ -29,12 +29,14 @@ tests:
       - { series: 'galaxy_network_condition{instance="c",code="node-full",severity="critical",node="Full"}', values: 1x12 }
       - { series: 'galaxy_network_condition{instance="c",code="node-away",severity="notice",node="Away"}', values: 1x12 }
       - { series: 'galaxy_network_condition{instance="c",code="data-stranded",severity="critical",node="Dead"}', values: 1x12 }
+      - { series: 'galaxy_network_condition{instance="c",code="data-lost",severity="critical",node="Revoked"}', values: 1x12 }
     promql_expr_test:
       - expr: 'count by (alertname, node, severity) (ALERTS{alertstate="firing"})'
         eval_time: 12m
         exp_samples:
           - { labels: '{alertname="GalaxyNetworkCondition",node="Full",severity="warning"}', value: 1 }
           - { labels: '{alertname="GalaxyDataStranded",node="Dead",severity="critical"}', value: 1 }
+          - { labels: '{alertname="GalaxyDataLost",node="Revoked",severity="critical"}', value: 1 }
 
   - name: an orderly stop is not reported as a crash
     interval: 1m

@@ -278,6 +278,7 @@ it('a bundle stays installable after its publisher has drained, and not after it
     UPPSALA,
     '--reason',
     'stolen key',
+    '--yes',
     '--data',
     at('coordinator'),
   ]);

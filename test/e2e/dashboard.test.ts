@@ -202,6 +202,8 @@ describe('the operator of a real network', () => {
     await press('Revoke…');
     await page.getByLabel('Reason').fill(MARKUP);
     await page.getByLabel("Type the node's name").fill('another');
+    await shows('so it is unknown what data only it has now');
+    await page.getByLabel('Revoke it although data may be lost').check();
     await press('Revoke permanently');
     await shows('is not the name of this node');
     await page.getByLabel("Type the node's name").fill(freiburg.name);

@@ -145,7 +145,7 @@ describe.skipIf(programPath('ldapsearch') === undefined && process.env.CI !== 't
   it("gets a password from the host's administrator once the institution's last node is gone", async () => {
     await network.node('uppsala').program.killGroup();
     await expect(command('freiburg', 'user-passwd', { login: 'bo', password: 'a new password' })).rejects.toThrow();
-    await operator('revoke', { who: DEMO_INSTITUTIONS.uppsala.name, reason: 'a test' });
+    await operator('revoke', { who: DEMO_INSTITUTIONS.uppsala.name, reason: 'a test', acceptsLoss: true });
     await eventually('the password is set', () =>
       command('freiburg', 'user-passwd', { login: 'bo', password: 'a new password' }),
     );

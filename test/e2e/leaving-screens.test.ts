@@ -60,7 +60,7 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
     await signIn('melbourne', 'bob');
     await page.goto(`${revoked}/workflows/list`);
     await page.locator('#current-history-panel').waitFor();
-    await operate('revoke', network.node('melbourne').ready.peerId, '--reason', 'closed');
+    await operate('revoke', network.node('melbourne').ready.peerId, '--reason', 'closed', '--yes');
     await page.waitForURL((url) => url.origin !== revoked && url.pathname === '/workflows/list');
     await page.locator('#current-history-panel').waitFor();
 

@@ -290,7 +290,7 @@ describe('the network rejects', () => {
     await network.join('sleeper');
     await sleeper.program.stop();
     await runJsonCommand('galaxy-coordinator', [
-      ...['revoke', sleeper.ready.peerId, '--reason', 'closed', '--data', network.folderOf('coordinator')],
+      ...['revoke', sleeper.ready.peerId, '--reason', 'closed', '--yes', '--data', network.folderOf('coordinator')],
     ]);
     await network.startNode('sleeper', place);
     await eventually('it knows why', async () =>

@@ -60,7 +60,7 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
     const response = await browser.page.goto(`${url}/node`);
     expect(response?.headers()['content-security-policy']).toMatch(/^default-src 'none';.*script-src 'self';/);
     await shows('#health-say', 'The node is healthy.');
-    await shows('#stop-say', 'Yes.');
+    await shows('#stop-say', 'Yes: ');
     await shows('#jobs div', /Done since start\s*1/);
     // Galaxy counts in multiples of 1024: 100,000 bytes are 97.7 KB.
     await shows('#users-rows tr:first-child', /bob@example.org\s*97.7 KB/);
@@ -123,7 +123,7 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
     await shows('#stop-say', /Not yet\. Only this node has .* 1 file/);
     await browser.screenshot('paused');
     await page.keyboard.press('Space');
-    await shows('#stop-say', 'Yes.');
+    await shows('#stop-say', 'Yes: ');
   });
 
   it('says what to do about an abandoned upload, and whose it is', async () => {

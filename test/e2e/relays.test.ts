@@ -115,7 +115,11 @@ it.skipIf(skipReason !== undefined)(
     expect(body.equals(Buffer.from(text))).toBe(true);
 
     await untilRoutes('lab', 'tcp', 'relay');
-    await sendControlCommand(network.folderOf('coordinator'), 'revoke', { who: 'office', reason: 'a test' });
+    await sendControlCommand(network.folderOf('coordinator'), 'revoke', {
+      who: 'office',
+      reason: 'a test',
+      acceptsLoss: true,
+    });
     await untilRoutes('office');
   },
 );

@@ -70,6 +70,7 @@ describe('a client that shares no code with the product', () => {
   it('gets a member list with a revocation from the repository and a node, and computes the same list version', async () => {
     const { credential } = await joinWithInvitation(other, await network.invite('Former', undefined));
     await sendControlCommand(network.folderOf('coordinator'), 'revoke', {
+      acceptsLoss: true,
       who: credential.peerId,
       reason: 'it has left',
     });

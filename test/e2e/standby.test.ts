@@ -98,7 +98,7 @@ itWithPrograms('etcd')(
     const keyPath = `/api/users/${(await ada.whoAmI()).id}/api_key`;
     const headers = { origin: ada.base };
     const revokedKey = await ada.api<string>(keyPath, { method: 'POST', headers });
-    await command('coordinator', 'revoke', DEMO_INSTITUTIONS.melbourne.name, '--reason', 'a test');
+    await command('coordinator', 'revoke', DEMO_INSTITUTIONS.melbourne.name, '--reason', 'a test', '--yes');
     await ada.fetch(keyPath, { method: 'DELETE', headers });
     const goodKey = await ada.api<string>(keyPath, { method: 'POST', headers });
     await network.coordinator?.killGroup();

@@ -23,6 +23,7 @@ import { SimUnavailableError } from './machine.js';
 import type { NodeMachine } from './node-machine.js';
 import { SimRandom } from './random.js';
 import { SimResearcher } from './researcher.js';
+import { checkRiskReports } from './risk-check.js';
 import { SAME_ID_ROUTES, SameIdSources } from './same-id-sources.js';
 import { COMMON_OPTIONS, type SimulationOptions, type SimulationReport } from './simulation.js';
 import { CoordinatorPair } from './standby/pair.js';
@@ -320,6 +321,7 @@ class CombinationRun implements IncidentScene {
     };
     for (const user of users) await served(user, user.comeBack());
     await world.pass(45_000);
+    await checkRiskReports(world);
     for (const check of [...FILE_INVARIANT_CHECKS, checkNoDataLost])
       for (const user of users) await served(user, check(world, user));
     for (const user of users) await served(user, this.sources.check(user));

@@ -170,7 +170,7 @@ export class DataLossInjector {
   private async revoke(node: NodeMachine): Promise<void> {
     const { coordinator, trace } = this.world;
     try {
-      await coordinator.ask(() => coordinator.running.revoke(node.key.peerId, 'it has burnt down'));
+      await coordinator.ask(() => coordinator.running.revoke(node.key.peerId, 'it has burnt down', true));
       this.unrevoked.delete(node);
       trace.step(`${node.name} is revoked`);
     } catch (error) {

@@ -13,6 +13,7 @@ import type { NodeMachine, NodeSetup } from './node-machine.js';
 import { SimRandom } from './random.js';
 import { checkRepositoryComplete } from './repository-check.js';
 import type { SimResearcher } from './researcher.js';
+import { checkRiskReports, strandAndCheck } from './risk-check.js';
 import { SimUserPopulation } from './user-population.js';
 import { getSimNodeName, SimCluster, type SimClusterOptions } from './world.js';
 
@@ -119,6 +120,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     }
     await world.until(faults.losses.revokeOverlooked());
     await checkRepositoryComplete(world);
+    await strandAndCheck(world, community.users, seed % 2 === 1);
     const [first] = watch.findings;
     if (first !== undefined) throw watch.broken ?? new InvariantViolation(...first);
     return report();
@@ -186,6 +188,7 @@ export async function settleAndCheck(
   await settle(world, community, faults);
   checkTasksResumed(world);
   checkAllDataSafe(world);
+  await checkRiskReports(world);
   world.volunteers.checkMachines();
   world.volunteers.checkConnected();
   await community.check();

@@ -64,6 +64,7 @@ export async function openDurabilityGuards() {
     sharesFolder: () => false,
     uploadsLeft: () => 0,
     missingFiles: () => ({ isLost: () => false, countLost: () => ({ objects: 0, bytes: 0 }) }),
+    countUnlocated: () => ({ objects: 0, bytes: 0 }),
     separateLocalOnly: <Status>(status: Status) => status,
   };
 }

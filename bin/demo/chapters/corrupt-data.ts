@@ -70,7 +70,15 @@ export const corruptBlobFromPeerDemoChapter: DemoChapter = {
       'the operator revokes the corrupting member, and all data is safe without it',
       async () => {
         await runJsonCommand('galaxy-coordinator', [
-          ...['revoke', corruptingPeerId, '--reason', 'sends wrong bytes', '--data', network.folderOf('coordinator')],
+          ...[
+            'revoke',
+            corruptingPeerId,
+            '--reason',
+            'sends wrong bytes',
+            '--yes',
+            '--data',
+            network.folderOf('coordinator'),
+          ],
         ]);
         await scene.untilSafe(id);
       },

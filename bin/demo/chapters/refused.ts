@@ -119,7 +119,7 @@ export const rejectedPeersChapter: DemoChapter = {
     await scene.check(rejectedPeersChapter, 'a revoked node is disconnected and shows the reason', async () => {
       const guest = network.node('guest');
       await runJsonCommand('galaxy-coordinator', [
-        ...['revoke', guest.ready.peerId, '--reason', REASON, '--data', coordinatorFolder],
+        ...['revoke', guest.ready.peerId, '--reason', REASON, '--yes', '--data', coordinatorFolder],
       ]);
       const listed = (await network.peers()).find(({ peerId }) => peerId === guest.ready.peerId);
       assertEqual(listed?.state, 'revoked', 'the state of the revoked node');

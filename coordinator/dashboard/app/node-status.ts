@@ -2,7 +2,7 @@
  * How the dashboard displays a node's status. Each has its own shape or label, so that nothing depends on colour alone.
  */
 import type { DashboardNetworkEvent, DashboardNodeRow } from '../../watch/views.js';
-import { formatBytes, localiseTimes } from './format.js';
+import { capitalise, localiseTimes } from './format.js';
 
 export interface StatusBadge {
   label: string;
@@ -64,9 +64,9 @@ export function getStatusReason(node: DashboardNodeRow): string {
 }
 
 /** Returns the amount at risk. An amount that is not current is marked, and never shown as none. */
-export function formatAtRisk({ atRiskBytes, isAtRiskKnown = true }: DashboardNodeRow): string {
-  if (isAtRiskKnown) return formatBytes(atRiskBytes);
-  return atRiskBytes === 0 ? 'Unknown' : `${formatBytes(atRiskBytes)} when last seen`;
+export function formatAtRisk({ riskText, isAtRiskKnown = true }: DashboardNodeRow): string {
+  if (riskText === '') return isAtRiskKnown ? 'Nothing' : 'Unknown';
+  return capitalise(isAtRiskKnown ? riskText : `${riskText} when last seen`);
 }
 
 export const STATUS_ICON_PATH_BY_TONE: Record<StatusBadge['tone'], string> = {

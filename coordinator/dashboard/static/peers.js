@@ -36,9 +36,9 @@ function statusCell({ status, awayUntilMs, receipt, problem, presence, reason })
   return cell(text, TONES[status] ?? 'wait', presence === 'alive' ? '' : reason);
 }
 
-function atRiskCell({ atRiskBytes, isAtRiskKnown }) {
-  if (isAtRiskKnown) return cell(bytes(atRiskBytes), atRiskBytes > 0 ? 'wait' : '');
-  return cell(atRiskBytes > 0 ? `${bytes(atRiskBytes)} when last seen` : 'unknown', 'wait');
+function atRiskCell({ riskText, isAtRiskKnown, state }) {
+  if (riskText === '') return isAtRiskKnown ? cell('nothing') : cell('unknown', 'wait');
+  return cell(isAtRiskKnown ? riskText : `${riskText} when last seen`, state === 'revoked' ? 'bad' : 'wait');
 }
 
 function row(peer, now) {

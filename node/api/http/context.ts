@@ -105,7 +105,7 @@ export interface ApiDeps {
   historyUse: HistoryUse | undefined;
   datasets: Datasets;
   checksums: DatasetChecksumService;
-  userCopies?: Pick<UserDataLocationDescriber, 'storage'> | undefined;
+  userCopies?: Pick<UserDataLocationDescriber, 'storage' | 'mayMissData'> | undefined;
   collections: DatasetCollectionService;
   uploads: Uploads;
   userSources: UserSources;

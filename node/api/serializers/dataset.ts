@@ -3,6 +3,7 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { getCreationTime } from '../../../protocol/account/records.js';
+import { describeMissingFile } from '../../../protocol/risk/assessment.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import { type ComputedDatasetState, getShownState } from '../../data/datasets/item-info.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
@@ -28,9 +29,6 @@ export type HDADetailed = components['schemas']['HDADetailed'];
 
 /** Datatype-specific metadata fields, such as `metadata_columns`. */
 type MetadataFields = { [field: `metadata_${string}`]: JsonValue };
-
-const LOST_INFO =
-  'A file of this dataset is lost: no node has an intact copy. Upload the same content again to repair it, or ask the administrator whether a backup has it.';
 
 export function getDatasetApiPath(facts: ComputedDatasetState): string {
   return `/api/histories/${facts.record.history}/contents/${facts.id}`;
@@ -107,7 +105,7 @@ export function serializeDatasetDetails(
           download_url: `${url}/metadata_file?metadata_file=${encodeURIComponent(path)}`,
         })),
       misc_blurb: escapeActiveMarkup(blurbOf(facts)),
-      misc_info: escapeActiveMarkup(facts.isLost ? LOST_INFO : addSuspectNotice(facts)),
+      misc_info: escapeActiveMarkup(infoOf(facts)),
       peek: serializeDatasetPeek(facts, owner),
       permissions: { access: record.access ?? [], manage: record.manage?.length ? record.manage : [owner] },
       rerunnable: facts.job !== undefined && !isUploadJob(facts.job),
@@ -136,8 +134,15 @@ function getLibraryOriginalId({ record }: ComputedDatasetState): string | null {
   return (record.isFromLibrary && record.copiedFrom) || null;
 }
 
+function infoOf(facts: ComputedDatasetState): string {
+  if (facts.isLost) return describeMissingFile({ is: 'nowhere' });
+  const info = addSuspectNotice(facts);
+  return facts.missingAt === undefined ? info : `${describeMissingFile(facts.missingAt)}\n${info}`.trimEnd();
+}
+
 function blurbOf(facts: ComputedDatasetState): string | null {
   if (facts.isLost) return 'lost';
+  if (facts.missingAt) return 'unavailable';
   if (facts.staysAt) return `stored only at ${facts.staysAt}`;
   return getContentBlurb(facts) ?? (facts.state === 'queued' || facts.state === 'running' ? facts.state : null);
 }

@@ -29,6 +29,8 @@ export interface ClientBootstrapData {
     node: string;
     entrances?: string[] | undefined;
     notice?: string | undefined;
+    /** Whether banner.js should ask what data the user is missing. */
+    mayMissData?: true | undefined;
     /** The institutions whose users sign in at another address, for sign-in-sites.js. */
     signInSites?: SignInSite[] | undefined;
     /** This node's institution, for institutions.js. Set only for a visitor who came through the network's address. */
@@ -41,7 +43,10 @@ export interface ClientBootstrapData {
 export type ClientBootstrapProvider = (request: FastifyRequest, reply: FastifyReply) => ClientBootstrapData;
 
 export function createClientBootstrap(
-  deps: Pick<ApiDeps, 'options' | 'identity' | 'accounts' | 'clock' | 'random' | 'fileSourceCatalog' | 'userTools'>,
+  deps: Pick<
+    ApiDeps,
+    'options' | 'identity' | 'accounts' | 'clock' | 'random' | 'fileSourceCatalog' | 'userTools' | 'userCopies'
+  >,
   server: Pick<ApiServerOptions, 'networkUrl' | 'detour'> = {},
 ): ClientBootstrapProvider {
   const startedAt = deps.clock.now();
@@ -56,6 +61,7 @@ export function createClientBootstrap(
       account: via === 'session' ? (account ?? null) : null,
       node: deps.identity.peerId,
       adminOnly: request.caller.isAway,
+      mayMissData: (account !== undefined && deps.userCopies?.mayMissData(account)) || undefined,
       entrances: detour?.entrances(),
       signInSites: listOtherSites(request, deps),
       institution: mayChoose ? deps.identity.name : undefined,

@@ -17,7 +17,8 @@ export function nodeStatusRoutes({ status }: { status: NodeStatusReporter }): Ap
       if (request.departure && isAnonymousCaller(request.caller)) throw accountErrors('outdated-node');
       const caller = requireAuthenticated(request);
       reply.header('cache-control', 'no-store');
-      return { ...status.report({ admin: caller.admin, account: caller.account }), isAdmin: caller.admin };
+      const { admin, account, view } = caller;
+      return { ...status.report({ admin, account, view }), isAdmin: admin };
     });
 
     app.get('/api/node/datasets', reads({ ids: { history: 'history' } }), async (request, reply) => {

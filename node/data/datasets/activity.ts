@@ -2,6 +2,7 @@
  * Tracks the time of job state changes that are not in the account log (queued, waiting, paused). Without this, an open
  * page would not see that a dataset is paused until something else in the history changed.
  */
+import type { DataPlace } from '../../../protocol/risk/holding.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { LiveJobStateListener, LiveJobStates } from './item-info.js';
 import { type InMemoryActiveJobState, type JobStateSource, TERMINAL_JOB_STATES } from './job-state.js';
@@ -24,7 +25,7 @@ export class UnloggedJobStateChangeTracker implements LiveJobStates {
       jobs: JobStateSource;
       clock: Pick<Clock, 'now'>;
       times?: { readonly ceiling?: number };
-      missingFiles?: Pick<LiveJobStates, 'isLost' | 'lostSuffixes'>;
+      missingFiles?: Pick<LiveJobStates, 'isLost' | 'placeOf' | 'lostSuffixes'>;
     },
     /** PeerId of this node. */
     readonly node?: string,
@@ -43,6 +44,10 @@ export class UnloggedJobStateChangeTracker implements LiveJobStates {
 
   isLost(blob: string): boolean {
     return this.deps.missingFiles?.isLost?.(blob) ?? false;
+  }
+
+  placeOf(blob: string): DataPlace | undefined {
+    return this.deps.missingFiles?.placeOf?.(blob);
   }
 
   lostSuffixes(): ReadonlySet<string> | undefined {

@@ -16,6 +16,7 @@ import {
   getMergedMetadata,
   type JobRecord,
 } from '../../../protocol/account/records.js';
+import type { DataPlace } from '../../../protocol/risk/holding.js';
 import { surveyCollectionElements } from '../collections/element-survey.js';
 import { type CollectionPopulatedState, countMissingSheetRows, getPopulatedState } from '../collections/traversal.js';
 import { findProducingJob } from '../provenance/lineage.js';
@@ -61,6 +62,8 @@ export interface LiveJobStates {
   touchedAt(job: string): number;
   /** Whether no holder has the file. */
   isLost?(blob: string): boolean;
+  /** Returns where a file is that no responding holder has, or undefined for any other file. */
+  placeOf?(blob: string): DataPlace | undefined;
   /** Returns the lost files in the form that summaries use. The set is the same object until they change. */
   lostSuffixes?(): LostSuffixes;
   /** Subscribes to state changes of the account's jobs. The listener is held weakly, so the caller must retain it. */
@@ -92,6 +95,8 @@ export interface ComputedDatasetState {
   staysAt: string | undefined;
   /** Whether one of the dataset's non-empty files is lost. `state` ignores this, because the file can come back. */
   isLost?: boolean | undefined;
+  /** Where one of its files is, if no holder that responds has it. */
+  missingAt?: DataPlace | undefined;
   /** Set for a controlled copy that may not be read. `record` and `content` then have nothing of its files. */
   isClosed?: true | undefined;
   metadata: JsonObject;
@@ -133,6 +138,11 @@ export function getDatasetState(view: AccountView, dataset: DatasetRecord, activ
   const job = dataset.job === undefined ? undefined : view.get('job', dataset.job);
   if (job === undefined) return dataset.job === undefined ? 'empty' : 'new';
   return stateWithoutContent(getJobState(job, activity.local(job.id)));
+}
+
+function findMissingFile(content: ComputedDatasetState['content'], activity: LiveJobStates): DataPlace | undefined {
+  const file = content?.files.find(({ blob, size }) => size > 0 && activity.placeOf?.(blob));
+  return file && activity.placeOf?.(file.blob);
 }
 
 /** Returns the state by which a dataset is shown, counted and filtered. */
@@ -210,6 +220,7 @@ export function getComputedDatasetState(
     staysAt,
     isClosed: access === 'open' ? undefined : true,
     isLost: !record.purged && content?.files.some(({ blob, size }) => size > 0 && activity.isLost?.(blob)),
+    missingAt: record.purged ? undefined : findMissingFile(content, activity),
     metadata: getMergedMetadata(content, record),
     job,
     deleted: record.purged || (record.deleted ?? false),

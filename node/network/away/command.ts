@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import { NODE_ABSENCE_MS_MAX } from '../../../protocol/calls/handover.js';
 import { describeUnreplicatedWork } from '../../../protocol/calls/stop-report.js';
+import { formatFinding, isMissing, type RiskAssessment } from '../../../protocol/risk/assessment.js';
 import type { ControlCommandHandler } from '../../../protocol/runtime/control.js';
 import { formatBytes, formatDuration, formatUtcDateTime, pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
@@ -22,8 +23,6 @@ import {
 } from './absence.js';
 import { plannedNodeDowntimeErrors } from './errors.js';
 import type { StopRemainder } from './stop-handover.js';
-
-export { describeUnreplicatedWork };
 
 const argumentsSchema = z.object({ forMs: z.number().int().positive().max(NODE_ABSENCE_MS_MAX).optional() });
 
@@ -116,7 +115,7 @@ export interface CanStopCommandDeps {
   uploadOwners?: { list(): string[]; nameOf(account: string): Promise<string> };
 }
 
-export const UNREPLICATED_WORK_HINT = 'Run `galaxy-node away`, which hands over what it can before it stops the node.';
+const UNREPLICATED_WORK_HINT = 'Run `galaxy-node away`, which hands over what it can before it stops the node.';
 const UPLOAD_OWNERS_SHOWN_MAX = 5;
 
 export interface SafeToStopReport extends Record<string, unknown> {
@@ -134,8 +133,8 @@ export interface SafeToStopReport extends Record<string, unknown> {
 
 export function createCanStopCommand(
   deps: CanStopCommandDeps,
-  countLostFiles = () => 0,
-  countLocalOnly = (): StopRemainder['localOnly'] => undefined,
+  assessRisk: () => RiskAssessment,
+  countLocalOnly: () => StopRemainder['localOnly'],
 ): ControlCommandHandler {
   return async (_args, _progress, signal): Promise<SafeToStopReport> => {
     const { queued, running } = deps.jobs.counts();
@@ -152,14 +151,15 @@ export function createCanStopCommand(
     }
     const drain = deps.drainState();
     const state = drain === 'serving' && deps.absence()?.isGoing ? 'away' : drain;
-    const may = describeUnreplicatedWork(onlyHere) === '' && plan.doubted === undefined;
+    const risk = assessRisk();
+    const may = judgeStop(risk).may && plan.doubted === undefined;
     const report = { may, state, onlyHere, jobs, awayMs: awayMs(onlyHere, plan) } as const;
     const rest = { drainMs: plan.estimateMs, drainPossible: plan.possible };
     return {
       ...report,
       ...rest,
       text: [
-        ...canStopText(report, plan, countLostFiles()),
+        ...canStopText(report, plan, risk),
         ...describeLocalOnly(countLocalOnly()),
         ...(await describeUploadOwners(deps)),
       ],
@@ -188,24 +188,22 @@ function awayMs({ bytes }: UnreplicatedChangeAndBlobCounts, { bytesPerSecond }: 
     : null;
 }
 
+/** Says whether the node can stop without taking data with it. Data that is missing already does not prevent that. */
+export function judgeStop({ findings }: RiskAssessment): { may: boolean; say: string } {
+  const onlyCopy = findings.find(({ state }) => state === 'only-copy');
+  if (onlyCopy !== undefined) return { may: false, say: `Not yet. ${onlyCopy.text} ${UNREPLICATED_WORK_HINT}` };
+  return { may: true, say: 'Yes: all data that users created on this node has a copy elsewhere in the network.' };
+}
+
 function canStopText(
-  {
-    may,
-    state,
-    onlyHere,
-    jobs,
-    awayMs: away,
-  }: Pick<SafeToStopReport, 'may' | 'state' | 'onlyHere' | 'jobs' | 'awayMs'>,
+  { state, jobs, awayMs: away }: Pick<SafeToStopReport, 'state' | 'jobs' | 'awayMs'>,
   plan: DrainDryRunReport,
-  lostFiles: number,
+  risk: RiskAssessment,
 ): string[] {
-  const left = describeUnreplicatedWork(onlyHere);
-  const exception = lostFiles > 0 ? `, except ${pluralise(lostFiles, 'lost file')} (see \`galaxy-node doctor\`)` : '';
-  const lines = may
-    ? [`Yes: all data that users created on this node has a copy elsewhere in the network${exception}.`]
-    : [];
-  if (left !== '') lines.push(`Not yet. Only this node has ${left}. ${UNREPLICATED_WORK_HINT}`);
+  const { may, say } = judgeStop(risk);
+  const lines = may && plan.doubted ? [] : [say];
   if (plan.doubted) lines.push(`Not yet: ${describeDoubtedHolders(plan.doubted)}. Try again shortly.`);
+  lines.push(...risk.findings.filter(isMissing).map(formatFinding));
   if (plan.unknown.blobs > 0) {
     lines.push(
       `This node holds ${pluralise(plan.unknown.blobs, 'copy', 'copies')} of other nodes' files (${formatBytes(plan.unknown.bytes)}), and does not know whether other copies exist. A drain checks this.`,

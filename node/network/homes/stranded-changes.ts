@@ -1,15 +1,16 @@
 /**
  * Tracks the changes of this node's accounts that exist only on an unreachable former home, so that users can be told
  * what is missing. The coordinator derives them from the segment heads that each home reported. It is queried when an
- * account arrives, and repeatedly while changes are missing.
+ * account arrives, when its user is first shown its state after a start, and repeatedly while changes are missing.
  */
 import { type ChangedUserItemCounts, describeChangedObjects } from '../../../protocol/account/changed-objects.js';
+import type { DataPlace } from '../../../protocol/risk/holding.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { throwIfUnexpected } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
-import type { UserChangesWaitingOnOtherNode } from '../network-snapshot.js';
 
 export interface StrandedAccountChanges {
   /** The name of the institution whose unreachable node has the account changes that this node lacks. */
@@ -19,10 +20,22 @@ export interface StrandedAccountChanges {
    * The number of datasets, histories and other items that the missing changes affect, by type. Undefined if unknown.
    */
   things: ChangedUserItemCounts | undefined;
+  /** Set if that node has been revoked, so that the changes are lost. */
+  isRevoked?: boolean | undefined;
+}
+
+/** The changes of an account that its home lacks, and where they are. */
+export interface MissingAccountChanges {
+  changes: (Pick<StrandedAccountChanges, 'changes' | 'things'> & { place: DataPlace })[];
+  /** Whether the answer may soon change, because the account is arriving or the coordinator is being asked. */
+  isChecking: boolean;
 }
 
 /** Describes the missing changes for a user, for example "2 datasets and 1 history". */
-export function describeStrandedChanges({ changes, things }: StrandedAccountChanges): string {
+export function describeStrandedChanges({
+  changes,
+  things,
+}: Pick<StrandedAccountChanges, 'changes' | 'things'>): string {
   const named = things === undefined ? '' : describeChangedObjects(things);
   const unnamed = changes - Object.values(things ?? {}).reduce((sum, count) => sum + count, 0);
   const more = unnamed === 1 ? '1 change' : `${unnamed} changes`;
@@ -30,15 +43,16 @@ export function describeStrandedChanges({ changes, things }: StrandedAccountChan
   return unnamed > 0 ? `${named}, and ${more} more` : named;
 }
 
-export function toWaitingChanges(stranded: StrandedAccountChanges, until: string): UserChangesWaitingOnOtherNode {
-  return { name: stranded.name, changes: stranded.changes, what: describeStrandedChanges(stranded), until };
-}
-
 const POLL_MS = 3000;
+/** Lost changes are not polled for. They are queried again when they are shown, at most this often. */
+const LOST_FRESH_MS = 10_000;
 const ACCOUNTS_MAX = 10_000;
 
 export class StrandedAccountChangesTracker implements LifecycleService {
   private readonly accounts = new Map<string, StrandedAccountChanges[]>();
+  /** When each account was last queried. */
+  private readonly queriedAt = new LruCache<string, number>(ACCOUNTS_MAX);
+  private readonly firstQueries = new Set<string>();
   private readonly background: BackgroundTasks;
 
   constructor(
@@ -72,8 +86,28 @@ export class StrandedAccountChangesTracker implements LifecycleService {
     return this.accounts.get(account) ?? [];
   }
 
+  /** Starts a query if the account's answer may be outdated. Returns whether this node has no answer yet. */
+  refresh(account: string): boolean {
+    const at = this.queriedAt.get(account);
+    if (at === undefined) this.firstQueries.add(account);
+    if (at === undefined || (isAllLost(this.of(account)) && this.deps.clock.monotonic() - at >= LOST_FRESH_MS)) {
+      this.queriedAt.set(account, this.deps.clock.monotonic());
+      this.background.run('query stranded changes once', () =>
+        this.look(account).finally(() => this.firstQueries.delete(account)),
+      );
+    }
+    return this.firstQueries.has(account);
+  }
+
+  /** Stops querying for an account that has moved away. */
+  forget(account: string): void {
+    this.accounts.delete(account);
+    this.queriedAt.delete(account);
+  }
+
   /** Queries the directory for the account's changes that are stranded on other nodes, and caches the result. */
   async look(account: string, onError?: (error: unknown) => void): Promise<void> {
+    this.queriedAt.set(account, this.deps.clock.monotonic());
     try {
       const waiting = await this.deps.ask(account);
       if (total(waiting) < total(this.of(account))) await this.deps.onCame(account);
@@ -92,11 +126,16 @@ export class StrandedAccountChangesTracker implements LifecycleService {
     const errors: unknown[] = [];
     for (const account of [...this.accounts.keys()]) {
       signal.throwIfAborted();
+      if (!this.accounts.has(account) || isAllLost(this.of(account))) continue;
       await this.look(account, (error) => errors.push(error));
     }
     throwIfUnexpected(errors);
     return 'again';
   }
+}
+
+function isAllLost(waiting: readonly StrandedAccountChanges[]): boolean {
+  return waiting.length > 0 && waiting.every(({ isRevoked }) => isRevoked);
 }
 
 function total(waiting: readonly StrandedAccountChanges[]): number {

@@ -62,7 +62,7 @@ export class UnreachableNodeItemDetector {
     const { self, log, waiting, peers, member } = this.deps;
     const creator = member(getNodeNumberFromId(id));
     if (creator === self || (creator === undefined && !mayBeDerived)) return undefined;
-    const announced = waiting.of(account).map(({ name }) => name);
+    const announced = waiting.of(account).flatMap(({ name, isRevoked }) => (isRevoked ? [] : name));
     const formerHomes = [this.cameFrom.get(account) ?? [], (await log.writingNodes?.(account)) ?? []].flat();
     // A partitioned node could not report its last entries, so also consider former homes that are not responding.
     const silent = formerHomes.filter((peer) => peer !== self && isSilent(peers.status(peer)));

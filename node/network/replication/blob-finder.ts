@@ -123,11 +123,7 @@ export class MissingBlobHolderFinder {
    * if none is scheduled.
    */
   step(): number | undefined {
-    if (this.toQuery.size > 0 && !this.isQuerying) {
-      this.isQuerying = true;
-      const { background, clock } = this.deps;
-      background.repeat('ask holders for blobs', { clock, pass: (signal) => this.queryBatch(signal) });
-    }
+    this.startQueries();
     this.requeueAfterBackoff();
     for (const [blob, size] of this.toFetch) {
       if (this.slotsUsed >= CONCURRENT_FETCHES_MAX) break;
@@ -137,6 +133,13 @@ export class MissingBlobHolderFinder {
     }
     const waitMs = Math.min(this.startRepairFetches(), this.nextRetryAt - this.deps.clock.monotonic());
     return Number.isFinite(waitMs) ? Math.max(0, waitMs) : undefined;
+  }
+
+  startQueries(): void {
+    if (this.toQuery.size === 0 || this.isQuerying) return;
+    this.isQuerying = true;
+    const { background, clock } = this.deps;
+    background.repeat('ask holders for blobs', { clock, pass: (signal) => this.queryBatch(signal) });
   }
 
   private queue(blob: BlobId, repairBytes: number | undefined, size?: number): void {

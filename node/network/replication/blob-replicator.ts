@@ -279,6 +279,10 @@ export class BlobReplicator implements LifecycleService {
     this.wakeup.wake();
   }
 
+  isSurveying(blob: BlobId): boolean {
+    return this.finder.isAsking(blob);
+  }
+
   /** Rechecks all under-replicated blobs, after the holders or the target number of copies have changed. */
   recount(): void {
     this.pushes.clear();
@@ -342,7 +346,11 @@ export class BlobReplicator implements LifecycleService {
   }
 
   private async schedule(): Promise<NextPass> {
-    if (this.paused) return earliest(this.pushes.step(true)) ?? 'idle';
+    if (this.paused) {
+      // A query copies nothing, and without it every file of an adopted account would seem to have no copy.
+      this.finder.startQueries();
+      return earliest(this.pushes.step(true)) ?? 'idle';
+    }
     const { clock } = this.deps;
     this.checkHours();
     if (this.placer.parkedUntil <= clock.monotonic()) this.unpark();

@@ -1,11 +1,13 @@
 /**
- * Finds out why a file cannot be fetched, and tracks the lost files of this node's accounts. The state is in memory: a
- * lost file has no confirmation in the ledger, so after a restart the replicator misses it again. No verdict is final,
+ * Finds out why a file cannot be fetched, and tracks the lost and unavailable files of this node's accounts. The state
+ * is in memory: such a file has no confirmation that counts, so after a restart the census finds it again.
+ * No verdict is final,
  * because a restored node or an upload of the same content brings the file back.
  */
 import type { BlobId, BlobStore } from '../../../protocol/blobs/blob.js';
 import { explainFetchFailure, fetchFailureErrors } from '../../../protocol/blobs/fetch-failure.js';
 import { toBlobSuffix } from '../../../protocol/log/blob-size-total.js';
+import type { DataPlace } from '../../../protocol/risk/holding.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError, getErrorMessage } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
@@ -15,7 +17,8 @@ import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { type FileSearchDeps, type FileWhereabouts, type PossibleFileHolders, searchForFiles } from './file-search.js';
-import type { ReplicationLedger } from './ledger.js';
+import type { BlobTrackedForReplication, ReplicationLedger } from './ledger.js';
+import { type MissingFile, type MissingFileGroup, MissingFileTally, type MissingFileUse } from './missing-tally.js';
 
 export const FILE_SEARCH_BATCH_SIZE = 4096;
 /** Maximum number of files in each of the tracker's collections. `doctor` counts lost files beyond it. */
@@ -25,10 +28,13 @@ const FRESH_MS = 5000;
 /** How long a failed fetch waits for the search, before it fails with its own error. */
 const VERDICT_WAIT_MS = 4000;
 const SWEEP_MS = 30_000;
+/** How often the holders are compared while files are unavailable, because a return or a revocation decides them. */
+const HOLDER_POLL_MS = 2000;
 const SEARCH_AGAIN_MS = 10 * 60_000;
 /** Delay of `recheckSoon`, by which this node's entries have reached the repository and no holder erases any more. */
 const RECHECK_DELAY_MS = 15_000;
 const NAMED_MAX = 3;
+const NOWHERE: DataPlace = { is: 'nowhere' };
 
 export interface MissingFileTrackerDeps {
   blobs: Pick<BlobStore, 'has' | 'damaged' | 'listDamaged' | 'onAdded' | 'checkFiles'>;
@@ -36,6 +42,12 @@ export interface MissingFileTrackerDeps {
   holders: () => PossibleFileHolders;
   /** Whether an account that this node serves needs the blob. */
   isNeeded(blob: BlobId): Promise<boolean>;
+  /** Lists those accounts. */
+  listUses(blob: BlobId): Promise<MissingFileUse[]>;
+  /** Lists the PeerIds of the nodes that have written the account's log. */
+  listWriters(account: string): Promise<readonly string[]>;
+  /** Returns another node's name as it stands in a sentence. */
+  describeNode(name: string): string;
   clock: Clock;
   logger: Logger;
 }
@@ -48,9 +60,10 @@ export class MissingFileTracker implements LifecycleService {
   /** The blobs of `recheckSoon`, with the time at which each becomes a suspect. */
   private readonly doubted = new Map<BlobId, number>();
   private readonly verdicts = new Map<BlobId, { found: FileWhereabouts; at: number }>();
-  /** The lost files that this node's accounts need, with their sizes. */
-  private readonly lost = new Map<BlobId, number>();
-  private lostBytes = 0;
+  /** The lost and the unavailable files that this node's accounts need. */
+  private readonly missing = new MissingFileTally();
+  /** The holders and their reachability when they were last compared. */
+  private holderState = '';
   private suffixes: ReadonlySet<string> | undefined;
   private sweptAt = Number.NEGATIVE_INFINITY;
   private readonly releases: (() => void)[] = [];
@@ -65,7 +78,7 @@ export class MissingFileTracker implements LifecycleService {
     this.releases.push(
       blobs.onAdded(({ blob }) => this.forget(blob)),
       ledger.onChange((change) => {
-        if (this.lost.size > 0) for (const blob of change.blobs) if (this.lost.has(blob)) this.queue(blob);
+        for (const blob of change.blobs) if (this.missing.get(blob)) this.queue(blob);
       }),
     );
     this.background.repeat('search for missing files', {
@@ -86,17 +99,32 @@ export class MissingFileTracker implements LifecycleService {
   }
 
   isLost(blob: BlobId): boolean {
-    return this.lost.has(blob);
+    return this.placeOf(blob)?.is === 'nowhere';
+  }
+
+  /** Returns where a file is that no responding holder has, or undefined for any other file. */
+  placeOf(blob: BlobId): DataPlace | undefined {
+    return this.missing.get(blob)?.place;
+  }
+
+  /** Lists the missing files of one account or of all, by place. */
+  listMissing(account?: string): MissingFileGroup[] {
+    return this.missing.list(account);
+  }
+
+  get isSearching(): boolean {
+    return this.suspects.size > 0;
   }
 
   /** Returns the id suffixes of the lost files. The set is the same object until they change. */
   lostSuffixes(): ReadonlySet<string> {
-    this.suffixes ??= new Set(Array.from(this.lost.keys(), toBlobSuffix));
+    this.suffixes ??= new Set(this.listBlobs(true).map(toBlobSuffix));
     return this.suffixes;
   }
 
   countLost(): { objects: number; bytes: number } {
-    return { objects: this.lost.size, bytes: this.lostBytes };
+    const lost = this.missing.list().find(({ place }) => place.is === 'nowhere');
+    return { objects: lost?.files.size ?? 0, bytes: lost?.bytes ?? 0 };
   }
 
   /** Schedules a search for a blob that could not be fetched, unless one has just ended. */
@@ -141,32 +169,55 @@ export class MissingFileTracker implements LifecycleService {
 
   /** Searches for up to `FILE_SEARCH_BATCH_SIZE` blobs now, and records the results. */
   async search(some: readonly BlobId[], signal: AbortSignal): Promise<Map<BlobId, FileWhereabouts>> {
-    const { blobs, ledger, holders, isNeeded, clock, logger } = this.deps;
+    const { blobs, ledger, holders, isNeeded, listUses, clock, logger } = this.deps;
     await blobs.checkFiles?.(some);
-    const results = await searchForFiles({ holders: holders(), ledger, clock }, some, signal);
+    const possible = holders();
+    const results = await searchForFiles({ holders: possible, ledger, clock }, some, signal);
     const tracked = await ledger.find(some.filter((blob) => results.get(blob)?.is !== 'held'));
-    const before = this.lost.size;
+    const before = this.countLost().objects;
+    const findPlace = this.createPlaceFinder(possible);
     for (const [blob, found] of results) {
       // A lost file stays lost while a holder is silent, or its state would follow every restart in the network.
-      const isMissing = found.is === 'lost' || (found.is === 'unknown' && this.lost.has(blob));
-      const isLost = isMissing && (await isNeeded(blob));
-      const verdict: FileWhereabouts = isMissing ? { is: 'lost' } : found;
-      const unchanged = this.lost.has(blob) ? this.suffixes : undefined;
-      this.forget(blob);
-      results.set(blob, verdict);
-      if (blobs.has(blob)) results.delete(blob);
-      else if (this.verdicts.size < TRACKED_MAX) {
-        this.verdicts.set(blob, { found: verdict, at: clock.monotonic() });
-        if (!isLost) continue;
-        const size = tracked.get(blob)?.size ?? 0;
-        this.lost.set(blob, size);
-        this.lostBytes += size;
-        this.suffixes = unchanged;
+      const verdict: FileWhereabouts = found.is === 'unknown' && this.isLost(blob) ? { is: 'lost' } : found;
+      let file: MissingFile | undefined;
+      if (verdict.is !== 'held' && (await isNeeded(blob))) {
+        const uses = await listUses(blob);
+        const place = verdict.is === 'lost' ? NOWHERE : await findPlace(verdict.silent, tracked.get(blob), uses);
+        file = { size: tracked.get(blob)?.size ?? 0, place, uses };
       }
+      this.verdicts.delete(blob);
+      const isTracked = !blobs.has(blob) && this.verdicts.size < TRACKED_MAX;
+      if (isTracked) this.verdicts.set(blob, { found: verdict, at: clock.monotonic() });
+      this.setMissing(blob, isTracked ? file : undefined);
+      if (blobs.has(blob)) results.delete(blob);
+      else results.set(blob, verdict);
     }
-    if (this.lost.size > before)
-      logger.error({ files: this.lost.size }, 'files are lost; `galaxy-node doctor` lists their datasets');
+    const files = this.countLost().objects;
+    if (files > before) logger.error({ files }, 'files are lost; `galaxy-node doctor` lists their datasets');
     return results;
+  }
+
+  /** Of the silent holders, one that has confirmed a file has it, and otherwise a former home of its account. */
+  private createPlaceFinder(holders: PossibleFileHolders) {
+    const { listWriters, describeNode } = this.deps;
+    const names = new Map(holders.list().map(({ peer, name }) => [peer, name]));
+    const writers = new Map<string, readonly string[]>();
+    return async (
+      silent: readonly string[],
+      tracked: BlobTrackedForReplication | undefined,
+      uses: readonly MissingFileUse[],
+    ): Promise<DataPlace> => {
+      const listSilent = (peers: readonly string[]) =>
+        silent.filter((name) => peers.some((one) => names.get(one) === name));
+      for (const { account } of uses) if (!writers.has(account)) writers.set(account, await listWriters(account));
+      const confirmed = listSilent((tracked?.confirmations ?? []).map(({ peer }) => peer));
+      const likely =
+        confirmed.length > 0 ? confirmed : listSilent(uses.flatMap(({ account }) => writers.get(account) ?? []));
+      const [node] = likely;
+      if (node !== undefined && (confirmed.length > 0 || likely.length === 1))
+        return { is: 'down', node: describeNode(node) };
+      return { is: 'unfound', node: formatNames(silent.map(describeNode)) };
+    };
   }
 
   /** Rethrows the error of a fetch if the holders are not its cause. */
@@ -192,16 +243,37 @@ export class MissingFileTracker implements LifecycleService {
   }
 
   private forget(blob: BlobId): void {
-    this.lostBytes -= this.lost.get(blob) ?? 0;
-    if (this.lost.delete(blob)) this.suffixes = undefined;
+    this.setMissing(blob, undefined);
     this.verdicts.delete(blob);
+  }
+
+  private setMissing(blob: BlobId, file: MissingFile | undefined): void {
+    if (this.isLost(blob) !== (file?.place.is === 'nowhere')) this.suffixes = undefined;
+    this.missing.set(blob, file);
+  }
+
+  private listBlobs(areLost: boolean): BlobId[] {
+    return [...this.missing.entries()].flatMap(([blob]) => (this.isLost(blob) === areLost ? blob : []));
+  }
+
+  /** Queues the unavailable files again if the holders have changed. Returns whether there are any. */
+  private watchHolders(): boolean {
+    if (this.missing.list().every(({ place }) => place.is === 'nowhere')) {
+      this.holderState = '';
+      return false;
+    }
+    const state = JSON.stringify(this.deps.holders().list());
+    if (state !== this.holderState) for (const blob of this.listBlobs(false)) this.queue(blob);
+    this.holderState = state;
+    return true;
   }
 
   private async searchDue(signal: AbortSignal): Promise<NextPass> {
     if (this.deps.clock.monotonic() - this.sweptAt >= SWEEP_MS) await this.sweep();
+    const hasUnavailable = this.watchHolders();
     const batch: BlobId[] = [];
     for (const blob of this.suspects) if (batch.push(blob) === FILE_SEARCH_BATCH_SIZE) break;
-    if (batch.length === 0) return SWEEP_MS;
+    if (batch.length === 0) return hasUnavailable ? HOLDER_POLL_MS : SWEEP_MS;
     await this.search(batch, signal);
     for (const blob of batch) this.suspects.delete(blob);
     this.searched.tell();
@@ -219,12 +291,17 @@ export class MissingFileTracker implements LifecycleService {
 
   /** Forgets the files that were purged or whose account has left, and queues the searches that are due. */
   private async sweep(): Promise<void> {
-    const { blobs, isNeeded, clock } = this.deps;
+    const { blobs, isNeeded, listUses, clock } = this.deps;
     const now = clock.monotonic();
     for (const [blob, { at }] of [...this.verdicts]) {
       const isOld = now - at >= SEARCH_AGAIN_MS;
-      if (this.lost.has(blob) ? blobs.has(blob) || !(await isNeeded(blob)) : isOld) this.forget(blob);
+      const file = this.missing.get(blob);
+      if (file === undefined ? isOld : blobs.has(blob) || !(await isNeeded(blob))) this.forget(blob);
       else if (isOld) this.queue(blob);
+      else if (file !== undefined) {
+        const uses = await listUses(blob);
+        if (this.missing.get(blob) === file) this.setMissing(blob, { ...file, uses });
+      }
     }
     for (const { id } of blobs.damaged()) if (!this.verdicts.has(id) && (await isNeeded(id))) this.queue(id);
     for (const [blob, at] of this.doubted) if (at <= now && this.doubted.delete(blob)) this.queue(blob);

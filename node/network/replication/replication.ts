@@ -85,6 +85,8 @@ export interface ReplicationDurabilityTrackerDeps {
    */
   uploadsLeft: () => number;
   missingFiles: () => Pick<MissingFileTracker, 'isLost' | 'countLost'>;
+  /** Counts the tracked files that are not stored here, and that no holder has confirmed. */
+  countUnlocated: () => { objects: number; bytes: number };
   /** Counts local-only data apart. */
   separateLocalOnly: (status: ReplicationStatus) => ReplicationStatus;
 }
@@ -190,11 +192,13 @@ export class ReplicationDurabilityTracker implements LifecycleService {
   onlyHere(): { changes: number; objects: number; bytes: number } {
     const domainOf = createServingFailureDomainLookup(this.deps.holders);
     const { blobs, bytes } = this.deps.ledger.count(1, this.blobDomains()).atRisk;
-    const lost = this.countLost();
+    // Both count files that are not here, and mostly the same ones.
+    const [lost, unlocated] = [this.countLost(), this.deps.countUnlocated()];
+    const absent = unlocated.objects > lost.objects ? unlocated : lost;
     return {
       changes: this.logAtRisk(1, domainOf),
-      objects: Math.max(0, blobs - lost.objects),
-      bytes: Math.max(0, bytes - lost.bytes),
+      objects: Math.max(0, blobs - absent.objects),
+      bytes: Math.max(0, bytes - absent.bytes),
     };
   }
 
@@ -206,7 +210,7 @@ export class ReplicationDurabilityTracker implements LifecycleService {
    * Returns the failure domain lookup for blobs. It includes nodes of this institution, which confirm only local-only
    * files (placement/local-files.ts).
    */
-  private blobDomains(): FailureDomainLookup {
+  blobDomains(): FailureDomainLookup {
     const { holders, placement } = this.deps;
     const [outside, inside] = [
       createServingFailureDomainLookup(holders),

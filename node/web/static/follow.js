@@ -6,19 +6,17 @@
 (() => {
   const { galaxyNetwork: network, galaxyRequests: requests, galaxyWork: work } = window;
   if (!network) return;
-  const { show, hide } = window.galaxyBanner;
+  const { show, hide, watchData } = window.galaxyBanner;
   const { rawFetch } = requests;
   const SLOW_MS = 10000;
   const TRIES_MAX = 90;
   const REFUSALS_MAX = 3;
-  const RECHECK_MS = 10000;
   const wait = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
   /** The changes that got no answer. They are never resent, as they may have been applied. */
   const unsaved = new Set();
   const staysHere = new URL(network.url).origin === location.origin;
   let moved = false;
   let following = false;
-  let warning = false;
   let isRerouted = false;
   let servedBy;
   let sendsCookies = true;
@@ -135,32 +133,11 @@
 
   const counted = (count) => (count === 1 ? '1 change' : `${count} changes`);
 
-  /**
-   * Warns the user about changes that have not reached the new home node, until they arrive or the banner is closed.
-   */
-  async function warn(lost) {
-    if (warning) return;
-    warning = true;
-    const close = () => {
-      warning = false;
-      showUsual();
-    };
-    while (warning) {
-      const response = await requests.ask('/api/node/status', { signal: AbortSignal.timeout(5000) }).catch(() => {});
-      const status = response?.ok ? await response.json().catch(() => {}) : undefined;
-      const waiting = status?.waitingElsewhere ?? [];
-      const lines = waiting.map(
-        ({ name, changes, what, until = `${name} is back` }) =>
-          `${what} ${changes === 1 ? 'is' : 'are'} unavailable until ${until}.`,
-      );
-      if (lost > 0) lines.unshift(`${counted(lost)} may not have been saved: please check.`);
-      if (warning && !following) {
-        if (lines.length > 0) show(`Your Galaxy has moved. ${lines.join(' ')}`, undefined, close);
-        else if (status) close();
-        if (status && waiting.length === 0) warning = false;
-      }
-      if (warning) await wait(RECHECK_MS);
-    }
+  /** Warns the user about changes that got no answer, and about data that has not reached the new home node. */
+  function warn(lost) {
+    const text = `Your Galaxy has moved. ${counted(lost)} may not have been saved: please check.`;
+    if (lost > 0) show(text, undefined, showUsual);
+    return watchData();
   }
 
   /** `kind` is `slow`, `failed` or `moved`. */

@@ -127,7 +127,11 @@ class MoveTimer {
 
   async remove(node: RunningDemoNode): Promise<void> {
     await node.program.killGroup();
-    await this.command('revoke', { who: node.ready.peerId, reason: 'the benchmark has replaced it' });
+    await this.command('revoke', {
+      who: node.ready.peerId,
+      reason: 'the benchmark has replaced it',
+      acceptsLoss: true,
+    });
   }
 
   async rehome(to: RunningDemoNode, { login } = this.accounts.large): Promise<void> {

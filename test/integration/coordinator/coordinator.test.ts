@@ -79,7 +79,7 @@ describe('a coordinator on loopback', () => {
 
   it('rejects a non-member at the address for members', async () => {
     const revoked = await join('Melbourne');
-    await coordinator.revoke('Melbourne', 'test');
+    await coordinator.revoke('Melbourne', 'test', true);
     await expect(
       revoked.host
         .disconnect(coordinator.key.peerId)
@@ -143,7 +143,7 @@ describe('a coordinator on loopback', () => {
   it('notifies and disconnects a revoked node, and notifies the other nodes', async () => {
     const [uppsala, freiburg] = [await join('Uppsala'), await join('Freiburg')];
     const [node, other] = [await serve(uppsala), await serve(freiburg)];
-    await coordinator.revoke(uppsala.key.peerId, 'it was stolen');
+    await coordinator.revoke(uppsala.key.peerId, 'it was stolen', true);
     await eventually(() => node.channel.closed);
     expect(node.received).toContainEqual(expect.objectContaining({ kind: 'refused', code: 'register/revoked' }));
     await eventually(() => !uppsala.host.isConnected(coordinator.key.peerId));

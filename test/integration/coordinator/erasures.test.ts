@@ -79,7 +79,7 @@ it('rejects wrong signatures and unknown accounts', async () => {
 it("lets the user's home node order the erasure only after the user's institution has left", async () => {
   const { account } = await signUp(await join('Gamma'), beta);
   await expectCode(order(beta, account), 'erasure/other-institution');
-  await coordinator.revoke('Gamma', 'it has closed');
+  await coordinator.revoke('Gamma', 'it has closed', true);
   await expectCode(order(alpha, account), 'erasure/other-institution');
   await order(beta, account);
 });

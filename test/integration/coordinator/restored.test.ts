@@ -95,7 +95,7 @@ it('a restored coordinator recovers its lost state from one member, and reuses n
   // The following changes are not in the backup.
   const late = await join('Melbourne');
   const since = await callPeer(...at(uppsala), accountDirectoryCalls.claim, createClaim(2));
-  await coordinator.revoke('Freiburg', 'stolen');
+  await coordinator.revoke('Freiburg', 'stolen', true);
   await serveMemberList(uppsala);
   const first = await serveAsNode(uppsala, { mark: 0, starts: [] });
   const { witness, repositoryStore } = first.welcome;

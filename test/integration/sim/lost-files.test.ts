@@ -105,8 +105,8 @@ describe('an import that this node has not fetched', () => {
 
       await scene.restart(freiburg);
       await world.pass(70_000);
-      expect(await status()).toMatch(/^Safe .*: 0 files.*^Lost: 1 file, 21 B/ms);
-      expect(JSON.stringify(await world.until(lyon.command('can-stop')))).toContain('network, except 1 lost file');
+      expect(await status()).toMatch(/^Safe .*: 0 files.*^Lost, because no node has an intact copy: 1 file, 21 B/ms);
+      expect(JSON.stringify(await world.until(lyon.command('can-stop')))).toMatch(/"Yes: .*"Lost, because .*: 1 file/);
       expect(lyon.parts.jobs.local(job)?.notice).toMatch(/^[^;]*; the file is lost[^;]*$/);
       expect(await download()).toMatchObject(refusal(404, 'is lost'));
       expect((await get(`/api/datasets/${copy}`)).body).toMatchObject({ state: 'error', misc_blurb: 'lost' });

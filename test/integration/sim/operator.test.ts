@@ -30,7 +30,9 @@ it("keeps a dead node's last report over a restart, and says what revoking it wo
         { code: 'data-stranded', severity: 'critical', sinceMs: expect.closeTo(diedAt ?? 0, -2) },
         { code: 'node-down' },
       ]);
-      expect(running.previewRevocation('Uppsala').losses[0]).toContain('may have the only copy');
+      expect(running.previewRevocation('Uppsala').losses[0]).toMatch(
+        /^Only Uppsala has .* 1 file, 1.0 kB, by its last report/,
+      );
       expect(running.previewRevocation('Lyon').losses).toEqual([]);
 
       await scene.restart(home);

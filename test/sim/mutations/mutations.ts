@@ -37,6 +37,8 @@ export type BugMutation = (SimulatedMutation | IncidentMutation | UnitTestedMuta
 const LOST = 'nothing acknowledged is lost';
 const SERVED = 'everybody is served';
 const DELETED = 'no last good copy is deleted';
+const LEFT_OUT = 'nothing at risk is left out';
+const TWICE = 'nothing at risk is counted twice';
 const RECLAIM_DECISION = 'protocol/deletion/reclaim-decision.ts';
 const WITHOUT_SURVEY: SourcePatch = [
   'coordinator/repository/local-needs.ts',
@@ -59,6 +61,42 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
     name: 'safe-word',
     breaks: LOST,
     edits: [['node/network/replication/replication.ts', 'safe &&= this.isLogSafe(', 'this.isLogSafe(']],
+  },
+  {
+    name: 'unreported-change',
+    breaks: LEFT_OUT,
+    edits: [
+      ['protocol/risk/assessment.ts', 'amount: addAmounts(amount),', 'amount: addAmounts({ ...amount, changes: 0 }),'],
+    ],
+  },
+  {
+    name: 'unreported-file',
+    breaks: LEFT_OUT,
+    edits: [
+      ['coordinator/members/risk.ts', 'stop?.waiting ?? onlyCopy,', 'stop?.waiting ?? { changes: onlyCopy.changes },'],
+    ],
+  },
+  {
+    name: 'untold-change',
+    breaks: LEFT_OUT,
+    edits: [['node/app/member.ts', 'changes: [...stranded, ...unfetched]', 'changes: unfetched']],
+  },
+  {
+    name: 'untold-file',
+    breaks: LEFT_OUT,
+    edits: [['node/network/replication/missing-files.ts', "verdict.is !== 'held' &&", "verdict.is === 'lost' &&"]],
+  },
+  {
+    name: 'moved-file-twice',
+    breaks: TWICE,
+    edits: [
+      ['node/network/replication/file-census.ts', 'appraisal !== undefined && fileWorth.hasMoved(appraisal)', 'false'],
+    ],
+  },
+  {
+    name: 'stranded-file-twice',
+    breaks: TWICE,
+    edits: [['node/status/risk.ts', 'subtractAmounts(others, unlocated, movedWithCopies)', 'others']],
   },
   {
     name: 'tus-then-drain',

@@ -264,7 +264,7 @@ export class SimScenarioDriver {
   }
 
   async revoke(node: NodeMachine): Promise<void> {
-    await this.world.until(this.world.coordinator.running.revoke(node.key.peerId, 'its key was stolen'));
+    await this.world.until(this.world.coordinator.running.revoke(node.key.peerId, 'its key was stolen', true));
     this.revoked.push(node);
     this.world.trace.step(`${node.name} is revoked`);
   }

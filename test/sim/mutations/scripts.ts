@@ -3,6 +3,7 @@
 import { SMALL_BLOB_BYTES_MAX } from '../../../protocol/blobs/blob-index.js';
 import type { NodeMachine } from '../node-machine.js';
 import { checkRepositoryComplete } from '../repository-check.js';
+import { checkRiskReports, strandAndCheck } from '../risk-check.js';
 import { getFirstHistoryId, type SimScenario, type SimScenarioDriver } from './scenario.js';
 
 /** Builds a scenario with three nodes and the user Anna, whose home is the first. */
@@ -56,7 +57,36 @@ async function supervise(scene: SimScenarioDriver, node: NodeMachine): Promise<b
   return false;
 }
 
+/** Builds a scenario in which Anna's work stays on her paused home, which is killed or hands her over. */
+function withStrandedWork(kills: boolean): SimScenario {
+  return withAnna(async (scene, { world, anna, home }) => {
+    await strandAndCheck(world, [anna], kills);
+    if (kills) await scene.restart(home);
+    await world.until(home.command('option', { name: 'replication.paused', value: false }));
+  });
+}
+
+/** Builds a scenario in which Anna's home is killed after a dataset's record has been copied, but not its file. */
+function withStrandedFile(): SimScenario {
+  return withAnna(async (scene, { world, anna, home, second }) => {
+    await world.until(home.command('option', { name: 'replication.maxBytesPerSecond', value: 100_000 }));
+    await scene.dataset(anna, 'ACGT\n'.repeat(190_000));
+    await world.pass(2000);
+    home.kill();
+    await scene.rehome(anna, second);
+    await world.pass(20_000);
+    await checkRiskReports(world);
+    await scene.restart(home);
+  });
+}
+
 export const MUTATION_SCENARIOS = {
+  'unreported-change': withStrandedWork(false),
+  'unreported-file': withStrandedWork(true),
+  'untold-change': withStrandedWork(true),
+  'untold-file': withStrandedFile(),
+  'moved-file-twice': withStrandedWork(false),
+  'stranded-file-twice': withStrandedFile(),
   'upload-two-crashes': withAnna(async (scene, { world, anna, home, second }) => {
     home.runMs = 5000;
     await scene.upload(anna);

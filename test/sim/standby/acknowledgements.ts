@@ -53,7 +53,7 @@ export class AcknowledgedDirectoryChanges {
   }
 
   async revokeNode(node: Pick<NodeMachine, 'name' | 'key'>, at = this.world.coordinator): Promise<void> {
-    await at.command((coordinator) => coordinator.revoke(node.key.peerId, 'its key was stolen'));
+    await at.command((coordinator) => coordinator.revoke(node.key.peerId, 'its key was stolen', true));
     this.revoked.push(node);
     this.world.trace.step(`${at.name} revokes ${node.name}`);
   }

@@ -121,6 +121,7 @@ export const NETWORK_E2E_FILES = [
   'proxy-sign-in',
   'recent-changes',
   'relays',
+  'risk',
   'reuse',
   'saved-tables-moves',
   'storage-folders',

@@ -68,7 +68,7 @@ describe('changes stranded on a dead node', () => {
     heads.observe('freiburg', peer.take());
     const missing = heads.missing(ACCOUNT, {}).get('freiburg');
     expect(missing).toMatchObject({ changes: 3, things: { dataset: 2, history: 1 } });
-    expect(missing && describeStrandedChanges({ name: '', ...missing })).toBe('2 datasets and 1 history');
+    expect(missing && describeStrandedChanges(missing)).toBe('2 datasets and 1 history');
     expect(heads.missing(ACCOUNT, has(4)).get('freiburg')).toMatchObject({
       changes: 1,
       things: { dataset: 1, history: 0 },
@@ -101,8 +101,8 @@ describe('changes stranded on a dead node', () => {
     heads.observe('brno', [{ ...KEY, seq: 7 }]);
     const missing = heads.missing(ACCOUNT, has(3)).get('brno');
     expect(missing?.changes).toBe(4);
-    expect(missing && describeStrandedChanges({ name: '', ...missing })).toBe('4 changes');
-    expect(describeStrandedChanges({ name: '', changes: 1, things: undefined })).toBe('1 change');
+    expect(missing && describeStrandedChanges(missing)).toBe('4 changes');
+    expect(describeStrandedChanges({ changes: 1, things: undefined })).toBe('1 change');
   });
 
   it('are tracked within limits for the whole network, dropping first what was reported longest ago', () => {

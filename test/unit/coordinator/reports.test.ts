@@ -7,7 +7,9 @@ import { createRegistryPeer } from './registry-peer.js';
 
 function listMissingReports(doubts: Partial<typeof NO_DOUBTS>): string[] {
   const rows = () =>
-    [createRegistryPeer('holder'), createRegistryPeer('unseen', { state: 'joined' })].map(toOperatorNodeListEntry);
+    [createRegistryPeer('holder'), createRegistryPeer('unseen', { state: 'joined' })].map((peer) =>
+      toOperatorNodeListEntry(peer),
+    );
   const reports = new NodeToCoordinatorLogWatermarks({
     registry: { rows },
     storeId: () => 'store',

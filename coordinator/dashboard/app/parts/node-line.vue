@@ -2,7 +2,7 @@
 import { computed } from 'vue';
 import type { DashboardNodeRow } from '../../../watch/views.js';
 import { capitalise, formatBytes, formatCount } from '../format.js';
-import { getNodeStatus, getStatusReason, NODE_STATUS_STYLES } from '../node-status.js';
+import { formatAtRisk, getNodeStatus, getStatusReason, NODE_STATUS_STYLES } from '../node-status.js';
 import StateMark from './state-mark.vue';
 
 const props = defineProps<{ node: DashboardNodeRow }>();
@@ -21,9 +21,8 @@ const hasLoad = computed(() => props.node.presence === 'alive' && props.node.isL
     <td class="number">{{ hasLoad ? `${node.running} / ${node.slots}` : '–' }}</td>
     <td class="number wide">{{ hasLoad ? formatCount(node.queued) : '–' }}</td>
     <td class="number wide">{{ formatCount(node.accounts) }}</td>
-    <td class="number wide">
-      {{ node.atRiskBytes > 0 ? formatBytes(node.atRiskBytes) : node.isAtRiskKnown === false ? 'Unknown' : '–' }}
-      <p v-if="node.atRiskBytes > 0 && node.isAtRiskKnown === false" class="quiet">when last seen</p>
+    <td class="wide" data-risk>
+      {{ node.riskText || node.isAtRiskKnown === false ? formatAtRisk(node) : '–' }}
       <p v-if="node.localOnlyBytes" class="quiet">{{ formatBytes(node.localOnlyBytes) }} local-only</p>
     </td>
     <td class="number wide">{{ hasLoad ? formatBytes(node.freeBytes) : '–' }}</td>

@@ -25,7 +25,11 @@ const COLUMNS: Column[] = [
   { title: 'Running', value: (node) => node.running, look: 'number' },
   { title: 'Waiting', value: (node) => node.queued, look: 'number wide' },
   { title: 'Accounts', value: (node) => node.accounts, look: 'number wide' },
-  { title: 'At risk', value: (node) => node.atRiskBytes, look: 'number wide' },
+  {
+    title: 'At risk',
+    value: ({ risk }) => risk.atRisk.bytes + risk.atRisk.changes + risk.lost.bytes + risk.lost.changes,
+    look: 'wide',
+  },
   { title: 'Free', value: (node) => node.freeBytes, look: 'number wide' },
   { title: 'Version', value: (node) => node.version, look: 'wide version-column' },
 ];

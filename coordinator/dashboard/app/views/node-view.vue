@@ -57,6 +57,7 @@ const facts = computed(() => {
   const { version, isBehind, location, publicUrl, urlVerified, urlReason, lastHeardMs, awayUntilMs, receipt } =
     node.value;
   const { presence, running, slots, queued } = node.value;
+  const { findings } = node.value.risk;
   const hasLoad = presence === 'alive' && node.value.isLoadKnown !== false;
   return [
     ['Jobs', hasLoad && `${running} running in ${slots} slots, ${formatCount(queued)} waiting`],
@@ -66,7 +67,7 @@ const facts = computed(() => {
         `${node.value.volunteers} connected, with ${node.value.volunteerJobs} running in ${node.value.volunteerCores} cores`,
     ],
     ['Accounts', formatCount(node.value.accounts)],
-    ['At risk', formatAtRisk(node.value)],
+    ['At risk', findings.length > 0 ? findings.map(({ text }) => text).join(' ') : formatAtRisk(node.value)],
     [
       'Local-only',
       node.value.localOnlyBytes && `${formatBytes(node.value.localOnlyBytes)}, with too few nodes in its institution`,
@@ -88,7 +89,7 @@ function leftOf({ state, left, unit }: DrainStepProgress): string {
 }
 
 const dialog = useTemplateRef('dialog');
-const revocation = ref({ name: '', reason: '' });
+const revocation = ref({ name: '', reason: '', acceptsLoss: false });
 const revoke = () => requestJson('POST', `nodes/${props.peer}/revoke`, revocation.value);
 </script>
 
@@ -170,12 +171,16 @@ const revoke = () => requestJson('POST', `nodes/${props.peer}/revoke`, revocatio
     </section>
     <ConfirmDialog ref="dialog" :title="`Revoke ${node.name}?`" verb="Revoke permanently" :work="revoke">
       <p>
-        The node is removed from the network immediately, and this cannot be undone. Data that only this node has stays
-        there. To keep that data, ask its administrator to drain it first. The node must be running for that.
+        The node is removed from the network immediately, and this cannot be undone. Data that only this node has is
+        then lost to the network. To keep that data, ask its administrator to drain it first. The node must be running
+        for that.
       </p>
       <ul v-if="response?.losses.length" class="note bad" data-losses>
         <li v-for="loss in response.losses" :key="loss">{{ loss }}</li>
       </ul>
+      <label v-if="response?.needsConfirmation" class="tick"
+        ><input v-model="revocation.acceptsLoss" type="checkbox" required> Revoke it although data may be lost</label
+      >
       <label>Reason, which every member sees <input v-model="revocation.reason" required maxlength="500"></label>
       <label
         >Type the node's name to confirm

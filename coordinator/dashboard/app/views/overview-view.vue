@@ -1,6 +1,7 @@
 <script setup lang="ts">
 /** The overview page. Its headline summarises the network's health in one sentence. */
 import { computed } from 'vue';
+import { addAmounts, hasData } from '../../../../protocol/risk/amount.js';
 import { formatBytes, formatCoordinates, formatCount, pluralise } from '../format.js';
 import { connectionError, nodes, summary, ways } from '../live.js';
 import { getNodeStatus } from '../node-status.js';
@@ -35,7 +36,6 @@ const totals = computed(() => {
     slots: 0,
     queued: 0,
     accounts: 0,
-    atRisk: 0,
     unreported: 0,
     localOnly: 0,
     volunteers: 0,
@@ -46,7 +46,6 @@ const totals = computed(() => {
     sums.accounts += node.accounts;
     if (standing === 'revoked' || standing === 'drained') continue;
     sums.members += 1;
-    sums.atRisk += node.atRiskBytes;
     if (node.isAtRiskKnown === false) sums.unreported += 1;
     sums.localOnly += node.localOnlyBytes ?? 0;
     if (standing === 'dead' || standing === 'silent' || standing === 'unknown') sums.lost += 1;
@@ -63,6 +62,11 @@ const totals = computed(() => {
   return sums;
 });
 
+const risk = computed(() => {
+  const rows = [...nodes.value.values()].map((node) => node.risk);
+  return { atRisk: addAmounts(...rows.map((row) => row.atRisk)), lost: addAmounts(...rows.map((row) => row.lost)) };
+});
+
 /** Copies within one institution count once, so its data has only the repository's copy. */
 const hasOneInstitution = computed(() => {
   const members = [...nodes.value.values()].filter(({ state }) => state !== 'revoked' && state !== 'drained');
@@ -75,6 +79,7 @@ const headline = computed(() => {
   if (members === 0) return 'The network has no nodes yet';
   if (serving === 0) return 'No node is serving users';
   if (lost > 0) return `${pluralise(lost, 'node is', 'nodes are')} not responding`;
+  if (hasData(risk.value.lost)) return 'Data was lost with a revoked node';
   if (troubled > 0) return `${pluralise(troubled, 'node has', 'nodes have')} a problem`;
   const own = summary.value?.conditions ?? [];
   if (summary.value?.notices.length || own.some(({ code }) => code !== 'no-backup'))
@@ -85,7 +90,10 @@ const headline = computed(() => {
 });
 
 const figures = computed(() => {
-  const { members, serving, running, slots, queued, accounts, atRisk, unreported } = totals.value;
+  const { members, serving, running, slots, queued, accounts, unreported } = totals.value;
+  const { atRisk, lost } = risk.value;
+  const countsOf = (amount: typeof lost) =>
+    `${pluralise(amount.objects, 'file')}, ${pluralise(amount.changes, 'change')}`;
   const { bytes = 0, freeBytes = 0, missing } = summary.value?.repository ?? {};
   return [
     { name: 'Nodes serving', value: formatCount(serving), more: `of ${formatCount(members)}` },
@@ -94,9 +102,10 @@ const figures = computed(() => {
     { name: 'Accounts', value: formatCount(accounts), more: 'in the network' },
     {
       name: 'At risk',
-      value: unreported > 0 && atRisk === 0 ? 'Unknown' : formatBytes(atRisk),
-      more: unreported > 0 ? `no report from ${pluralise(unreported, 'node')}` : 'not fully replicated',
+      value: unreported > 0 && !hasData(atRisk) ? 'Unknown' : formatBytes(atRisk.bytes),
+      more: countsOf(atRisk) + (unreported > 0 ? `; no report from ${pluralise(unreported, 'node')}` : ''),
     },
+    ...(hasData(lost) ? [{ name: 'Lost', value: formatBytes(lost.bytes), more: countsOf(lost) }] : []),
     { name: 'Repository', value: formatBytes(bytes), more: `${formatBytes(freeBytes)} free` },
     {
       name: 'Not in repository',

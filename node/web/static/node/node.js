@@ -24,28 +24,24 @@ const POLL_INTERVAL_MS = 2000;
 let network;
 let failures = 0;
 
-function drawSafety({ copies, network: joined, waitingElsewhere }) {
-  const { accepted, safe, atRisk, wanted, logEntriesAtRisk, localOnly } = copies;
+const FINDING_TONES = { lost: 'bad', unavailable: 'bad', 'only-copy': 'wait', 'few-copies': 'wait' };
+
+function drawSafety({ copies, risk, accountRisk, network: joined, isAdmin }) {
+  const { accepted, safe, wanted, localOnly } = copies;
+  const { atRisk, lost, findings } = risk;
   const others = wanted === 1 ? 'one other place' : `${wanted} other places`;
-  const rest = localOnly ? ' except local-only data' : '';
   let sentence;
-  if (accepted.objects === 0 && (!joined || logEntriesAtRisk === 0)) sentence = 'No data is stored here yet.';
+  if (lost.objects > 0) sentence = 'Some data is lost.';
+  else if (Object.values(atRisk).some(Boolean)) sentence = 'Some data is at risk.';
+  else if (accepted.objects === 0) sentence = 'No data is stored here yet.';
   else if (!joined) sentence = `Everything (${formatBytes(accepted.bytes)}) is on this machine only.`;
-  else if (atRisk.objects === 0 && logEntriesAtRisk === 0)
-    sentence = `Everything${rest} is safe: it is in ${others} too.`;
-  else if (accepted.objects === 0)
-    sentence = `No files are stored here yet. Not copied yet: ${formatCount(logEntriesAtRisk, 'change')}.`;
-  else if (atRisk.objects === 0)
-    sentence = `All files${rest} are in ${others} too. Not copied yet: ${formatCount(logEntriesAtRisk, 'change')}.`;
-  else sentence = `${formatBytes(atRisk.bytes)} are not copied to enough other places yet.`;
+  else sentence = `Everything${localOnly ? ' except local-only data' : ''} is safe: it is in ${others} too.`;
   if (copies.institutionsNeeded) sentence += ` ${describeInstitutionsNeeded(copies)}`;
   if (localOnly)
     sentence += ` Local-only data (${formatBytes(localOnly.bytes)}) has fewer copies, because ${localOnly.reason}.`;
   if (copies.hasSecondHolder === false && !copies.paused) {
     sentence += ' No other node is accepting copies, so new changes are on this machine only.';
   }
-  if (copies.lost?.objects)
-    sentence = `Lost, because no node has a copy: ${formatCount(copies.lost.objects, 'file')}. ${sentence}`;
   setText('safety-say', sentence);
   for (const id of ['safety-bar', 'safety-figures', 'safety-words']) setVisible(id, Boolean(joined));
   renderIfChanged('safety-bar', [safe.bytes, atRisk.bytes], () => {
@@ -66,18 +62,24 @@ function drawSafety({ copies, network: joined, waitingElsewhere }) {
     renderIfChanged(id, [value, more], () => [value, ' ', createElement('small', more)]);
   figure('safe', formatBytes(safe.bytes), formatCount(safe.objects, 'file'));
   figure('risk', formatBytes(atRisk.bytes), formatCount(atRisk.objects, 'file'));
-  figure('age', atRisk.objects === 0 ? 'none' : formatDuration(atRisk.oldestAgeMs), '');
-  figure('lag', logEntriesAtRisk.toLocaleString('en'), '');
+  figure('age', atRisk.objects === 0 ? 'none' : formatDuration(copies.atRisk.oldestAgeMs), '');
+  figure('lag', atRisk.changes.toLocaleString('en'), '');
   const paused = copies.paused ? ' Replication is paused on this node (replication.paused).' : '';
   setText(
     'safety-words',
-    `Safe data is confirmed to be on disk in ${others} besides this node. Data at risk is saved on this node and survives a crash, but could be lost if the disk fails.${paused}`,
+    `Safe data is confirmed to be on disk in ${others} besides this node. Data at risk has fewer copies, and could be lost if a disk fails.${paused}`,
   );
-  setVisible('waiting', waitingElsewhere.length > 0);
-  renderIfChanged('waiting', waitingElsewhere, () =>
-    waitingElsewhere.map(({ name, changes, what, until = `${name} is back` }) => {
-      const verb = changes === 1 ? 'is' : 'are';
-      return createElement('li', [createStatusDot('wait'), `${what} ${verb} unavailable until ${until}.`]);
+  // The remedies for the whole node are its administrator's.
+  drawFindings('findings', findings, ({ state }) => isAdmin && FINDING_TONES[state] === 'bad');
+  drawFindings('waiting', accountRisk?.findings ?? [], () => true);
+}
+
+function drawFindings(id, findings, hasRemedy) {
+  setVisible(id, findings.length > 0);
+  renderIfChanged(id, findings, () =>
+    findings.map((finding) => {
+      const text = hasRemedy(finding) ? `${finding.text} ${finding.remedy}` : finding.text;
+      return createElement('li', [createStatusDot(FINDING_TONES[finding.state]), text]);
     }),
   );
 }
@@ -90,6 +92,7 @@ function describeInstitutionsNeeded({ institutionsNeeded, wanted }) {
 const STATES = {
   safe: ['good', 'safe'],
   'at-risk': ['wait', 'at risk'],
+  unavailable: ['bad', 'unavailable'],
   lost: ['bad', 'lost'],
   accepted: ['', 'no data yet'],
   linked: ['wait', 'linked, no copy'],
@@ -102,21 +105,27 @@ function drawDatasets({ name, items }, joined) {
   setVisible('mine', items.length > 0);
   foldIfEmpty('datasets', items.length === 0);
   renderIfChanged('mine-rows', [items, joined], () =>
-    items.map(({ id, hid, name: title, bytes: size, state, holders, copies, staysAt }) => {
-      const isNowhere = state === 'accepted' || state === 'lost';
-      const [kind, word] = staysAt ? STATES.linked : joined || isNowhere ? STATES[state] : ['', 'saved'];
-      // Omit the count if the files have enough copies and only the dataset's log entries are still at risk.
-      const have =
-        state === 'at-risk' && joined && !staysAt && holders.length < copies ? ` (${holders.length} of ${copies})` : '';
-      const at = staysAt ? `${staysAt} only` : holders.map((holder) => holder.name).join(', ');
-      return createElement('tr', [
-        createElement('td', String(hid)),
-        createElement('td', createElement('a', title, { href: `/datasets/${id}` }), { className: 'name' }),
-        createElement('td', state === 'accepted' ? '–' : formatGalaxySize(size), { className: 'number' }),
-        createElement('td', [createStatusDot(kind), word + have], { className: 'state' }),
-        createElement('td', at || (isNowhere ? '–' : 'this node only')),
-      ]);
-    }),
+    items.map(
+      ({ id, hid, name: title, bytes: size, state: durability, holders, copies, staysAt, isElsewhere, missing }) => {
+        const state = missing && durability !== 'lost' ? 'unavailable' : durability;
+        const isNowhere = state === 'accepted' || state === 'lost';
+        const [kind, word] = staysAt ? STATES.linked : joined || isNowhere ? STATES[state] : ['', 'saved'];
+        // Omit the count if the files have enough copies and only the dataset's log entries are still at risk.
+        const have =
+          state === 'at-risk' && joined && !staysAt && holders.length < copies
+            ? ` (${holders.length} of ${copies})`
+            : '';
+        const onlyAt = staysAt ?? missing?.node;
+        const at = onlyAt ? `${onlyAt} only` : holders.map((holder) => holder.name).join(', ');
+        return createElement('tr', [
+          createElement('td', String(hid)),
+          createElement('td', createElement('a', title, { href: `/datasets/${id}` }), { className: 'name' }),
+          createElement('td', state === 'accepted' ? '–' : formatGalaxySize(size), { className: 'number' }),
+          createElement('td', [createStatusDot(kind), word + have], { className: 'state' }),
+          createElement('td', at || (isNowhere || isElsewhere ? '–' : 'this node only')),
+        ]);
+      },
+    ),
   );
 }
 

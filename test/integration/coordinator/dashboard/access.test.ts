@@ -1,6 +1,7 @@
 /** Tests access control of the operator dashboard over real HTTP. */
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { OPERATOR_COOKIE } from '../../../../coordinator/dashboard/guard.js';
+import { NO_DATA } from '../../../../protocol/risk/amount.js';
 import { stripNetworkCookies } from '../../../../protocol/wire/http-proxy.js';
 import { SimulatedNetwork } from '../../../support/simulated-network.js';
 
@@ -78,6 +79,21 @@ describe("the operator dashboard at the network's address", () => {
       status,
       { message: expect.stringContaining(expectedText) },
     ]);
+  });
+
+  it('revokes a node that has the only copy of a change only if the request accepts the loss', async () => {
+    const { headers } = await signIn();
+    const [peer = ''] = await network.add([{ name: 'Lyon', lat: 46, lon: 5 }]);
+    const onlyCopy = { ...NO_DATA, changes: 4 };
+    network.digest(peer, { risk: { onlyCopy, fewCopies: NO_DATA, countedElsewhere: NO_DATA } });
+    const details = await (await send('GET nodes/Lyon', headers)).json();
+    expect(details).toMatchObject({ losses: ['Only Lyon has 4 changes.'], needsConfirmation: true });
+    const revoke = (more: object) => send('POST nodes/Lyon/revoke', headers, { name: 'Lyon', reason: 'x', ...more });
+    const rejected = await revoke({});
+    expect([rejected.status, await rejected.text()]).toEqual([409, expect.stringContaining('has 4 changes')]);
+    expect(network.core.registry.get(peer)?.record.state).toBe('serving');
+    expect((await revoke({ acceptsLoss: true })).status).toBe(200);
+    expect(network.core.registry.get(peer)?.record.state).toBe('revoked');
   });
 
   it('shares a session between two tabs, ignores a planted cookie, and signs both tabs out', async () => {

@@ -89,8 +89,8 @@ describe('the node status report', () => {
       livenessOf: (peer) => (peer === 'b' ? 'alive' : undefined),
       memberStatusOf: (peer) => (peer === 'b' ? 'serving' : 'unknown'),
       heartbeatOf: (peer) => (peer === 'b' ? heartbeat : undefined),
-      waitingFor: (of) => (of === account ? [{ name: 'Brno', changes: 3, what: '3 datasets' }] : []),
     };
+    fixture.facts.missingChanges.set(account, [{ place: { is: 'down', node: 'Brno' }, changes: 3, things: undefined }]);
     const report = (await get('/api/node/status')).json();
     expect(report.network).toEqual({
       name: 'eosc',
@@ -122,7 +122,7 @@ describe('the node status report', () => {
         onDemand: true,
       },
     ]);
-    expect(report.waitingElsewhere).toEqual([{ name: 'Brno', changes: 3, what: '3 datasets' }]);
+    expect(report.waitingElsewhere).toEqual([{ name: 'Brno', changes: 3, what: '3 changes', until: 'Brno is back' }]);
     await fixture.accounts.grantAdmin(account);
     const [, brno, freiburg] = (await get('/api/node/status')).json().peers;
     expect([brno.heartbeat, freiburg.heartbeat]).toEqual([null, heartbeat]);

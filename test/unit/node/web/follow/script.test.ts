@@ -13,6 +13,11 @@ type FakeResponse =
   { status: number; headers?: Record<string, string>; body?: object } | 'broken' | 'aborted' | 'late' | 'hangs';
 type Handler = (event?: unknown) => void;
 
+/** Returns the status of a node that has one finding about the user's data. */
+const missing = (state: string, text: string) => ({
+  accountRisk: { findings: [{ state, text, remedy: 'Do this.' }], isChecking: false },
+});
+
 /** A minimal fake browser that runs `follow.js`. Timers fire only when the test triggers them. */
 class FakePage {
   readonly asked: { url: string; options: Record<string, unknown> }[] = [];
@@ -330,24 +335,37 @@ describe('follow.js', () => {
   });
 
   it('lists the data that is unavailable after the move, until the former home is back', async () => {
-    let waitingElsewhere = [{ name: 'Uppsala', changes: 3, what: '2 datasets and 1 history' }];
-    const page = new FakePage(network, '/', '#galaxy-moved=0', () => ({ status: 200, body: { waitingElsewhere } }));
+    let body = missing('unavailable', 'Unavailable: 3 changes.');
+    const page = new FakePage(network, '/', '#galaxy-moved=0', () => ({ status: 200, body }));
     await page.settle();
-    expect(page.banner?.text).toBe(
-      'Your Galaxy has moved. 2 datasets and 1 history are unavailable until Uppsala is back.',
-    );
-    waitingElsewhere = [{ name: 'Uppsala', changes: 1, what: '1 dataset' }];
+    expect(page.banner?.text).toBe('Unavailable: 3 changes. Do this.');
+    body = missing('unavailable', 'Unavailable: 1 change.');
     await page.pass(1);
-    expect(page.banner?.text).toBe('Your Galaxy has moved. 1 dataset is unavailable until Uppsala is back.');
-    waitingElsewhere = [];
+    expect(page.banner?.text).toBe('Unavailable: 1 change. Do this.');
+    body = { accountRisk: { findings: [], isChecking: false } };
     await page.pass(1);
     expect(page.banner).toBeUndefined();
     await page.pass(3);
     expect(page.asks('/api/node/status')).toBe(3);
   });
 
+  it('waits while the node looks for the data, and shows a closed banner again when the data is lost', async () => {
+    let body: object = { accountRisk: { findings: [], isChecking: true } };
+    const page = new FakePage(network, '/', '#galaxy-moved=0', () => ({ status: 200, body }));
+    await page.settle();
+    body = missing('unavailable', 'Unavailable: 1 file.');
+    await page.pass(1);
+    expect(page.banner?.text).toContain('Unavailable: 1 file.');
+    page.banner?.parts.find(({ tag }) => tag === 'button')?.onclick?.();
+    await page.pass(1);
+    expect(page.banner).toBeUndefined();
+    body = missing('lost', 'Lost: 1 file.');
+    await page.pass(3);
+    expect([page.banner?.text, page.asks('/api/node/status')]).toEqual(['Lost: 1 file. Do this.', 4]);
+  });
+
   it('shows no banner after the move if all data is available', async () => {
-    const page = new FakePage(network, '/', '#galaxy-moved=0', () => ({ status: 200, body: { waitingElsewhere: [] } }));
+    const page = new FakePage(network, '/', '#galaxy-moved=0', () => ({ status: 200, body: {} }));
     await page.pass(3);
     expect([page.banner, page.address]).toEqual([undefined, '/']);
     expect(page.asks('/api/node/status')).toBe(1);
@@ -366,11 +384,11 @@ describe('follow.js', () => {
     up = true;
     await page.pass(2);
     expect([page.banner, page.wentTo, page.asks('/api/node/status')]).toEqual([undefined, [], 0]);
-    const waitingElsewhere = [{ name: 'Uppsala', changes: 2, what: '2 datasets' }];
-    page.answer = () => ({ ...from('Freiburg'), body: { id: network.account, waitingElsewhere } });
+    const body = { id: network.account, ...missing('unavailable', 'Unavailable: 2 datasets.') };
+    page.answer = () => ({ ...from('Freiburg'), body });
     page.call('GET', '/x');
     await page.settle();
-    expect(page.banner?.text).toContain('2 datasets are unavailable until Uppsala is back');
+    expect(page.banner?.text).toContain('Unavailable: 2 datasets.');
   });
 
   it('navigates only to the network, whatever URL the response contains', async () => {

@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest';
 import { findNodeHealthIssues, type LocalNodeHealthCheckFacts } from '../../../../../node/status/health.js';
 import { countInstitutionsNeeded, type NodeStatusPeerEntry } from '../../../../../node/status/node-status.js';
+import { assessRisk } from '../../../../../protocol/risk/assessment.js';
 
 const HOUR_MS = 3_600_000;
 const HEALTHY: LocalNodeHealthCheckFacts = {
@@ -15,6 +16,7 @@ function describeIssues(inputs: Partial<LocalNodeHealthCheckFacts>, atRiskMs: nu
   const report = {
     network: { name: 'test', url: '', registered: true, heardAgoMs: 0, problem: null, reachable: null },
     copies: { wanted: 2, paused: false, accepted: none, safe: none, atRisk, logEntriesAtRisk: 0 },
+    risk: assessRisk([{ place: { is: 'several' }, amount: { objects: atRisk.objects } }], 'administrator'),
     scrub: null,
     peers: [],
   };
