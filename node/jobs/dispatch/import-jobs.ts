@@ -3,11 +3,14 @@
  * slot or a handler. They record no start, so a new home begins at once, and neither a drain nor a stop waits for them.
  */
 
+import type { JobRecord } from '../../../protocol/account/records.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { createDeferred } from '../../../protocol/runtime/waiting/deferred.js';
+import { getUriRoot, isInstitutionUri } from '../../data/file-sources/file-sources.js';
 import { historyErrors } from '../../data/histories/errors.js';
+import { describeImportSource } from '../../data/model-store/import-job.js';
 import { changeJobRecord } from '../queue/place.js';
 import type { JobQueue } from '../queue/queue.js';
 import { JOB_LOST_ATTEMPTS_MAX, type JobPhase, type TrackedJob } from '../queue/tracked.js';
@@ -30,6 +33,7 @@ export interface ImportJobsDeps {
 
 interface ImportRun {
   item: TrackedJob;
+  source: string;
   stop: AbortController;
   ended: Promise<void>;
   /** The files that the run has stored. */
@@ -44,13 +48,19 @@ export class ImportJobs {
   constructor(private readonly deps: ImportJobsDeps) {}
 
   /** Starts an import, unless it is running. */
-  begin(item: TrackedJob, mayStart: boolean): void {
+  begin(item: TrackedJob, job: JobRecord, mayStart: boolean): void {
     const { historyImporter, transfers, keeper, background, clock } = this.deps;
     if (this.current.has(item.job)) return;
     keeper.move(item, 'waiting', mayStart ? 'preparing the import' : 'this node is not starting jobs at the moment');
     if (!mayStart || historyImporter === undefined || background.signal.aborted) return;
     const { ended, end } = createDeferred();
-    const run: ImportRun = { item, stop: new AbortController(), ended, blobs: new Set() };
+    const run: ImportRun = {
+      item,
+      source: describeImportSource(job),
+      stop: new AbortController(),
+      ended,
+      blobs: new Set(),
+    };
     this.runs.add(run);
     this.current.set(item.job, run);
     background.repeat('importing a history', {
@@ -80,6 +90,12 @@ export class ImportJobs {
   /** Lists the jobs whose import has begun. */
   list(): TrackedJob[] {
     return Array.from(this.current.values(), ({ item }) => item);
+  }
+
+  /** Lists the imports that read a file source of an institution, which no other institution's node can continue. */
+  listBound(): { job: string; source: string }[] {
+    const bound = [...this.current].filter(([, { source }]) => isInstitutionUri(source));
+    return bound.map(([job, { source }]) => ({ job, source: getUriRoot(source) }));
   }
 
   /** Stops a job's import, if it has one. */

@@ -319,7 +319,7 @@ export class JobTracker {
     } else if (decision.in === 'export') {
       this.exports.begin(item, this.dispatcher.isTaking);
     } else if (decision.in === 'import') {
-      this.imports.begin(item, this.dispatcher.isTaking);
+      this.imports.begin(item, view.get('job', item.job) as JobRecord, this.dispatcher.isTaking);
     } else if (decision.in === 'elsewhere') {
       this.remoteJobs.set(item, decision.peer);
       item.lender = decision.lender;

@@ -122,9 +122,10 @@ it("waits for the account's allowance of downloads, unless its archive was uploa
   server.isHolding = true;
   for (let count = 0; count < DEFAULT_TRANSFER_LIMITS.transfersPerAccountMax; count++)
     await untilHalfway(await submitUrl());
-  const last = await submitUrl();
+  const last = await submit({ kind: 'url', url: 'gxfiles://lab/reads.tar', node: node.node });
   expect(await node.ended((await submitUploaded()).job)).toMatchObject({ state: 'ok' });
   expect(node.jobs.local(last)?.reason).toBe('waiting to download; each user may run 4 downloads at a time');
+  expect(node.jobs.listBoundImports()).toEqual([{ job: last, source: 'gxfiles://lab' }]);
 });
 
 it('reads a file source only at the institution where it was chosen', async () => {
