@@ -275,7 +275,7 @@ function followOnce({ network: joined, node, isAdmin }) {
   if (!joined || network || isAdmin) return;
   network = joined.url;
   window.galaxyNetwork = { url: joined.url, account: null, node: node.peerId };
-  for (const name of ['banner.js', 'follow.js']) {
+  for (const name of ['page-requests.js', 'page-work.js', 'banner.js', 'follow.js']) {
     const script = createElement('script', '', { src: `/static/galaxy-node/${name}` });
     // Added scripts otherwise run in any order.
     script.async = false;
