@@ -456,7 +456,8 @@ export class Accounts implements LifecycleService {
    */
   async viewOf(account: string): Promise<AccountView> {
     const view = await this.knownView(account);
-    if (view) await this.mustBeHere(account);
+    // The account need not be the caller's, so an outdated one is no reason to send the caller to another node.
+    if (view && !this.isHome(account)) throw accountErrors('elsewhere');
     if (!view?.get('account', account)) throw accountErrors('not-found', { id: account });
     return view;
   }

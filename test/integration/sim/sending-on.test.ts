@@ -86,6 +86,8 @@ it("a revoked node sends everybody but its local-only users to the network's add
         for (const browser of [visitor, adaBrowser]) expect(await browser.open('/login/start')).toMatchObject(served);
         expect(await asLena('GET', '/api/histories', home)).toMatchObject({ status: 200 });
         expect(await lenaBrowser.poll('/api/node/status')).toMatchObject({ body: { node: { state: 'revoked' } } });
+        const administered = await world.until(home.parts.accounts.administration.user(ada.account as string));
+        expect(administered.record.username).toBe('ada');
         const status = (await world.until(home.command('status'))) as NodeStatusReport;
         expect(formatNodeStatus(status, []).join('\n')).toMatch(/^Uppsala .* is revoked.*new invitation/s);
       }
