@@ -39,7 +39,10 @@ const describeTime = () => new Date(last.at).toLocaleTimeString();
 export function drawStanding(status) {
   const { node, network } = status;
   const isOtherNode = last !== undefined && last.status.node.peerId !== node.peerId;
-  if (isOtherNode && last.status.isAdmin) {
+  const isKept = isOtherNode && last.status.isAdmin;
+  // The controls would act on the node that now responds, under the name and figures of the former one.
+  for (const control of byId('main').querySelectorAll('input, button')) control.disabled = isKept;
+  if (isKept) {
     const { name, url } = last.status.node;
     markOutdated('no longer at this address');
     showNotice([node.name, last.at], () => [
