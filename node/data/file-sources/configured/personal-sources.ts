@@ -28,6 +28,8 @@ class FolderProblem extends Error {}
 export class PersonalSources {
   /** The folders that are being checked. A disk that hangs then blocks one thread for each, not one for each request. */
   private readonly opening = new Map<string, Promise<string>>();
+  /** The ids of the sources in which a search for files has timed out and still blocks a thread. */
+  private readonly hanging = new Set<string>();
 
   constructor(readonly deps: PersonalSourcesDeps) {}
 
@@ -72,19 +74,28 @@ export class PersonalSources {
 
   /** Lists an account's folders in these sources that are not empty, or whose disk does not say so. Creates none. */
   async listFilledFolders(account: string, sources: readonly ConfiguredSource[]): Promise<string[]> {
-    const { registry, clock } = this.deps;
-    const names = registry.get(account);
+    const names = this.deps.registry.get(account);
     const filled: string[] = [];
     for (const { userFields, build, problem } of sources) {
       if (problem !== undefined || userFields.some((field) => field !== 'id' && !names[field])) continue;
       const source = build({ ...names, id: account });
-      if (!('folder' in source)) continue;
-      const mayHaveFiles = await runWithTimeout(clock, DISK_WAIT_MS, undefined, (limit) =>
-        raceWithAbortSignal(hasEntries(source.folder), limit),
-      ).catch((error: unknown) => !isMissing(error));
-      if (mayHaveFiles) filled.push(source.folder);
+      if ('folder' in source && (await this.mayHaveFiles(source))) filled.push(source.folder);
     }
     return filled;
+  }
+
+  private async mayHaveFiles({ id, folder }: FolderFileSource): Promise<boolean> {
+    if (this.hanging.has(id)) return true;
+    const search = hasEntries(folder).catch((error: unknown) => !isMissing(error));
+    try {
+      return await runWithTimeout(this.deps.clock, DISK_WAIT_MS, undefined, (limit) =>
+        raceWithAbortSignal(search, limit),
+      );
+    } catch {
+      this.hanging.add(id);
+      void search.then(() => this.hanging.delete(id));
+      return true;
+    }
   }
 
   /** Deletes the upload folders that this node created for an account. `sources` are the configured ones, and `hasOthers` tells whether templates use names too. */

@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { FileSourceCatalog } from '../../../../../node/data/file-sources/catalog.js';
 import { loadFileSourceConf } from '../../../../../node/data/file-sources/configured/conf-file.js';
 import {
@@ -145,4 +145,17 @@ it("matches a private role only by an own user's first address", async () => {
   expect([await has('guest'), await has('a'), await has('e')]).toEqual([false, true, false]);
   users.e = { email: 'ada@example.org' };
   expect(await has('e')).toBe(false);
+});
+
+it("searches no further user's folder on a disk that hangs, until the disk has responded", async () => {
+  const { base, catalog, personal } = await openCatalog('$user.id');
+  const list = (account: string) => personal.listFilledFolders(account, catalog.conf.sources);
+  // The first deadline passes before any disk can respond.
+  const after = vi.spyOn(systemClock, 'after').mockImplementationOnce((_ms, run) => {
+    queueMicrotask(run);
+    return () => {};
+  });
+  onTestFinished(() => after.mockRestore());
+  expect([await list('a'), await list('b')]).toEqual([[join(base, 'a')], [join(base, 'b')]]);
+  await expect.poll(() => list('b')).toEqual([]);
 });
