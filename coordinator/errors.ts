@@ -133,7 +133,7 @@ export const gatewayErrors = defineErrors('gateway', {
   },
   'home-away': {
     kind: 'unavailable',
-    say: 'Your Galaxy node is not responding: {reason}.',
+    say: 'Your Galaxy node is unavailable: {reason}.',
     mend: 'Try again in a few seconds. Your saved work is not lost.',
   },
   'node-failed': {

@@ -28,6 +28,7 @@ import {
   type UserRoutingResult,
   withMeasuredLatencies,
 } from '../members/routing.js';
+import { getStopTime } from '../members/shown-status.js';
 import type { IndirectNodeProber } from '../members/witnesses.js';
 import { HomeNodeChoices } from './choices.js';
 import { type AccountFailbackDecision, decideAccountFailback } from './failback.js';
@@ -118,6 +119,7 @@ export class HomeNodeAssigner {
         state: home?.record.state ?? 'revoked',
         presence: home?.presence ?? 'dead',
         isAway: home?.awayUntil !== undefined,
+        isStopped: home !== undefined && getStopTime(home.record) !== undefined,
         awaySinceMs: home?.awaySinceMs,
         ...(home?.lostAtMs !== undefined ? { lostAtMs: home.lostAtMs } : {}),
       },

@@ -23,6 +23,8 @@ export interface AccountFailoverDecisionInput extends Omit<UserRoutingRequest, '
     presence: PeerPresence;
     lostAtMs?: number;
     isAway?: boolean;
+    /** Whether the node was shut down in order. This changes only the reason that its users are given. */
+    isStopped?: boolean;
     awaySinceMs?: number | undefined;
   };
   nodes: readonly UserRoutingCandidateNode[];
@@ -86,7 +88,8 @@ export function decideAccountFailover(input: AccountFailoverDecisionInput): Acco
       return stay(`${home.name} has been unreachable for only ${Math.round(lostMs)} ms`, thresholds.deadMs - lostMs);
     }
     const delay = holdIfReachable(input, lostMs) ?? holdIfMassOutage(input);
-    if (delay !== undefined) return delay;
+    if (delay !== undefined)
+      return home.isStopped ? { ...delay, reasons: [`${home.name} was stopped`, ...delay.reasons] } : delay;
   }
   const { peerId } = home;
   const route = chooseBestNodeForUser(

@@ -96,7 +96,7 @@ withBrowser(
     await signIn(browser);
     await page
       .locator('#galaxy-follow', {
-        hasText: new RegExp(`${DEMO_INSTITUTIONS.uppsala.name} is not responding, so .+ is serving you temporarily`),
+        hasText: new RegExp(`${DEMO_INSTITUTIONS.uppsala.name} is unavailable, so .+ is serving you temporarily`),
       })
       .waitFor();
     await browser.screenshot('2-at-a-stand-in');

@@ -67,7 +67,7 @@ export function createClientBootstrap(
       institution: mayChoose ? deps.identity.name : undefined,
       notice:
         home &&
-        `${describeOtherNode(home, deps.identity.name, 'The')} is not responding, so ${deps.identity.name} is serving you temporarily. Your work here is saved. Earlier jobs, and possibly your latest changes, are on hold until ${describeOtherNode(home, deps.identity.name)} or the network's coordinator is back.`,
+        `${describeOtherNode(home, deps.identity.name, 'The')} is unavailable, so ${deps.identity.name} is serving you temporarily. Your work here is saved. Earlier jobs, and possibly your latest changes, are on hold until ${describeOtherNode(home, deps.identity.name)} or the network's coordinator is back.`,
     };
     return {
       mustSignIn: hasNoAccount(request),

@@ -24,7 +24,7 @@ export const accountHomeErrors = defineErrors('homes', {
   },
   'waits-elsewhere': {
     kind: 'unavailable',
-    say: 'The item {id} was not found on this node. If you created it at {node}, it is still stored there, but {node} is not responding.',
+    say: 'The item {id} was not found on this node. If you created it at {node}, it is still stored there, but {node} is unavailable.',
     mend: 'Try again when that node is back.',
   },
   incomplete: {

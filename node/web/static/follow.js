@@ -48,7 +48,7 @@
 
   /** Shows the move's status. If the network is down, links to another node. */
   async function describe(home, tries) {
-    if (home?.hold) return show(`Your Galaxy node is not responding: ${home.hold}.`);
+    if (home?.hold) return show(`Your Galaxy node is unavailable: ${home.hold}.`);
     if (home || tries <= 2) return show('Your Galaxy is moving to another node…');
     const gone = 'Neither this Galaxy nor its network can be reached.';
     for (const url of network.entrances ?? []) {

@@ -209,6 +209,14 @@ describe('a new home node', () => {
       { servers: [{ peerId: 'a', lostAtMs: NOW - 6000 }, { peerId: 'b', lostAtMs: NOW - 9000 }, { peerId: 'c' }] },
       /2 of 3 nodes stopped responding at the same time/,
     ],
+    [
+      'it was stopped, together with another node',
+      {
+        home: home({ isStopped: true }),
+        servers: [{ peerId: 'a', lostAtMs: NOW - 6000 }, { peerId: 'b', lostAtMs: NOW - 9000 }, { peerId: 'c' }],
+      },
+      /^A was stopped$/,
+    ],
     ['others are being asked', { witnesses: { reach: [], lack: [], isAsking: true } }, /are checking whether/],
     [
       'another node reaches it',

@@ -4,8 +4,8 @@ import type { AccountView } from '../../../../../protocol/account/records.js';
 import { DomainError } from '../../../../../protocol/runtime/errors.js';
 
 it.each([
-  ['Uppsala', 'but the other Uppsala node is not responding'],
-  ['Freiburg', 'but Uppsala is not responding'],
+  ['Uppsala', 'but the other Uppsala node is unavailable'],
+  ['Freiburg', 'but Uppsala is unavailable'],
 ])('a node of %s says where a stranded item is', async (domain, expected) => {
   const detector = new UnreachableNodeItemDetector({
     self: 'self',

@@ -246,7 +246,7 @@ describe('follow.js', () => {
     page.answer = deadNode(held);
     page.call('GET', '/history/current_history_json');
     await page.settle();
-    expect(page.banner?.text).toBe('Your Galaxy node is not responding: it is waited for 50 s.');
+    expect(page.banner?.text).toBe('Your Galaxy node is unavailable: it is waited for 50 s.');
   });
 
   it('also monitors fetch, and passes the error on to the page', async () => {
