@@ -78,6 +78,7 @@ export function createJobCliCommandHandlers(deps: {
         ...(route === null
           ? [
               `${isUploadJob(record) ? 'An upload runs on the node that received the file' : "An import runs on its account's home node"}; routing rules do not apply.`,
+              'A download takes no job slot, and waits only for jobs.transfers and jobs.transfersPerAccount.',
             ]
           : routeText(route, outcome !== undefined)),
         ...(reuse.length > 0 ? ['Reuse of published results:', ...reuse.map((line) => `  ${line}`)] : []),

@@ -43,6 +43,7 @@ import { AbandonedJobReporter } from './handover/give-ups.js';
 import { MovedAccountJobHandover } from './handover/job-handover.js';
 import { type HomeNodeJobReportClient, JobOutcomeOutbox, listOutcomeBlobs } from './handover/outbox.js';
 import { JobResultConflictResolver } from './handover/result-conflicts.js';
+import { LeavingTransfers } from './handover/transfers.js';
 import type { JobIsolation } from './isolation/job-isolation.js';
 import type {
   DeferredContentRequest,
@@ -129,6 +130,8 @@ export interface RunningJobSummary {
 export class JobManager implements JobService, LifecycleService {
   /** Hands jobs over when an account moves to another home node. */
   readonly across: MovedAccountJobHandover;
+  /** The downloads that `away` and a drain hand over or name. */
+  readonly transfers: LeavingTransfers;
   /** The job components used by recovery and, if it is enabled, by lending. */
   readonly jobSide: JobManagerPartsForLending;
   /** Reads the output of jobs in other nodes' slots. Set once the node is a member of a network. */
@@ -191,6 +194,7 @@ export class JobManager implements JobService, LifecycleService {
     const conflicts = new JobResultConflictResolver({ ...deps, background: this.background });
     this.background.signal.addEventListener('abort', conflicts.listen());
     this.across = new MovedAccountJobHandover({ ...deps, conflicts, queue, outbox, keeper, tellGaveUp });
+    this.transfers = new LeavingTransfers({ ...deps, keeper }, this.keeperOptions);
     const parts = { ...deps, queue, across: this.across, background: this.background, self: options.peerId };
     this.jobSide = { ...parts, ...exposeJobTracker({ ...parts, tracker: keeper }) };
   }
@@ -433,14 +437,17 @@ export class JobManager implements JobService, LifecycleService {
     this.keeper.wakeOperations();
   }
 
-  /** Kills a run without recording an outcome, because another node will restart the job. */
+  /** Kills a run or drops a queued transfer without recording an outcome, because the account's home will restart it. */
   async abandon(job: string): Promise<void> {
     const { keeper, queue } = this;
     const item = keeper.get(job);
     if (item === undefined) return this.outbox.dropLoan(job);
-    if (!keeper.dispatcher.holds(job) || item.phase === 'ending') return;
+    if (!(keeper.dispatcher.holds(job) || item.transfer) || item.phase === 'ending') return;
     await this.deps.store.commit([queue.forget(job)]);
-    keeper.dispatcher.abandon(item);
+    if (keeper.dispatcher.holds(job) || !item.transfer) return keeper.dispatcher.abandon(item);
+    queue.remove(job);
+    keeper.forget(item);
+    this.giveUps.tell(item.account, job, 'the node that was running the job is leaving the network');
   }
 
   /** Stops an erased account's jobs without outcomes. `onOutputs` receives the blobs of undelivered outcomes. */
@@ -503,7 +510,7 @@ export class JobManager implements JobService, LifecycleService {
     return this.keeper.dispatcher.listRuns();
   }
 
-  /** Number of accepted uploads that are waiting or running. */
+  /** Number of accepted uploads whose content exists only on this node. */
   get uploadsLeft(): number {
     return this.keeper.uploads;
   }

@@ -29,6 +29,7 @@ import { getLocalRunPath } from './run-folder/shared-run.js';
 import { JOB_AUTHORITIES_FOLDER, type JobExecutor } from './run-spec.js';
 import { removeRunCgroups } from './runners/resource-limits.js';
 import { listUploadSourcePaths, type PastedTextSpool, rebaseUploadPaths } from './submit/spool.js';
+import { KEPT_FILES_FOLDER, removeOtherKeptFiles } from './upload/kept-files.js';
 
 export interface StartupJobRecoveryDeps extends JobManagerPartsForLending {
   across: Pick<MovedAccountJobHandover, 'adopt' | 'reclaim'>;
@@ -126,11 +127,14 @@ export class StartupJobRecovery {
       if (!folders.includes(getLocalRunPath(spec))) removeRunCgroups(spec);
     if (ended > 0) this.deps.logger.warn({ processes: ended }, 'killed leftover job processes from before the restart');
     for (const name of await readdir(this.options.jobsFolder)) {
-      if (name === 'spool' || kept.has(name)) continue;
+      if (name === 'spool' || name === KEPT_FILES_FOLDER || kept.has(name)) continue;
       await removeJobFiles(join(this.options.jobsFolder, name)).catch((err: unknown) => {
         this.deps.logger.warn({ name, err }, 'failed to remove leftover job files');
       });
     }
+    await removeOtherKeptFiles(this.options.jobsFolder, new Set(notes.map(({ job }) => job))).catch((err: unknown) => {
+      this.deps.logger.warn({ err }, 'failed to remove the files of earlier downloads');
+    });
     await this.clearSharedLeftovers(runs);
     await this.deps.spool.open(new Set(notes.flatMap(({ fetch }) => listUploadSourcePaths(fetch))));
   }

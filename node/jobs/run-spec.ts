@@ -146,7 +146,13 @@ export type JobRunWorkload =
       /** Takes the place of `isolation` for a batch job. */
       batchIsolation?: BatchJobIsolationSpec;
     }
-  | { kind: 'fetch'; items: UploadJobFileSpec[]; collections?: UploadCollectionNameAndType[] };
+  | {
+      kind: 'fetch';
+      items: UploadJobFileSpec[];
+      collections?: UploadCollectionNameAndType[];
+      /** Set for a transfer. Its downloaded files are in a folder that outlasts the run (upload/kept-files.ts). */
+      transfer?: { account: string };
+    };
 
 /** The sandbox or container in which a tool and its version command run. There is no fallback if it fails. */
 export type SandboxOrContainer = SandboxSpec | ContainerSpec;

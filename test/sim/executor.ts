@@ -12,11 +12,12 @@ import {
   type JobRunResult,
   type JobRunSpec,
 } from '../../node/jobs/run-spec.js';
-import { runUploadJob } from '../../node/jobs/upload/fetch-run.js';
+import { runUploadJob, TRANSFER_CONVERSION_LIMITS } from '../../node/jobs/upload/fetch-run.js';
 import { PROBE_TEXT } from '../../node/jobs/volunteers/probe-job.js';
 import { computeBlobId, encodeBlobManifest } from '../../protocol/blobs/manifest.js';
 import { blake3 } from '../../protocol/runtime/blake3.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
+import { SharedSlots } from '../../protocol/runtime/waiting/shared-slots.js';
 import type { SimRandom } from './random.js';
 import { parseSimToolId, runSimToolCommand } from './tools.js';
 
@@ -96,7 +97,14 @@ export class SimExecutor implements JobExecutor {
     if (work.kind === 'fetch') {
       if (work.items.some(({ remote }) => remote))
         mkdirSync(getJobRunFolderPaths(folder).temporary, { recursive: true });
-      const deps = { datatypes, clock: this.deps.clock, indexed: async <T>(result: T) => result, tell: () => {} };
+      const conversions = new SharedSlots(TRANSFER_CONVERSION_LIMITS);
+      const deps = {
+        datatypes,
+        conversions,
+        clock: this.deps.clock,
+        indexed: async <T>(result: T) => result,
+        tell: () => {},
+      };
       return runUploadJob(deps, spec, work, new AbortController().signal);
     }
     const { exitCode, text, message } = this.execute(spec.job, work.command.script);

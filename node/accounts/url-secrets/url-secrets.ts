@@ -72,7 +72,7 @@ export class UrlSecrets implements AccountSecretSealer, StoredRowSealer {
     let isWhole = true;
     const open = (text: string) => {
       const id = getPlaceholderSecretId(text);
-      const opened = id === undefined ? text : this.openSecret(view, id);
+      const opened = id === undefined ? text : this.openText(view, id);
       if (opened === undefined) isWhole = false;
       return opened ?? text;
     };
@@ -94,11 +94,16 @@ export class UrlSecrets implements AccountSecretSealer, StoredRowSealer {
     return this.sealTexts(view, new Map(Array.from(texts, (text) => [this.idOf(view.account, text), text])));
   }
 
+  /** Returns the entries that hold a whole text, and the id with which `openText` finds it. */
+  sealText(view: SecretView, text: string): { id: string; drafts: DraftLogEntry[] } {
+    return { id: this.idOf(view.account, text), drafts: this.buildSecretDrafts(view, new Set([text])) };
+  }
+
   /** Returns the entries with which the placeholders of one account also work in another, for a copy of its entries. */
   buildTransferDrafts(from: SecretView & Pick<AccountView, 'list'>, to: SecretView): DraftLogEntry[] {
     const texts = new Map<string, string>();
     for (const { id } of from.list('secret')) {
-      const text = this.openSecret(from, id);
+      const text = this.openText(from, id);
       if (text !== undefined) texts.set(id, text);
     }
     return this.sealTexts(to, texts);
@@ -155,7 +160,8 @@ export class UrlSecrets implements AccountSecretSealer, StoredRowSealer {
     return mapSelectedTexts((sealedList ?? rest) as T, true, (text) => texts.get(text) ?? text);
   }
 
-  private openSecret(view: SecretView, id: string): string | undefined {
+  /** Returns undefined if a part is missing, or was sealed with another key. */
+  openText(view: SecretView, id: string): string | undefined {
     const record = id === KEY_RECORD ? undefined : view.get('secret', id);
     if (record === undefined) return undefined;
     let text = '';

@@ -11,9 +11,10 @@ import type { TrackedJob } from '../queue/tracked.js';
 import { getEpochForRankingJobOutcomes, tagJobsWithTemporaryHome } from '../rules/failover-jobs.js';
 import { type DatatypeConversionDeps, type JobInputConversion, planConversion } from '../submit/conversions.js';
 import { addInheritedDatasetPermissions } from '../submit/new-access.js';
+import { addTransferPlan, type TransferPlanDeps } from '../submit/transfer-plan.js';
 import type { JobSchedulingDecision } from './placement.js';
 
-export interface DatatypeConversionSubmitterDeps extends Pick<DatatypeConversionDeps, 'toolbox'> {
+export interface DatatypeConversionSubmitterDeps extends Pick<DatatypeConversionDeps, 'toolbox'>, TransferPlanDeps {
   keeper: {
     accepting?: Set<readonly JobQueueRecord[]>;
     placeOf(item: TrackedJob, view: AccountView): JobSchedulingDecision;
@@ -104,7 +105,9 @@ export class DatatypeConversionSubmitter {
         keeper.accepting?.add(notes);
         const drafts = addInheritedDatasetPermissions(
           before,
-          planned.flatMap(({ drafts }) => tagJobsWithTemporaryHome(leases.current(account), drafts)),
+          planned.flatMap(({ drafts, fetch = [] }) =>
+            tagJobsWithTemporaryHome(leases.current(account), addTransferPlan(this.deps, before, drafts, fetch)),
+          ),
         );
         return { drafts, also: notes.map((note) => queue.record(note)) };
       });

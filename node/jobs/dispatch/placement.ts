@@ -18,6 +18,7 @@ import { getLatestLentAttempt } from '../rules/fence.js';
 import { findClosedInput } from '../rules/job-inputs.js';
 import type { JobInputConversion } from '../submit/conversions.js';
 import { getUploadSourceNode } from '../submit/submission.js';
+import { getTransferNode } from '../submit/transfer-plan.js';
 import {
   checkInputReadiness,
   checkOperationInputs,
@@ -41,6 +42,8 @@ export type JobSchedulingDecision =
   | { in: 'export' }
   /** The job imports a history, which the home node does itself too (import-jobs.ts). */
   | { in: 'import' }
+  /** The job is a transfer that `peer` has, and that this node takes over if it can (transfer-claims.ts). */
+  | { in: 'claim'; peer: string }
   | { in: 'elsewhere'; peer: string; reason: string; lender?: string }
   | {
       in: 'waiting' | 'paused';
@@ -78,6 +81,9 @@ export function decideJobScheduling(
   // run it.
   const isOpen = job.outcome === undefined || (item.note.fetch !== undefined && wasJobUnableToRun(job.outcome));
   if (!isOpen) return { in: 'nowhere' };
+  const transferNode = getTransferNode(job);
+  const isClaimedByOther = transferNode !== undefined && transferNode !== context.peerId;
+  if (item.note.fetch !== undefined && isClaimedByOther && !context.isHome) return { in: 'nowhere' };
   if (job.cancelled) return { in: 'outcome', end: 'deleted', reason: job.cancelReason ?? 'The job was cancelled.' };
   if (item.crashes >= JOB_LOST_ATTEMPTS_MAX) {
     return {
@@ -86,8 +92,10 @@ export function decideJobScheduling(
       reason: formatTooManyLostAttemptsMessage(item.crashes, 'the node stopped unexpectedly'),
     };
   }
-  // Only this node has an upload's files, so it runs the upload and reports the outcome to the current home node.
-  if (item.note.fetch !== undefined) return { in: 'queue' };
+  if (item.note.fetch !== undefined) {
+    // Only this node has an upload's files, so it runs the upload and reports the outcome to the current home node.
+    return isClaimedByOther ? { in: 'claim', peer: transferNode } : { in: 'queue' };
+  }
   const elsewhere = getRemoteExecutor(item.note);
   const lent = getLatestLentAttempt(job);
   if (lent !== undefined && lent.executor === elsewhere) {
@@ -96,7 +104,8 @@ export function decideJobScheduling(
   }
   if (elsewhere !== undefined)
     return { in: 'elsewhere', peer: elsewhere, reason: "still running at the account's former home node" };
-  const holder = getUploadSourceNode(job);
+  if (transferNode !== undefined && context.isHome) return { in: 'claim', peer: transferNode };
+  const holder = transferNode ?? getUploadSourceNode(job);
   if (holder === context.peerId) {
     const reason = 'The uploaded bytes are no longer on this node. Upload them again.';
     return { in: 'outcome', end: 'unable', reason };

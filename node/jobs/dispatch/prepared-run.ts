@@ -141,7 +141,7 @@ export async function prepareJobRun(
     return `${getJobRunFolderPaths(run.folder).outputs}/dataset_${id}.dat`;
   };
   if (fetch !== undefined) {
-    const work = buildUploadWorkload({ job, view }, fetch, getJobRunFolderPaths(run.folder), outputFile);
+    const work = buildUploadWorkload({ job, view }, fetch, run.folder, outputFile);
     return { spec: { ...base, work }, commandLine: '', inputBlobs: {} };
   }
   const tool = findJobTool(deps, view, job);

@@ -3,6 +3,7 @@
  * is event-driven: a new outcome or blob wakes the jobs that wait for it.
  */
 
+import { rm } from 'node:fs/promises';
 import { wasJobUnableToRun } from '../../../protocol/account/outcome-rank.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
@@ -24,6 +25,9 @@ import { findClosedInput } from '../rules/job-inputs.js';
 import { getLentJobAccountView } from '../rules/loan.js';
 import type { PersistedJobRunState } from '../run-folder/run-state.js';
 import { getRequiredConversions, indexInputSubstitutes } from '../submit/conversions.js';
+import { listUploadSourcePaths } from '../submit/spool.js';
+import type { TransferPlanDeps } from '../submit/transfer-plan.js';
+import { removeKeptFiles } from '../upload/kept-files.js';
 import { DatatypeConversionSubmitter } from './conversion-submitter.js';
 import { JobDispatcher, type JobDispatcherDeps, type JobDispatcherOptions } from './dispatcher.js';
 import { JobStartWriteCoalescer } from './early-start.js';
@@ -34,8 +38,9 @@ import { InputFetcher, type InputFetcherDeps } from './input-fetcher.js';
 import { JobsAwaitingToolsOrData } from './job-needs.js';
 import { CollectionOperationJobs } from './operation-jobs.js';
 import { decideJobScheduling, type JobSchedulingDecision } from './placement.js';
+import { TransferClaims } from './transfer-claims.js';
 
-export interface JobTrackerDeps extends JobDispatcherDeps {
+export interface JobTrackerDeps extends JobDispatcherDeps, TransferPlanDeps {
   store: KeyValueStore;
   blobs: Pick<BlobStore, 'has' | 'adopt' | 'path' | 'put' | 'onAdded' | 'verify'>;
   bringBlob: InputFetcherDeps['bringBlob'];
@@ -102,6 +107,7 @@ export class JobTracker {
   private readonly remoteJobs = new Map<TrackedJob, string>();
   readonly conversions: DatatypeConversionSubmitter;
   readonly imports: ImportJobs;
+  readonly claims: TransferClaims;
   private readonly exports: ExportJobs;
   private readonly waiters = new WaitingJobIndex();
   private readonly listeners = new Listeners<JobStateChange>();
@@ -140,6 +146,7 @@ export class JobTracker {
     );
     this.exports = new ExportJobs({ ...deps, keeper: this }, options);
     this.imports = new ImportJobs({ ...deps, keeper: this, transfers: this.dispatcher.transfers });
+    this.claims = new TransferClaims({ ...deps, keeper: this }, options);
     this.prospects = new JobWaitExplainer({
       queue: deps.queue,
       clock: deps.clock,
@@ -190,7 +197,7 @@ export class JobTracker {
   /** Returns the jobs whose run or uploaded files are on another node. */
   jobsElsewhere(): RemoteJob[] {
     const known = [...this.remoteJobs].filter(([item]) => !item.isOffered);
-    return known.map(([{ account, job, note, lender }, peer]) => {
+    return known.map(([{ account, job, note, lender, isClaimable }, peer]) => {
       const place = getJobPlace(note);
       if (place.at !== 'node') return { account, job, peer, boot: undefined, isUpload: true };
       return {
@@ -200,15 +207,17 @@ export class JobTracker {
         boot: place.boot,
         isUpload: false,
         ...(lender !== undefined && { isLent: true }),
+        ...(isClaimable && { isTransfer: true }),
         ...place.run,
       };
     });
   }
 
-  /** Number of unfinished uploads. */
+  /** Number of unfinished uploads, without the transfers whose files all exist elsewhere. */
   get uploads(): number {
     let count = 0;
-    for (const { note } of this.table.values()) if (note.fetch !== undefined) count += 1;
+    for (const { note, transfer, areBytesCarried } of this.table.values())
+      if (transfer ? transfer.hasLocalBytes && !areBytesCarried : note.fetch !== undefined) count += 1;
     return count;
   }
 
@@ -296,6 +305,7 @@ export class JobTracker {
     const decision = this.placeOf(item, view);
     if (decision.in !== 'export') this.exports.abort(item.job);
     if (decision.in !== 'import') this.imports.abort(item.job);
+    if (decision.in !== 'claim') this.claims.abort(item.job);
     if (decision.in !== 'reuse') this.searches?.abort(item.job);
     if (decision.in === 'queue') {
       this.enqueue(item, view, why);
@@ -303,7 +313,7 @@ export class JobTracker {
     }
     this.deps.queue.remove(item.job);
     if (decision.in === 'nowhere') {
-      this.removeQueueRecord(item);
+      this.removeQueueRecord(item, item.transfer ? listUploadSourcePaths(item.note.fetch) : []);
       this.forget(item);
     } else if (decision.in === 'outcome') {
       this.deps.background.run('finishing a job', () =>
@@ -320,7 +330,11 @@ export class JobTracker {
       this.exports.begin(item, this.dispatcher.isTaking);
     } else if (decision.in === 'import') {
       this.imports.begin(item, view.get('job', item.job) as JobRecord, this.dispatcher.isTaking);
+    } else if (decision.in === 'claim') {
+      this.claims.begin(item, decision.peer);
+      if (item.phase === 'elsewhere') this.remoteJobs.set(item, decision.peer);
     } else if (decision.in === 'elsewhere') {
+      item.isClaimable = view.get('job', item.job)?.transferPlan !== undefined;
       this.remoteJobs.set(item, decision.peer);
       item.lender = decision.lender;
       this.move(item, 'elsewhere', decision.reason);
@@ -484,10 +498,19 @@ export class JobTracker {
     this.needs.leave(item);
     if (isRunning(item.phase)) this.runningCount -= 1;
     if (item.phase === 'paused') this.pausedCount -= 1;
+    this.claims.abort(item.job);
     this.transfers.delete(item);
+    if (item.note.fetch !== undefined || item.phase === 'elsewhere') this.removeKeptFiles(item);
     this.deps.queue.finished();
     this.forgotten.tell(item);
     if (this.loans.delete(item)) this.deps.onLoanEnded?.(item.account);
+  }
+
+  private removeKeptFiles({ job, order }: TrackedJob): void {
+    const removal = removeKeptFiles(this.options.jobsFolder, job, `${order}`).catch((err: unknown) =>
+      this.deps.logger.warn({ job, err }, 'failed to remove the files of a download'),
+    );
+    this.deps.background.run('removing the files of a download', () => removal);
   }
 
   private onApplied({ account, entries, own }: AccountLogEntriesAppliedEvent): void {
@@ -504,6 +527,9 @@ export class JobTracker {
         if (this.dispatcher.holds(job) && !wasJobUnableToRun(payload)) this.yieldTo(job, payload.executor);
         else woken.add(job);
         if (this.isHome(account)) this.announce(account, job);
+      } else if (type === 'job.transfer_claimed' && !this.isHome(account)) {
+        if (this.dispatcher.holds(job)) this.yieldTo(job, payload.node);
+        else woken.add(job);
       } else if (type === 'job.pinned') {
         woken.add(job);
       } else if (type === 'job.cancelled') {
@@ -515,7 +541,7 @@ export class JobTracker {
     this.wake(woken);
   }
 
-  /** Kills the local run and removes the queue record of a job that another node has finished. */
+  /** Kills the local run and removes the queue record of a job that another node has finished or taken over. */
   private yieldTo(job: string, executor: unknown): void {
     const item = this.table.get(job);
     // Skip a job that is already finishing on this node: it finds the other node's outcome when it records its own.
@@ -524,10 +550,11 @@ export class JobTracker {
     this.removeQueueRecord(item);
   }
 
-  private removeQueueRecord(item: TrackedJob): void {
+  private removeQueueRecord(item: TrackedJob, files: readonly string[] = []): void {
     this.retry("removing a job's queue record", item.job, async () => {
       // Before a retry, the job may have been adopted again with a new record.
       if ((this.table.get(item.job) ?? item) === item) await this.deps.store.commit([this.deps.queue.forget(item.job)]);
+      for (const file of files) await rm(file, { force: true });
     });
   }
 
@@ -577,6 +604,7 @@ export class JobTracker {
 
   /** Routes waiting jobs again after the rules or slots change. Otherwise a job could need more slots than exist. */
   placeAnew(): void {
+    this.claims.recheck();
     this.deps.background.retry('rerouting jobs', {
       clock: this.deps.clock,
       attempt: async (signal) => {

@@ -10,6 +10,7 @@ import { type Cancel, type Clock, sleep } from '../../../protocol/runtime/clock.
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import type { EnvironmentVariables } from '../../../protocol/runtime/outgoing/proxy-settings.js';
+import { SharedSlots } from '../../../protocol/runtime/waiting/shared-slots.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import type { SiteDatatypes } from '../../formats/datatypes/site-datatypes.js';
 import { RetryAfterPausesByHost } from '../../remote/host-pauses.js';
@@ -51,7 +52,7 @@ import { getMachineBootId, LocalJobRunner } from '../runners/local-runner.js';
 import { probeMachine, selectProbeForRun, UNPROBED_MACHINE } from '../runners/machine-probe.js';
 import type { JobRunner, JobRunnerStartContext } from '../runners/runner.js';
 import { type JobLaunchCommand, prepareLaunchCommand, type ToolCommandWorkload } from '../runners/start.js';
-import { runUploadJob } from '../upload/fetch-run.js';
+import { runUploadJob, TRANSFER_CONVERSION_LIMITS } from '../upload/fetch-run.js';
 import { ActiveJobRun } from './active-run.js';
 import { JobRunResultCollector } from './collector.js';
 import { waitForRunExit } from './follow-run.js';
@@ -109,6 +110,7 @@ const PREPARED_MAX = 256;
 
 export class JobRunSupervisor {
   private readonly hostPauses = new RetryAfterPausesByHost();
+  private readonly conversions = new SharedSlots(TRANSFER_CONVERSION_LIMITS);
   private readonly running = new Map<string, { spec: JobRunSpec; active: ActiveJobRun }>();
   /**
    * Launch commands of the runs whose folder was created in advance, while the record of their start was being fsynced.
@@ -368,6 +370,7 @@ export class JobRunSupervisor {
     const deps = {
       ...this.deps,
       pauses: this.hostPauses,
+      conversions: this.conversions,
       indexed: (result: JobRunOutputResult) => indexer.indexed(result),
       tell: (text: string) => this.send({ type: 'progress', job, attempt, text }),
     };

@@ -15,6 +15,7 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import type { JobTracker } from '../dispatch/tracker.js';
+import { formatUnclaimedTransferMessage } from '../dispatch/transfer-claims.js';
 import { jobErrors } from '../errors.js';
 import { listDiscoveredFiles, readDiscoveredOutputList } from '../outputs/discovered-list.js';
 import { changeJobRecord, getRemoteExecutor, HERE, isJobAt, type JobPlace, withJobChange } from '../queue/place.js';
@@ -22,6 +23,8 @@ import type { JobQueue, JobQueueRecord } from '../queue/queue.js';
 import type { RemoteJob, TrackedJob } from '../queue/tracked.js';
 import { getFailureReason, isFailureAtLender, shouldRetryJobFailedOnLender } from '../rules/failed-runs.js';
 import { getLatestLentAttempt } from '../rules/fence.js';
+import { isFailedOutcome } from '../rules/ranked-outcome.js';
+import { getTransferNode } from '../submit/transfer-plan.js';
 import type { JobOutcomeOutbox } from './outbox.js';
 import { appendOutcome, isOutcomeObsolete, recordOutcome } from './outcome-entries.js';
 import type { RemoteJobStatus, RemoteNodesByJobId } from './remote-runs.js';
@@ -82,10 +85,12 @@ export class MovedAccountJobHandover {
     for (const item of keeper.of(account)) keeper.consider(item, after);
   }
 
-  /** Returns the accounts that have another home now, but still a run on this node. Lent slots do not count. */
+  /** Returns the accounts that have another home now, but still a run or a transfer here. Lent slots do not count. */
   listMovedAccounts(): Set<string> {
     const { keeper } = this.deps;
-    const runs = keeper.dispatcher.running().filter((item) => !keeper.isHome(item.account) && !keeper.loans.has(item));
+    const runs = [...keeper.dispatcher.running(), ...keeper.transfers].filter(
+      (item) => !keeper.isHome(item.account) && !keeper.loans.has(item),
+    );
     return new Set(runs.map(({ account }) => account));
   }
 
@@ -95,7 +100,8 @@ export class MovedAccountJobHandover {
   }
 
   /**
-   * Restarts jobs that another node will not report because of `cause`. Uploads fail, as only that node had the files.
+   * Restarts jobs that another node will not report because of `cause`. Uploads fail, as only that node had the files,
+   * and so do the transfers that this node cannot run.
    */
   async reclaim(account: string, jobs: Iterable<string>, cause: string): Promise<void> {
     const { log, store, queue, keeper } = this.deps;
@@ -111,7 +117,11 @@ export class MovedAccountJobHandover {
     for (const item of restartable) keeper.consider(item, view, cause);
     for (const item of lost) {
       if (restartable.includes(item) || item.phase !== 'elsewhere') continue;
-      const message = `The uploaded bytes cannot be had any more: ${cause}. Upload the files again.`;
+      const claim = keeper.claims.find(item.job);
+      if (claim && claim.obstacle === undefined) continue;
+      const message = claim?.obstacle
+        ? formatUnclaimedTransferMessage(claim.obstacle, cause)
+        : `The uploaded bytes cannot be had any more: ${cause}. Upload the files again.`;
       await keeper.dispatcher.endWithout(item, 'unable', message);
     }
   }
@@ -119,9 +129,10 @@ export class MovedAccountJobHandover {
   /** Drops an account's waiting jobs after it moved to another home node. Running jobs continue and report there. */
   async release(account: string): Promise<void> {
     const { keeper, queue, store } = this.deps;
-    const leaving = keeper
-      .of(account)
-      .filter(({ job, note }) => !keeper.dispatcher.holds(job) && note.fetch === undefined);
+    const waiting = keeper.of(account).filter(({ job }) => !keeper.dispatcher.holds(job));
+    const leaving = waiting.filter(({ note }) => note.fetch === undefined);
+    // A transfer that this node was about to take back must now be dropped.
+    keeper.wake(waiting.filter(({ transfer }) => transfer).map(({ job }) => job));
     for (const item of leaving) {
       queue.remove(item.job);
       keeper.forget(item);
@@ -152,6 +163,8 @@ export class MovedAccountJobHandover {
     if (current !== undefined && epoch > current) throw jobErrors('later-epoch', { job, epoch, current });
     const view = await log.view(account);
     if (view.get('job', job) === undefined) throw jobErrors('not-found', { job });
+    // The failure of a transfer that has moved must not end its run at the new node.
+    if (isFailedOutcome(outcome) && (getTransferNode(view.get('job', job)) ?? peer) !== peer) return;
     if (await this.retryLentFailure(view, outcome)) return;
     // A repeated outcome must not restore content that has since been purged.
     if (isOutcomeObsolete(outcome, view.get('job', job))) return appendOutcome(log, account, outcome, undefined, []);

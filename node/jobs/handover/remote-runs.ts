@@ -43,11 +43,17 @@ export function classifyPeerLiveness(
  */
 export function getReclaimGraceMs(job: RemoteJob, silentAt: number, leastMs: number, isExpected: boolean): number {
   if (job.isUpload) return leastMs * UPLOAD_JOB_RECLAIM_DELAY_FACTOR;
-  const ranMs = Math.max(0, silentAt - (job.startedAt ?? silentAt));
+  // A transfer does not outlive its node, however long it has run.
+  const ranMs = job.isTransfer ? 0 : Math.max(0, silentAt - (job.startedAt ?? silentAt));
   return getSilentRunWaitMs(ranMs, {
     leastMs: job.wasSilent && !isExpected ? 0 : leastMs,
     mostMs: REMOTE_JOB_RECLAIM_DELAY_MS_MAX,
   });
+}
+
+/** Whether a node has announced a drain or an absence. */
+function isLeaving(status: PeerLivenessInfo | undefined): boolean {
+  return status?.state === 'draining' || status?.awayUntil !== undefined;
 }
 
 export interface RemoteJobMonitorDeps {
@@ -143,7 +149,7 @@ export class RemoteJobMonitor implements LifecycleService {
     for (const peer of this.unanswered.keys()) if (!there.has(peer)) this.unanswered.delete(peer);
     // An upload job that was just reclaimed from another node still needs that node's files, and gets a new grace
     // period to wait for them. Check the remote jobs again soon.
-    const waits = [next, lost.length > 0 ? RETRY_MS : undefined];
+    const waits = [next, lost.length + outOfReach.length > 0 ? RETRY_MS : undefined];
     const due: Promise<void>[] = [];
     for (const [peer, jobs] of there) {
       const poll = this.schedulePoll(peer, jobs.length, now);
@@ -172,7 +178,9 @@ export class RemoteJobMonitor implements LifecycleService {
       const liveness = coordinator.registered ? classifyPeerLiveness(peers.status(peer)) : 'there';
       const unansweredMs = now - ((item.isLent ? this.unanswered.get(peer) : undefined) ?? now);
       const { graceMs } = this.options;
-      if (
+      if (item.isTransfer && isLeaving(peers.status(peer))) {
+        lost.push(item);
+      } else if (
         unansweredMs > 0 &&
         unansweredMs >= getReclaimGraceMs(item, this.deps.clock.now() - unansweredMs, graceMs, true)
       ) {

@@ -19,7 +19,7 @@ export function createIdempotentBlobWriter(
   spec: JobRunSpec,
 ): OutputBlobWriter {
   const folder = getLocalRunPath(spec);
-  // Uploads need no journal, because they start over after a restart.
+  // Uploads need no journal, because they convert their files again after a restart.
   const isJournalled = spec.work.kind === 'command';
   const stored = new Map<string, BlobRef>(isJournalled ? readJobRunStateLines(folder, TAKEN, takenLine) : []);
   const note = (file: string, ref: BlobRef) => {

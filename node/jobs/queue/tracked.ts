@@ -47,6 +47,10 @@ export interface TrackedJob extends FairShareQueueEntry {
   readonly note: JobQueueRecord;
   /** Set if the job is a transfer that this node can run. */
   transfer?: UploadTraits | undefined;
+  /** Whether the account log names the uploaded and pasted files of that transfer, so that they are replicated. */
+  areBytesCarried?: boolean;
+  /** Whether the job's run on another node is a transfer that this node could take over. */
+  isClaimable?: boolean;
   /** The tool id. Empty if the job is not in the account log. */
   tool: string;
   /** The destination that the routing rules chose when the job was queued. Undefined for uploads. */
@@ -79,6 +83,8 @@ export interface RemoteJob {
   boot: number | undefined;
   /** Whether the job is an upload that has not started, and whose files exist only on the remote node. */
   isUpload: boolean;
+  /** Whether the run is a transfer, which ends when its node stops and can continue on this one. */
+  isTransfer?: boolean;
   /** When the remote run started, in Unix milliseconds. */
   startedAt?: number | undefined;
   /** Whether the remote node was already unreachable when this node became the home. */

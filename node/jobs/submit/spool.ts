@@ -4,6 +4,7 @@ import { join, resolve } from 'node:path';
 import { createFoldersDurably, fsyncPath } from '../../../protocol/runtime/folders.js';
 import { jobErrors } from '../errors.js';
 import type { FileSource, SpooledUploadItem, UploadJobItem, UploadSource } from '../job.js';
+import { mapUploadSources } from './transfer-plan.js';
 
 /** Returns the paths of all local source files of an upload. */
 export function listUploadSourcePaths(fetch: readonly SpooledUploadItem[] = []): string[] {
@@ -12,24 +13,19 @@ export function listUploadSourcePaths(fetch: readonly SpooledUploadItem[] = []):
     .flatMap((source) => (source.kind === 'file' ? [source.path] : []));
 }
 
-/** Matches upload files in a data folder: pasted text, and files received by `node/data/uploads/uploads.ts`. */
-const OWN = /\/(jobs\/spool|uploads\/claimed)\/([^/]+)$/;
+/** Matches upload files in a data folder: pasted text, received files, and those that a transfer has brought along. */
+const OWN = /\/(jobs\/spool|jobs\/transfers\/[^/]+|uploads\/claimed)\/([^/]+)$/;
 
 /**
  * Rebases the paths of recovered uploads onto the current data folder. The folder may have been moved, or be a copy
  * whose original files still belong to another node.
  */
 export function rebaseUploadPaths(files: readonly SpooledUploadItem[], dataFolder: string): SpooledUploadItem[] {
-  const rebase = (source: FileSource): FileSource => {
+  return mapUploadSources(files, (source) => {
     if (source.kind === 'url') return source;
     const [, place, name] = OWN.exec(source.path) ?? [];
     return place === undefined || name === undefined ? source : { ...source, path: join(dataFolder, place, name) };
-  };
-  return files.map(({ source, extra, ...file }) => ({
-    ...file,
-    source: rebase(source),
-    ...(extra ? { extra: extra.map((one) => ({ ...one, source: rebase(one.source) })) } : {}),
-  }));
+  });
 }
 
 /** Number of pasted texts that are written concurrently. */

@@ -261,7 +261,7 @@ export function resumeImplicitCollections(
   return { ...planImplicitCollections(implicit, submissions, jobs, first?.hid ?? 1, 0), drafts: [], hids: 0 };
 }
 
-/** Plans the log entries of an upload job. `node` has the uploaded files, and is the only node that can run the job. */
+/** Plans the log entries of an upload job. `node` runs it, unless it is a transfer that moves (transfer-plan.ts). */
 export function planUploadJob(
   fetch: UploadJobSubmission,
   identity: JobAndOutputIds,

@@ -58,6 +58,7 @@ import {
   UPLOAD_ITEMS_MAX,
   WORKFLOW_JOBS_PER_BATCH,
 } from './submission.js';
+import { addTransferPlan, type TransferPlanDeps } from './transfer-plan.js';
 
 export interface JobSubmissionWriteBatch {
   drafts: DraftLogEntry[];
@@ -86,10 +87,10 @@ export interface JobSubmitterDeps extends DatatypeConversionDeps, Pick<Reference
   dataManagers: Pick<DataManagers, 'admit'> | undefined;
   /** Stores pasted text until its upload runs. */
   spool: PastedTextSpool;
-  secrets: UploadOriginSealer | undefined;
+  secrets: (UploadOriginSealer & TransferPlanDeps['secrets']) | undefined;
   /** Throws if the account has no storage quota left for new outputs. */
   requireRoom: (account: string) => Promise<void>;
-  releaseGate: Pick<ReleaseGate, 'require'>;
+  releaseGate: Pick<ReleaseGate, 'require' | 'isOpen'>;
   clock: Pick<Clock, 'now'>;
   logger: Pick<Logger, 'info'>;
   ids: { next(): string };
@@ -249,7 +250,10 @@ export class JobSubmitter {
       const { items, buildDrafts } = sealUploadOrigins(this.deps.secrets, account, files);
       const plan: PlanWith = (identity, hid, now, before) => {
         const planned = planUploadJob(fetch, identity, hid, now, this.peerId);
-        return { ...planned, drafts: buildDrafts(before).concat(planned.drafts) };
+        return {
+          ...planned,
+          drafts: buildDrafts(before).concat(addTransferPlan(this.deps, before, planned.drafts, items)),
+        };
       };
       const [submitted] = await this.accept(
         account,

@@ -1,20 +1,15 @@
 /**
  * This folder implements upload jobs, which turn files, pasted text and URLs into datasets.
  *
- * This file runs an upload: it downloads remote files, extracts archives and converts each file (fetch.ts) to a
- * declared or discovered output. An error affects only its own file, but a collection with a failed file fails as a
- * whole unless the user allows that.
+ * This file runs an upload: it first downloads all remote files, and then extracts archives and converts each file
+ * (fetch.ts) to a declared or discovered output. An error affects only its own file, but a collection with a failed
+ * file fails as a whole unless the user allows that.
  */
 
-import { mkdir, rm, writeFile } from 'node:fs/promises';
-import type { Clock } from '../../../protocol/runtime/clock.js';
-import { getErrorMessage } from '../../../protocol/runtime/errors.js';
-import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
+import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
+import type { SharedSlots } from '../../../protocol/runtime/waiting/shared-slots.js';
 import { findCollectionTypeMismatch } from '../../data/collections/new-collection.js';
 import { INLINE_BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
-import { getUriRoot, isFileSourceUri, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
-import { SourceOutage } from '../../data/file-sources/source-outage.js';
-import { readFromFileSource } from '../../data/file-sources/sources.js';
 import {
   type ExtractedArchiveFile,
   isArchive,
@@ -25,15 +20,9 @@ import {
 import { renderCompositeIndexPage } from '../../formats/datatypes/composite.js';
 import type { ContentScan } from '../../formats/datatypes/content-scan.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
-import {
-  download,
-  type RemoteFileRequest,
-  UnresumableDownloadError,
-  type UrlDownloadDeps,
-  type UrlDownloadOptions,
-} from '../../remote/download.js';
+import type { RemoteFileRequest } from '../../remote/download.js';
 import { DISCOVERED_DATASETS_MAX } from '../../toolbox/outputs/discovery-limit.js';
-import { getFreeDiskBytes, InsufficientSpaceError, isOutOfSpaceError, writeWithSpaceCheck } from '../disk-space.js';
+import { isOutOfSpaceError, writeWithSpaceCheck } from '../disk-space.js';
 import type { UploadArchiveExtractionOptions } from '../job.js';
 import { describeJobOutputError, failedOutputResult } from '../outputs/collect.js';
 import {
@@ -47,27 +36,34 @@ import {
 import { buildDeferredOutput, getUploadSourceAndHashes, guessDeferredDatatype } from '../submit/deferred.js';
 import { convertUploadedFile } from './fetch.js';
 import { checkHashes, linkFileAsDataset } from './fetch-link.js';
+import { findKeptFile, keepFile, removeKeptFile } from './kept-files.js';
+import { RemoteFileDownloader, type RemoteFileDownloaderDeps } from './remote-files.js';
 import { writeAndScan } from './scanned-write.js';
 import type { UploadSizeOptions } from './unpack-upload.js';
 
-export interface UploadJobDeps extends Pick<UrlDownloadDeps, 'resolve' | 'pauses'> {
+export interface UploadJobDeps extends RemoteFileDownloaderDeps {
   datatypes: Datatypes;
-  clock: Clock;
+  /** Shared by all transfers of a handler. */
+  conversions: Pick<SharedSlots, 'run'>;
   /** Creates the output's index file, if its datatype has one. */
   indexed: (result: JobRunOutputResult) => Promise<JobRunOutputResult>;
-  /** Reports the upload's current activity, such as "downloading x". */
-  tell: (text: string) => void;
 }
 
 type FetchWork = Extract<JobRunWorkload, { kind: 'fetch' }>;
 type Fetched = Pick<JobRunResult, 'state' | 'outputs' | 'found' | 'elements' | 'message'>;
 
-/** Maximum number of attempts to download a file from the start, if the server cannot resume. */
-const DOWNLOADS_MAX = 3;
-/** How long one download waits for a server that limits its request rate. The job keeps its slot meanwhile. */
-const WAIT_MAX_MS = 10 * 60_000;
-const PROGRESS_INTERVAL_MS = 2000;
+interface DownloadedFile {
+  /** The name that the server suggests. */
+  name?: string | undefined;
+  scan?: ContentScan | undefined;
+}
+
+type Download = DownloadedFile | { error: unknown };
+
+/** Transfers take no job slot, so these limits keep their unpacking and conversion from overloading the machine. */
+export const TRANSFER_CONVERSION_LIMITS = { totalMax: 2, perOwnerMax: 1 };
 const MESSAGES_MAX = 20;
+const PROGRESS_INTERVAL_MS = 2000;
 
 export function runUploadJob(
   deps: UploadJobDeps,
@@ -84,9 +80,7 @@ class UploadRun {
   /** Error messages by collection name. */
   private readonly problems = new Map<string, string[]>();
   private readonly limits: UploadSizeOptions;
-  /** By the root of the source's URIs. */
-  private readonly outages = new Map<string, SourceOutage>();
-  private reportedAt = Number.NEGATIVE_INFINITY;
+  private readonly downloader: RemoteFileDownloader;
 
   constructor(
     private readonly deps: UploadJobDeps,
@@ -96,11 +90,20 @@ class UploadRun {
   ) {
     const { fetchBytesMax: bytesMax, minFreeBytes = 0 } = spec.limits;
     this.limits = { bytesMax, minFreeBytes, signal };
+    const { privateHosts = [], fileSources = [], fileSourceFolder: stateFolder } = spec.limits;
+    const options = { bytesMax, minFreeBytes, signal, privateHosts, fileSources, stateFolder, folder: spec.folder };
+    this.downloader = new RemoteFileDownloader(deps, options);
   }
 
   async run(): Promise<Fetched> {
     await mkdir(getJobRunFolderPaths(this.spec.folder).found, { recursive: true, mode: 0o700 });
-    for (const [index, item] of this.work.items.entries()) await this.processItem(item, index);
+    try {
+      await this.processAll(await this.downloadAll());
+    } catch (error) {
+      // A job that waits for free space must not keep the disk full.
+      if (isOutOfSpaceError(error)) for (const item of this.work.items) await removeDownloads(item);
+      throw error;
+    }
     const elements: NonNullable<JobRunResult['elements']> = {};
     const dropped = new Set<string>();
     for (const { name, collectionType, emptyLists } of this.work.collections ?? []) {
@@ -132,9 +135,25 @@ class UploadRun {
     };
   }
 
-  private async processItem(item: UploadJobFileSpec, index: number): Promise<void> {
+  private async processAll(downloads: readonly Download[]): Promise<void> {
+    const { clock, conversions, tell } = this.deps;
+    const { items, transfer } = this.work;
+    let reportedAt = Number.NEGATIVE_INFINITY;
+    if (transfer) tell('waiting to convert the downloaded files');
+    for (const [index, item] of items.entries()) {
+      const process = () => {
+        if (transfer && clock.monotonic() - reportedAt >= PROGRESS_INTERVAL_MS) {
+          reportedAt = clock.monotonic();
+          tell(`converting ${this.nameOf(index, item.name).slice(0, 255)}`);
+        }
+        return this.processItem(item, index, downloads[index] ?? {});
+      };
+      await (transfer ? conversions.run(transfer.account, this.signal, process) : process());
+    }
+  }
+
+  private async processItem(item: UploadJobFileSpec, index: number, download: Download): Promise<void> {
     this.signal.throwIfAborted();
-    const fetched = [item.remote && item.source, ...(item.extra ?? []).map(({ remote, file }) => remote && file)];
     const unpacked = `${getJobRunFolderPaths(this.spec.folder).temporary}/archive-${index}`;
     try {
       if (item.isDeferred) {
@@ -145,7 +164,9 @@ class UploadRun {
         const linked = await linkFileAsDataset(this.deps, item, this.spec.limits.fileSources ?? [], this.deps.clock);
         return await this.recordResult(item, { ...linked, ...getUploadSourceAndHashes(item) });
       }
-      const { serverName, scan } = await this.downloadItem(item, index);
+      if ('error' in download) throw download.error;
+      const { name: serverName, scan } = download;
+      await checkHashes(item.source, item.hashes);
       const naming = item.takesServerName && serverName !== undefined ? { label: serverName } : {};
       const whole = await this.withExtra({ ...item, scan }, `${unpacked}-extra`);
       if (item.archive === undefined) await this.convertItem(whole, { ...getUploadSourceAndHashes(item), ...naming });
@@ -155,7 +176,7 @@ class UploadRun {
       if (isOutOfSpaceError(error)) throw error;
       await this.recordResult(item, failedOutputResult(item.output, describeJobOutputError(error)));
     } finally {
-      for (const file of fetched) if (file !== undefined) await rm(file, { force: true });
+      if (!this.work.transfer) await removeDownloads(item);
       for (const one of [unpacked, `${unpacked}-extra`]) await rm(one, { recursive: true, force: true });
     }
   }
@@ -187,88 +208,61 @@ class UploadRun {
     this.found.push({ item, result: { ...result, file } });
   }
 
-  /** Downloads the item's files and checks its hashes. Returns its scan, and the name that the server suggests. */
-  private async downloadItem(item: UploadJobFileSpec, index: number) {
-    const of = this.work.items.length > 1 ? `${index + 1} of ${this.work.items.length}, ` : '';
-    let serverName: string | undefined;
-    let { scan } = item;
-    if (item.remote) {
-      scan = await this.download(item.remote, item.source, `${of}${item.name}`, {
-        keepsGzip: item.output.extension.endsWith('.gz'),
-        onName: (name) => {
-          serverName = name;
-        },
+  /** Downloads the files of all items. An item whose download has failed gets the error. */
+  private async downloadAll(): Promise<Download[]> {
+    const downloads = [];
+    for (const [index, item] of this.work.items.entries()) {
+      this.signal.throwIfAborted();
+      const download = this.downloadItem(item, index).catch((error: unknown) => {
+        this.signal.throwIfAborted();
+        if (isOutOfSpaceError(error)) throw error;
+        return { error };
       });
+      downloads.push(await download);
     }
+    return downloads;
+  }
+
+  private async downloadItem(item: UploadJobFileSpec, index: number): Promise<DownloadedFile> {
+    if (item.isDeferred || item.link) return {};
+    const { remote, source, output } = item;
+    const main = remote
+      ? await this.download(remote, source, this.nameOf(index, item.name), output.extension.endsWith('.gz'))
+      : { scan: item.scan };
     for (const { remote, file, path } of item.extra ?? [])
-      if (remote) await this.download(remote, file, `${of}${path}`);
-    await checkHashes(item.source, item.hashes);
-    return { serverName, scan };
+      if (remote) await this.download(remote, file, this.nameOf(index, path), false);
+    return main;
   }
 
   private async download(
     remote: RemoteFileRequest,
     target: string,
     shown: string,
-    more: Pick<UrlDownloadOptions, 'keepsGzip' | 'onName'> = {},
-  ): Promise<ContentScan | undefined> {
+    keepsGzip: boolean,
+  ): Promise<DownloadedFile> {
+    const kept = await findKeptFile(target);
+    if (kept) return { name: kept.name };
+    // A file that was cut off stays in the run's folder, and goes with it.
+    const partial = `${getJobRunFolderPaths(this.spec.folder).temporary}/download`;
+    const file: DownloadedFile = {};
     if (remote.url.startsWith(INLINE_BASE64_URL_SCHEME)) {
-      await writeFile(target, Buffer.from(remote.url.slice(INLINE_BASE64_URL_SCHEME.length), 'base64'));
-      return undefined;
+      await writeFile(partial, Buffer.from(remote.url.slice(INLINE_BASE64_URL_SCHEME.length), 'base64'));
+    } else {
+      const onName = (name: string) => Object.assign(file, { name });
+      const save = (bytes: AsyncIterable<Buffer>) => writeAndScan(bytes, partial, this.limits);
+      file.scan = await this.downloader.download(remote, shown, save, { keepsGzip, onName }).catch(async (error) => {
+        await rm(partial, { force: true });
+        throw error;
+      });
     }
-    const { privateHosts = [], fileSources = [], fileSourceFolder: stateFolder } = this.spec.limits;
-    const { bytesMax, minFreeBytes = 0 } = this.limits;
-    const outage = isFileSourceUri(remote.url) ? this.getOutage(getUriRoot(remote.url)) : undefined;
-    const onPosition = outage?.followFile();
-    const onProgress = (arrived: number, size: number | undefined) => {
-      onPosition?.(arrived);
-      const now = this.deps.clock.monotonic();
-      if (now - this.reportedAt < PROGRESS_INTERVAL_MS) return;
-      this.reportedAt = now;
-      const part =
-        size === undefined ? formatGalaxySize(arrived) : `${formatGalaxySize(arrived)} of ${formatGalaxySize(size)}`;
-      this.deps.tell(`downloading ${shown.slice(0, 255)} (${part})`);
-    };
-    const onWait = (host: string, ms: number) => {
-      this.reportedAt = Number.NEGATIVE_INFINITY;
-      this.deps.tell(
-        `waiting ${Math.ceil(ms / 1000)} s to download ${shown.slice(0, 255)}, because ${host} is limiting requests`,
-      );
-    };
-    // Do not start a download that will not fit on the disk.
-    const onSize = async (bytes = 0) => {
-      const needed = bytes + minFreeBytes;
-      if (bytes > 0 && (await getFreeDiskBytes(this.spec.folder)) < needed) throw new InsufficientSpaceError(needed);
-    };
-    for (let tries = 1; ; tries++) {
-      try {
-        const options = { bytesMax, signal: this.signal, onProgress, onSize, onWait, waitMaxMs: WAIT_MAX_MS };
-        const bytes = outage
-          ? readFromFileSource(
-              { ...this.deps, stateFolder, privateHosts },
-              parseFileSourceUri(fileSources, remote.url),
-              { ...options, awaitRetry: (error) => outage.awaitRetry(error) },
-            )
-          : download(this.deps, remote, { ...options, ...more, privateHosts });
-        const scan = await writeAndScan(bytes, target, this.limits);
-        outage?.end();
-        return scan;
-      } catch (error) {
-        if (error instanceof UnresumableDownloadError && tries < DOWNLOADS_MAX) continue;
-        if (outage === undefined) throw error;
-        await outage.awaitRetry(error);
-      }
-    }
+    if (this.work.transfer) await keepFile(partial, target, { name: file.name, hashed: file.scan?.hashed });
+    else await rename(partial, target);
+    return file;
   }
 
-  private getOutage(root: string): SourceOutage {
-    const onWait = (cause: unknown) => {
-      this.reportedAt = Number.NEGATIVE_INFINITY;
-      this.deps.tell(`waiting to try again: ${getErrorMessage(cause).slice(0, 400).replace(/\.$/, '')}`);
-    };
-    const outage = this.outages.get(root) ?? new SourceOutage({ clock: this.deps.clock, signal: this.signal, onWait });
-    this.outages.set(root, outage);
-    return outage;
+  private nameOf(index: number, name: string): string {
+    const { length } = this.work.items;
+    return `${length > 1 ? `${index + 1} of ${length}, ` : ''}${name}`;
   }
 
   /** Returns the item with its archives of extra files replaced by their extracted contents. */
@@ -340,6 +334,10 @@ class UploadRun {
       };
     });
   }
+}
+
+async function removeDownloads({ remote, source, extra = [] }: UploadJobFileSpec): Promise<void> {
+  for (const one of [{ remote, file: source }, ...extra]) if (one.remote) await removeKeptFile(one.file);
 }
 
 async function* atMost(

@@ -1,16 +1,22 @@
 /** Builds the description of an upload that a handler receives: each file's source and its target output. */
+import { dirname } from 'node:path';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { SpooledUploadItem } from '../job.js';
 import { listEmptyUploadLists } from '../rules/empty-lists.js';
-import type { getJobRunFolderPaths, JobRunWorkload, UploadJobFileSpec } from '../run-spec.js';
+import { classifyUpload } from '../rules/transfers.js';
+import { getJobRunFolderPaths, type JobRunWorkload, type UploadJobFileSpec } from '../run-spec.js';
 import { uploadOutputName } from '../submit/submission.js';
+import { getKeptFilesFolder } from './kept-files.js';
 
 export function buildUploadWorkload(
   { job, view }: { job: JobRecord; view: AccountView },
   files: readonly SpooledUploadItem[],
-  paths: ReturnType<typeof getJobRunFolderPaths>,
+  folder: string,
   outputFile: (name: string) => string,
 ): JobRunWorkload {
+  const paths = getJobRunFolderPaths(folder);
+  const { isTransfer } = classifyUpload(files);
+  const downloads = isTransfer ? getKeptFilesFolder(dirname(folder), job.id) : paths.temporary;
   const items = files.map((file, index): UploadJobFileSpec => {
     const { name, toPosixLines, spaceToTab, autoDecompress, extension, genomeBuild, tags } = file;
     const output = uploadOutputName(index);
@@ -18,7 +24,7 @@ export function buildUploadWorkload(
     const local = (source: SpooledUploadItem['source'], number: string) => {
       if (source.kind === 'file') return { file: source.path };
       const { kind: _, ...remote } = source;
-      return { file: `${paths.temporary}/${number}`, remote };
+      return { file: `${downloads}/${number}`, remote };
     };
     const { file: source, remote } = local(file.source, `${index}`);
     const extra = file.extra?.map(({ source, ...one }, place) => ({ ...one, ...local(source, `${index}-${place}`) }));
@@ -51,5 +57,10 @@ export function buildUploadWorkload(
     collectionType: view.get('collection', id)?.collectionType ?? 'list',
     emptyLists: listEmptyUploadLists(job, name),
   }));
-  return { kind: 'fetch', items, ...(collections.length > 0 ? { collections } : {}) };
+  return {
+    kind: 'fetch',
+    items,
+    ...(collections.length > 0 ? { collections } : {}),
+    ...(isTransfer && { transfer: { account: view.account } }),
+  };
 }

@@ -298,7 +298,7 @@ async function writeUncompressed(
 }
 
 /** Creates a hard link, or a copy on file systems without hard links. */
-async function linkOrCopy(file: string, target: string): Promise<void> {
+export async function linkOrCopy(file: string, target: string): Promise<void> {
   await rm(target, { force: true });
   try {
     await link(file, target);

@@ -2,7 +2,7 @@
  * This folder takes a node offline temporarily (`galaxy-node away`), for a reboot or an update. This file runs the
  * procedure. The node is expected back, so it moves only active users and copies only data that no other node has:
  * 1. Notify the coordinator.
- * 2. Hand over the accounts of active users.
+ * 2. Hand over the accounts of active users, and those with downloads. No step waits for a download.
  * 3. Flush logs and files to peers, while briefly waiting for those users' jobs, which otherwise outlive the node. All
  * steps must fit in `TEMPORARY_SHUTDOWN_TIMEOUT_MS`, because a supervisor is waiting. Remaining data stays on this disk
  * and is reported. If the coordinator is unreachable or too old, no account moves, and the node only flushes its data
@@ -17,6 +17,7 @@ import { runWithTimeout, startDeadline, waitAtMost } from '../../../protocol/run
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type { DrainIncomingDataGate } from '../drain/gate.js';
+import { countUploadsInProcess } from '../drain/transfers.js';
 import type { DrainJobControl } from '../drain/uploads.js';
 import {
   type AccountHandoverDeps,
@@ -95,6 +96,8 @@ export interface TemporaryShutdownResult {
    * account.
    */
   runs: { elsewhere: number; here: number };
+  /** Number of downloads that this node had when it began to leave. */
+  transfers: number;
   /** Counts of the data that still exists only on this node's disk. */
   waiting: UnreplicatedWorkCounts;
 }
@@ -126,6 +129,8 @@ const JOB_WAIT_MS = 10_000;
  */
 const LINGER_MS = 5000;
 const POLL_MS = 100;
+/** Carried files are sent before the node stops, so larger finished downloads are left to be fetched again. */
+const CARRY_LIMITS = { timeMs: 3000, finishedBytesMax: 8 * 2 ** 20 };
 
 export class TemporaryNodeShutdown {
   private going: Promise<TemporaryShutdownResult> | undefined;
@@ -161,6 +166,7 @@ export class TemporaryNodeShutdown {
     const { signal } = this.controller;
     const endMs = clock.monotonic() + TEMPORARY_SHUTDOWN_TIMEOUT_MS;
     report({ step: 'tell', say: 'notifying the coordinator that this node is going offline temporarily' });
+    const transfers = jobs.transfers.list().length;
     gate.close({ temporarily: true });
     this.deps.endPause();
     jobs.stopTaking({ keepUploads: true });
@@ -187,6 +193,7 @@ export class TemporaryNodeShutdown {
       moved: this.moved,
       stayed: this.handoverResults.size - this.moved,
       runs: { elsewhere: this.foreignRuns().length, here: this.ownRuns().length },
+      transfers,
       waiting: countUnreplicatedWork(this.deps),
     };
     logger.info({ ...end }, 'node is going offline temporarily');
@@ -247,10 +254,10 @@ export class TemporaryNodeShutdown {
   }
 
   private async handOverAll(signal: AbortSignal): Promise<void> {
-    const { atWork, leases, clock } = this.deps;
+    const { atWork, jobs, leases, clock } = this.deps;
     const semaphore = new Semaphore(CONCURRENT_HANDOVERS_MAX);
     // Skip accounts with epoch 0: they exist only on this node and are not in the directory.
-    const accounts = atWork().filter(
+    const accounts = [...new Set([...atWork(), ...jobs.transfers.listAccounts()])].filter(
       (account) => !this.handoverResults.has(account) && (leases.current(account)?.epoch ?? 0) > 0,
     );
     const hand = async (account: string) => {
@@ -265,6 +272,7 @@ export class TemporaryNodeShutdown {
     const { coordinator, logger } = this.deps;
     if (signal.aborted) return false;
     try {
+      await this.deps.jobs.transfers.carry(account, CARRY_LIMITS, signal);
       const { home, name, epoch } = await handOverAccount(
         this.deps,
         account,
@@ -286,7 +294,8 @@ export class TemporaryNodeShutdown {
     for (;;) {
       const now = clock.monotonic();
       // Wait longest for uploads, whose content exists only on this node. Jobs and undelivered outcomes survive a stop.
-      const isBusy = jobs.uploadsLeft > 0 || ((this.foreignRuns().length > 0 || jobs.undelivered > 0) && now < soonMs);
+      const isBusy =
+        countUploadsInProcess(jobs) > 0 || ((this.foreignRuns().length > 0 || jobs.undelivered > 0) && now < soonMs);
       if (!isBusy || now >= endMs) return;
       await sleep(clock, POLL_MS, signal);
     }
@@ -297,7 +306,7 @@ export class TemporaryNodeShutdown {
   }
 
   private ownRuns() {
-    return this.deps.jobs.running().filter(({ account }) => this.isServedLocally(account));
+    return this.deps.jobs.running().filter(({ account, isUpload }) => !isUpload && this.isServedLocally(account));
   }
 
   private isServedLocally(account: string): boolean {

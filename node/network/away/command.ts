@@ -13,6 +13,7 @@ import { describeReplicationLimits } from '../drain/estimate.js';
 import type { DrainDryRunReport } from '../drain/plan.js';
 import { describeDoubtedHolders } from '../drain/plan.js';
 import type { DrainProcedure } from '../drain/procedure.js';
+import type { DrainTransferControl } from '../drain/transfers.js';
 import {
   countUnreplicatedWork,
   TEMPORARY_SHUTDOWN_TIMEOUT_MS,
@@ -60,6 +61,7 @@ export function formatTemporaryShutdownResult({
   moved,
   stayed,
   runs,
+  transfers,
   ...remainder
 }: TemporaryShutdownResult & StopRemainder): string[] {
   const lines: string[] = [];
@@ -69,6 +71,7 @@ export function formatTemporaryShutdownResult({
       `Could not move ${pluralise(stayed, 'active account')} yet. The network will look for another home node.`,
     );
   if (runs.elsewhere + runs.here > 0) lines.push(describeRunningJobs(runs.elsewhere + runs.here));
+  if (transfers > 0) lines.push(describeInterruptedTransfers(transfers));
   const left = formatStopRemainder(remainder);
   lines.push(
     ...(left.length > 0 ? left : ['All data on this node has a copy elsewhere in the network.']),
@@ -110,7 +113,12 @@ export interface CanStopCommandDeps {
   leaving: () => DrainProcedure | undefined;
   drainState: () => DrainState;
   onlyHere: () => UnreplicatedChangeAndBlobCounts;
-  jobs: { counts(): { queued: number; running: number }; readonly uploadsLeft: number; readonly undelivered: number };
+  jobs: {
+    counts(): { queued: number; running: number };
+    readonly uploadsLeft: number;
+    readonly undelivered: number;
+    transfers: Pick<DrainTransferControl, 'list'>;
+  };
   uploads: { readonly unused: number };
   uploadOwners?: { list(): string[]; nameOf(account: string): Promise<string> };
 }
@@ -154,12 +162,14 @@ export function createCanStopCommand(
     const risk = assessRisk();
     const may = judgeStop(risk).may && plan.doubted === undefined;
     const report = { may, state, onlyHere, jobs, awayMs: awayMs(onlyHere, plan) } as const;
+    const transfers = deps.jobs.transfers.list().length;
     const rest = { drainMs: plan.estimateMs, drainPossible: plan.possible };
     return {
       ...report,
       ...rest,
       text: [
         ...canStopText(report, plan, risk),
+        ...(transfers > 0 ? [describeInterruptedTransfers(transfers)] : []),
         ...describeLocalOnly(countLocalOnly()),
         ...(await describeUploadOwners(deps)),
       ],
@@ -227,8 +237,16 @@ function describeRunningJobs(jobs: number): string {
   return `${pluralise(jobs, 'job')} will keep running while the node is stopped. If this machine is rebooted, jobs on it start again from the beginning.`;
 }
 
-function describeDrainTime({ estimateMs, lacking, jobs }: DrainDryRunReport): string {
-  const and = jobs.running > 0 ? ', and it also waits for running jobs' : '';
+function describeInterruptedTransfers(count: number): string {
+  return `Stopping does not wait for ${pluralise(count, 'download')}. A download continues at its user's new home node if that may read the source, and otherwise when this node is back.`;
+}
+
+function describeDrainTime({ estimateMs, lacking, jobs, boundTransfers }: DrainDryRunReport): string {
+  const awaited = [
+    ...(jobs.running > 0 ? ['running jobs'] : []),
+    ...(boundTransfers ? [`downloads that cannot move (possibly ${boundTransfers})`] : []),
+  ];
+  const and = awaited.length > 0 ? `, and it also waits for ${awaited.join(' and ')}` : '';
   if (estimateMs === null) return `has ${formatBytes(lacking.bytes)} to copy (duration unknown)${and}`;
   return `takes about ${formatDuration(Math.max(AWAY_ESTIMATE_MS_MIN, estimateMs))}${and}`;
 }

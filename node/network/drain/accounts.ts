@@ -25,6 +25,7 @@ import {
   type NodeDrainStepContext,
   type NodeDrainStepResult,
 } from './step.js';
+import type { DrainTransferControl } from './transfers.js';
 
 export interface AccountsDrainStepDeps {
   log: Pick<AccountLog, 'accounts' | 'vector'>;
@@ -39,12 +40,15 @@ export interface AccountsDrainStepDeps {
   leftovers: Pick<DrainLeftoverGuard, 'require'>;
   /** Returns an account's address, for this node's administrator. */
   nameAccount: (account: string) => Promise<string>;
-  jobs: { accountsWithQueuedJobs(): ReadonlySet<string> };
+  jobs: { accountsWithQueuedJobs(): ReadonlySet<string>; transfers: Pick<DrainTransferControl, 'carry'> };
   clock: Clock;
   logger: Logger;
 }
 
 const NAMED_FAILURES_MAX = 20;
+
+/** The account's queued jobs do not start meanwhile. */
+const CARRY_LIMITS = { timeMs: 60_000, finishedBytesMax: Number.POSITIVE_INFINITY };
 
 export class AccountsDrainStep implements NodeDrainStep {
   readonly name = 'accounts';
@@ -181,6 +185,7 @@ export class AccountsDrainStep implements NodeDrainStep {
     // Check the coordinator connection before blocking the account's writes, so that the user is not locked out for a
     // call that cannot succeed.
     if (!this.deps.handover.reachable()) throw drainErrors('away');
+    await this.deps.jobs.transfers.carry(account, CARRY_LIMITS, signal);
     try {
       const rehome = (id: string, limit: AbortSignal) => this.deps.handover.rehome(id, limit);
       const { home, epoch, reasons } = await handOverAccount(this.deps, account, rehome, signal);

@@ -17,7 +17,7 @@ export interface StopWritesDrainStepDeps {
   homes: Pick<AccountLogSealControl, 'seal'>;
   /** Lists the accounts whose logs this node can still append to. */
   writable: () => AsyncIterable<string>;
-  jobs: Pick<DrainJobControl, 'running' | 'uploadsLeft' | 'undelivered'>;
+  jobs: Pick<DrainJobControl, 'running' | 'uploadsLeft' | 'undelivered' | 'transfers'>;
 }
 
 export class StopWritesDrainStep implements NodeDrainStep {

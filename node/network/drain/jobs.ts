@@ -1,7 +1,8 @@
 /**
  * The drain step that waits until running jobs finish and their outcomes reach the accounts' new homes. Queued jobs
  * have already moved with their accounts. At the step's deadline, running jobs are abandoned and restarted by their
- * homes. Uploads, whose content exists only on this node, and unacknowledged outcomes are never abandoned.
+ * homes. A download leaves as soon as its new home takes it over; the others are named, and abandoned at the deadline
+ * too. Uploads, whose content exists only on this node, and unacknowledged outcomes are never abandoned.
  */
 
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
@@ -14,6 +15,7 @@ import {
   type NodeDrainStepResult,
   type RemainingDrainWork,
 } from './step.js';
+import { countUploadsInProcess } from './transfers.js';
 import { DRAIN_STEP_POLL_MS, type DrainJobControl, type DrainUploadControl } from './uploads.js';
 
 export interface JobsDrainStepDeps {
@@ -43,11 +45,20 @@ export class JobsDrainStep implements NodeDrainStep {
     const { since, signal, report } = context;
     const { jobs, clock } = this.deps;
     this.endMs ??= getDrainStepDeadline(clock, since, this.options.jobsMs);
+    let named = { count: 0, text: '' };
     for (;;) {
-      const left = countRemainingJobWork(jobs);
+      const transfers = jobs.transfers.list();
+      if (transfers.length !== named.count)
+        named = { count: transfers.length, text: await jobs.transfers.describe('all') };
+      const left = countRemainingJobWork(jobs, named.text);
       report(left);
       if (left.objects === 0) return undefined;
       if (clock.monotonic() >= this.endMs) {
+        for (const { job, hasLocalBytes } of transfers) {
+          if (hasLocalBytes || this.abandoned.has(job)) continue;
+          await jobs.abandon(job);
+          this.abandoned.add(job);
+        }
         const overdue = jobs.running().flatMap(({ job, isUpload }) => (isUpload || this.abandoned.has(job) ? [] : job));
         if (overdue.length > 0) await this.deps.leftovers.requireRepeatable(overdue, context);
         for (const job of overdue) {
@@ -66,20 +77,25 @@ export class JobsDrainStep implements NodeDrainStep {
 }
 
 /**
- * Counts the running jobs, uploads and undelivered outcomes. They must finish before the inventory, which covers only
+ * Counts the running jobs, uploads, downloads and undelivered outcomes. They must finish before the inventory, which covers only
  * logs and blobs.
  */
 export function countRemainingJobWork(
-  jobs: Pick<DrainJobControl, 'running' | 'uploadsLeft' | 'undelivered'>,
+  jobs: Pick<DrainJobControl, 'running' | 'uploadsLeft' | 'undelivered' | 'transfers'>,
+  transferNames = '',
 ): RemainingDrainWork {
   const running = jobs.running().filter(({ isUpload }) => !isUpload).length;
-  const { uploadsLeft, undelivered } = jobs;
+  const [uploadsLeft, transfers, { undelivered }] = [countUploadsInProcess(jobs), jobs.transfers.list().length, jobs];
   const parts: string[] = [];
   if (running > 0) parts.push(`${pluralise(running, 'job')} running`);
   if (uploadsLeft > 0) parts.push(`${pluralise(uploadsLeft, 'upload')} being processed`);
+  if (transfers > 0)
+    parts.push(
+      `${pluralise(transfers, 'download')} that no new home has taken over${transferNames && ` (${transferNames})`}`,
+    );
   if (undelivered > 0) parts.push(`${pluralise(undelivered, 'job result')} not yet acknowledged by the new home nodes`);
   return {
-    objects: running + uploadsLeft + undelivered,
+    objects: running + uploadsLeft + transfers + undelivered,
     ...(parts.length > 0 ? { say: parts.join(', ') } : {}),
   };
 }

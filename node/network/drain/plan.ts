@@ -26,6 +26,7 @@ import {
 import { type DrainLeftover, formatDrainLeftovers } from './leftovers/leftovers.js';
 import type { LinkedInPlaceFilesSummary } from './linked-files.js';
 import { type DrainPlacementRules, explainUnreachableHolders, findDrainPlacementBlockers } from './restrictions.js';
+import { type DrainTransferControl, formatBoundTransfers } from './transfers.js';
 import { type DrainToolCoverageGaps, formatDrainToolCoverageGaps } from './unserved.js';
 
 export interface BlobCountAndSize {
@@ -60,6 +61,8 @@ export interface DrainDryRunReport {
   estimateMs: number | null;
   /** The details behind `bytesPerSecond` and `estimateMs`. */
   estimate?: ReplicationTimeEstimate;
+  /** The owners and sources of the downloads that another node may be unable to continue. */
+  boundTransfers?: string;
   /** The holders whose copies the figures still count, although some may be lost. */
   doubted?: string[];
   /** The bundles that no serving member has. */
@@ -75,7 +78,7 @@ export interface DrainDryRunDeps {
   ledger: Pick<ReplicationLedger, 'find' | 'blob'>;
   holders: ReplicaHolderList;
   blobRules: DrainPlacementRules;
-  jobs: { counts(): { queued: number; running: number } };
+  jobs: { counts(): { queued: number; running: number }; transfers: Pick<DrainTransferControl, 'describe'> };
   staying: (signal?: AbortSignal) => Promise<LinkedInPlaceFilesSummary>;
   /** Names the holders that have lost files, and have not been checked since. */
   listDoubtedHolders: (signal?: AbortSignal) => Promise<string[]>;
@@ -160,6 +163,8 @@ export async function buildDrainDryRunReport(
     copies,
   );
   reasons.push(...obstacles, ...deps.listWarnings());
+  const boundTransfers = await deps.jobs.transfers.describe('bound');
+  if (boundTransfers !== '') reasons.push(formatBoundTransfers(boundTransfers));
   if (doubted.length > 0) reasons.push(describeDoubtedHolders(doubted));
   const needsHome = accounts.home > 0 && !deps.holders.list().some((one) => one.kind === 'node' && canAskHolder(one));
   if (needsHome) reasons.push("no other node is available as the new home of this node's accounts");
@@ -189,6 +194,7 @@ export async function buildDrainDryRunReport(
     estimateMs: time.ms,
     estimate: time,
     ...(doubted.length > 0 && { doubted }),
+    ...(boundTransfers !== '' && { boundTransfers }),
   };
 }
 

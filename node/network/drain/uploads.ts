@@ -13,6 +13,7 @@ import {
   type NodeDrainStepContext,
   type NodeDrainStepResult,
 } from './step.js';
+import { countUploadsInProcess, type DrainTransferControl } from './transfers.js';
 
 export interface DrainUploadControl extends AccountHandoverUploadHooks {
   close(reason: string): void;
@@ -28,6 +29,7 @@ export interface DrainJobControl {
   running(): { job: string; isUpload: boolean }[];
   /** Number of accepted upload jobs without an outcome, whose content exists only on this node. */
   readonly uploadsLeft: number;
+  readonly transfers: DrainTransferControl;
   /** Number of job outcomes that their account's home node has not acknowledged. */
   readonly undelivered: number;
   /** Stops a running job without recording an outcome, so that the account's home node restarts it. */
@@ -71,7 +73,7 @@ export class AwaitUserUploadsDrainStep implements NodeDrainStep {
     const sending = uploads.underWay();
     for (;;) {
       const digests = references.digestsLeft;
-      const uploading = sending.left + jobs.uploadsLeft;
+      const uploading = sending.left + countUploadsInProcess(jobs);
       const left = uploading + digests;
       report({
         objects: left,

@@ -90,6 +90,8 @@ const submitted = z.object({
   library: libraryUpload.optional(),
   /** Marks an upload of one URL that materialises no deferred dataset. Absent up to 0.3.0. */
   isDirect: z.literal(true).optional(),
+  /** The id of the secret that lists the files of a download, so that any home can run it. Absent up to 0.6.0. */
+  transferPlan: entityId.optional(),
   /** The update time of a job from a Galaxy server, which never changes afterwards. Absent up to 0.3.0. */
   finalUpdateTime: timestampSchema.optional(),
   /** The Galaxy version at submission. Absent up to 0.6.0, and after a server's import. */
@@ -190,6 +192,16 @@ const outcome = z.object({
 });
 export type JobOutcome = z.output<typeof outcome>;
 
+/** A finished or uploaded file of a download. `name` is the one that its server suggested. */
+const carriedTransferFile = z.object({
+  blob: z.string().max(128),
+  size: z.number().int().nonnegative(),
+  name: z.string().max(255).optional(),
+});
+export type CarriedTransferFile = z.output<typeof carriedTransferFile>;
+/** So many files fit into an entry even if JSON escapes every character of their names. */
+export const CARRIED_FILES_PER_ENTRY_MAX = 32;
+
 export interface JobRecord extends AccountLogRecordBase, Submitted {
   /** The executing node and start time of each attempt, keyed by attempt number. */
   attempts: Record<string, { executor: string; startedAt: number; lender?: string | undefined }>;
@@ -197,6 +209,10 @@ export interface JobRecord extends AccountLogRecordBase, Submitted {
   cancelReason?: string;
   /** Why the search for a published result found none. */
   notReused?: string[];
+  /** PeerId of the node that has taken a download over from the one that accepted it. */
+  transferNode?: string;
+  /** The files that a download has brought from a former home, by their position in its plan. */
+  transferFiles?: Record<string, CarriedTransferFile>;
   outcome?: Omit<JobOutcome, 'id'>;
   /** Successful outcomes of other runs whose results differ, highest rank first. */
   outcomeRivals?: Omit<JobOutcome, 'id'>[];
@@ -228,6 +244,10 @@ function getRunBlobs({ outputs, ...auxiliary }: Omit<JobOutcome, 'id'>): BlobRef
   return [...Object.values(outputs).flatMap(({ files }) => getFileBlobs(files)), ...getAuxiliaryBlobs(auxiliary)];
 }
 
+function getCarriedBlobs(files: readonly CarriedTransferFile[]): BlobReferencedByLogEntry[] {
+  return files.map(({ blob, size }) => ({ blob, size }));
+}
+
 export const jobRecordKind = defineRecordKind<JobRecord, Submitted>()({
   defaults: { attempts: {}, cancelled: false },
   isShareable: true,
@@ -237,7 +257,7 @@ export const jobRecordKind = defineRecordKind<JobRecord, Submitted>()({
   needs: (job) =>
     job.outcome
       ? [...getAuxiliaryBlobs(job.outcome), ...getUnsavedConflictingJobOutcomes(job).flatMap(getRunBlobs)]
-      : [],
+      : getCarriedBlobs(job.cancelled ? [] : Object.values(job.transferFiles ?? {})),
   entries: {
     'job.submitted': defineLogEntryType({
       said: 'submits a job with its tool, parameters, inputs and outputs',
@@ -284,6 +304,28 @@ export const jobRecordKind = defineRecordKind<JobRecord, Submitted>()({
         lender: z.string().max(255).optional(),
       }),
       patches: ({ id, attempt, ...rest }) => [{ kind: 'job', id, keys: { attempts: { [String(attempt)]: rest } } }],
+      thing: 'nothing',
+      blobs: 'none',
+    }),
+    'job.transfer_files': defineLogEntryType({
+      said: "hands the finished and uploaded files of a download to the account's next home node as blobs",
+      schema: z.object({
+        id: entityId,
+        files: z
+          .array(carriedTransferFile.extend({ key: z.string().regex(/^\d{1,6}(?:-\d{1,6})?$/) }))
+          .max(CARRIED_FILES_PER_ENTRY_MAX),
+      }),
+      patches: ({ id, files }) => {
+        const transferFiles = Object.fromEntries(files.map(({ key, ...file }) => [key, file as JsonObject]));
+        return [{ kind: 'job', id, keys: { transferFiles } }];
+      },
+      thing: 'nothing',
+      blobs: ({ files }) => getCarriedBlobs(files),
+    }),
+    'job.transfer_claimed': defineLogEntryType({
+      said: 'records that a new home node runs a download from now on, so that the former node stops it',
+      schema: z.object({ id: entityId, node: z.string().max(128) }),
+      patches: ({ id, node }) => [{ kind: 'job', id, last: { transferNode: node } }],
       thing: 'nothing',
       blobs: 'none',
     }),

@@ -275,6 +275,7 @@ const UNBOUNDED_CALLS: [use: string, call: RegExp, places: string[]][] = [
       'node/formats/datatypes/sniffing/sample.ts',
       'node/formats/datatypes/upload-warnings.ts',
       'node/jobs/rules/discovered-format.ts',
+      'node/jobs/submit/transfer-plan.ts',
       'node/toolbox/parameters/dataset-validator.ts',
       'node/workflows/invocations/when.ts',
       'node/workflows/read.ts',
@@ -295,7 +296,12 @@ const UNBOUNDED_CALLS: [use: string, call: RegExp, places: string[]][] = [
   [
     'decompressFile',
     /\b(?:(?:gunzip|inflate|inflateRaw|unzip)Sync|create(?:Gunzip|Inflate|InflateRaw|Unzip))\(/,
-    ['node/formats/archives/decompress.ts', 'node/formats/comparison/unpack.ts', 'node/workflows/versions.ts'],
+    [
+      'node/formats/archives/decompress.ts',
+      'node/formats/comparison/unpack.ts',
+      'node/jobs/submit/transfer-plan.ts',
+      'node/workflows/versions.ts',
+    ],
   ],
   [
     'readForm or request.body',

@@ -248,6 +248,9 @@ function drawNode({ node, jobs, disk, deletion, network: joined }) {
         ]
       : []),
     ['Jobs', `${jobs.running} running in ${jobs.slots} slots, ${jobs.queued} waiting`],
+    ...(jobs.transfers?.running > 0 || jobs.transfers?.queued > 0
+      ? [['Downloads', `${jobs.transfers.running} running, ${jobs.transfers.queued} waiting`]]
+      : []),
     [
       'Data on this disk',
       `${formatBytes(disk.bytes)} in ${formatCount(disk.objects, 'file')}, ${formatBytes(disk.freeBytes)} free`,

@@ -13,9 +13,10 @@ import {
   type UploadCollectionNameAndType,
   type UploadJobFileSpec,
 } from '../../../../node/jobs/run-spec.js';
-import { runUploadJob } from '../../../../node/jobs/upload/fetch-run.js';
+import { runUploadJob, TRANSFER_CONVERSION_LIMITS } from '../../../../node/jobs/upload/fetch-run.js';
 import { fileSourceErrors } from '../../../../node/remote/errors.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
+import { SharedSlots } from '../../../../protocol/runtime/waiting/shared-slots.js';
 import { buildSimpleTar, buildSimpleZip } from '../../../fixtures/node/commands/tool-test/archives.js';
 
 const datatypes = createDatatypes();
@@ -65,6 +66,8 @@ async function run(
     resolve?: (host: string) => Promise<string[]>;
     onProgress?: (text: string) => void;
     clock?: typeof clock;
+    /** Makes the run a transfer of the account `ada`. */
+    conversions?: SharedSlots;
   } = {},
 ) {
   const paths = getJobRunFolderPaths(join(folder, 'run'));
@@ -99,6 +102,7 @@ async function run(
   const result = await runUploadJob(
     {
       datatypes,
+      conversions: options.conversions ?? new SharedSlots(TRANSFER_CONVERSION_LIMITS),
       clock: options.clock ?? clock,
       indexed: async (one) => one,
       tell: (text) => {
@@ -108,7 +112,7 @@ async function run(
       ...(resolve ? { resolve } : {}),
     },
     spec,
-    { kind: 'fetch', items, collections },
+    { kind: 'fetch', items, collections, ...(options.conversions && { transfer: { account: 'ada' } }) },
     new AbortController().signal,
   );
   const readText = (file: string | undefined) => (file === undefined ? undefined : readFileSync(file, 'utf8'));
@@ -127,6 +131,26 @@ it('downloads a URL, following redirects and reporting progress', async () => {
   expect(progress).toEqual(['downloading file0 (8 bytes of 8 bytes)']);
   expect(requests.map(({ headers }) => headers.authorization)).toEqual(['Bearer me', 'Bearer me']);
   expect(left).toEqual([]);
+});
+
+it("downloads all files of a transfer, but converts none, while its account's place is taken", async () => {
+  pages = { '/a': 'a\n', '/b': 'b\n' };
+  const conversions = new SharedSlots(TRANSFER_CONVERSION_LIMITS);
+  const [waits, other] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const events: string[] = [];
+  const taken = conversions.run('ada', new AbortController().signal, () => other.promise);
+  const onProgress = (text: string) => {
+    if (/convert/.test(text)) events.push(text);
+    if (text.startsWith('waiting')) waits.resolve();
+  };
+  const running = run([{ url: `${base}/a` }, { url: `${base}/b` }], { conversions, onProgress });
+  await waits.promise;
+  await new Promise(setImmediate);
+  expect([requests.length, events]).toEqual([2, ['waiting to convert the downloaded files']]);
+  other.resolve();
+  await taken;
+  expect((await running).texts).toEqual(['a\n', 'b\n']);
+  expect(events[1]).toBe('converting 1 of 2, file0');
 });
 
 it('reports a failed URL on its own dataset only, without credentials or the query string', async () => {

@@ -508,6 +508,11 @@ export const entryPayloadArbitraries: { [T in LogEntryType]: fc.Arbitrary<LogEnt
   'job.cancelled': fc.record({ id: job, reason: optional(name) }),
   'job.reused': fc.record({ id: job, copiedFrom: job }),
   'job.not_reused': fc.record({ id: job, reasons: fc.array(name, { maxLength: 2 }) }),
+  'job.transfer_claimed': fc.record({ id: job, node: name }),
+  'job.transfer_files': fc.record({
+    id: job,
+    files: fc.array(fc.record({ key: fc.constantFrom('0', '1-0'), blob: name, size: fc.nat() }), { maxLength: 2 }),
+  }),
   'job.result_kept': fc.record({ id: job, result: name }),
   'job.inputs': fc.record({ id: job, inputs: fc.constant({}), params: jsonObject, submittedInputs: fc.constant({}) }),
   'job.outcome': fc.record({

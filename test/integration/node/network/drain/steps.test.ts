@@ -163,6 +163,29 @@ describe('the time limit of a step', () => {
 });
 
 describe('the jobs step', () => {
+  it('names the downloads that stay, and abandons at its deadline those without uploaded files', async () => {
+    const clock = new ManualClock();
+    const jobs = new FakeJobs();
+    jobs.uploadsLeft = 1;
+    jobs.transfers.all = [
+      { job: 'remote', account: 'ada', hasLocalBytes: false, isOnlyCopy: false },
+      { job: 'mixed', account: 'bob', hasLocalBytes: true, isOnlyCopy: true },
+    ];
+    const step = new JobsDrainStep({ uploads: new FakeUploads(), jobs, leftovers, clock }, { jobsMs: 5000 });
+    const { reports, ...rest } = context(clock);
+    const run = step.run(rest);
+    await advanceClockUntil(clock, () => reports.at(-1)?.objects === 1);
+    expect(clock.now() - rest.since).toBeGreaterThanOrEqual(5000);
+    expect([reports[0]?.say, reports.at(-1)?.say]).toEqual([
+      '2 downloads that no new home has taken over (ada from gxfiles://lab; bob from gxfiles://lab)',
+      '1 download that no new home has taken over (bob from gxfiles://lab)',
+    ]);
+    jobs.transfers.all = [];
+    jobs.uploadsLeft = 0;
+    await advanceUntilSettled(clock, run);
+    expect(jobs.abandoned).toEqual(['remote']);
+  });
+
   it('abandons running jobs at its deadline, but never uploads or undelivered results', async () => {
     const clock = new ManualClock();
     const jobs = new FakeJobs();

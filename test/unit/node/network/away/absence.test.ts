@@ -12,7 +12,7 @@ import {
 } from '../../../../../node/network/away/command.js';
 import { sleep } from '../../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
-import { advanceUntilSettled } from '../../../../fixtures/node/network/drain/fixture.js';
+import { advanceUntilSettled, FakeTransfers } from '../../../../fixtures/node/network/drain/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
 const NOTHING = { changes: 0, objects: 0, bytes: 0 };
@@ -79,6 +79,7 @@ describe('a temporary shutdown', () => {
       jobs: {
         stopTaking: () => {},
         running: () => runs,
+        transfers: new FakeTransfers(),
         uploadsLeft: 0,
         undelivered: 0,
       },
@@ -186,6 +187,17 @@ describe('a temporary shutdown', () => {
     expect(formatTemporaryShutdownResult(await go()).join(' ')).toMatch(
       /back: 1 upload being processed, 2 uploads not finished .*, 3 job results/,
     );
+  });
+
+  it('moves an idle account with its download, and does not wait for one that includes uploaded files', async () => {
+    const transfers = new FakeTransfers();
+    const [account = ''] = activeAccounts.splice(0);
+    transfers.all = [{ job: 'mixed', account, hasLocalBytes: true, isOnlyCopy: true }];
+    absence = new TemporaryNodeShutdown({ ...deps, jobs: { ...deps.jobs, transfers, uploadsLeft: 1 } });
+    const began = clock.monotonic();
+    expect(await go()).toMatchObject({ moved: 1, transfers: 1, waiting: { uploads: 1 } });
+    expect(transfers.carried).toEqual([account]);
+    expect(clock.monotonic() - began).toBeLessThan(10_000);
   });
 
   it('is rejected during a drain, and with an invalid duration', async () => {
