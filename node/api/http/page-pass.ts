@@ -9,7 +9,9 @@ import { apiErrors } from './errors.js';
 import { getRouteRules } from './route-rules.js';
 
 /** What the client's forms, editors and upload dialogs call. The routes for signing in are not among them. */
-const PASS_PATHS = /^\/((api|history|workflow|datasets?)\/|user\/logout\b)/;
+const PASS_PATHS = /^\/((api(?!\/authenticate\/)|history|workflow|datasets?)\/|user\/logout\b)/;
+/** A pass may only read these. With a new email address, its holder could reset the password. */
+const SETTINGS_PATHS = /^\/api\/(users|file_source_instances)(\/|$)/;
 const PREFLIGHT_HEADERS = {
   'access-control-allow-methods': 'GET, HEAD, POST, PUT, PATCH, DELETE',
   'access-control-allow-headers': [
@@ -34,8 +36,10 @@ export function openPagePass(
  * @throws `api/page-moved`
  */
 export function requirePassableRoute(request: FastifyRequest): void {
-  if (getRouteRules(request).revealsUser || !PASS_PATHS.test(request.routeOptions.url ?? request.url))
-    throw apiErrors('page-moved');
+  const { revealsUser, changesState } = getRouteRules(request);
+  const path = request.routeOptions.url ?? request.url;
+  const isRead = (request.method === 'GET' || request.method === 'HEAD') && !changesState;
+  if (revealsUser || !PASS_PATHS.test(path) || (!isRead && SETTINGS_PATHS.test(path))) throw apiErrors('page-moved');
 }
 
 /** Answers preflights, and lets a page read the responses to its valid pass. Call before requests are proxied. */

@@ -44,6 +44,23 @@ it("a pass works at the next home, only from its page, for no key, and until the
     expect(await whoIs(withPass(pass))).toBeUndefined();
   }));
 
+it('a pass reads its user, but changes no setting of the account', () =>
+  play(async (scene) => {
+    const { home, ada, session, send, askForPass, withPass } = await openPage(scene);
+    const headers = withPass(await askForPass(session, home));
+    const user = `/api/users/${ada.account}`;
+    expect(await send('GET', user, headers)).toMatchObject({ status: 200 });
+    const rejected = { status: 403, body: { err_msg: expect.stringContaining('change your settings') } };
+    for (const [method, path] of [
+      ['PUT', `${user}/information/inputs`],
+      ['PUT', `${user}/placement`],
+      ['DELETE', `${user}/api_key`],
+      ['DELETE', user],
+      ['POST', '/api/file_source_instances'],
+    ] as const)
+      expect(await send(method, path, headers), path).toMatchObject(rejected);
+  }));
+
 it("a revoked node's page keeps the coordinator's pass until it expires, but not one that the node has signed", () =>
   play(async (scene) => {
     const { world } = scene;
