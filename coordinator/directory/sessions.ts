@@ -12,7 +12,7 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import type { Signer } from '../../protocol/trust/identity.js';
-import { PAGE_PASS_KIND, type PagePass, type PagePassClaims } from '../../protocol/trust/page-pass.js';
+import { buildPagePass, PAGE_PASS_KIND, type PagePassClaims } from '../../protocol/trust/page-pass.js';
 import { signToken } from '../../protocol/trust/signed.js';
 import { issueSignInTicket } from '../../protocol/trust/ticket.js';
 import { VerifiedTokenCache } from '../../protocol/trust/token-cache.js';
@@ -110,9 +110,7 @@ export class GatewayBrowserSessions {
   }
 
   issuePagePass(claims: PagePassClaims, lifetimeMs: number): string {
-    const issuedAt = this.deps.clock.now();
-    const pass: PagePass = { ...claims, issuedAt, expiresAt: issuedAt + lifetimeMs };
-    return signToken(this.deps.signer, PAGE_PASS_KIND, pass);
+    return signToken(this.deps.signer, PAGE_PASS_KIND, buildPagePass(claims, this.deps.clock.now(), lifetimeMs));
   }
 
   /** The PeerId that signs these tokens. */

@@ -33,3 +33,8 @@ export const pagePassSchema = pagePassClaimsSchema.extend({
   lease: z.string().max(2048).optional(),
 });
 export type PagePass = z.output<typeof pagePassSchema>;
+
+/** Limits the cutoff to the present, because no revocation of the account's sessions would reach a later one. */
+export function buildPagePass(claims: PagePassClaims, now: number, lifetimeMs: number): PagePass {
+  return { ...claims, cutoff: Math.min(claims.cutoff, now), issuedAt: now, expiresAt: now + lifetimeMs };
+}

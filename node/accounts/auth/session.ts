@@ -14,6 +14,7 @@ import { type Random, randomHex } from '../../../protocol/runtime/random.js';
 import type { Signer } from '../../../protocol/trust/identity.js';
 import { checkLease } from '../../../protocol/trust/lease.js';
 import {
+  buildPagePass,
   PAGE_PASS_KIND,
   type PagePass,
   type PagePassClaims,
@@ -142,9 +143,8 @@ export class SessionTokenService {
   /** Signs a page pass with this node's own authority, which ends with its revocation. */
   signPass(claims: PagePassClaims): string {
     const { clock, leases, signer } = this.deps;
-    const issuedAt = clock.now();
     const { lease } = authorityOf(leases.current(claims.account));
-    const pass: PagePass = { ...claims, issuedAt, expiresAt: issuedAt + Math.floor(this.lifeMs), lease };
+    const pass: PagePass = { ...buildPagePass(claims, clock.now(), Math.floor(this.lifeMs)), lease };
     return signToken(signer, PAGE_PASS_KIND, pass);
   }
 

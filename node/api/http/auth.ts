@@ -22,7 +22,11 @@ import { getTunnelPeer } from '../../../protocol/wire/http-proxy.js';
 import { REPORT_LINK_ROUTE, VIEWER_LINK_ROUTE } from '../../../protocol/wire/viewer-links.js';
 import type { SignInResult } from '../../accounts/accounts.js';
 import type { WaitUntilAccountServedHere } from '../../accounts/auth/account-keys.js';
-import { ANONYMOUS_SESSION_LIFETIME_MS, type SessionTokenClaims } from '../../accounts/auth/session.js';
+import {
+  ANONYMOUS_SESSION_LIFETIME_MS,
+  getSessionRevocationCutoff,
+  type SessionTokenClaims,
+} from '../../accounts/auth/session.js';
 import { refreshCopyControls } from '../../data/sharing/copy-control.js';
 import { isAdministrationRequest, isDirectClientRequest } from './administration.js';
 import type { ApiCaller, ApiDeps } from './context.js';
@@ -427,7 +431,9 @@ async function callerBySession(
     ...(isActing ? { isActing, actingAdmin: { account: session.actor?.account } } : {}),
   };
   if (sessions.isDue(session)) {
-    setSessionCookie(request, reply, sessions.issue(session.account, session).token, deps);
+    // A former home may have signed a cutoff in the future, which no revocation of the account's sessions would reach.
+    const cutoff = session.cutoff && Math.min(session.cutoff, getSessionRevocationCutoff(view));
+    setSessionCookie(request, reply, sessions.issue(session.account, session, session.actor, cutoff).token, deps);
   }
 }
 

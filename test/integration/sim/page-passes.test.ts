@@ -1,5 +1,6 @@
 /** What a page pass allows at the user's next home, and what moves with a user who is not active. */
 import { expect, it } from 'vitest';
+import { signToken } from '../../../protocol/trust/signed.js';
 import { runSimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 import type { SimHttpServers } from '../../sim/web.js';
@@ -76,6 +77,30 @@ it("a revoked node's page keeps the coordinator's pass until it expires, but not
     expect([await whoIs(withPass(pass)), await whoIs(withPass(own))]).toEqual([ada.account, undefined]);
     expect(await askForPass(withPass(pass))).toBeNull();
     scene.lose(home);
+  }));
+
+it("revoking the user's sessions ends the pass and the cookie that a former home's future cutoff has yielded", () =>
+  play(async (scene) => {
+    const { world } = scene;
+    const { home, ada, askForPass, withPass, whoIs } = await openPage(scene);
+    const { sessions } = home.parts.accounts;
+    const { session } = sessions.issue(ada.account as string, undefined, undefined, Number.MAX_SAFE_INTEGER);
+    const earlierMs = sessions.lifeMs / 2;
+    const due = { ...session, issuedAt: session.issuedAt - earlierMs, expiresAt: session.expiresAt - earlierMs };
+    const token = signToken(home.key, 'session', due);
+    const next = scene.node('Freiburg');
+    await scene.rehome(ada, next);
+    const pass = await askForPass(
+      { cookie: `galaxysession=${token}`, host: new URL(ORIGIN).host, origin: ORIGIN },
+      next,
+    );
+    const cookies = new Map([['galaxysession', token]]);
+    await world.until((scene.web as SimHttpServers).browser(next, cookies)('GET', '/api/whoami'));
+    const renewed = { cookie: `galaxysession=${cookies.get('galaxysession')}` };
+    expect([await whoIs(withPass(pass)), await whoIs(renewed)]).toEqual([ada.account, ada.account]);
+
+    await world.until(next.parts.accounts.signOutEverywhere(ada.account as string));
+    expect([await whoIs(withPass(pass)), await whoIs(renewed)]).toEqual([undefined, undefined]);
   }));
 
 it('`away` moves a user whose only activity is a paused upload', () =>
