@@ -14,7 +14,7 @@ import { JobConnectionCheck } from '../../jobs/isolation/job-connections.js';
 import { isAddressedToNetworkWideHost } from '../entrance/requests.js';
 import { isInteractiveToolRequest } from '../entrance/tool-origin.js';
 import { isDirectClientRequest } from '../http/administration.js';
-import { clearSessionCookie, getRequestApiKey, SESSION_COOKIE } from '../http/auth.js';
+import { clearSessionCookie, findDecidingPass, getRequestApiKey, SESSION_COOKIE } from '../http/auth.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { isPageLoad, toSafeRedirectPath } from '../http/moved.js';
 import type { ApiRouteDepsAndOptions, ApiRouteModuleInstaller } from '../http/route-file.js';
@@ -63,7 +63,8 @@ export function installProxySignIn(app: FastifyInstance, context: ApiRouteDepsAn
   const findSessionOwner = async (request: FastifyRequest) => {
     const token = request.cookies[SESSION_COOKIE] ?? '';
     const session = accounts.sessions.open(token);
-    if (session === undefined || session.visitor) return undefined;
+    if (session === undefined) return findDecidingPass(request, context)?.account;
+    if (session.visitor) return undefined;
     // Otherwise a revoked session would show one page to an anonymous user.
     const isChecked = isPageLoad(request) && accounts.isHome(session.account);
     if (isChecked && (await accounts.sessionOf(token)) === undefined) return undefined;
