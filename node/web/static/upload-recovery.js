@@ -22,6 +22,12 @@
   }
   for (const type of ['change', 'drop']) addEventListener(type, noteFiles, true);
 
+  /** Another tab with the same file continues the same upload. This page then lacks a part, and cannot send it again. */
+  function noteOffset(id, arrived) {
+    const chunks = unused.get(id) ?? new Map();
+    if ([...chunks].every(([offset, chunk]) => offset + (chunk?.size ?? 0) < arrived)) chunks.clear();
+  }
+
   const opened = new WeakMap();
   const { open, setRequestHeader, send } = XMLHttpRequest.prototype;
   XMLHttpRequest.prototype.open = function (method, address, ...rest) {
@@ -43,6 +49,7 @@
         isRetrying = this.status !== 403 && (this.status === 0 || this.status >= 400);
         if (this.status === 403) unused.clear();
         else if (method === 'HEAD' && this.status >= 400 && this.status !== 423) unused.delete(id);
+        else if (method === 'HEAD') noteOffset(id, Number(this.getResponseHeader('upload-offset')));
       });
     return send.call(this, body);
   };
