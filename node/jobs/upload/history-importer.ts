@@ -87,6 +87,8 @@ interface Attempt extends HistoryImportControl {
 
 /** The metadata of each archive that is being unpacked is in memory. */
 const UNPACKING_LIMITS = { totalMax: 2, perOwnerMax: 1 };
+/** A downloaded archive counts for no quota, and stays on the disk until its turn to be unpacked has come. */
+export const DOWNLOADED_ARCHIVES_PER_ACCOUNT_MAX = 8;
 const PROGRESS_INTERVAL_MS = 1000;
 const MOVING_RETRY_MS = 1000;
 const FETCH_RETRY = { leastMs: 1000, mostMs: 60_000 };
@@ -96,6 +98,10 @@ const INTERNAL_ERROR =
 
 export class HistoryImporter {
   private readonly unpacking = new SharedSlots(UNPACKING_LIMITS);
+  private readonly downloaded = new SharedSlots({
+    totalMax: Number.POSITIVE_INFINITY,
+    perOwnerMax: DOWNLOADED_ARCHIVES_PER_ACCOUNT_MAX,
+  });
   private readonly shares: ApiCallerFairShareScheduler;
 
   constructor(
@@ -124,10 +130,16 @@ export class HistoryImporter {
   private async importArchive(attempt: Attempt): Promise<'done' | number> {
     const { view, job, signal } = attempt;
     const request = readImportRequest(view, job);
-    const { source } = request;
     await this.requireRoom(attempt);
-    const delayMs = source.kind === 'file' ? await this.fetchUploaded(attempt, source) : undefined;
-    if (delayMs !== undefined) return delayMs;
+    if (request.source.kind === 'file')
+      return (await this.fetchUploaded(attempt, request.source)) ?? this.importFromSource(attempt, request);
+    attempt.onStatus('waiting', 'waiting for your earlier imports');
+    return this.downloaded.run(view.account, signal, () => this.importFromSource(attempt, request));
+  }
+
+  private async importFromSource(attempt: Attempt, request: HistoryImportRequest): Promise<'done'> {
+    const { view, signal } = attempt;
+    const { source } = request;
     const downloaded = join(this.options.folder, `archive-${this.deps.ids.next()}`);
     try {
       if (source.kind === 'url') await attempt.runTransfer(() => this.download(attempt, source, downloaded));

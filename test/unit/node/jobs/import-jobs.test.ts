@@ -5,7 +5,11 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { BulkAccountLogWriteService } from '../../../../node/data/bulk/changes.js';
 import type { HistoryArchiveSource } from '../../../../node/data/model-store/import-job.js';
 import { DEFAULT_TRANSFER_LIMITS } from '../../../../node/jobs/queue/transfer-allowance.js';
-import { HistoryImporter, type HistoryImporterDeps } from '../../../../node/jobs/upload/history-importer.js';
+import {
+  DOWNLOADED_ARCHIVES_PER_ACCOUNT_MAX,
+  HistoryImporter,
+  type HistoryImporterDeps,
+} from '../../../../node/jobs/upload/history-importer.js';
 import { fetchFailureErrors } from '../../../../protocol/blobs/fetch-failure.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
@@ -243,4 +247,22 @@ it('fails after the node has crashed three times while it unpacked the archive',
   }
   await node.open();
   expect((await node.ended(job ?? '')).message).toContain('stopped unexpectedly 3 times');
+});
+
+it("downloads only a few of an account's archives ahead of their unpacking", async () => {
+  const unpacking = createDeferred();
+  server.archive = buildHistoryArchive('reads', ['ACGT\n']);
+  replacements = { requireRoom: async (_account, bytes) => (bytes ? unpacking.ended : undefined) };
+  const importer = createImporter();
+  Object.assign(node.deps.historyImporter ?? {}, { run: importer.run.bind(importer) });
+  const jobs: string[] = [];
+  while (jobs.length <= DOWNLOADED_ARCHIVES_PER_ACCOUNT_MAX) jobs.push(await submitUrl());
+  const reasons = () => jobs.map((job) => node.jobs.local(job)?.reason ?? '');
+  await waitFor(() =>
+    expect(reasons().filter((reason) => /unpack/.test(reason)).length).toBeGreaterThanOrEqual(jobs.length - 1),
+  );
+  const last = reasons().at(-1);
+  unpacking.end();
+  for (const job of jobs) expect(await node.ended(job)).toMatchObject({ state: 'ok' });
+  expect(last).toBe('waiting for your earlier imports');
 });
