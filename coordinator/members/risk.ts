@@ -23,7 +23,8 @@ export function assessMemberRisk(inputs: MemberRiskInputs): RiskAssessment {
 
 function listHoldings({ name: node, standing, report, stop, isHome }: MemberRiskInputs): Holding[] {
   if (standing === 'gone') return [];
-  if (stop !== undefined && (report === undefined || report.at <= stop.at))
+  // A later heartbeat of release 0.6.0 says less than the stop's report.
+  if (stop !== undefined && (report?.risk === undefined || report.at <= stop.at))
     return [{ place: { is: standing === 'revoked' ? 'revoked' : 'down', node }, amount: stop.waiting }];
   if (report === undefined) return [];
   const place = { is: standing, node };

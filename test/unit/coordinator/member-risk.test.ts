@@ -41,6 +41,11 @@ it.each<[string, Partial<RevocationInputs>, RegExp]>([
   ['has an old report', { standing: 'down' }, /has not reported since .*\(3.0 h ago\), so it is unknown/],
   ['has never reported', { standing: 'down', report: undefined }, /has not reported, so it is unknown/],
   ['runs 0.6.0', { report: { at: 0, atRiskBytes: 0 } }, /its release does not report/],
+  [
+    'runs 0.6.0, and sent a heartbeat after reporting its stop',
+    { standing: 'down', report: { at: 2, atRiskBytes: 0 }, stop: { at: 1, waiting: addAmounts({ changes: 4 }) } },
+    /^Only Lyon has 4 changes\.$/,
+  ],
   ['is draining', { isDraining: true }, /drain has not finished/],
   ['holds copies for a dead node', { dependants: ['Delft'] }, /last reachable copy .* Delft/],
 ])('a node that %s is revoked only with a confirmation', (_, inputs, reason) => {
