@@ -90,9 +90,11 @@ export function assessRevocation(inputs: RevocationInputs): RevocationLosses {
   return { losses, onlyCopy: finding?.amount ?? NO_DATA, needsConfirmation: dangers.length > 0 };
 }
 
-/** Whether the node is down, and the copies of some of its accounts' data are too few and not being repaired. */
-export function dependsOnFewCopies(inputs: MemberRiskInputs): boolean {
-  return (
-    inputs.standing === 'down' && listHoldings(inputs).some((one) => one.place.is === 'several' && hasData(one.amount))
-  );
+/**
+ * Whether the node is down, and the copies of some of its accounts' data are too few and not being repaired. An orderly
+ * stop does not change that, because it waits for only one copy.
+ */
+export function dependsOnFewCopies({ standing, report, isHome }: MemberRiskInputs): boolean {
+  if (standing !== 'down' || !isHome || report === undefined) return false;
+  return hasData(report.risk?.fewCopies ?? { bytes: report.atRiskBytes });
 }

@@ -1,5 +1,10 @@
 import { expect, it } from 'vitest';
-import { assessMemberRisk, assessRevocation, type RevocationInputs } from '../../../coordinator/members/risk.js';
+import {
+  assessMemberRisk,
+  assessRevocation,
+  dependsOnFewCopies,
+  type RevocationInputs,
+} from '../../../coordinator/members/risk.js';
 import { addAmounts, NO_DATA } from '../../../protocol/risk/amount.js';
 
 const ONLY = addAmounts({ changes: 4, objects: 1, bytes: 60e6 });
@@ -62,4 +67,15 @@ it.each<[string, Partial<RevocationInputs>]>([
   ['has its receipt', { standing: 'gone', report: reportOf(ONLY) }],
 ])('a node that %s is revoked without a confirmation', (_, inputs) => {
   expect(assessRevocation({ ...MEMBER, ...inputs }).needsConfirmation).toBe(false);
+});
+
+it.each<[string, Partial<RevocationInputs>, boolean]>([
+  ['has died', {}, true],
+  ['was stopped in order', { stop: { at: 1, waiting: NO_DATA } }, true],
+  ['runs 0.6.0', { report: { at: 0, atRiskBytes: 7 } }, true],
+  ['is running', { standing: 'up' }, false],
+  ['has handed its accounts over', { isHome: false }, false],
+  ['has enough copies', { report: reportOf() }, false],
+])("whether a node that %s depends on other holders' last copies", (_, inputs, depends) => {
+  expect(dependsOnFewCopies({ ...MEMBER, standing: 'down', report: reportOf(NO_DATA, FEW), ...inputs })).toBe(depends);
 });
