@@ -44,7 +44,9 @@ export function describeStrandedChanges({
 }
 
 const POLL_MS = 3000;
-/** Lost changes are not polled for. They are queried again when they are shown, at most this often. */
+/** How long the changes of a revoked node are still polled for, because its log partners may yet deliver them. */
+const LOST_DOUBT_MS = 2 * 60_000;
+/** After that, lost changes are queried again when they are shown, at most this often. */
 const LOST_FRESH_MS = 10_000;
 const ACCOUNTS_MAX = 10_000;
 
@@ -53,6 +55,8 @@ export class StrandedAccountChangesTracker implements LifecycleService {
   /** When each account was last queried. */
   private readonly queriedAt = new LruCache<string, number>(ACCOUNTS_MAX);
   private readonly firstQueries = new Set<string>();
+  /** Since when all missing changes of an account have been reported as lost. */
+  private readonly lostSince = new LruCache<string, number>(ACCOUNTS_MAX);
   private readonly background: BackgroundTasks;
 
   constructor(
@@ -86,7 +90,7 @@ export class StrandedAccountChangesTracker implements LifecycleService {
     return this.accounts.get(account) ?? [];
   }
 
-  /** Starts a query if the account's answer may be outdated. Returns whether this node has no answer yet. */
+  /** Starts a query if the account's answer may be outdated. Returns whether it may soon change. */
   refresh(account: string): boolean {
     const at = this.queriedAt.get(account);
     if (at === undefined) this.firstQueries.add(account);
@@ -96,13 +100,14 @@ export class StrandedAccountChangesTracker implements LifecycleService {
         this.look(account).finally(() => this.firstQueries.delete(account)),
       );
     }
-    return this.firstQueries.has(account);
+    return this.firstQueries.has(account) || this.isLossInDoubt(account);
   }
 
   /** Stops querying for an account that has moved away. */
   forget(account: string): void {
     this.accounts.delete(account);
     this.queriedAt.delete(account);
+    this.lostSince.delete(account);
   }
 
   /** Queries the directory for the account's changes that are stranded on other nodes, and caches the result. */
@@ -113,6 +118,8 @@ export class StrandedAccountChangesTracker implements LifecycleService {
       if (total(waiting) < total(this.of(account))) await this.deps.onCame(account);
       if (waiting.length > 0 && this.accounts.size < ACCOUNTS_MAX) this.accounts.set(account, waiting);
       else this.accounts.delete(account);
+      if (isAllLost(waiting)) this.lostSince.getOrMake(account, () => this.deps.clock.monotonic());
+      else this.lostSince.delete(account);
     } catch (error) {
       // Retain the account's last known stranded changes until the directory is reachable again.
       if (this.accounts.size < ACCOUNTS_MAX) this.accounts.set(account, this.of(account));
@@ -121,12 +128,17 @@ export class StrandedAccountChangesTracker implements LifecycleService {
     }
   }
 
+  private isLossInDoubt(account: string): boolean {
+    const since = this.lostSince.get(account);
+    return since !== undefined && this.deps.clock.monotonic() - since < LOST_DOUBT_MS;
+  }
+
   private async pollAll(signal: AbortSignal): Promise<NextPass> {
     await sleep(this.deps.clock, POLL_MS, signal);
     const errors: unknown[] = [];
     for (const account of [...this.accounts.keys()]) {
       signal.throwIfAborted();
-      if (!this.accounts.has(account) || isAllLost(this.of(account))) continue;
+      if (!this.accounts.has(account) || (isAllLost(this.of(account)) && !this.isLossInDoubt(account))) continue;
       await this.look(account, (error) => errors.push(error));
     }
     throwIfUnexpected(errors);

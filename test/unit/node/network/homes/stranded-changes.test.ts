@@ -52,6 +52,22 @@ describe('changes stranded on a lost node', () => {
     expect(asks()).toBe(4);
   });
 
+  it('are still polled for just after that node was revoked, because a log partner may deliver them', async () => {
+    const { waiting, came, again } = await startTracker([[{ ...AT_UPPSALA, isRevoked: true }], []]);
+    await waiting.look(ANNA);
+    expect(waiting.refresh(ANNA)).toBe(true);
+    await again();
+    expect([waiting.of(ANNA), came, waiting.refresh(ANNA)]).toEqual([[], [ANNA], false]);
+  });
+
+  it('are no longer polled for once they have been lost for two minutes', async () => {
+    const lost = [{ ...AT_UPPSALA, isRevoked: true }];
+    const { waiting, again, asks } = await startTracker(Array.from({ length: 100 }, () => lost));
+    await waiting.look(ANNA);
+    for (let polls = 0; polls < 60; polls++) await again();
+    expect([asks(), waiting.of(ANNA), waiting.refresh(ANNA)]).toEqual([40, lost, false]);
+  });
+
   it('are not polled for if there are none', async () => {
     const { waiting, again, asks } = await startTracker([[]]);
     await waiting.look(ANNA);
