@@ -18,10 +18,11 @@ import { fsyncPath } from '../../../protocol/runtime/folders.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
-import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { getUriRoot, isFileSourceUri, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
+import { statFileSourcePath } from '../../data/file-sources/source-folder.js';
 import { findAllowedRoute } from '../../remote/route.js';
 import { resolveDownloadUrl } from '../../remote/zip-member.js';
 import type { SpooledUploadItem } from '../job.js';
@@ -192,12 +193,14 @@ export class TransferClaims {
     const placeOf = (url: string) => (isFileSourceUri(url) ? getUriRoot(url) : resolveDownloadUrl(url)?.origin);
     try {
       for (const sample of new Map(listDownloadUrls(plan).map((url) => [placeOf(url), url])).values()) {
-        const url = resolveDownloadUrl(sample);
-        if (isFileSourceUri(sample)) parseFileSourceUri(sources, sample);
-        else if (url !== undefined) {
-          const check = (limit: AbortSignal) => findAllowedRoute({ clock }, url, { privateHosts, signal: limit });
-          await runWithTimeout(clock, LOOKUP_TIMEOUT_MS, signal, check);
-        }
+        await runWithTimeout(clock, LOOKUP_TIMEOUT_MS, signal, async (limit) => {
+          const url = resolveDownloadUrl(sample);
+          if (isFileSourceUri(sample)) {
+            const { source, path } = parseFileSourceUri(sources, sample);
+            // Each node of an institution may have its own folder under one id, as for users' folders.
+            if ('folder' in source) await raceWithAbortSignal(statFileSourcePath({ source, path }), limit);
+          } else if (url !== undefined) await findAllowedRoute({ clock }, url, { privateHosts, signal: limit });
+        });
       }
       return undefined;
     } catch (error) {

@@ -199,6 +199,29 @@ it('names a download from a source that the new home lacks, and fails it with th
   expect((await home.ended(job)).message).toMatch(/^The download cannot continue at this node, because .*lab.*leaving/);
 });
 
+it.each([
+  ['stays at the former home if the new one has another folder under its id', false, 'node-a'],
+  ['moves if both homes have the same folder', true, 'node-b'],
+])('a download from a folder %s', async (_what, isShared, executor) => {
+  const { folder } = await JobManagerFixture.create();
+  const labAt = (name: string) => {
+    mkdirSync(join(folder, name), { recursive: true });
+    return { fileSources: [{ id: 'lab', label: 'Lab', doc: '', folder: join(folder, name) }] };
+  };
+  const [former, home] = [await openNode('node-a', labAt('a')), await openNode('node-b', labAt(isShared ? 'a' : 'b'))];
+  writeFileSync(join(folder, 'a/a.txt'), 'a\n');
+  utimesSync(join(folder, 'a/a.txt'), 1, 1);
+  const { job, readAt } = await beginDownload(former, fromUrl('gxfiles://lab/a.txt'));
+  await move(former, home);
+  if (isShared) await eventually(() => countRequests('/slow')).toBe(2);
+  else
+    await eventually(() => home.jobs.local(job)?.notice).toMatch(/cannot continue here, because .*a.txt was not found/);
+  await merge(home, former);
+  if (isShared) await eventually(() => former.jobs.transfers.list()).toEqual([]);
+  expect(await readAt(home)).toEqual(['a\n', '/slow\n']);
+  expect((await home.ended(job)).executor).toBe(executor);
+});
+
 it('is left to a former home that keeps serving, and is taken over when that announces a drain', async () => {
   const [former, home] = [await openNode('node-a'), await openNode('node-b')];
   const { job, readAt } = await beginDownload(former);
