@@ -123,6 +123,7 @@ export const NETWORK_E2E_FILES = [
   'relays',
   'risk',
   'reuse',
+  'rolling-departures',
   'saved-tables-moves',
   'storage-folders',
   'storage-owner',
