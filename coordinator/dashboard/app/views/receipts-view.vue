@@ -82,8 +82,8 @@ async function take({ target }: Event): Promise<void> {
       </thead>
       <tbody>
         <tr v-for="one in response" :key="one.number">
-          <th scope="row">{{ one.name }} <p class="quiet">Receipt {{ one.number }}</p></th>
-          <td>{{ VERDICTS[one.standing.state].word }} <p class="quiet">{{ explain(one) }}</p></td>
+          <th scope="row">{{ one.name }} <p class="quiet">Receipt {{ one.number }}. {{ explain(one) }}</p></th>
+          <td>{{ VERDICTS[one.standing.state].word }}</td>
           <td class="wide">{{ formatDateTime(one.issuedAt) }}</td>
           <td class="number wide">{{ formatCount(one.accounts) }}</td>
           <td class="number wide">{{ formatCount(one.blobs) }}</td>
