@@ -21,7 +21,7 @@ import { DRAIN_STEP_POLL_MS, type DrainJobControl, type DrainUploadControl } fro
 export interface JobsDrainStepDeps {
   uploads: Pick<DrainUploadControl, 'close'>;
   jobs: DrainJobControl;
-  leftovers: Pick<DrainLeftoverGuard, 'requireRepeatable'>;
+  leftovers: Pick<DrainLeftoverGuard, 'requireRepeatable' | 'forgetOverdueJobs'>;
   clock: Clock;
 }
 
@@ -73,6 +73,7 @@ export class JobsDrainStep implements NodeDrainStep {
   async undo(): Promise<void> {
     this.endMs = undefined;
     this.abandoned.clear();
+    this.deps.leftovers.forgetOverdueJobs();
   }
 }
 

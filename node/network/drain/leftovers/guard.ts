@@ -37,6 +37,11 @@ export class DrainLeftoverGuard {
     await this.check(context, ['needed-tools']);
   }
 
+  /** Lets the overdue jobs count as running again, once the drain is cancelled. */
+  forgetOverdueJobs(): void {
+    this.overdueJobs.clear();
+  }
+
   private async check({ accepted, signal, explain }: NodeDrainStepContext, only?: DrainLeftoverName[]) {
     const { leftovers } = await this.review({ accepted, signal, isStarted: true, ...(only && { only }) });
     explain(formatDrainLeftovers(leftovers.filter(({ isAccepted }) => !isAccepted)));

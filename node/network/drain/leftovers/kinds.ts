@@ -8,6 +8,7 @@ export interface DrainLeftoverKind {
 }
 
 const SUCCESSOR = 'let another node of this institution join';
+const CANCEL_FIRST = 'A draining node starts no jobs, so cancel a running drain before you wait.';
 
 export const DRAIN_LEFTOVER_KINDS = {
   'stranded-accounts': {
@@ -43,11 +44,11 @@ export const DRAIN_LEFTOVER_KINDS = {
   },
   exports: {
     problem: 'These exports are unfinished, and would fail at another institution.',
-    remedy: `Wait until they have finished, or ${SUCCESSOR} with the same file sources.`,
+    remedy: `Wait until they have finished, or ${SUCCESSOR} with the same file sources. ${CANCEL_FIRST}`,
   },
   'needed-tools': {
     problem: 'Unfinished jobs and workflows need these tools or reference data, which no other serving node has.',
-    remedy: 'Install them on another node, or wait until the work has finished.',
+    remedy: `Install them on another node, or wait until the work has finished. ${CANCEL_FIRST}`,
   },
   backups: {
     problem: 'These backups, exports or other data folders are inside the data folder, and would be deleted with it.',

@@ -104,11 +104,12 @@ describe('a leftover', () => {
     const node = await start(fixture);
     await node.drain.begin({ accept: ['linked-files'] });
     await node.untilStep('jobs');
-    fixture.leftovers['needed-tools'] = [GENOME];
+    fixture.leftovers['needed-tools'] = [{ ...GENOME, job: 'j' }];
     await node.untilBlocked();
     expect(fixture.jobs.abandoned).toEqual([]);
     await node.run({ cancel: true });
     expect(await node.run({ accept: ['needed-tools'] })).toMatchObject({ safe: false });
+    expect(await node.run({ dryRun: true, accept: ['linked-files'] })).toMatchObject({ safe: true });
   });
 });
 
