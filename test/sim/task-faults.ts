@@ -18,6 +18,8 @@ export const RARE_JOB_TASKS = {
   refusedLoan: ['releasing a job', 'reporting an abandoned job'],
   reconnection: ['resending delivered job outcomes'],
   export: ['exporting to a file source'],
+  historyImport: ['importing a history'],
+  movedDownload: ['taking over a download'],
   cancellation: ['finding the lender of a cancelled job'],
 } as const;
 

@@ -11,6 +11,7 @@ import {
 import { computeTextBlobId, SimExecutor } from '../../sim/executor.js';
 import { getFirstHistoryId, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
 import { DEFAULT_NODE_OPTIONS } from '../../sim/node-machine.js';
+import { playWithSources, TRANSFER_MS } from '../../sim/source-stage.js';
 import { RARE_JOB_TASKS } from '../../sim/task-faults.js';
 
 /** Some tasks wait a minute between attempts. */
@@ -143,3 +144,27 @@ it('lent jobs end although the tasks that handle them fail', () =>
       });
     },
   ));
+
+it('an import and a moved download end although the tasks that handle them fail', () =>
+  playWithSources({ nodes: 3 }, async ({ world, scene, sources, signUp, send }) => {
+    const uppsala = scene.node('Uppsala');
+    const ada = await signUp('ada', 'Uppsala');
+    const stored = await world.until(sources.store(ada));
+    const [uri, format] = ['gxfiles://results/history.tar', { model_store_format: 'tar' }];
+    await send(ada, 'POST', `/api/histories/${stored.history}/write_store`, { target_uri: uri, ...format });
+    const countHistories = async () => (await send<unknown[]>(ada, 'GET', '/api/histories')).length;
+    const histories = await countHistories();
+    await failDuring(scene, RARE_JOB_TASKS.historyImport, () =>
+      send(ada, 'POST', '/api/histories/from_store_async', { store_content_uri: uri, ...format }),
+    );
+    expect(await countHistories()).toBe(histories + 1);
+
+    const countImports = async () => (await world.until(sources.listImports(ada))).length;
+    const imports = await countImports();
+    uppsala.runMs = 3_600_000;
+    await world.until(sources.use(ada, stored, 'import'));
+    await world.pass(TRANSFER_MS);
+    await failDuring(scene, RARE_JOB_TASKS.movedDownload, () => scene.rehome(ada, scene.node('Lyon')));
+    await world.pass(TRANSFER_MS);
+    expect(await countImports()).toBe(imports + 1);
+  }));

@@ -2,59 +2,13 @@
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { SimScenarioDriver } from '../../sim/mutations/scenario.js';
-import { SimRandom } from '../../sim/random.js';
-import { SimResearcher } from '../../sim/researcher.js';
-import { SAME_ID_ROUTES, SameIdSources, STORED_URI_USES, type StoredUri } from '../../sim/same-id-sources.js';
-import { requireSuccessBody, SimHttpServers } from '../../sim/web.js';
-import { SimCluster } from '../../sim/world.js';
+import type { SimResearcher } from '../../sim/researcher.js';
+import { SAME_ID_ROUTES, STORED_URI_USES, type StoredUri } from '../../sim/same-id-sources.js';
+import { playWithSources, type SourceStage, TRANSFER_MS } from '../../sim/source-stage.js';
 
-const TRANSFER_MS = 10_000;
 const SAMPLE = 'gxfiles://results/sample.txt';
 
-interface Stage {
-  world: SimCluster;
-  scene: SimScenarioDriver;
-  sources: SameIdSources;
-  signUp(name: string, node: string): Promise<SimResearcher>;
-  /** Sends a request that must succeed, and allows time for its work. */
-  send<T = { id: string }>(user: SimResearcher, method: string, path: string, body?: object): Promise<T>;
-  folderOf(institution: string): string;
-}
-
-/** The third node, Lyon, belongs to Uppsala. Returns the digest of the trace. */
-async function play({ nodes, routes }: { nodes: number; routes?: RegExp }, script: (stage: Stage) => Promise<void>) {
-  const world = await SimCluster.create({ seed: 'one place', nodes, setups: { Lyon: { institution: 'Uppsala' } } });
-  try {
-    const web = new SimHttpServers(world, { ...(routes && { routes }), hasGateway: false });
-    const scene = new SimScenarioDriver(world, web);
-    const sources = new SameIdSources(world, new SimRandom('sources'));
-    for (const { options, name } of world.nodes)
-      options['uploads.userFolder'] = join(world.folder, `incoming-${name}`, `\${user.id}`);
-    await world.found();
-    await world.pass(5000);
-    await script({
-      ...{ world, scene, sources },
-      folderOf: (institution) => join(world.folder, 'sources', institution),
-      async signUp(name, node) {
-        const user = new SimResearcher(name, world, web, new SimRandom(name));
-        user.place = scene.node(node).place;
-        await world.until(user.getReady(scene.node(node)));
-        return user;
-      },
-      async send(user, method, path, body) {
-        const response = await world.until(user.call(method, path, body));
-        await world.pass(method === 'GET' ? 0 : TRANSFER_MS);
-        return requireSuccessBody(response);
-      },
-    });
-    return world.trace.digest();
-  } finally {
-    await world.end();
-  }
-}
-
-async function moveAround({ world, scene, sources, signUp }: Stage) {
+async function moveAround({ world, scene, sources, signUp }: SourceStage) {
   const [uppsala, freiburg, sibling] = [scene.node('Uppsala'), scene.node('Freiburg'), scene.node('Lyon')];
   const [ada, lea] = [await signUp('ada', 'Uppsala'), await signUp('lea', 'Uppsala')];
   await world.until(uppsala.command('user-local-only', { login: 'lea', localOnly: true }));
@@ -104,12 +58,12 @@ async function moveAround({ world, scene, sources, signUp }: Stage) {
 }
 
 it('keeps its meaning through a drain, a crash and the return, with the same trace in every run', async () => {
-  const run = () => play({ nodes: 3, routes: SAME_ID_ROUTES }, moveAround);
+  const run = () => playWithSources({ nodes: 3, routes: SAME_ID_ROUTES }, moveAround);
   expect(await run()).toBe(await run());
 });
 
 it("keeps its meaning in another user's copy of a history, a workflow or an archive", () =>
-  play({ nodes: 2 }, async ({ world, sources, signUp, send, folderOf }) => {
+  playWithSources({ nodes: 2 }, async ({ world, sources, signUp, send, folderOf }) => {
     const ada = await signUp('ada', 'Uppsala');
     const { history } = await world.until(sources.store(ada));
     const reference = { type: 'data', default: { class: 'File', location: SAMPLE } };
@@ -163,7 +117,7 @@ it("keeps its meaning in another user's copy of a history, a workflow or an arch
   }));
 
 it("keeps a deferred dataset that records no place at its owner's institution", () =>
-  play({ nodes: 2 }, async ({ world, scene, sources, signUp, send }) => {
+  playWithSources({ nodes: 2 }, async ({ world, scene, sources, signUp, send }) => {
     const ada = await signUp('ada', 'Uppsala');
     // The dataset's id then names a node of the wrong institution.
     await scene.rehome(ada, scene.node('Freiburg'));
@@ -188,7 +142,7 @@ it("keeps a deferred dataset that records no place at its owner's institution", 
   }));
 
 it("lets a guest browse, link and archive in her host's source, and use her folder there", () =>
-  play({ nodes: 2 }, async ({ world, scene, sources, signUp, send }) => {
+  playWithSources({ nodes: 2 }, async ({ world, scene, sources, signUp, send }) => {
     const ada = await signUp('ada', 'Uppsala');
     await scene.rehome(ada, scene.node('Freiburg'));
     const { root, history } = await world.until(sources.store(ada));
