@@ -20,7 +20,10 @@ export interface SourceStage {
 }
 
 /** The third node, Lyon, belongs to Uppsala. Returns the digest of the trace. */
-export async function playWithSources({ nodes, routes }: { nodes: number; routes?: RegExp }, script: (stage: SourceStage) => Promise<void>) {
+export async function playWithSources(
+  { nodes, routes }: { nodes: number; routes?: RegExp },
+  script: (stage: SourceStage) => Promise<void>,
+) {
   const world = await SimCluster.create({ seed: 'one place', nodes, setups: { Lyon: { institution: 'Uppsala' } } });
   try {
     const web = new SimHttpServers(world, { ...(routes && { routes }), hasGateway: false });
