@@ -28,17 +28,8 @@ import { addCoordinatorStorageCommands } from './storage.js';
 
 const HELP_GROUPS: CommandGroups = {
   'Run a coordinator': ['init', 'start', 'stop', 'status', 'doctor', 'config', 'service'],
-  'Manage members': [
-    'invite',
-    'invitations',
-    'withdraw',
-    'revoke',
-    'dismiss-loss',
-    'locate',
-    'rehome',
-    'affiliations',
-    'receipt',
-  ],
+  'Manage members': ['invite', 'invitations', 'withdraw', 'locate', 'rehome', 'affiliations'],
+  'Remove members': ['receipt', 'revoke', 'dismiss-loss'],
   'Watch the network': ['peers', 'dashboard', 'report', 'query'],
   'Prepare for failures': ['backup', 'restore', 'storage', 'standby', 'promote', 'entrance'],
   Upgrade: ['version', 'upgrade', 'gate'],
