@@ -11,7 +11,7 @@ import { formatCoordinatorRestoreNotice } from '../directory/terms.js';
 import type { NetworkCondition } from '../members/conditions.js';
 import type { GeoDatabaseStatus } from '../members/default-geo.js';
 import type { ReleaseGateStatus } from '../members/gate-blockers.js';
-import { hasLeftLongAgo, toOperatorNodeListEntry } from '../members/peer.js';
+import { hasLeftLongAgo, toOperatorNodeList } from '../members/peer.js';
 import type { StatusAudience } from '../peers/commands.js';
 import type { RepositoryCompleteness } from '../repository/completeness.js';
 import type { CoordinatorStorageRebuildStatus } from '../repository/rebuild.js';
@@ -145,7 +145,7 @@ function getPeerRows(
   audience: StatusAudience,
   all: boolean,
 ): Pick<PublicPeersPageData, 'peers' | 'leftBefore'> {
-  const rows = registry.list().map((peer) => toOperatorNodeListEntry(peer, directory.homes(peer.record.peerId) > 0));
+  const rows = toOperatorNodeList(registry.list(), (peerId) => directory.homes(peerId) > 0);
   const shown = all ? rows : rows.filter((row) => !hasLeftLongAgo(row, clock.now()));
   return {
     peers: shown.map((row) => ({

@@ -6,6 +6,7 @@ import { isMissing } from '../../protocol/risk/assessment.js';
 import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
 import { formatDuration, formatUtcDateTime } from '../../protocol/runtime/text/amounts.js';
 import type { OperatorNodeListEntry } from './peer.js';
+import { isLossAtHome } from './risk.js';
 
 /** `critical`: users or data are affected now. `notice`: the state is intended, or has always been so. */
 const SEVERITIES = ['critical', 'warning', 'notice'] as const;
@@ -166,7 +167,9 @@ function describeAbsence({ row, joinedAt, refusal }: NodeConditionFacts): NodeCo
 
 function listMissingData({ peerId, risk, lastHeardMs }: OperatorNodeListEntry): NodeCondition[] {
   const dismissal = ` Once they have what can be saved, run \`galaxy-coordinator dismiss-loss ${peerId}\`.`;
-  return risk.findings.filter(isMissing).map(({ state, text, remedy }) => ({
+  // The operator can neither repair nor dismiss the lost files of a home, whose own health reports them.
+  const missing = risk.findings.filter((finding) => isMissing(finding) && !isLossAtHome(finding));
+  return missing.map(({ state, text, remedy }) => ({
     code: state === 'lost' ? 'data-lost' : 'data-stranded',
     severity: 'critical',
     cause: text,

@@ -18,6 +18,7 @@ import {
   stopReportSchema,
 } from '../../protocol/calls/stop-report.js';
 import type { MemberStatus } from '../../protocol/membership/member-status.js';
+import { addAmounts, type DataAmount, subtractAmounts } from '../../protocol/risk/amount.js';
 import type { RiskAssessment } from '../../protocol/risk/assessment.js';
 import { describeAmount } from '../../protocol/risk/wording.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
@@ -25,7 +26,7 @@ import { compareVersions } from '../../protocol/wire/versions.js';
 import { type LastNodeReport, lastNodeReportSchema } from './last-report.js';
 import type { LatLon } from './location.js';
 import type { PeerPresence } from './presence.js';
-import { assessMemberRisk, type MemberRiskInputs } from './risk.js';
+import { assessMemberRisk, isLossAtHome, type MemberRiskInputs } from './risk.js';
 import { getShownReason, getShownStatus } from './shown-status.js';
 
 export const PEER_STATES = ['joined', 'joining', 'serving', 'draining', 'drained', 'revoked'] as const;
@@ -307,12 +308,31 @@ function describeTotals({ atRisk, lost }: RiskAssessment): string {
   return lostText === '' ? describeAmount(atRisk) : `lost: ${lostText}`;
 }
 
+/** Returns the nodes' rows, whose totals count a revoked node's lost files only at that node. */
+export function toOperatorNodeList(
+  peers: readonly CoordinatorPeerView[],
+  isHome: (peerId: string) => boolean = () => true,
+): OperatorNodeListEntry[] {
+  const revoked = peers.filter(({ record }) => record.state === 'revoked');
+  let lostAtRevoked = addAmounts(...revoked.map((peer) => assessMemberRisk(getMemberRiskInputs(peer, false)).lost));
+  return peers.map((peer) => {
+    const row = toOperatorNodeListEntry(peer, isHome(peer.record.peerId), lostAtRevoked);
+    const reported = row.risk.findings.filter(isLossAtHome).map(({ amount }) => amount);
+    lostAtRevoked = subtractAmounts(lostAtRevoked, ...reported);
+    return row;
+  });
+}
+
 /** `isHome` says whether the directory lists accounts at the node. Assuming so can only overstate what is at risk. */
-export function toOperatorNodeListEntry(peer: CoordinatorPeerView, isHome = true): OperatorNodeListEntry {
+export function toOperatorNodeListEntry(
+  peer: CoordinatorPeerView,
+  isHome = true,
+  lostAtRevoked?: DataAmount,
+): OperatorNodeListEntry {
   const isMember = !['joined', 'drained', 'revoked'].includes(peer.record.state);
   const stop = peer.record.state === 'revoked' || peer.record.state === 'drained' ? undefined : peer.record.stop;
   const inputs = getMemberRiskInputs(peer, isHome);
-  const risk = assessMemberRisk(inputs);
+  const risk = assessMemberRisk(inputs, lostAtRevoked);
   // The local-only data that only a silent node has is unavailable, and so is in `risk` already.
   const isLocalOnlyApart = inputs.standing === 'up' || !inputs.report?.risk?.countedElsewhere.bytes;
   const localOnlyBytes = isMember && isLocalOnlyApart ? inputs.report?.localOnlyBytes : undefined;

@@ -39,7 +39,7 @@ import {
   type PeerState,
   type PublicUrlCheckResult,
   peerRecordSchema,
-  toOperatorNodeListEntry,
+  toOperatorNodeList,
   withPeerState,
 } from './peer.js';
 import {
@@ -145,7 +145,7 @@ export class MemberNodeRegistry {
   }
 
   rows(): OperatorNodeListEntry[] {
-    return this.list().map((peer) => toOperatorNodeListEntry(peer));
+    return toOperatorNodeList(this.list());
   }
 
   /**

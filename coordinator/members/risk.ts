@@ -1,7 +1,7 @@
 /** Turns a member's last reports into what is at risk or lost there, and into what revoking it would lose. Pure. */
 import type { StopReport } from '../../protocol/calls/stop-report.js';
-import { hasData, NO_DATA } from '../../protocol/risk/amount.js';
-import { assessRisk, type RiskAssessment } from '../../protocol/risk/assessment.js';
+import { type DataAmount, hasData, NO_DATA } from '../../protocol/risk/amount.js';
+import { assessRisk, type RiskAssessment, type RiskFinding } from '../../protocol/risk/assessment.js';
 import type { Holding } from '../../protocol/risk/holding.js';
 import { formatBytes, formatDuration, formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
 import type { LastNodeReport } from './last-report.js';
@@ -17,8 +17,17 @@ export interface MemberRiskInputs {
   isHome: boolean;
 }
 
-export function assessMemberRisk(inputs: MemberRiskInputs): RiskAssessment {
-  return assessRisk(listHoldings(inputs), 'operator');
+/** `lostAtRevoked` is what the rows of revoked nodes count. The next homes report those files as lost too. */
+export function assessMemberRisk(inputs: MemberRiskInputs, lostAtRevoked: DataAmount = NO_DATA): RiskAssessment {
+  const { standing, report, isHome } = inputs;
+  const amount = standing === 'up' || (standing === 'down' && isHome) ? (report?.risk?.lost ?? NO_DATA) : NO_DATA;
+  const lost: Holding = { place: { is: 'nowhere' }, amount, countedElsewhere: lostAtRevoked };
+  return assessRisk([...listHoldings(inputs), lost], 'operator');
+}
+
+/** Whether the finding is about files that a home has found lost, and not about the data of a revoked node. */
+export function isLossAtHome({ state, node }: RiskFinding): boolean {
+  return state === 'lost' && node === null;
 }
 
 function listHoldings({ name: node, standing, report, stop, isHome }: MemberRiskInputs): Holding[] {

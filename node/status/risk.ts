@@ -80,10 +80,15 @@ export class NodeRiskReporter {
     const status = this.deps.replication.shownStatus();
     const { onlyCopy, localOnly, others } = this.split(status);
     const { unlocated, movedOnlyHere, movedWithCopies } = this.deps.network().fileCensus.count();
+    const lostFiles = this.deps.missingFiles.listMissing().filter(({ place }) => place.is === 'nowhere');
+    const lost = addAmounts(...lostFiles.map((group) => toHolding(group).amount));
+    // Both count files that are not here, and mostly the same ones.
+    const absent = lost.objects > unlocated.objects ? lost : unlocated;
     const risk: NodeRiskReport = {
       onlyCopy,
-      fewCopies: subtractAmounts(others, unlocated, movedWithCopies),
+      fewCopies: subtractAmounts(others, absent, movedWithCopies),
       countedElsewhere: addAmounts(localOnly, movedOnlyHere),
+      ...(hasData(lost) && { lost }),
     };
     const { changes, objects, bytes } = addAmounts(subtractAmounts(onlyCopy, risk.countedElsewhere), risk.fewCopies);
     const now = this.deps.clock.monotonic();

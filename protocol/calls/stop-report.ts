@@ -22,6 +22,8 @@ export const nodeRiskReportSchema = z.object({
   fewCopies: stopReportSchema,
   /** The part of `onlyCopy` that is local-only, or that the new home of a moved account counts. */
   countedElsewhere: stopReportSchema,
+  /** The files of its accounts that no holder has. Absent if there are none. */
+  lost: stopReportSchema.optional(),
 });
 export type NodeRiskReport = z.output<typeof nodeRiskReportSchema>;
 

@@ -149,6 +149,13 @@ describe('an import that this node has not fetched', () => {
       await scene.restart(lyon);
       await world.pass(30_000);
       expect(lyon.parts.replication.status()).toMatchObject({ safe: { blobs: 0 }, lost: { objects: 1 } });
+      const { peers, conditions } = world.coordinator.running.peers();
+      expect(peers.find(({ name }) => name === 'Lyon')?.risk).toMatchObject({
+        findings: expect.arrayContaining([expect.objectContaining({ state: 'lost', node: null })]),
+        lost: { objects: 1, bytes: TEXT.length },
+        atRisk: { objects: 0 },
+      });
+      expect(conditions.map(({ code }) => code)).not.toContain('data-lost');
     }));
 
   it("reaches a local-only account after the original's owner has purged it and become local-only too", () =>

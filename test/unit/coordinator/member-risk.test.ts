@@ -40,6 +40,14 @@ it.each<[string, Partial<RevocationInputs>, string[], number, number]>([
   expect([findings.map(({ state }) => state), atRisk.bytes, lost.bytes]).toEqual([states, atRiskBytes, lostBytes]);
 });
 
+it("counts a home's lost files beyond those of revoked nodes, and does not take them for its only copies", () => {
+  const home = { ...MEMBER, report: { ...reportOf(), risk: { ...reportOf().risk, lost: FEW } } };
+  expect(assessMemberRisk(home).lost).toEqual(FEW);
+  expect(assessMemberRisk(home, addAmounts({ objects: 1, bytes: 1e6 })).lost).toMatchObject({ objects: 1, bytes: 4e6 });
+  expect(assessMemberRisk({ ...home, standing: 'down', isHome: false }).findings).toEqual([]);
+  expect(assessRevocation(home).needsConfirmation).toBe(false);
+});
+
 it.each<[string, Partial<RevocationInputs>, RegExp]>([
   ['has only changes', { report: reportOf(addAmounts({ changes: 4 })) }, /^Only Lyon has 4 changes\.$/],
   ['has an unused upload', { report: reportOf(addAmounts({ unusedUploads: 1 })) }, /^Only Lyon has 1 upload/],
