@@ -33,8 +33,14 @@ export function isLossAtHome({ state, node }: RiskFinding): boolean {
 function listHoldings({ name: node, standing, report, stop, isHome }: MemberRiskInputs): Holding[] {
   if (standing === 'gone') return [];
   // A later heartbeat of release 0.6.0 says less than the stop's report.
-  if (stop !== undefined && (report?.risk === undefined || report.at <= stop.at))
-    return [{ place: { is: standing === 'revoked' ? 'revoked' : 'down', node }, amount: stop.waiting }];
+  if (stop !== undefined && (report?.risk === undefined || report.at <= stop.at)) {
+    // The stop's report has only the data without another copy.
+    const amount = isHome && standing !== 'revoked' ? (report?.risk?.fewCopies ?? NO_DATA) : NO_DATA;
+    return [
+      { place: { is: standing === 'revoked' ? 'revoked' : 'down', node }, amount: stop.waiting },
+      { place: { is: 'several' }, amount, isOutdated: true },
+    ];
+  }
   if (report === undefined) return [];
   const place = { is: standing, node };
   const isOutdated = standing !== 'up' && stop === undefined;

@@ -31,6 +31,8 @@ it.each<[string, Partial<RevocationInputs>, string[], number, number]>([
   ],
   ['a dead home', { standing: 'down' }, ['unavailable', 'few-copies'], 65e6, 0],
   ['a dead node whose accounts have moved', { standing: 'down', isHome: false }, ['unavailable'], 60e6, 0],
+  ['a home that has stopped in order', { standing: 'down', stop: { at: 1, waiting: NO_DATA } }, ['few-copies'], 5e6, 0],
+  ['a stopped former home', { standing: 'down', isHome: false, stop: { at: 1, waiting: NO_DATA } }, [], 0, 0],
   ['a revoked node', { standing: 'revoked' }, ['lost'], 0, 60e6],
   ['a node revoked after a complete stop', { standing: 'revoked', stop: { at: 1, waiting: NO_DATA } }, [], 0, 0],
   ['a drained node', { standing: 'gone' }, [], 0, 0],
