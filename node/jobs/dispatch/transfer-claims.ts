@@ -12,6 +12,7 @@ import type { AccountView, JobRecord } from '../../../protocol/account/records.j
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { fetchBlobsConcurrently } from '../../../protocol/blobs/fetch-many.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { MOVED_UPLOADS } from '../../../protocol/ops/backup/layout.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { getErrorMessage } from '../../../protocol/runtime/errors.js';
 import { fsyncPath } from '../../../protocol/runtime/folders.js';
@@ -172,11 +173,11 @@ export class TransferClaims {
     const keysOf = (kind: string) => sources.flatMap(({ key, source }) => (source.kind === kind ? [key] : []));
     const uploaded = keysOf('file');
     if (uploaded.some((key) => job.transferFiles?.[key] === undefined)) return NO_BYTES;
-    if (!(await this.fetchCarried(view.account, job, uploaded, signal))) return NO_BYTES;
+    if (!(await this.fetchCarried(view.account, job, uploaded, MOVED_UPLOADS.suffix, signal))) return NO_BYTES;
     // A finished download that no holder delivers is fetched from its source again.
-    await this.fetchCarried(view.account, job, keysOf('url'), signal);
+    await this.fetchCarried(view.account, job, keysOf('url'), '', signal);
     return mapUploadSources(plan, (one, key) =>
-      one.kind === 'file' ? { kind: 'file', path: join(folder, key) } : one,
+      one.kind === 'file' ? { kind: 'file', path: join(folder, key + MOVED_UPLOADS.suffix) } : one,
     );
   }
 
@@ -214,13 +215,20 @@ export class TransferClaims {
   }
 
   /** Copies those of the files that the former node has carried into the job's folder. Returns whether all arrived. */
-  private async fetchCarried(account: string, job: JobRecord, keys: string[], signal: AbortSignal): Promise<boolean> {
+  private async fetchCarried(
+    account: string,
+    job: JobRecord,
+    keys: string[],
+    suffix: string,
+    signal: AbortSignal,
+  ): Promise<boolean> {
     const { blobs, bringBlob, logger } = this.deps;
     const folder = getKeptFilesFolder(this.options.jobsFolder, job.id);
     const missing = [];
     for (const key of keys) {
       const file = job.transferFiles?.[key];
-      if (file && (await findKeptFile(join(folder, key))) === undefined) missing.push({ key, ...file });
+      const path = join(folder, key + suffix);
+      if (file && (await findKeptFile(path)) === undefined) missing.push({ path, ...file });
     }
     if (missing.length === 0) return true;
     const onFailure = (err: unknown) => {
@@ -235,7 +243,7 @@ export class TransferClaims {
     let isComplete = true;
     for (const file of missing) {
       signal.throwIfAborted();
-      if (!(await this.copyBlob(file, join(folder, file.key), signal).catch(onFailure))) isComplete = false;
+      if (!(await this.copyBlob(file, file.path, signal).catch(onFailure))) isComplete = false;
     }
     await fsyncPath(folder);
     return isComplete;

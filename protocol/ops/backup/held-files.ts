@@ -4,9 +4,9 @@
  */
 import { constants, copyFileSync, linkSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { copyFile, link, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { getErrnoCode } from '../../blobs/disk.js';
-import { BACKUP_PARTIAL_UPLOAD_LINKS_FOLDER, PENDING_UPLOAD_FOLDERS } from './layout.js';
+import { BACKUP_PARTIAL_UPLOAD_LINKS_FOLDER, MOVED_UPLOADS, PENDING_UPLOAD_FOLDERS } from './layout.js';
 
 /** Flag for the copy that is used where hard links fail, such as across file systems. */
 const COPY = constants.COPYFILE_FICLONE;
@@ -22,10 +22,14 @@ export async function hardLinkUploadsForBackup(
 ): Promise<void> {
   const pathsOf = (path: string) =>
     [join(folder, path), join(folder, BACKUP_PARTIAL_UPLOAD_LINKS_FOLDER, path)] as const;
-  for (const place of PENDING_UPLOAD_FOLDERS)
-    mkdirSync(join(folder, BACKUP_PARTIAL_UPLOAD_LINKS_FOLDER, place), { recursive: true, mode: 0o700 });
+  const prepareLinks = (place: string) => {
+    const paths = filesIn(folder, place);
+    for (const parent of new Set([place, ...paths.map((path) => dirname(path))]))
+      mkdirSync(pathsOf(parent)[1], { recursive: true, mode: 0o700 });
+    return paths;
+  };
   const early = new Set<string>();
-  for (const path of PENDING_UPLOAD_FOLDERS.flatMap((place) => filesIn(folder, place))) {
+  for (const path of PENDING_UPLOAD_FOLDERS.flatMap(prepareLinks)) {
     signal.throwIfAborted();
     await link(...pathsOf(path))
       .catch(() => copyFile(...pathsOf(path), COPY))
@@ -33,7 +37,7 @@ export async function hardLinkUploadsForBackup(
   }
   atMoment();
   for (const place of PENDING_UPLOAD_FOLDERS) {
-    for (const path of filesIn(folder, place)) if (!early.delete(path)) holdNow(...pathsOf(path));
+    for (const path of prepareLinks(place)) if (!early.delete(path)) holdNow(...pathsOf(path));
   }
   for (const gone of early) await rm(pathsOf(gone)[1], { force: true });
 }
@@ -62,6 +66,11 @@ function holdNow(file: string, name: string): void {
 function filesIn(folder: string, place: string): string[] {
   try {
     const found = readdirSync(join(folder, place), { withFileTypes: true });
+    if (place === MOVED_UPLOADS.folder) {
+      const jobs = found.filter((entry) => entry.isDirectory());
+      const files = jobs.flatMap(({ name }) => filesIn(folder, `${place}/${name}`));
+      return files.filter((path) => path.endsWith(MOVED_UPLOADS.suffix));
+    }
     return found.filter((entry) => entry.isFile()).map(({ name }) => `${place}/${name}`);
   } catch (error) {
     ignoreMissing(error);

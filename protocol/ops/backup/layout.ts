@@ -18,11 +18,19 @@ export const RESTORE_STAGING_FOLDER = 'restore-unfinished';
 export const BACKUP_ENCRYPTION_FILE = 'backup-encryption.json';
 export const RESTORED_FROM_BACKUP_FILE = 'restored.json';
 
+/** Has a folder for each download. A backup needs only the files with the suffix, because no source has them. */
+export const MOVED_UPLOADS = { folder: 'jobs/transfers', suffix: '.upload' } as const;
+
 /**
  * Folders of uploads that are not datasets yet. The store refers to these files, which are deleted when their job
  * finishes. Files move from the first folder to the second, so listing in this order never misses one.
  */
-export const PENDING_UPLOAD_FOLDERS = ['uploads/incoming', 'uploads/claimed', 'jobs/spool'] as const;
+export const PENDING_UPLOAD_FOLDERS = [
+  'uploads/incoming',
+  'uploads/claimed',
+  'jobs/spool',
+  MOVED_UPLOADS.folder,
+] as const;
 
 /**
  * Folders of unfinished bundle downloads. Each is on its destination's file system, so that one rename installs a

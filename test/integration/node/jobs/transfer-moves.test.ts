@@ -1,5 +1,5 @@
 /** Downloads through a restart and a move of their account, with real handlers and a server on loopback. */
-import { existsSync, mkdirSync, readdirSync, utimesSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
@@ -11,6 +11,7 @@ import type { JobHandlerProcessPool } from '../../../../node/jobs/handler/handle
 import { RemoteJobMonitor } from '../../../../node/jobs/handover/remote-runs.js';
 import type { UploadSource } from '../../../../node/jobs/job.js';
 import type { JobManagerOptions } from '../../../../node/jobs/manager.js';
+import { hardLinkUploadsForBackup } from '../../../../protocol/ops/backup/held-files.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom as random } from '../../../../protocol/runtime/random.js';
@@ -163,6 +164,9 @@ it('takes its finished files and its pasted text along', async () => {
   await eventually(() => countRequests('/slow')).toBe(2);
   await merge(home, former);
   await eventually(() => readdirSync(join(former.folder, 'jobs/spool'))).toEqual([]);
+  await hardLinkUploadsForBackup(home.folder, NEVER, () => {});
+  const held = join(home.folder, 'backup-hold/jobs/transfers', listKept(home)[0] ?? '');
+  expect(readdirSync(held).map((name) => readFileSync(join(held, name), 'utf8'))).toEqual(['mine\n']);
   expect(await readAt(home)).toEqual(['/a\n', '/too-large\n', 'mine\n', '/slow\n']);
   expect([countRequests('/a'), countRequests('/too-large')]).toEqual([1, 2]);
 });

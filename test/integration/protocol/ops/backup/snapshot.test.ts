@@ -42,9 +42,9 @@ describe('the backup of a running process', () => {
     await process.set('before', 'yes');
     await process.set('large', incompressibleBytes('a row of more than one page', 2_500_000));
     const things = await process.things();
-    const uploads = ['uploads/claimed/a', 'uploads/incoming/b', 'jobs/spool/c'].map((path) =>
-      fixture.write(path, path),
-    );
+    const pending = ['uploads/claimed/a', 'uploads/incoming/b', 'jobs/spool/c', 'jobs/transfers/job/0.upload'];
+    fixture.write('jobs/transfers/job/1', 'a finished download');
+    const uploads = pending.map((path) => fixture.write(path, path));
     let wasRemoved: boolean | undefined;
     let meanwhile: Promise<void> | undefined;
     fixture.beforeWrite = () => {
@@ -74,7 +74,8 @@ describe('the backup of a running process', () => {
     const restored = await RunningBackupSource.on(fixture.restored);
     expect(await restored.things()).toEqual(things);
     expect((await restored.read(blob)).equals(incompressibleBytes('needed', 2_500_000))).toBe(true);
-    for (const path of ['uploads/claimed/a', 'uploads/incoming/b', 'jobs/spool/c']) {
+    expect(existsSync(join(fixture.restored, 'jobs/transfers/job/1'))).toBe(false);
+    for (const path of pending) {
       expect(readFileSync(join(fixture.restored, path), 'utf8')).toBe(path);
     }
   });
