@@ -97,6 +97,14 @@
     return true;
   }
 
+  /** Whether a node that has reported a move serves the user after all, as it may once it has restarted. */
+  async function isHomeAgain(home) {
+    if (!moved || isRerouted || !home?.isHere || !network.account) return false;
+    const user = await readUser(requests.ask('/api/whoami', { signal: AbortSignal.timeout(SLOW_MS) }));
+    moved = user !== network.account;
+    return !moved;
+  }
+
   function showStranded() {
     const names = window.galaxyUploads?.listUnsent() ?? [];
     const files = names.length > 0 ? `, and upload ${names.join(', ')} again` : '';
@@ -107,11 +115,11 @@
     let refusals = 0;
     for (let tries = 0; tries < TRIES_MAX; tries++) {
       const state = moved ? 'moved' : await checkNode(tries);
-      if (state === 'well') {
+      const home = state === 'well' ? undefined : await askNetwork();
+      if (state === 'well' || (await isHomeAgain(home))) {
         unsaved.clear();
         return showUsual();
       }
-      const home = await askNetwork();
       const ready = home?.ready || (!home && tries > 1 && (await probe(network.url)));
       const stays = shouldStay(state, home);
       if (stays && state === 'slow') requests.release();

@@ -267,6 +267,19 @@ describe('follow.js', () => {
     expect(page.wentTo).toEqual([MOVED_URL]);
   });
 
+  it('removes the banner if a node that has reported a move serves the user again', async () => {
+    const page = new FakePage(network);
+    page.edit(undefined);
+    let ofNode: FakeResponse = { status: 410, headers: { 'x-galaxy-moved': `${NETWORK}/network/go` } };
+    page.answer = (url) => (url.startsWith(NETWORK) ? unchanged(NODE) : ofNode);
+    const events = page.call('GET', '/api/jobs');
+    await page.settle();
+    expect(page.banner?.text).toContain('moving');
+    ofNode = { status: 200, body: { id: network.account } };
+    await page.pass(3);
+    expect([page.banner, page.wentTo, events]).toEqual([undefined, [], ['loadstart', '200', 'loadend']]);
+  });
+
   it('stays on the page if the node responds again', async () => {
     const page = new FakePage(network);
     let up = false;
