@@ -6,12 +6,16 @@
   const UPLOADS = '/api/upload/resumable_upload/';
   const FETCH_PATH = '/api/tools/fetch';
   const TUS = { 'tus-resumable': '1.0.0' };
+  /** The client retries every ten seconds, but a browser runs the timers of a hidden tab only once a minute. */
+  const ABANDONED_AFTER_MS = 90_000;
   const banner = window.galaxyUploadBanner;
   /** By upload id, the chunks by offset. They are references into the user's files, and take no memory. */
   const unused = new Map();
   /** The names of the files that the user has chosen, and that no dataset has been made of. */
   const unsent = new Set();
   const missing = new Set();
+  const sending = new Set();
+  let lastSentAt = 0;
   let isRetrying = false;
   let claims = 0;
 
@@ -43,14 +47,23 @@
     const { method, id, offset } = opened.get(this) ?? {};
     if (method === 'PATCH')
       unused.set(id, (unused.get(id) ?? new Map()).set(offset, body instanceof Blob ? body : undefined));
-    if (method)
+    if (method) {
+      const onEnd = () => {
+        sending.delete(this);
+        lastSentAt = Date.now();
+      };
+      sending.add(this);
+      // A request that is aborted while it waits for the new home has no `loadend`.
+      this.addEventListener('abort', onEnd);
       this.addEventListener('loadend', () => {
+        onEnd();
         // The client gives up only after a 403, and forgets an upload whose offset it is refused.
         isRetrying = this.status !== 403 && (this.status === 0 || this.status >= 400);
         if (this.status === 403) unused.clear();
         else if (method === 'HEAD' && this.status >= 400 && this.status !== 423) unused.delete(id);
         else if (method === 'HEAD') noteOffset(id, Number(this.getResponseHeader('upload-offset')));
       });
+    }
     return send.call(this, body);
   };
 
@@ -134,8 +147,11 @@
     }
   };
 
+  /** Only silence shows that an upload was cancelled. page-work.js finds a paused one by its row in the dialog. */
+  const isActive = () => sending.size > 0 || Date.now() - lastSentAt < ABANDONED_AFTER_MS;
+
   window.galaxyUploads = {
-    isBusy: () => unused.size > 0 || isRetrying || claims > 0 || missing.size > 0,
+    isBusy: () => ((unused.size > 0 || isRetrying) && isActive()) || claims > 0 || missing.size > 0,
     listUnsent: () => [...unsent],
   };
 })();

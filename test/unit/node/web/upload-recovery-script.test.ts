@@ -35,9 +35,10 @@ function openPage() {
     return new Response(null, { headers: { location: `${UPLOADS}new`, 'upload-offset': String(seen.resent.length) } });
   };
   const galaxyUploadBanner = { show() {}, hide() {}, keep: (banner: string) => Object.assign(seen, { banner }) };
-  const window = { fetch, galaxyUploadBanner };
+  const window = { fetch, galaxyUploadBanner, galaxyUploads: { isBusy: (): boolean => false } };
+  const time = { nowMs: 0 };
   const browser = { URL, Blob, Request, XMLHttpRequest: Xhr, location: { href: ORIGIN }, addEventListener() {} };
-  runInNewContext(SCRIPT, { ...browser, window });
+  runInNewContext(SCRIPT, { ...browser, window, Date: { now: () => time.nowMs } });
   /** Sends a chunk at `offset`, or without a text learns that the upload has reached it. */
   const send = (offset: number, text?: string) => {
     const request = Object.assign(new Xhr(), { offset });
@@ -50,7 +51,7 @@ function openPage() {
     const { status } = await window.fetch(new Request(`${ORIGIN}/api/tools/fetch`, { method: 'POST', body }));
     return { status, ...seen };
   };
-  return { send, claim };
+  return { send, claim, time, isBusy: window.galaxyUploads.isBusy };
 }
 
 it('sends a file again whose first chunk was cut short', async () => {
@@ -67,4 +68,15 @@ it.each(['middle', 'end'])('names the file instead if another tab has sent its %
   send(4);
   if (part === 'middle') send(4, 'ef');
   expect(await claim()).toEqual({ status: 404, resent: '', banner: expect.stringContaining('reads.txt') });
+});
+
+it('is no longer busy with an upload that has been abandoned, until that continues', () => {
+  const { send, time, isBusy } = openPage();
+  send(0, 'ab');
+  time.nowMs += 60_000;
+  expect(isBusy()).toBe(true);
+  time.nowMs += 60_000;
+  expect(isBusy()).toBe(false);
+  send(2);
+  expect(isBusy()).toBe(true);
 });
