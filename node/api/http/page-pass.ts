@@ -4,6 +4,8 @@
  */
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { PAGE_PASS_HEADER, type PagePass } from '../../../protocol/trust/page-pass.js';
+import { dataManagerErrors } from '../../jobs/data-managers/errors.js';
+import type { Tool } from '../../toolbox/tool.js';
 import type { ApiDeps } from './context.js';
 import { apiErrors } from './errors.js';
 import { getRouteRules } from './route-rules.js';
@@ -40,6 +42,14 @@ export function requirePassableRoute(request: FastifyRequest): void {
   const path = request.routeOptions.url ?? request.url;
   const isRead = (request.method === 'GET' || request.method === 'HEAD') && !changesState;
   if (revealsUser || !PASS_PATHS.test(path) || (!isRead && SETTINGS_PATHS.test(path))) throw apiErrors('page-moved');
+}
+
+/**
+ * Keeps a pass from running a data manager. Job submission checks only the account, which may be an administrator's.
+ * @throws `data-manager/admin-needed`
+ */
+export function requirePassableTool({ pagePass }: Pick<FastifyRequest, 'pagePass'>, tool: Tool | undefined): void {
+  if (pagePass && tool?.dataManager) throw dataManagerErrors('admin-needed', { tool: tool.name });
 }
 
 /** Answers preflights, and lets a page read the responses to its valid pass. Call before requests are proxied. */

@@ -12,6 +12,7 @@ import type { Tool } from '../../toolbox/tool.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { requirePassableTool } from '../http/page-pass.js';
 import { buildMissingToolAdvice, failBackIfToolsMissing, type MissingToolAdviceDeps } from '../http/seek-tools.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
 import type { UrlInputDeps } from '../uploads/url-inputs.js';
@@ -87,6 +88,7 @@ export async function runTool(
     collectionName?: string | undefined;
   } = {},
 ): Promise<(ToolRunResult & { inputs: JsonObject }) | undefined> {
+  requirePassableTool(reply.request, tool);
   const { rerun_remap_job_id: failed } = inputs;
   const sender = requireUserOrAnonymousAccount(reply.request);
   const copied = await copyOutsideInputs(deps, sender, history, inputs, tool.inputs);

@@ -34,6 +34,7 @@ import { prepareCompletionExports } from '../exports/export-requests.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { requirePassableTool } from '../http/page-pass.js';
 import { failBackIfToolsMissing, listWorkflowToolRefs } from '../http/seek-tools.js';
 import { acceptJsonString, booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { copyOutsideInputs, findOutsideElements } from '../tools/outside-inputs.js';
@@ -110,6 +111,8 @@ export async function prepareInvocations(
   const uuids = flattenWorkflowSteps(definition).flatMap(({ tool }) => tool?.uuid ?? []);
   deps.userTools.assertMayRun(caller.view, caller, uuids);
   requireTools(deps, caller.view, definition, payload.require_exact_tool_versions ?? true);
+  for (const { tool } of flattenWorkflowSteps(definition))
+    requirePassableTool(request, tool && findStepTool(deps.toolbox, caller.view, tool));
   const replacements = replacementsIn(payload);
   const isTold = wantsNotice(payload);
   const exported = { workflow: name, runs: runs.length };
