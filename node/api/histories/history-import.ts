@@ -106,9 +106,10 @@ async function storeArchiveSource(
   { fields, files }: FormBody,
   uri: string | null | undefined,
 ): Promise<HistoryArchiveSource> {
-  const { account } = requireSignedInUser(reply.request);
+  const { account, view } = requireSignedInUser(reply.request);
   const store = async (file: UploadedFile): Promise<HistoryArchiveSource> => {
     files.set('archive_file', file);
+    await deps.accounts.usage.requireRoom(account, sumWaitingArchiveBytes(view) + file.size);
     const { blob, size } = await deps.blobs.adopt(file.path, undefined, undefined, { hashed: file.scan?.hashed });
     return { kind: 'file', name: file.name.slice(0, 255), blob, size };
   };

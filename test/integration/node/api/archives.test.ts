@@ -195,4 +195,18 @@ describe('history archives', () => {
     const over = await send(await user('eve'), createTarGz({ ...lists, 'datasets/a': half }));
     expect(over).toMatchObject({ state: 'error', stderr: expect.stringContaining('disk quota') });
   });
+
+  it('rejects an uploaded archive that does not fit into the free quota itself', async () => {
+    const { user } = await setUp();
+    const root = await user('root', { admin: true });
+    await root.post('/api/quotas', { name: 'tiny', description: '', amount: '50 KB', default: 'registered' });
+    const head = '--x\r\ncontent-disposition: form-data; name="archive_file"; filename="a.tar"\r\n\r\n';
+    const body = Buffer.from(`${head}${'0'.repeat(60_000)}\r\n--x--\r\n`);
+    const eve = await user('eve');
+    const sent = await eve.request('POST', '/api/histories', body, {
+      'content-type': 'multipart/form-data; boundary=x',
+    });
+    expect(sent.body).toMatchObject({ err_msg: expect.stringContaining('disk quota') });
+    expect((await eve.get('/api/jobs')).body).toEqual([]);
+  });
 });
