@@ -199,7 +199,8 @@ function getAffectedRecords(
   view: MaterialisedAccountView,
   { kind, id, creates, once, best, keys }: AccountRecordPatch,
 ): string[] {
-  const mayMatter = creates || once !== undefined || best !== undefined || keys?.keptResults !== undefined;
+  const mayMatter =
+    creates || once !== undefined || best !== undefined || (keys?.keptResults ?? keys?.transferFiles) !== undefined;
   if (!mayMatter || getAccountRecordKindDefinition(kind)?.needs === undefined) return [];
   const outputs = kind === 'job' && best !== undefined ? view.madeBy(id) : [];
   return [`${kind}/${id}`, ...outputs.map((dataset) => `dataset/${dataset}`)];

@@ -151,7 +151,7 @@ it('continues at the new home with its secrets, which the log does not show, and
 
 it('takes its finished files and its pasted text along', async () => {
   const [former, home] = [await openNode('node-a'), await openNode('node-b')];
-  const { readAt } = await beginDownload(
+  const { job, readAt } = await beginDownload(
     former,
     fromUrl(urlOf('/a')),
     fromUrl(urlOf('/too-large')),
@@ -161,6 +161,12 @@ it('takes its finished files and its pasted text along', async () => {
   await former.jobs.transfers.carry(ANNA, { ...ALL, finishedBytesMax: 10 }, NEVER);
   expect(former.jobs.uploadsLeft).toBe(0);
   await move(former, home);
+  // Deletion and placement know a file's owner only from this index.
+  const carried = Object.values((await home.view()).get('job', job)?.transferFiles ?? {});
+  for (const { log } of [former, home]) {
+    const owners = carried.map(async ({ blob }) => [...(await log.needs.of(blob)).neededBy]);
+    expect(await Promise.all(owners)).toEqual([[ANNA], [ANNA]]);
+  }
   await eventually(() => countRequests('/slow')).toBe(2);
   await merge(home, former);
   await eventually(() => readdirSync(join(former.folder, 'jobs/spool'))).toEqual([]);
