@@ -5,6 +5,7 @@ import { getFileSourceDeps } from '../data/file-sources/sources.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
 import { HistoryImporter } from '../jobs/upload/history-importer.js';
 import type { NetworkDataReplicationClient } from '../network/network-client.js';
+import { findHolder } from '../network/replication/holders.js';
 import type { NodeCore } from './core.js';
 
 interface HistoryImporterParts {
@@ -23,6 +24,10 @@ export function createHistoryImporter(core: NodeCore, { fetchBlob, ...parts }: H
       bringBlob: ({ blob, size }, signal) => fetchBlob(blob, signal, undefined, undefined, size),
       sourceDeps: () => getFileSourceDeps({ clock, options }),
       isInstitutionNode: (peer) => institutions.idOfNode(peer) === institutions.id,
+      isStaying: (peer) => {
+        const holder = findHolder(core.neighbours.holders, peer);
+        return holder?.absence === 'away' || (holder?.serving === true && holder.absence !== 'gone');
+      },
       requireRoom: (account, bytes) => accounts.usage.requireRoom(account, bytes),
     },
     live.follow(() => ({

@@ -2,7 +2,6 @@
 
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
-import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { describeAccountOwner } from '../network/drain/leftovers/account-scan.js';
 import { summarizeLinkedInPlaceFiles } from '../network/drain/linked-files.js';
 import { createDrainProcedure, type DrainProcedure } from '../network/drain/procedure.js';
@@ -19,8 +18,6 @@ import type { ToolReportingServices } from './member-fit.js';
 import { createDrainLeftoverFinders } from './member-leftovers.js';
 import type { JoinedNodeServicesDeps } from './member-peers.js';
 import type { NodeDataPlacementServices } from './member-placement.js';
-
-const NAMED_IMPORTS_MAX = 20;
 
 interface DrainedServices {
   network: NodePeerNetwork;
@@ -108,13 +105,6 @@ function listDrainWarnings({ domain }: JoinedNodeServicesDeps, { network }: Drai
     const running = volunteers.reduce((sum, one) => sum + one.running, 0);
     warnings.push(
       `this node has ${pluralise(volunteers.length, 'volunteer')}, running ${pluralise(running, 'job')}. Volunteers do not move with the accounts: they wait for this node to return, and need a new invitation and folder to work for another`,
-    );
-  }
-  const imports = domain.jobs.listBoundImports();
-  if (imports.length > 0) {
-    const named = imports.slice(0, NAMED_IMPORTS_MAX).map(({ job, source }) => `job ${job} from ${source}`);
-    warnings.push(
-      `${pluralise(imports.length, 'import')} of histories would fail at another institution's node, which cannot read the file source (${withoutControlCharacters(named.join('; '))})`,
     );
   }
   return warnings;

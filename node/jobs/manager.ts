@@ -261,10 +261,6 @@ export class JobManager implements JobService, LifecycleService {
     return this.submitter.submitImport(account, submission);
   }
 
-  listBoundImports(): { job: string; source: string }[] {
-    return this.keeper.imports.listBound();
-  }
-
   download(account: string, request: DeferredContentRequest): Promise<void> {
     return this.keeper.conversions.submit(account, (view) => ({
       wanted: findRequestedDownloads(this.deps, view, request).filter(({ is }) => is === 'absent'),

@@ -5,7 +5,6 @@ import { z } from 'zod';
 import type { JobRecord } from '../../../protocol/account/records.js';
 import { randomHex } from '../../../protocol/runtime/random.js';
 import { isFileSourceUri, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
-import { isBareUri } from '../../data/file-sources/institution-uris.js';
 import {
   describeImportSource,
   type HistoryArchiveSource,
@@ -126,5 +125,5 @@ async function storeArchiveSource(
   const { url } = planned;
   rejectPrivateUploadUrl(planned, deps.options['uploads.privateHosts']);
   if (isFileSourceUri(url)) parseFileSourceUri(await loadCallerFileSources(deps, { account }, [url]), url);
-  return { kind: 'url', url, node: isBareUri(url) ? deps.identity.peerId : undefined };
+  return { kind: 'url', url, node: deps.identity.peerId };
 }

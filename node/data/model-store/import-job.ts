@@ -22,7 +22,7 @@ export const EXPORT_HISTORY_TOOL_ID = '__EXPORT_HISTORY__';
 const IMPORT_TOOL_VERSION = '0.1';
 const UNFINISHED_IMPORTS_MAX = 1000;
 
-/** `node` is the PeerId of the node at which a bare URI of a file source was chosen. */
+/** `node` is the PeerId of the node that accepted the URL, and at which a bare URI of a file source holds. */
 export type HistoryArchiveSource =
   { kind: 'url'; url: string; node?: string | undefined } | ({ kind: 'file'; name: string } & BlobRef);
 
@@ -86,6 +86,10 @@ export function readImportRequest(view: AccountView, job: JobRecord): HistoryImp
   return { ...options, source: { kind: 'file', name: params.__ARCHIVE_SOURCE__, ...archive } };
 }
 
+export function isImportByUrl({ params }: Pick<JobRecord, 'params'>): boolean {
+  return params.__ARCHIVE_TYPE__ === 'url';
+}
+
 /** Returns the name or address of an import's archive, without secrets. */
 export function describeImportSource({ params }: Pick<JobRecord, 'params'>): string {
   return removeUrlSessions(removeUrlSecrets(String(params.__ARCHIVE_SOURCE__ ?? '')));
@@ -94,7 +98,9 @@ export function describeImportSource({ params }: Pick<JobRecord, 'params'>): str
 /** Returns a job's parameters for a response, which administrators get too. */
 export function withoutImportSecrets(job: Pick<JobRecord, 'tool' | 'params'>): JsonObject {
   const hasSource = isHistoryImportJob(job) && '__ARCHIVE_SOURCE__' in job.params;
-  return hasSource ? { ...job.params, __ARCHIVE_SOURCE__: describeImportSource(job) } : job.params;
+  if (!hasSource) return job.params;
+  const { __SOURCE_NODE__: _, ...params } = job.params;
+  return { ...params, __ARCHIVE_SOURCE__: describeImportSource(job) };
 }
 
 /** Returns the total size of the uploaded archives that an account's unfinished imports retain. */

@@ -8,9 +8,8 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { createDeferred } from '../../../protocol/runtime/waiting/deferred.js';
-import { getUriRoot, isInstitutionUri } from '../../data/file-sources/file-sources.js';
 import { historyErrors } from '../../data/histories/errors.js';
-import { describeImportSource } from '../../data/model-store/import-job.js';
+import { describeImportSource, isImportByUrl } from '../../data/model-store/import-job.js';
 import { changeJobRecord } from '../queue/place.js';
 import type { JobQueue } from '../queue/queue.js';
 import { JOB_LOST_ATTEMPTS_MAX, type JobPhase, type TrackedJob } from '../queue/tracked.js';
@@ -33,7 +32,8 @@ export interface ImportJobsDeps {
 
 interface ImportRun {
   item: TrackedJob;
-  source: string;
+  /** Without its secrets. Undefined for an uploaded archive. */
+  url: string | undefined;
   stop: AbortController;
   ended: Promise<void>;
   /** The files that the run has stored. */
@@ -56,7 +56,7 @@ export class ImportJobs {
     const { ended, end } = createDeferred();
     const run: ImportRun = {
       item,
-      source: describeImportSource(job),
+      url: isImportByUrl(job) ? describeImportSource(job) : undefined,
       stop: new AbortController(),
       ended,
       blobs: new Set(),
@@ -92,10 +92,9 @@ export class ImportJobs {
     return Array.from(this.current.values(), ({ item }) => item);
   }
 
-  /** Lists the imports that read a file source of an institution, which no other institution's node can continue. */
-  listBound(): { job: string; source: string }[] {
-    const bound = [...this.current].filter(([, { source }]) => isInstitutionUri(source));
-    return bound.map(([job, { source }]) => ({ job, source: getUriRoot(source) }));
+  /** Lists the imports that download their archive. */
+  listDownloads(): { account: string; url: string }[] {
+    return [...this.current.values()].flatMap(({ item, url }) => (url ? { account: item.account, url } : []));
   }
 
   /** Stops a job's import, if it has one. */

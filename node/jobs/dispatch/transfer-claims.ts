@@ -14,18 +14,12 @@ import { fetchBlobsConcurrently } from '../../../protocol/blobs/fetch-many.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { MOVED_UPLOADS } from '../../../protocol/ops/backup/layout.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { getErrorMessage } from '../../../protocol/runtime/errors.js';
 import { fsyncPath } from '../../../protocol/runtime/folders.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
-import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
-import { getUriRoot, isFileSourceUri, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
-import { statFileSourcePath } from '../../data/file-sources/source-folder.js';
-import { findAllowedRoute } from '../../remote/route.js';
-import { resolveDownloadUrl } from '../../remote/zip-member.js';
 import type { SpooledUploadItem } from '../job.js';
 import { changeJobRecord, HERE, withJobChange } from '../queue/place.js';
 import type { JobQueue } from '../queue/queue.js';
@@ -39,6 +33,7 @@ import {
   type TransferPlanDeps,
 } from '../submit/transfer-plan.js';
 import { findKeptFile, getKeptFilesFolder, keepFile } from '../upload/kept-files.js';
+import { findUnreadableUrl } from '../upload/readable-urls.js';
 import type { JobDispatcher } from './dispatcher.js';
 import type { InputFetcherDeps } from './input-fetcher.js';
 
@@ -73,7 +68,6 @@ interface Claim {
 }
 
 const RECHECK_MS_MAX = 600_000;
-const LOOKUP_TIMEOUT_MS = 15_000;
 /** An account may arrive with thousands of transfers, and each lookup takes a thread that file access needs too. */
 const CONCURRENT_CHECKS_MAX = 2;
 const NO_PLAN = 'this node cannot read its list of files';
@@ -191,27 +185,7 @@ export class TransferClaims {
     const { privateHosts = [] } = this.options.limits;
     signal.throwIfAborted();
     const sources = await keeper.dispatcher.router.fileSourcesOf(view, job, plan);
-    const placeOf = (url: string) => (isFileSourceUri(url) ? getUriRoot(url) : resolveDownloadUrl(url)?.origin);
-    try {
-      for (const sample of new Map(listDownloadUrls(plan).map((url) => [placeOf(url), url])).values()) {
-        await runWithTimeout(clock, LOOKUP_TIMEOUT_MS, signal, async (limit) => {
-          const url = resolveDownloadUrl(sample);
-          if (isFileSourceUri(sample)) {
-            const { source, path } = parseFileSourceUri(sources, sample);
-            // Each node of an institution may have its own folder under one id, as for users' folders.
-            if ('folder' in source) await raceWithAbortSignal(statFileSourcePath({ source, path }), limit);
-          } else if (url !== undefined) await findAllowedRoute({ clock }, url, { privateHosts, signal: limit });
-        });
-      }
-      return undefined;
-    } catch (error) {
-      signal.throwIfAborted();
-      // Later sentences give a remedy, which does not apply while the download continues elsewhere.
-      const [cause = ''] = getErrorMessage(error)
-        .slice(0, 500)
-        .split(/\.(?: [A-Z]|$)/);
-      return cause.replace(/^(?:The|There|This) /, (word) => word.toLowerCase());
-    }
+    return findUnreadableUrl(clock, listDownloadUrls(plan), { sources, privateHosts, signal });
   }
 
   /** Copies those of the files that the former node has carried into the job's folder. Returns whether all arrived. */

@@ -52,6 +52,11 @@ interface FileToCarry extends KeptFile {
   path: string;
 }
 
+interface AccountPlace {
+  account: string;
+  place: string;
+}
+
 const CONCURRENT_FILES = 8;
 const GROUPS_SHOWN_MAX = 20;
 
@@ -85,16 +90,39 @@ export class LeavingTransfers {
    */
   async describe(which: 'all' | 'bound'): Promise<string> {
     const { keeper, log } = this.deps;
-    const counts = new Map<string, number>();
+    const found: AccountPlace[] = [];
     for (const [account, items] of Map.groupBy([...keeper.transfers], (item) => item.account)) {
       const view = await log.view(account);
-      const owner = view.get('account', account)?.email || `the account ${account}`;
       for (const item of items) {
         const isFixed = which === 'all' || getTransferNode(view.get('job', item.job)) === undefined;
-        for (const place of this.listPlaces(item).filter((one) => isFixed || this.isRestricted(one))) {
-          const group = `${owner} from ${place}`;
-          counts.set(group, (counts.get(group) ?? 0) + 1);
-        }
+        for (const place of this.listPlaces(item))
+          if (isFixed || this.isRestricted(place)) found.push({ account, place });
+      }
+    }
+    return this.describePlaces(found);
+  }
+
+  /** Like `describe('bound')`, for the imports of histories. */
+  describeBoundImports(): Promise<string> {
+    const found = this.deps.keeper.imports
+      .listDownloads()
+      .map(({ account, url }) => ({ account, place: toPlace(url) }));
+    return this.describePlaces(found.filter(({ place }) => this.isRestricted(place)));
+  }
+
+  /** Counts the transfers, and the imports of histories that download their archive. */
+  count(): number {
+    const { transfers, imports } = this.deps.keeper;
+    return transfers.size + imports.listDownloads().length;
+  }
+
+  private async describePlaces(found: readonly AccountPlace[]): Promise<string> {
+    const counts = new Map<string, number>();
+    for (const [account, places] of Map.groupBy(found, (one) => one.account)) {
+      const owner = (await this.deps.log.view(account)).get('account', account)?.email || `the account ${account}`;
+      for (const { place } of places) {
+        const group = `${owner} from ${place}`;
+        counts.set(group, (counts.get(group) ?? 0) + 1);
       }
     }
     const shown = [...counts].slice(0, GROUPS_SHOWN_MAX).map(([group, n]) => (n > 1 ? `${group} (${n})` : group));
@@ -184,10 +212,6 @@ export class LeavingTransfers {
   }
 
   private listPlaces(item: TrackedJob): string[] {
-    const toPlace = (text: string) => {
-      const url = resolveDownloadUrl(text);
-      return isFileSourceUri(text) ? getUriRoot(text) : url ? getBareHostname(url) : 'an invalid URL';
-    };
     const places = this.places.get(item) ?? [...new Set(listDownloadUrls(item.note.fetch ?? []).map(toPlace))];
     this.places.set(item, places);
     return places;
@@ -198,4 +222,10 @@ export class LeavingTransfers {
     if (isFileSourceUri(place) || isListedHostName(this.options.limits.privateHosts ?? [], place)) return true;
     return isIP(place) !== 0 && checkDownloadHost([], place, [place]) !== undefined;
   }
+}
+
+/** Returns a URL's host, or the root of its file source. */
+function toPlace(text: string): string {
+  const url = resolveDownloadUrl(text);
+  return isFileSourceUri(text) ? getUriRoot(text) : url ? getBareHostname(url) : 'an invalid URL';
 }

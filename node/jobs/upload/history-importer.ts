@@ -23,6 +23,7 @@ import type { BulkAccountLogWriter } from '../../data/bulk/changes.js';
 import { clipText } from '../../data/datasets/outcome-size.js';
 import type { FileSourceCatalog } from '../../data/file-sources/catalog.js';
 import { isFileSourceUri } from '../../data/file-sources/file-sources.js';
+import { isBareUri } from '../../data/file-sources/institution-uris.js';
 import type { FileSourceDeps } from '../../data/file-sources/sources.js';
 import { historyErrors } from '../../data/histories/errors.js';
 import {
@@ -41,6 +42,7 @@ import { UPLOAD_KEEP_DAYS } from '../../data/uploads/uploads.js';
 import { DISK_FULL_MESSAGE, isOutOfSpaceError, writeWithSpaceCheck } from '../disk-space.js';
 import { buildOutcomeWithoutRun } from '../outputs/outcome.js';
 import { getEpochForRankingJobOutcomes } from '../rules/failover-jobs.js';
+import { findUnreadableUrl } from './readable-urls.js';
 import { RemoteFileDownloader } from './remote-files.js';
 
 export interface HistoryImporterDeps extends ModelStoreLoadDeps {
@@ -52,6 +54,8 @@ export interface HistoryImporterDeps extends ModelStoreLoadDeps {
   fileSourceCatalog: Pick<FileSourceCatalog, 'places' | 'sourcesFor'>;
   sourceDeps(): FileSourceDeps;
   isInstitutionNode(peer: string): boolean;
+  /** Whether accounts can return to the node: it is not leaving the network, and is not considered lost. */
+  isStaying(peer: string): boolean;
   requireRoom(account: string, bytes?: number): Promise<void>;
   ids: { next(): string };
   clock: Clock;
@@ -78,6 +82,8 @@ export interface HistoryImportControl {
   /** Runs the part that holds the archive's metadata in memory. */
   runUnpacking(work: () => Promise<void>): Promise<void>;
 }
+
+type UrlSource = HistoryArchiveSource & { kind: 'url' };
 
 interface Attempt extends HistoryImportControl {
   view: AccountView;
@@ -133,6 +139,8 @@ export class HistoryImporter {
     await this.requireRoom(attempt);
     if (request.source.kind === 'file')
       return (await this.fetchUploaded(attempt, request.source)) ?? this.importFromSource(attempt, request);
+    const delayMs = await this.awaitSourceNode(attempt, request.source);
+    if (delayMs !== undefined) return delayMs;
     attempt.onStatus('waiting', 'waiting for your earlier imports');
     return this.downloaded.run(view.account, signal, () => this.importFromSource(attempt, request));
   }
@@ -177,19 +185,35 @@ export class HistoryImporter {
       if (failure?.is === 'lost' || ageMs > FETCH_WAIT_MS)
         throw historyErrors('import-archive-lost', { reason }, { cause });
       onStatus('waiting', `waiting for the uploaded archive: ${reason}`);
-      return Math.min(FETCH_RETRY.mostMs, Math.max(FETCH_RETRY.leastMs, ageMs / 10));
+      return getRetryDelayMs(ageMs);
     }
   }
 
-  private async download(
-    { view, signal, onStatus }: Attempt,
-    { url, node }: HistoryArchiveSource & { kind: 'url' },
-    target: string,
-  ): Promise<void> {
-    const { fileSourceCatalog, isInstitutionNode, clock } = this.deps;
+  /** Returns a delay if this node may not read the archive, and the account can return to the node that accepted it. */
+  private async awaitSourceNode({ view, job, signal, onStatus }: Attempt, source: UrlSource) {
+    const { clock, isStaying } = this.deps;
+    const { url, node = this.options.executor } = source;
+    const ageMs = clock.now() - job.createdAt;
+    if (node === this.options.executor || !isStaying(node) || ageMs > FETCH_WAIT_MS) return undefined;
+    const { privateHosts = [] } = this.deps.sourceDeps();
+    const sources = await this.listFileSources(view, source);
+    const obstacle = await findUnreadableUrl(clock, [url], { sources, privateHosts, signal });
+    if (obstacle === undefined) return undefined;
+    const reason = `It cannot continue here, because ${removeUrlSecrets(obstacle)}`;
+    onStatus('waiting', `waiting for your account to return to the node at which the import began. ${reason}`);
+    return getRetryDelayMs(ageMs);
+  }
+
+  private async listFileSources({ account }: AccountView, { url, node }: UrlSource) {
+    const { fileSourceCatalog, isInstitutionNode } = this.deps;
+    const place = node === undefined || !isBareUri(url) ? undefined : isInstitutionNode(node) ? 'here' : 'elsewhere';
+    return isFileSourceUri(url) ? fileSourceCatalog.sourcesFor(account, [url], place) : [];
+  }
+
+  private async download({ view, signal, onStatus }: Attempt, source: UrlSource, target: string): Promise<void> {
+    const { clock } = this.deps;
     const { stateFolder, privateHosts = [], minFreeBytes = 0 } = this.deps.sourceDeps();
-    const place = node === undefined ? undefined : isInstitutionNode(node) ? 'here' : 'elsewhere';
-    const fileSources = isFileSourceUri(url) ? await fileSourceCatalog.sourcesFor(view.account, [url], place) : [];
+    const fileSources = await this.listFileSources(view, source);
     const { bytesMax, folder } = this.options;
     const downloader = new RemoteFileDownloader(
       { clock, tell: (text) => onStatus('running', text) },
@@ -197,7 +221,7 @@ export class HistoryImporter {
     );
     onStatus('running', 'downloading the archive');
     const save = (bytes: AsyncIterable<Uint8Array>) => writeWithSpaceCheck(bytes, target, { minFreeBytes, signal });
-    await downloader.download({ url }, 'the archive', save).catch((cause: unknown) => {
+    await downloader.download({ url: source.url }, 'the archive', save).catch((cause: unknown) => {
       if (isDomainError(cause) || isOutOfSpaceError(cause)) throw cause;
       throw historyErrors('import-download', { reason: getErrorMessage(cause) }, { cause });
     });
@@ -296,6 +320,10 @@ export class HistoryImporter {
     const epoch = getEpochForRankingJobOutcomes(leases.current(view.account)) ?? 0;
     return { id: job.id, epoch, attempt: 1, executor: this.options.executor, startedAt, endedAt: clock.now() };
   }
+}
+
+function getRetryDelayMs(ageMs: number): number {
+  return Math.min(FETCH_RETRY.mostMs, Math.max(FETCH_RETRY.leastMs, ageMs / 10));
 }
 
 function isMoving(error: unknown): boolean {

@@ -166,7 +166,7 @@ export class TemporaryNodeShutdown {
     const { signal } = this.controller;
     const endMs = clock.monotonic() + TEMPORARY_SHUTDOWN_TIMEOUT_MS;
     report({ step: 'tell', say: 'notifying the coordinator that this node is going offline temporarily' });
-    const transfers = jobs.transfers.list().length;
+    const transfers = jobs.transfers.count();
     gate.close({ temporarily: true });
     this.deps.endPause();
     jobs.stopTaking({ keepUploads: true });

@@ -13,7 +13,7 @@ import { describeReplicationLimits } from '../drain/estimate.js';
 import type { DrainDryRunReport } from '../drain/plan.js';
 import { describeDoubtedHolders } from '../drain/plan.js';
 import type { DrainProcedure } from '../drain/procedure.js';
-import type { DrainTransferControl } from '../drain/transfers.js';
+import { type DrainTransferControl, formatBoundImports } from '../drain/transfers.js';
 import {
   countUnreplicatedWork,
   TEMPORARY_SHUTDOWN_TIMEOUT_MS,
@@ -117,7 +117,7 @@ export interface CanStopCommandDeps {
     counts(): { queued: number; running: number };
     readonly uploadsLeft: number;
     readonly undelivered: number;
-    transfers: Pick<DrainTransferControl, 'list'>;
+    transfers: Pick<DrainTransferControl, 'count'>;
   };
   uploads: { readonly unused: number };
   uploadOwners?: { list(): string[]; nameOf(account: string): Promise<string> };
@@ -162,7 +162,7 @@ export function createCanStopCommand(
     const risk = assessRisk();
     const may = judgeStop(risk).may && plan.doubted === undefined;
     const report = { may, state, onlyHere, jobs, awayMs: awayMs(onlyHere, plan) } as const;
-    const transfers = deps.jobs.transfers.list().length;
+    const transfers = deps.jobs.transfers.count();
     const rest = { drainMs: plan.estimateMs, drainPossible: plan.possible };
     return {
       ...report,
@@ -229,6 +229,7 @@ function canStopText(
       ? `\`galaxy-node drain\` ${describeDrainTime(plan)}.`
       : `\`galaxy-node drain\` cannot complete at the moment: ${plan.reasons.join('; ')}.`,
   );
+  if (plan.boundImports) lines.push(`Note: ${formatBoundImports(plan.boundImports)}.`);
   if (plan.possible && plan.estimate) lines.push(...describeReplicationLimits(plan.estimate));
   return lines;
 }

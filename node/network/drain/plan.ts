@@ -26,7 +26,7 @@ import {
 import { type DrainLeftover, formatDrainLeftovers } from './leftovers/leftovers.js';
 import type { LinkedInPlaceFilesSummary } from './linked-files.js';
 import { type DrainPlacementRules, explainUnreachableHolders, findDrainPlacementBlockers } from './restrictions.js';
-import { type DrainTransferControl, formatBoundTransfers } from './transfers.js';
+import { type DrainTransferControl, formatBoundImports, formatBoundTransfers } from './transfers.js';
 import { type DrainToolCoverageGaps, formatDrainToolCoverageGaps } from './unserved.js';
 
 export interface BlobCountAndSize {
@@ -39,6 +39,8 @@ export interface DrainDryRunReport {
   possible: boolean;
   /** The obstacles to a drain, and other warnings for the operator. */
   reasons: string[];
+  /** The owners and sources of the imports of histories that another node may be unable to continue. */
+  boundImports?: string;
   accounts: { home: number; held: number };
   total: BlobCountAndSize;
   /** The blobs that no other serving holder has, according to the ledger. */
@@ -165,6 +167,8 @@ export async function buildDrainDryRunReport(
   reasons.push(...obstacles, ...deps.listWarnings());
   const boundTransfers = await deps.jobs.transfers.describe('bound');
   if (boundTransfers !== '') reasons.push(formatBoundTransfers(boundTransfers));
+  const boundImports = await deps.jobs.transfers.describeBoundImports();
+  if (boundImports !== '') reasons.push(formatBoundImports(boundImports));
   if (doubted.length > 0) reasons.push(describeDoubtedHolders(doubted));
   const needsHome = accounts.home > 0 && !deps.holders.list().some((one) => one.kind === 'node' && canAskHolder(one));
   if (needsHome) reasons.push("no other node is available as the new home of this node's accounts");
@@ -195,6 +199,7 @@ export async function buildDrainDryRunReport(
     estimate: time,
     ...(doubted.length > 0 && { doubted }),
     ...(boundTransfers !== '' && { boundTransfers }),
+    ...(boundImports !== '' && { boundImports }),
   };
 }
 

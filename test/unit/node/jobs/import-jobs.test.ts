@@ -57,6 +57,7 @@ function createImporter(): HistoryImporter {
       datatypes: { get: () => undefined },
       bringBlob: () => Promise.reject(new Error('there is no other node')),
       sourceDeps: () => ({ clock: systemClock, privateHosts: ['127.0.0.1'] }),
+      isStaying: () => false,
       requireRoom: async () => {},
       ...replacements,
     },
@@ -129,7 +130,19 @@ it("waits for the account's allowance of downloads, unless its archive was uploa
   const last = await submit({ kind: 'url', url: 'gxfiles://lab/reads.tar', node: node.node });
   expect(await node.ended((await submitUploaded()).job)).toMatchObject({ state: 'ok' });
   expect(node.jobs.local(last)?.reason).toBe('waiting to download; each user may run 4 downloads at a time');
-  expect(node.jobs.listBoundImports()).toEqual([{ job: last, source: 'gxfiles://lab' }]);
+  expect(await node.jobs.transfers.describeBoundImports()).toBe(
+    `the account ${ANNA} from 127.0.0.1 (4); the account ${ANNA} from gxfiles://lab`,
+  );
+  expect(node.jobs.transfers.count()).toBe(5);
+});
+
+it.each(['ok', 'error'])('waits at a home that may not read the host, and ends as %s', async (state) => {
+  replacements = { sourceDeps: () => ({ clock: systemClock }), isStaying: () => true };
+  const job = await submit({ kind: 'url', url: `${server.url}/reads.tar`, node: 'node-b' });
+  await waitFor(() => expect(node.jobs.local(job)?.reason).toMatch(/^waiting for your account .* private network/));
+  // Either the account is at a node that may read the host, or the first node has left.
+  replacements = state === 'ok' ? { isStaying: () => true } : { ...replacements, isStaying: () => false };
+  expect(await node.ended(job)).toMatchObject({ state });
 });
 
 it('reads a file source only at the institution where it was chosen', async () => {
