@@ -62,6 +62,12 @@ interface CopyTally extends DatasetSafetyCounts {
   most: number;
 }
 
+interface CopySummary {
+  tally: CopyTally;
+  opening: string;
+  verb: 'is' | 'was';
+}
+
 export class UserDataLocationDescriber {
   private readonly tallies = new LruCache<string, { tally: Promise<CopyTally>; until: number }>(REUSED_ACCOUNTS_MAX);
 
@@ -82,8 +88,9 @@ export class UserDataLocationDescriber {
     }
     const place = `You are at ${node} in the network "${network}".`;
     if (view === undefined) return { paragraphs: [place, 'Sign in to see how many copies your data has.'] };
-    const { text, counts } = await (page === 'home' ? this.summariseSome(view) : this.summariseAll(view));
+    const summary = await (page === 'home' ? this.summariseSome(view) : this.summariseAll(view));
     const missing = risk.ofAccount(view.account, view).risk.findings.map(formatFinding);
+    const { text, counts } = describeTally(summary, missing.length > 0);
     return { paragraphs: [place, ...missing, text, ...this.limits(view.account)], counts };
   }
 
@@ -122,7 +129,7 @@ export class UserDataLocationDescriber {
     return [place, count, risk, ...this.limits(view.account)].join(' ');
   }
 
-  private async summariseSome(view: AccountView): Promise<{ text: string; counts?: DatasetSafetyCounts }> {
+  private async summariseSome(view: AccountView): Promise<CopySummary> {
     const first = Iterator.from(listUnpurged(view, 'dataset'))
       .take(DATASETS_MAX + 1)
       .toArray();
@@ -131,10 +138,10 @@ export class UserDataLocationDescriber {
       (await this.deps.status.datasets(view)).items.flatMap(({ id }) => view.get('dataset', id) ?? []);
     const subject = isAll ? 'your data' : 'the latest data in your current history';
     const tally = await this.tally(view, isAll ? first : await latest());
-    return describeTally(tally, `When this page was opened, ${subject} had`, 'All of it was safe.');
+    return { tally, opening: `When this page was opened, ${subject} had`, verb: 'was' };
   }
 
-  private async summariseAll(view: AccountView): Promise<{ text: string; counts?: DatasetSafetyCounts }> {
+  private async summariseAll(view: AccountView): Promise<CopySummary> {
     const { clock } = this.deps;
     const startedAt = clock.monotonic();
     let known = this.tallies.get(view.account);
@@ -146,7 +153,7 @@ export class UserDataLocationDescriber {
       this.tallies.set(view.account, entry);
       known = entry;
     }
-    return describeTally(await known.tally, 'Your data has', 'All of it is safe.');
+    return { tally: await known.tally, opening: 'Your data has', verb: 'is' };
   }
 
   private async tally(view: AccountView, datasets: Iterable<DatasetRecord>): Promise<CopyTally> {
@@ -194,9 +201,17 @@ export class UserDataLocationDescriber {
   }
 }
 
-function describeTally({ fewest, most, ...counts }: CopyTally, opening: string, allSafe: string) {
+/** `isPartial` says that data is missing. The tally cannot count the datasets whose records are missing too. */
+function describeTally(
+  { tally, opening, verb }: CopySummary,
+  isPartial: boolean,
+): { text: string; counts?: DatasetSafetyCounts } {
+  const { fewest, most, ...counts } = tally;
   const total = counts.safe + counts.atRisk + counts.unavailable + counts.lost;
   if (total === 0) return { text: 'The details of each dataset show how many copies it has, and where.' };
+  const copies = `${fewest < most ? `${fewest} to ` : ''}${copiesText(most)}`;
+  if (isPartial && counts.safe === total)
+    return { text: `${opening} ${copies} and ${verb} safe, except for what is named above.`, counts };
   const share = (label: string, count: number) =>
     count === 0 ? [] : [`${label}: ${count} of ${pluralise(total, 'dataset')}.`];
   const state =
@@ -204,8 +219,8 @@ function describeTally({ fewest, most, ...counts }: CopyTally, opening: string, 
       ...share('Lost', counts.lost),
       ...share('Unavailable', counts.unavailable),
       ...share('At risk', counts.atRisk),
-    ].join(' ') || allSafe;
-  return { text: `${opening} ${fewest < most ? `${fewest} to ` : ''}${copiesText(most)}. ${state}`, counts };
+    ].join(' ') || `All of it ${verb} safe.`;
+  return { text: `${opening} ${copies}. ${state}`, counts };
 }
 
 function hasFiles(view: AccountView, dataset: DatasetRecord): boolean {

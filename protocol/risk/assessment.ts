@@ -68,6 +68,7 @@ export function formatFinding({ text, remedy }: RiskFinding): string {
 
 /** Tells the owner of a dataset that one of its files is missing. */
 export function describeMissingFile(place: DataPlace): string {
-  const { findings } = assessRisk([{ place, amount: { objects: 1 }, what: 'a file of this dataset' }], 'user');
-  return findings.map(formatFinding).join(' ');
+  const { findings } = assessRisk([{ place, amount: { objects: 1 }, what: 'it' }], 'user');
+  // The text is shown at the dataset, so it need not say what is missing.
+  return findings.map((one) => formatFinding({ ...one, text: one.text.replace(/: it\.$/, '.') })).join(' ');
 }

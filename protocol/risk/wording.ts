@@ -62,5 +62,5 @@ function suggestToUser(place: DataPlace): string {
     return 'Upload the same content again to repair it, or ask your administrator whether a backup or a removed node has it.';
   return place.is === 'several' || place.is === 'up'
     ? 'Copying needs no action from you.'
-    : 'It then returns by itself.';
+    : 'It then returns by itself, unless that node is removed from the network.';
 }

@@ -110,6 +110,9 @@ describe('a node whose replication is paused', () => {
         await checkRiskReports(world);
       };
       await expectLost();
+      await scene.dataset(anna, 'new\n');
+      await world.pass(15_000);
+      expect(await get('/welcome')).toContain('was safe, except for what is named above.');
       for (const machine of [world.coordinator, home, former]) await scene.restart(machine);
       await world.pass(10_000);
       await expectLost();

@@ -42,6 +42,8 @@ function drawSafety({ copies, risk, accountRisk, network: joined, isAdmin }) {
   if (copies.hasSecondHolder === false && !copies.paused) {
     sentence += ' No other node is accepting copies, so new changes are on this machine only.';
   }
+  const [own] = accountRisk?.findings ?? [];
+  if (own) sentence = `Some of your data is ${own.state}: see “My datasets”. As for the data on this node: ${sentence}`;
   setText('safety-say', sentence);
   for (const id of ['safety-bar', 'safety-figures', 'safety-words']) setVisible(id, Boolean(joined));
   renderIfChanged('safety-bar', [safe.bytes, atRisk.bytes], () => {
@@ -67,7 +69,7 @@ function drawSafety({ copies, risk, accountRisk, network: joined, isAdmin }) {
   const paused = copies.paused ? ' Replication is paused on this node (replication.paused).' : '';
   setText(
     'safety-words',
-    `Safe data is confirmed to be on disk in ${others} besides this node. Data at risk has fewer copies, and could be lost if a disk fails.${paused}`,
+    `These figures cover all users of this node. Safe data is confirmed to be on disk in ${others} besides this node. Data at risk has fewer copies, and could be lost if a disk fails.${paused}`,
   );
   // The remedies for the whole node are its administrator's.
   drawFindings('findings', findings, ({ state }) => isAdmin && FINDING_TONES[state] === 'bad');
