@@ -6,6 +6,7 @@ import { packageVersion } from '../../protocol/runtime/package.js';
 import { formatIsolationWarning } from '../jobs/isolation/requirement.js';
 import { createCanStopCommand } from '../network/away/command.js';
 import { getOwnNodeState } from '../network/own-state.js';
+import { preferNewerCount } from '../status/deletion-status.js';
 import { NodeStatusReporter } from '../status/node-status.js';
 import { NodeAdminOverviewService } from '../status/overview.js';
 import { UserDataLocationDescriber } from '../status/user-copies.js';
@@ -28,7 +29,7 @@ export function createStatusReports(
     jobs,
     blobs,
     activity: domain.activity,
-    deletion: domain.deletion,
+    deletion: { status: () => preferNewerCount(domain.deletion.status(), domain.reclaim?.survey.peek()) },
     scrub: domain.scrub,
     ldap: domain.ldap,
     volunteers,

@@ -23,6 +23,15 @@ export function addWaitingCount(
   return { ...swept, waiting: sumFileAmounts(count.causes), count: { ...count, reclaimable, ageMs } };
 }
 
+/** Prefers a complete count that is newer than the last sweep, so that `/node` agrees with `galaxy-node status`. */
+export function preferNewerCount(
+  swept: BlobGarbageCollectionStatus,
+  count: WaitingFileCount | undefined,
+): BlobGarbageCollectionStatus & { countedAt?: number } {
+  if (count === undefined || count.problem !== null || count.countedAt <= (swept.lookedAt ?? 0)) return swept;
+  return { ...swept, waiting: sumFileAmounts(count.causes), countedAt: count.countedAt };
+}
+
 export function formatNodeDeletionStatus(status: NodeDeletionStatus): string[] {
   const { count, waiting } = status;
   if (count === undefined) return formatDeletionStatus(status);

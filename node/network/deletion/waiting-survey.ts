@@ -50,6 +50,11 @@ export class WaitingFileSurvey implements LifecycleService {
     return this.last;
   }
 
+  /** Returns the last count, and starts no new one. */
+  peek(): WaitingFileCount | undefined {
+    return this.last;
+  }
+
   /** Adopts the count of an operator's command, which a slow survey would not correct for a long time. */
   replace(count: WaitingFileCount): void {
     this.last = count;

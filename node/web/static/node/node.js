@@ -266,8 +266,9 @@ function drawNode({ node, jobs, disk, deletion, network: joined }) {
   );
 }
 
-function toBeDeleted({ waiting, heldUp }) {
-  const amount = `${formatBytes(waiting.bytes)} in ${formatCount(waiting.objects, 'file')} that nothing refers to any more`;
+function toBeDeleted({ waiting, heldUp, lookedAt, countedAt = lookedAt }) {
+  const time = new Date(countedAt).toLocaleString('en-GB', { dateStyle: 'medium', timeStyle: 'short' });
+  const amount = `${formatBytes(waiting.bytes)} in ${formatCount(waiting.objects, 'file')} that nothing refers to any more (counted ${time})`;
   const names = heldUp.by.map(({ name }) => name);
   return names.length === 0 ? amount : `${amount}; waiting for ${names.slice(0, 10).join(', ')}`;
 }
