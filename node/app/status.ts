@@ -70,6 +70,7 @@ export function createStatusReports(
       absence: () => neighbours.now.absence,
       leaving: () => neighbours.now.leaving,
       drainState: () => drain.state,
+      isRevoked: () => neighbours.now.exclusion === 'revoked',
     },
     () => risk.assess(),
     () => replication.shownStatus().localOnly,

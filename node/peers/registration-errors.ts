@@ -10,7 +10,7 @@ export const nodeRegistrationClientErrors = defineErrors('registration', {
   revoked: {
     kind: 'untrusted',
     say: 'This node was revoked from the network: {reason}.',
-    mend: "Contact the coordinator's operator. To rejoin, you need a new invitation and a new key: run `galaxy-node init` in an empty folder. This node now serves only local-only users.",
+    mend: "Keep the data folder, which may have the only copy of some data (docs/operate/recovery.md). Contact the coordinator's operator. To rejoin, you need a new invitation and a new key: run `galaxy-node init --data NEW_FOLDER`. This node now serves only local-only users.",
   },
   expired: {
     kind: 'untrusted',

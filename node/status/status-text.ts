@@ -103,7 +103,8 @@ export function formatNodeStatus(
   const { files: away = 0 } = report.storage?.unavailable ?? {};
   if (away > 0) lines.push(`Not available with their storage folder: ${pluralise(away, 'file')}`);
   if (report.scrub) lines.push(...scrubText(report.scrub));
-  if (report.deletion !== null) lines.push(...formatNodeDeletionStatus(report.deletion));
+  // A revoked node deletes nothing, because it cannot ask the coordinator.
+  if (report.deletion !== null && node.state !== 'revoked') lines.push(...formatNodeDeletionStatus(report.deletion));
   if (report.accountRebuilds) lines.push(formatAccountRebuilds(report.accountRebuilds));
   if (drain !== null) lines.push(...drain.text);
   if (report.ldapProblems) lines.push(`LDAP: ${report.ldapProblems.join(' ')} ${LDAP_PROBLEM_REMEDY}`);

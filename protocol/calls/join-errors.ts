@@ -25,7 +25,7 @@ export const networkJoinErrors = defineErrors('join', {
   revoked: {
     kind: 'untrusted',
     say: 'This node was revoked from the network.',
-    mend: 'Contact the network operator. To rejoin, you need a new invitation and a new key: run `galaxy-node init` in an empty folder.',
+    mend: 'Keep the data folder, and contact the network operator. To rejoin, you need a new invitation and a new key: run `galaxy-node init --data NEW_FOLDER`.',
   },
   'wrong-network': {
     kind: 'untrusted',

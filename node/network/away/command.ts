@@ -112,6 +112,7 @@ export interface CanStopCommandDeps {
   absence: () => TemporaryNodeShutdown | undefined;
   leaving: () => DrainProcedure | undefined;
   drainState: () => DrainState;
+  isRevoked: () => boolean;
   onlyHere: () => UnreplicatedChangeAndBlobCounts;
   jobs: {
     counts(): { queued: number; running: number };
@@ -124,6 +125,10 @@ export interface CanStopCommandDeps {
 }
 
 const UNREPLICATED_WORK_HINT = 'Run `galaxy-node away`, which hands over what it can before it stops the node.';
+const REVOKED_TEXT = [
+  'This node was revoked from the network, so it can hand nothing over. Stopping it affects only its local-only users.',
+  "Keep the data folder, which may have the only copy of some data. To save a user's work, run `galaxy-node export FOLDER --user ADDRESS --include-unconfirmed`.",
+];
 const UPLOAD_OWNERS_SHOWN_MAX = 5;
 
 export interface SafeToStopReport extends Record<string, unknown> {
@@ -164,6 +169,7 @@ export function createCanStopCommand(
     const report = { may, state, onlyHere, jobs, awayMs: awayMs(onlyHere, plan) } as const;
     const transfers = deps.jobs.transfers.count();
     const rest = { drainMs: plan.estimateMs, drainPossible: plan.possible };
+    if (deps.isRevoked()) return { ...report, ...rest, text: REVOKED_TEXT };
     return {
       ...report,
       ...rest,

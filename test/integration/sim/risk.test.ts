@@ -90,7 +90,9 @@ describe('a node whose replication is paused', () => {
     }));
 
   it('loses them by a revocation, which is known after restarts and until the operator dismisses it', () =>
-    play(async (scene, { world, former, home, anna, renameUncopied, critical, status, get }) => {
+    play(async (scene, { world, former, home, anna, renameUncopied, critical, status, get, canStop }) => {
+      await scene.dataset(anna, 'safe\n');
+      await world.pass(15_000);
       await renameUncopied();
       // The coordinator hears of each change only once.
       await scene.restart(world.coordinator);
@@ -110,12 +112,14 @@ describe('a node whose replication is paused', () => {
         await checkRiskReports(world);
       };
       await expectLost();
-      await scene.dataset(anna, 'new\n');
-      await world.pass(15_000);
       expect(await get('/welcome')).toContain('was safe, except for what is named above.');
       for (const machine of [world.coordinator, home, former]) await scene.restart(machine);
       await world.pass(10_000);
       await expectLost();
+      expect((await canStop(former)).text.join(' ')).toMatch(/^This node was revoked.*Keep the data.*node export/);
+      const { text } = (await world.until(former.command('status'))) as { text: string[] };
+      expect(text.join(' ')).toMatch(/Keep the data folder.*init --data NEW_FOLDER/);
+      expect(text.join(' ')).not.toContain('Connect to the peer');
 
       await world.until(world.coordinator.running.dismissLoss('Uppsala'));
       await scene.restart(world.coordinator);
