@@ -107,7 +107,7 @@ export const fileSourceErrors = defineErrors('file-sources', {
   'linked-elsewhere': {
     kind: 'conflict',
     say: 'The dataset "{name}" is only available at {node}, because its file was linked there instead of copied.',
-    mend: 'Use the dataset at {node}, or import the file there as a copy.',
+    mend: 'Use the dataset at {node}, or import the file there as a copy. If that node has left the network, ask its administrator for the file, and upload it.',
   },
   'linked-changed': {
     kind: 'conflict',
