@@ -1,6 +1,6 @@
 /** `galaxy-coordinator receipt verify`: checks whether a drained node's data folder may be deleted. */
 import { readFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { type Command, Option } from 'commander';
 import { describeAcceptedLeftovers, verifyReceipt } from '../../coordinator/drains/receipts.js';
 import { OUTDATED_DRAIN_RECEIPT_FILE } from '../../protocol/calls/handover.js';
@@ -39,7 +39,8 @@ export function addDrainReceiptCommands(program: Command): void {
     .addHelpText('after', EXAMPLE)
     .action((file: string, flags: VerifyFlags) =>
       runCommandAndExit(async () => {
-        const text = await readFile(file, 'utf8').catch((cause: Error) => {
+        const text = await readFile(file, 'utf8').catch(async (cause: Error) => {
+          if (basename(file) === 'receipt.txt' && (await readRetiredReceipt(file)) !== '') throw createRetiredError();
           throw coordinatorCliArgumentErrors('unreadable', { file, reason: cause.message }, { cause });
         });
         const signed = verifyReceipt(text, flags.coordinator);
@@ -58,9 +59,15 @@ export function addDrainReceiptCommands(program: Command): void {
 
 /** A node renames its receipt when it starts, which is the only trace of a start that no other machine has seen. */
 async function assertNotRetired(file: string, text: string): Promise<void> {
-  const retired = await readFile(join(dirname(file), OUTDATED_DRAIN_RECEIPT_FILE), 'utf8').catch(() => '');
-  if (retired.trim() === text.trim())
-    throw drainAndReceiptErrors('receipt-void', { reason: 'the node has been started again since' });
+  if ((await readRetiredReceipt(file)).trim() === text.trim()) throw createRetiredError();
+}
+
+function readRetiredReceipt(beside: string): Promise<string> {
+  return readFile(join(dirname(beside), OUTDATED_DRAIN_RECEIPT_FILE), 'utf8').catch(() => '');
+}
+
+function createRetiredError(): Error {
+  return drainAndReceiptErrors('receipt-void', { reason: 'the node has been started again since' });
 }
 
 function formatReceipt({ receipt, signer }: SignedReceipt, isConfirmed: boolean): string[] {

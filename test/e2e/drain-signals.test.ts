@@ -164,6 +164,7 @@ describe('a drain that is replicating data', () => {
     await network.coordinator?.stop();
     expect(await verify(kept)).toMatch(/^1 .*may be void/);
     expect(await verify(join(folder, 'receipt-no-longer-valid.txt'))).toMatch(/^1 The receipt is void/);
+    expect(await verify(join(folder, 'receipt.txt'))).toMatch(/^1 The receipt is void.*Do not delete/s);
     expect(await verify(kept, '--signature-only')).toMatch(/^0 The signature is correct.*Do not delete/s);
   });
 });
