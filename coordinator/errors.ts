@@ -51,6 +51,7 @@ export const coordinatorErrors = defineErrors('coordinator', {
     kind: 'conflict',
     say: '{name} was not revoked, because data could be lost. {losses}.',
     mend: 'To lose nothing, have the node started if necessary, and drained. To revoke it anyway, confirm the loss: add --yes to the command, or tick the box in the dashboard.',
+    isList: true,
   },
   'not-revoked': {
     kind: 'not-found',

@@ -18,7 +18,8 @@ export function formatPeerTable(listing: OperatorPeerListing): string[] {
     formatStatus(peer),
     peer.location ? `${peer.location.lat.toFixed(1)},${peer.location.lon.toFixed(1)}` : '-',
     hasLoad(peer) ? `${peer.running}/${peer.slots}${peer.queued > 0 ? ` +${peer.queued}` : ''}` : '-',
-    String(peer.accounts),
+    // The accounts of a revoked node get a new home when they are next used.
+    peer.state === 'revoked' && peer.accounts > 0 ? `${peer.accounts} to move` : String(peer.accounts),
     formatAtRisk(peer),
     hasLoad(peer) ? formatBytes(peer.freeBytes) : '-',
     formatLastContact(peer, listing.now),

@@ -165,7 +165,9 @@ function describeAbsence({ row, joinedAt, refusal }: NodeConditionFacts): NodeCo
   };
 }
 
-function listMissingData({ peerId, risk, lastHeardMs }: OperatorNodeListEntry): NodeCondition[] {
+const AWAY_REMEDY = 'Wait for its return, and do not revoke it before it has sent that data.';
+
+function listMissingData({ peerId, risk, lastHeardMs, awayUntilMs }: OperatorNodeListEntry): NodeCondition[] {
   const dismissal = ` Once they have what can be saved, run \`galaxy-coordinator dismiss-loss ${peerId}\`.`;
   // The operator can neither repair nor dismiss the lost files of a home, whose own health reports them.
   const missing = risk.findings.filter((finding) => isMissing(finding) && !isLossAtHome(finding));
@@ -174,7 +176,7 @@ function listMissingData({ peerId, risk, lastHeardMs }: OperatorNodeListEntry): 
     severity: 'critical',
     cause: text,
     sinceMs: lastHeardMs,
-    remedy: state === 'lost' ? remedy + dismissal : remedy,
+    remedy: state === 'lost' ? remedy + dismissal : awayUntilMs === null ? remedy : AWAY_REMEDY,
   }));
 }
 

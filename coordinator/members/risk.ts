@@ -99,9 +99,9 @@ export function assessRevocation(inputs: RevocationInputs): RevocationLosses {
   if (report?.localOnlyBytes)
     losses.push(`${name} has ${formatBytes(report.localOnlyBytes)} of local-only data with too few copies.`);
   if (accounts > 0)
-    losses.push(`It is the home of ${pluralise(accounts, 'account')}, whose work on it would be interrupted.`);
+    losses.push(`It is the home of ${pluralise(accounts, 'account')}, whose work on it a revocation interrupts.`);
   if (inputs.isLastOfInstitution && accounts > 0)
-    losses.push(`No other node belongs to ${name}, so any local-only accounts would have no home.`);
+    losses.push(`No other node belongs to ${name}, so a revocation leaves any local-only accounts with no home.`);
   return { losses, onlyCopy: finding?.amount ?? NO_DATA, needsConfirmation: dangers.length > 0 };
 }
 

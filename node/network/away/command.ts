@@ -13,7 +13,7 @@ import { describeReplicationLimits } from '../drain/estimate.js';
 import type { DrainDryRunReport } from '../drain/plan.js';
 import { describeDoubtedHolders } from '../drain/plan.js';
 import type { DrainProcedure } from '../drain/procedure.js';
-import { type DrainTransferControl, formatBoundImports } from '../drain/transfers.js';
+import { type DrainTransferControl, formatBoundImports, formatBoundTransfers } from '../drain/transfers.js';
 import {
   countUnreplicatedWork,
   TEMPORARY_SHUTDOWN_TIMEOUT_MS,
@@ -66,10 +66,11 @@ export function formatTemporaryShutdownResult({
 }: TemporaryShutdownResult & StopRemainder): string[] {
   const lines: string[] = [];
   if (moved > 0) lines.push(`Moved ${pluralise(moved, 'active user')} to other nodes.`);
-  if (stayed > 0)
-    lines.push(
-      `Could not move ${pluralise(stayed, 'active account')} yet. The network will look for another home node.`,
-    );
+  const outlook =
+    remainder.localOnly?.nodes === 1
+      ? 'Local-only accounts have no other home node, and wait for this one. The network will look for a home for any others.'
+      : 'The network will look for another home node.';
+  if (stayed > 0) lines.push(`Could not move ${pluralise(stayed, 'active account')}. ${outlook}`);
   if (runs.elsewhere + runs.here > 0) lines.push(describeRunningJobs(runs.elsewhere + runs.here));
   if (transfers > 0) lines.push(describeInterruptedTransfers(transfers));
   const left = formatStopRemainder(remainder);
@@ -233,8 +234,9 @@ function canStopText(
       : `\`galaxy-node away\` takes about ${formatDuration(away)}${away < TEMPORARY_SHUTDOWN_TIMEOUT_MS ? '' : ', which may be too short to replicate all data'}.`,
     plan.possible
       ? `\`galaxy-node drain\` ${describeDrainTime(plan)}.`
-      : `\`galaxy-node drain\` cannot complete at the moment: ${plan.reasons.join('; ')}.`,
+      : `\`galaxy-node drain\` cannot complete at the moment: ${(plan.blockers ?? plan.reasons).join('; ')}.`,
   );
+  if (!plan.possible && plan.boundTransfers) lines.push(`Note: ${formatBoundTransfers(plan.boundTransfers)}.`);
   if (plan.boundImports) lines.push(`Note: ${formatBoundImports(plan.boundImports)}.`);
   if (plan.possible && plan.estimate) lines.push(...describeReplicationLimits(plan.estimate));
   return lines;

@@ -48,7 +48,10 @@ export function createDrainCommandHandler({
 }: DrainCommandDeps): ControlCommandHandler {
   return async (args, progress, signal): Promise<DrainCommandResponse> => {
     const { data, problem } = validateWithSchema(argumentsSchema, args);
-    if (problem !== undefined) throw drainErrors('bad-arguments', { reason: formatSchemaProblem(problem) });
+    if (problem !== undefined) {
+      const reason = formatSchemaProblem(problem).replace(/^accept\.\d+/, 'each name after --accept');
+      throw drainErrors('bad-arguments', { reason });
+    }
     const { dryRun, accept, abandon, now, cancel } = data;
     if (now && cancel) throw drainErrors('bad-arguments', { reason: '--now and --cancel cannot be used together' });
     const acceptCopies = data.acceptCopies ?? undefined;

@@ -41,6 +41,7 @@ export const drainErrors = defineErrors('drain', {
     kind: 'bad-request',
     say: 'Invalid arguments for `galaxy-node drain`: {reason}.',
     mend: 'See `galaxy-node drain --help`.',
+    isList: true,
   },
   interrupted: {
     kind: 'conflict',

@@ -39,6 +39,8 @@ export interface DrainDryRunReport {
   possible: boolean;
   /** The obstacles to a drain, and other warnings for the operator. */
   reasons: string[];
+  /** The reasons without the notes on versions, volunteers and downloads. Absent if there are no such notes. */
+  blockers?: string[];
   /** The owners and sources of the imports of histories that another node may be unable to continue. */
   boundImports?: string;
   accounts: { home: number; held: number };
@@ -80,7 +82,10 @@ export interface DrainDryRunDeps {
   ledger: Pick<ReplicationLedger, 'find' | 'blob'>;
   holders: ReplicaHolderList;
   blobRules: DrainPlacementRules;
-  jobs: { counts(): { queued: number; running: number }; transfers: Pick<DrainTransferControl, 'describe'> };
+  jobs: {
+    counts(): { queued: number; running: number };
+    transfers: Pick<DrainTransferControl, 'describe' | 'describeBoundImports'>;
+  };
   staying: (signal?: AbortSignal) => Promise<LinkedInPlaceFilesSummary>;
   /** Names the holders that have lost files, and have not been checked since. */
   listDoubtedHolders: (signal?: AbortSignal) => Promise<string[]>;
@@ -164,11 +169,12 @@ export async function buildDrainDryRunReport(
     { all: deps.log.accounts(), isHome },
     copies,
   );
-  reasons.push(...obstacles, ...deps.listWarnings());
+  const notes = [...deps.listWarnings()];
   const boundTransfers = await deps.jobs.transfers.describe('bound');
-  if (boundTransfers !== '') reasons.push(formatBoundTransfers(boundTransfers));
+  if (boundTransfers !== '') notes.push(formatBoundTransfers(boundTransfers));
   const boundImports = await deps.jobs.transfers.describeBoundImports();
-  if (boundImports !== '') reasons.push(formatBoundImports(boundImports));
+  if (boundImports !== '') notes.push(formatBoundImports(boundImports));
+  reasons.push(...obstacles, ...notes);
   if (doubted.length > 0) reasons.push(describeDoubtedHolders(doubted));
   const needsHome = accounts.home > 0 && !deps.holders.list().some((one) => one.kind === 'node' && canAskHolder(one));
   if (needsHome) reasons.push("no other node is available as the new home of this node's accounts");
@@ -185,6 +191,7 @@ export async function buildDrainDryRunReport(
   return {
     possible: domains >= copies && obstacles.length === 0 && !needsHome && !isTooMuch && terms !== undefined,
     reasons,
+    ...(notes.length > 0 && { blockers: reasons.filter((reason) => !notes.includes(reason)) }),
     accounts,
     total,
     unique,

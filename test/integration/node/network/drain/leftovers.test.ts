@@ -41,7 +41,7 @@ describe('a leftover', () => {
         /Blocks the drain: linked-files \(1\).*\n {2}ada@.*\n.*import a copy.*\n.*--accept/,
       );
     }
-    await expect(node.run({ accept: ['all'] })).rejects.toThrow('linked-files');
+    await expect(node.run({ accept: ['all'] })).rejects.toThrow(/each name after --accept .*linked-files/);
     expect(await node.run({ dryRun: true, accept: ['linked-files'] })).toMatchObject({ safe: true });
     expect([fixture.coordinator.calls, node.drain.state]).toEqual([[], 'serving']);
 

@@ -121,7 +121,10 @@ describe('a temporary shutdown', () => {
 
   it('unseals an account that could not be moved', async () => {
     stuck.add('ada');
-    expect(await go()).toMatchObject({ moved: 0, stayed: 1 });
+    const result = await go();
+    expect(result).toMatchObject({ moved: 0, stayed: 1 });
+    const localOnly = { blobs: 0, bytes: 0, accounts: 1, nodes: 1 };
+    expect(formatTemporaryShutdownResult({ ...result, localOnly })[0]).toContain('have no other home node');
     expect(calls.slice(-2)).toEqual(['seal ada', 'unseal ada']);
   });
 
