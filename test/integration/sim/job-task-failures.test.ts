@@ -164,7 +164,11 @@ it('an import and a moved download end although the tasks that handle them fail'
     uppsala.runMs = 3_600_000;
     await world.until(sources.use(ada, stored, 'import'));
     await world.pass(TRANSFER_MS);
-    await failDuring(scene, RARE_JOB_TASKS.movedDownload, () => scene.rehome(ada, scene.node('Lyon')));
+    await failDuring(scene, RARE_JOB_TASKS.movedDownload, async () => {
+      uppsala.kill();
+      await world.pass(120_000);
+      await world.until(ada.comeBack());
+    });
     await world.pass(TRANSFER_MS);
     expect(await countImports()).toBe(imports + 1);
   }));
