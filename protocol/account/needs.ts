@@ -89,8 +89,8 @@ export const workflowStepRequirementsSchema = z
   .max(10_000);
 export type WorkflowStepRequirements = z.output<typeof workflowStepRequirementsSchema>;
 
-/** Tool ids that need no installation: uploads, and user-defined tools (UUIDs), which are stored in the account log. */
-const NEEDS_NO_TOOL = /^(?:upload1|__DATA_FETCH__|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})$/;
+/** Tool ids that need no installation: uploads, imports, and user-defined tools (UUIDs), which are stored in the account log. */
+const NEEDS_NO_TOOL = /^(?:upload1|__DATA_FETCH__|__IMPORT_HISTORY__|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})$/;
 
 interface JobTool {
   tool: string;

@@ -10,6 +10,7 @@ import {
   HistoryImporter,
   type HistoryImporterDeps,
 } from '../../../../node/jobs/upload/history-importer.js';
+import { getJobRunRequirements } from '../../../../protocol/account/needs.js';
 import { fetchFailureErrors } from '../../../../protocol/blobs/fetch-failure.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
@@ -114,6 +115,7 @@ it('reports its progress without a slot, and is no reason for a stop or a drain 
   expect(node.jobs.local(job)?.state).toBe('running');
   expect([node.jobs.running(), node.jobs.uploadsLeft, await listHistories()]).toEqual([[], 0, []]);
   expect(node.jobs.counts()).toMatchObject({ queued: 0, running: 0 });
+  expect((await node.view()).openJobs().map(getJobRunRequirements)).toEqual([[]]);
   server.release();
   expect(await node.ended(job)).toMatchObject({ state: 'ok', exitCode: 0 });
   expect(await listHistories()).toEqual(WHOLE);
