@@ -1,7 +1,8 @@
 /** `galaxy-node peers`: prints the other members with their last heartbeats, as the running node knows them. */
 import type { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
-import type { NodeStatusPeerEntry, NodeStatusReport } from '../../node/status/node-status.js';
+import type { NodeStatusReport } from '../../node/status/node-status.js';
+import type { NodeStatusPeerEntry } from '../../node/status/peer-entries.js';
 import { describeMemberStatus } from '../../protocol/membership/member-status.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { formatBytes, formatDuration } from '../../protocol/runtime/text/amounts.js';

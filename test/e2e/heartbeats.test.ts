@@ -1,6 +1,6 @@
 /** The peer lists of real nodes without the coordinator, in a network that has a member of 0.6.0. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { NodeStatusPeerEntry } from '../../node/status/node-status.js';
+import type { NodeStatusPeerEntry } from '../../node/status/peer-entries.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { TestBrowser } from '../support/chromium.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { ReplicaHolder } from '../../../../../node/network/replication/holders.js';
-import { buildNodeStatusPeerEntries } from '../../../../../node/status/node-status.js';
+import { buildNodeStatusPeerEntries } from '../../../../../node/status/peer-entries.js';
 import type { PeerStatus } from '../../../../../protocol/calls/register.js';
 import {
   ACCEPT_JSON_HEADERS,

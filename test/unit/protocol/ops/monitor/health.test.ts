@@ -1,7 +1,8 @@
 /** Tests which conditions the node's status page and `status --watch` report as problems. */
 import { expect, it } from 'vitest';
 import { findNodeHealthIssues, type LocalNodeHealthCheckFacts } from '../../../../../node/status/health.js';
-import { countInstitutionsNeeded, type NodeStatusPeerEntry } from '../../../../../node/status/node-status.js';
+import { countInstitutionsNeeded } from '../../../../../node/status/node-status.js';
+import type { NodeStatusPeerEntry } from '../../../../../node/status/peer-entries.js';
 import { assessRisk } from '../../../../../protocol/risk/assessment.js';
 
 const HOUR_MS = 3_600_000;
