@@ -4,7 +4,7 @@
  */
 import { addAmounts, type DataAmount, hasData, NO_DATA, subtractAmounts } from './amount.js';
 import type { DataPlace, Holding } from './holding.js';
-import { describeHolding, type RiskAudience, suggestRemedy } from './wording.js';
+import { describeHolding, describePlace, type RiskAudience, suggestRemedy } from './wording.js';
 
 /** The worst comes first. All but `lost` count as at risk. */
 const RISK_STATES = ['lost', 'unavailable', 'only-copy', 'few-copies'] as const;
@@ -68,7 +68,6 @@ export function formatFinding({ text, remedy }: RiskFinding): string {
 
 /** Tells the owner of a dataset that one of its files is missing. */
 export function describeMissingFile(place: DataPlace): string {
-  const { findings } = assessRisk([{ place, amount: { objects: 1 }, what: 'it' }], 'user');
   // The text is shown at the dataset, so it need not say what is missing.
-  return findings.map((one) => formatFinding({ ...one, text: one.text.replace(/: it\.$/, '.') })).join(' ');
+  return `${describePlace(place)}${place.is === 'up' ? ' it' : ''}. ${suggestRemedy(place, 'user')}`;
 }

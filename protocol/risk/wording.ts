@@ -21,17 +21,22 @@ export function describeWait(place: Extract<DataPlace, { node: string }>): strin
 
 export function describeHolding({ place, amount, what = describeAmount(amount), isOutdated }: Holding): string {
   const data = isOutdated ? `${what}, by its last report` : what;
+  return place.is === 'up' ? `${describePlace(place)} ${data}.` : `${describePlace(place)}: ${data}.`;
+}
+
+/** Returns the start of a finding's sentence, which the data's name follows. */
+export function describePlace(place: DataPlace): string {
   switch (place.is) {
     case 'several':
-      return `Not copied to enough places yet: ${data}.`;
+      return 'Not copied to enough places yet';
     case 'up':
-      return `Only ${place.node} has ${data}.`;
+      return `Only ${place.node} has`;
     case 'revoked':
-      return `Lost, because ${place.node} had the only copy and was removed from the network: ${data}.`;
+      return `Lost, because ${place.node} had the only copy and was removed from the network`;
     case 'nowhere':
-      return `Lost, because no node has an intact copy: ${data}.`;
+      return 'Lost, because no node has an intact copy';
     default:
-      return `Unavailable until ${describeWait(place)}: ${data}.`;
+      return `Unavailable until ${describeWait(place)}`;
   }
 }
 
