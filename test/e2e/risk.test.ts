@@ -5,6 +5,7 @@ import { globSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect } from 'vitest';
 import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { TestBrowser } from '../support/chromium.js';
@@ -55,7 +56,8 @@ itWithPrograms('chromium', 'script')(
     ]);
     await Promise.all([...network.nodes.keys()].map((id) => network.join(id)));
     const { visitor, history } = await signUpTestUser(former.ready.url, 'ada');
-    const { id } = await visitor.paste(history, 'ACGT\n'.repeat(1_200_000), { name: '<b>reads' });
+    const reads = 'ACGT\n'.repeat(1_200_000);
+    const { id } = await visitor.paste(history, reads, { name: '<b>reads' });
     await visitor.waitForDataset(id, PROCESS_HANG_MS);
     await eventually('only the file has no copy', async () => {
       const preview = await sendControlCommand(network.folderOf('coordinator'), 'revoke-preview', {
@@ -130,6 +132,13 @@ itWithPrograms('chromium', 'script')(
     await former.command('export', exported, '--user', 'ada@example.org', '--include-unconfirmed');
     expect(globSync('users/*/*.tar.gz', { cwd: exported }).join()).toMatch(/^[^,]*\/unconfirmed_[^,]*$/);
     await command('dismiss-loss', uppsala.name);
+    await page.locator('h1', { hasText: 'Data was lost with a revoked node' }).waitFor({ state: 'detached' });
+
+    // Her home still lacks the file, until she uploads it again.
+    await shows('[data-figure="Lost"]', '6.0 MB');
+    const ada = new SimulatedUser(home);
+    await ada.signIn('ada', getTestPassword('ada'));
+    await ada.paste(history, reads);
     await page.locator('[data-figure="Lost"]').waitFor({ state: 'detached' });
   },
 );
