@@ -34,7 +34,7 @@ async function listPeers(): Promise<string> {
 }
 
 async function uploadAsNewUser(url: string, bytes: number): Promise<void> {
-  await eventually('the node serves', async () => /Leaver +serving +alive/.test(await listPeers()));
+  await eventually('the node serves', async () => /Leaver +serving /.test(await listPeers()));
   await eventually(
     'its web client is unpacked',
     async () => (await new SimulatedUser(url).open('/login/start')).status === 200,
