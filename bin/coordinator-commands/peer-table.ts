@@ -69,19 +69,22 @@ export function formatPeerTable(listing: OperatorPeerListing): string[] {
   ];
 }
 
-type PeerRow = OperatorPeerListing['peers'][number];
+type ListedPeer = OperatorPeerListing['peers'][number];
+/** A coordinator that still runs 0.6.0 after this version was installed sends neither `status` nor `riskText`. */
+type PeerRow = Omit<ListedPeer, 'status' | 'riskText'> & Partial<ListedPeer>;
 
 function formatStatus({ status, state, presence, receipt }: PeerRow): string {
-  const text = describeMemberStatus(status);
+  const text = status === undefined ? `${state}, ${presence}` : describeMemberStatus(status);
   if (receipt !== null) return `${text} (receipt ${receipt})${presence === 'left' ? ', left' : ''}`;
-  return state === 'draining' && status !== state ? `${text} (drain unfinished)` : text;
+  return state === 'draining' && (status ?? state) !== state ? `${text} (drain unfinished)` : text;
 }
 
 function hasLoad({ presence, isLoadKnown }: PeerRow): boolean {
   return presence === 'alive' && isLoadKnown;
 }
 
-function formatAtRisk({ riskText, isAtRiskKnown }: PeerRow): string {
+function formatAtRisk({ atRiskBytes, isAtRiskKnown, ...peer }: PeerRow): string {
+  const riskText = peer.riskText ?? (atRiskBytes === 0 ? '' : formatBytes(atRiskBytes));
   if (riskText === '') return isAtRiskKnown ? '-' : 'unknown';
   return riskText + (isAtRiskKnown ? '' : '?');
 }

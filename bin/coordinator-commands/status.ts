@@ -83,7 +83,8 @@ function statusText(status: CoordinatorStatus): string[] {
     ...formatDeletionStatus(more.deletion),
     ...formatBackupStatus({
       lastBackupAt: more.lastBackupAt ?? null,
-      lastSeparateBackupAt: more.lastSeparateBackupAt ?? null,
+      lastSeparateBackupAt:
+        more.lastSeparateBackupAt === undefined ? (more.lastBackupAt ?? null) : more.lastSeparateBackupAt,
       restoredFrom: more.restoredFrom ?? null,
     }),
     ...(more.notice === null ? [] : [more.notice]),

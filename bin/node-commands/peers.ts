@@ -39,7 +39,8 @@ export function formatNodePeers({ network, peers }: Pick<NodeStatusReport, 'netw
   return notes.length === 0 ? lines : [...lines, '', ...notes];
 }
 
-function formatRow({ name, status, heartbeat }: NodeStatusPeerEntry): string[] {
+/** A node that still runs 0.6.0 after this version was installed sends no `status`. */
+function formatRow({ name, status = 'unknown', heartbeat }: NodeStatusPeerEntry): string[] {
   const peer = [name, describeMemberStatus(status)];
   if (!heartbeat) return [...peer, 'none', '-', '-', '-', '-', '-'];
   const { ageMs, running, queued, freeSlots, slots, freeBytes, atRiskBytes } = heartbeat;
