@@ -32,12 +32,13 @@ export function isLossAtHome({ state, node }: RiskFinding): boolean {
 
 function listHoldings({ name: node, standing, report, stop, isHome }: MemberRiskInputs): Holding[] {
   if (standing === 'gone') return [];
-  // A later heartbeat of release 0.6.0 says less than the stop's report.
   if (stop !== undefined && (report?.risk === undefined || report.at <= stop.at)) {
+    // A later heartbeat of release 0.6.0 counts only bytes, so it can add to the stop's report but not replace it.
+    const bytes = Math.max(stop.waiting.bytes, report !== undefined && report.at > stop.at ? report.atRiskBytes : 0);
     // The stop's report has only the data without another copy.
     const amount = isHome && standing !== 'revoked' ? (report?.risk?.fewCopies ?? NO_DATA) : NO_DATA;
     return [
-      { place: { is: standing === 'revoked' ? 'revoked' : 'down', node }, amount: stop.waiting },
+      { place: { is: standing === 'revoked' ? 'revoked' : 'down', node }, amount: { ...stop.waiting, bytes } },
       { place: { is: 'several' }, amount, isOutdated: true },
     ];
   }
