@@ -90,7 +90,7 @@ it('`stop` exits with 0, and names what remains to its caller and at the coordin
   expect(stdout).toMatch(
     /^Stored only on this node .* 1 file, 70.0 kB.*\nReplication is paused.*\nThe node is stopping.$/,
   );
-  expect(await listPeers()).toMatch(/Leaver +stopped .*Only Leaver has .*1 file, 70.0 kB/s);
+  expect(await listPeers()).toMatch(/Leaver +stopped .*Unavailable until Leaver is back: .*1 file, 70.0 kB/s);
 });
 
 it('SIGINT without a terminal moves no user', async () => {
