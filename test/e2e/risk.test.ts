@@ -132,9 +132,9 @@ itWithPrograms('chromium', 'script')(
     await former.command('export', exported, '--user', 'ada@example.org', '--include-unconfirmed');
     expect(globSync('users/*/*.tar.gz', { cwd: exported }).join()).toMatch(/^[^,]*\/unconfirmed_[^,]*$/);
     await command('dismiss-loss', uppsala.name);
-    await page.locator('h1', { hasText: 'Data was lost with a revoked node' }).waitFor({ state: 'detached' });
 
     // Her home still lacks the file, until she uploads it again.
+    await shows('h1', 'Some files are lost');
     await shows('[data-figure="Lost"]', '6.0 MB');
     const ada = new SimulatedUser(home);
     await ada.signIn('ada', getTestPassword('ada'));

@@ -79,7 +79,9 @@ const headline = computed(() => {
   if (members === 0) return 'The network has no nodes yet';
   if (serving === 0) return 'No node is serving users';
   if (lost > 0) return `${pluralise(lost, 'node is', 'nodes are')} not responding`;
-  if (hasData(risk.value.lost)) return 'Data was lost with a revoked node';
+  if ([...nodes.value.values()].some((node) => node.state === 'revoked' && hasData(node.risk.lost)))
+    return 'Data was lost with a revoked node';
+  if (hasData(risk.value.lost)) return 'Some files are lost';
   if (troubled > 0) return `${pluralise(troubled, 'node has', 'nodes have')} a problem`;
   const own = summary.value?.conditions ?? [];
   if (summary.value?.notices.length || own.some(({ code }) => code !== 'no-backup'))
