@@ -197,7 +197,10 @@ export class MissingFileTracker implements LifecycleService {
     return results;
   }
 
-  /** Of the silent holders, one that has confirmed a file has it, and otherwise a former home of its account. */
+  /**
+   * Returns a function that decides which unreachable holder has a missing file: one that has confirmed the file, or
+   * else the only unreachable former home of its accounts. If neither exists, the result names all unreachable holders.
+   */
   private createPlaceFinder(holders: PossibleFileHolders) {
     const { listWriters, describeNode } = this.deps;
     const names = new Map(holders.list().map(({ peer, name }) => [peer, name]));
