@@ -6,12 +6,10 @@
 
 import type { AccountLogHead } from '../../protocol/calls/register.js';
 import type { StopReport } from '../../protocol/calls/stop-report.js';
-import type { MemberStatus } from '../../protocol/membership/member-status.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import { getLagMs } from '../../protocol/runtime/waiting/loop-lag.js';
 import { startSupervisedTimer } from '../../protocol/runtime/waiting/supervised-loop.js';
 import type { MemberDeparture } from '../../protocol/trust/credential.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
@@ -19,7 +17,6 @@ import { coordinatorErrors } from '../errors.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { RegisteringNodeKnownStatus } from './admission.js';
 import { reconcileDrainedRecord, withRecoveredDeparture } from './departure-rules.js';
-import { RoutedUsersNotYetArrived } from './expected-users.js';
 import { isReportDue } from './last-report.js';
 import type { LatLon } from './location.js';
 import { EventLoopLagTracker } from './loop-lateness.js';
@@ -42,43 +39,13 @@ import {
   toOperatorNodeList,
   withPeerState,
 } from './peer.js';
-import {
-  computePeerPresence,
-  type PeerContactState,
-  type PeerPresence,
-  type PeerPresenceTimingRules,
-} from './presence.js';
+import { createPeerEntry, type PeerEntry, toPeerView, updatePeerPresence } from './peer-entry.js';
+import type { PeerPresenceTimingRules } from './presence.js';
 import { type PeerRecordChange, PeerRecordWriter } from './record-writer.js';
 import { isNodeFull, toUserRoutingCandidateNode, type UserRoutingCandidateNode } from './routing.js';
 import { applyEndToRecord, getShownReason, getShownStatus, type MemberEnd } from './shown-status.js';
 
-interface Entry {
-  record: PeerRecord;
-  location: LatLon | undefined;
-  /** Location estimated from the node's IP address, used if its credential has none. */
-  estimatedLocation?: LatLon | undefined;
-  heard: PeerContactState;
-  presence: PeerPresence;
-  presenceReason: string;
-  /** The status as last computed. Undefined until the entry is first reviewed. */
-  status?: MemberStatus;
-  /** When a drained node was found to have started again, until it registers. */
-  resumedAtMs?: number | undefined;
-  lostAtMs: number | undefined;
-  wellSinceMs: number | undefined;
-  awaySinceMs?: number;
-  load: PeerLoad | undefined;
-  fullSince?: number | undefined;
-  url: PublicUrlCheckResult;
-  logPartners: readonly string[];
-  /** Whether a drain was announced over `/galaxy/handover/1`, so that a delayed heartbeat cannot cancel it. */
-  drainAnnounced: boolean;
-  expected: RoutedUsersNotYetArrived;
-}
-
 const SWEEP_MS = 250;
-/** Time after the coordinator's start by which every running node has normally registered. */
-const REGISTRATION_DUE_MS = 30_000;
 
 export interface MemberNodeRegistryOptions
   extends Omit<PeerPresenceTimingRules, 'loopLateMs' | 'lagMs' | 'startedAtMs'> {
@@ -86,7 +53,7 @@ export interface MemberNodeRegistryOptions
 }
 
 export class MemberNodeRegistry {
-  private readonly peers = new Map<string, Entry>();
+  private readonly peers = new Map<string, PeerEntry>();
   private readonly listeners = new Listeners<CoordinatorPeerView>();
   private cancelSweep: Cancel | undefined;
   private unsubscribe: (() => void) | undefined;
@@ -217,8 +184,7 @@ export class MemberNodeRegistry {
       entry.load = undefined;
       entry.drainAnnounced = false;
     }
-    this.updatePresence(entry);
-    this.emit(entry);
+    this.review(entry);
   }
 
   /** Imports the record of a member that has registered only with the coordinator's other machine. */
@@ -287,8 +253,7 @@ export class MemberNodeRegistry {
     ) {
       this.transition(entry, next);
     }
-    this.updatePresence(entry);
-    this.emit(entry);
+    this.review(entry);
   }
 
   /** Records that the registration stream closed. The caller then redials once and calls `redialed`. */
@@ -297,8 +262,7 @@ export class MemberNodeRegistry {
     if (entry === undefined || !entry.heard.open) return;
     entry.heard = { ...entry.heard, open: false, closedAtMs: this.deps.clock.monotonic(), redialed: undefined };
     this.saveReport(entry);
-    this.updatePresence(entry);
-    this.emit(entry);
+    this.review(entry);
   }
 
   redialed(peerId: string, answer: 'answered' | 'refused'): void {
@@ -306,8 +270,7 @@ export class MemberNodeRegistry {
     // Disconnecting a dead node also triggers a redial, which must not restart the `deadMs` timer.
     if (entry === undefined || entry.heard.open || entry.presence === 'dead') return;
     entry.heard = { ...entry.heard, redialed: answer };
-    this.updatePresence(entry);
-    this.emit(entry);
+    this.review(entry);
   }
 
   urlChecked(peerId: string, publicUrl: string | null, check: PublicUrlCheckResult): void {
@@ -349,8 +312,7 @@ export class MemberNodeRegistry {
     entry.record = { ...entry.record, stop: { at: this.deps.clock.now(), waiting } };
     await this.deps.store.commit([this.writer.op(entry.record)]);
     this.deps.log.info({ peer: peerId, name: entry.record.name, waiting }, 'peer reported that it is stopping');
-    this.updatePresence(entry);
-    this.emit(entry);
+    this.review(entry);
   }
 
   /** Records how other members saw a peer's process end, unless the coordinator still hears the peer. */
@@ -361,8 +323,7 @@ export class MemberNodeRegistry {
     if (record === entry.record) return;
     entry.record = record;
     this.writer.persist(record, this.deps.uncounted);
-    this.updatePresence(entry);
-    this.emit(entry);
+    this.review(entry);
   }
 
   /**
@@ -384,8 +345,7 @@ export class MemberNodeRegistry {
       abandon();
       this.setRecord(entry, change(entry.record));
       this.reconcileReceipt(entry);
-      this.updatePresence(entry);
-      this.emit(entry);
+      this.review(entry);
       return entry.record.receipt === receipt;
     };
     return { op: this.writer.op(entry.record), done, abandon };
@@ -410,8 +370,7 @@ export class MemberNodeRegistry {
     const entry = this.requireEntry(peerId);
     entry.record = { ...entry.record, stop: undefined };
     this.writer.persist(entry.record);
-    this.updatePresence(entry);
-    this.emit(entry);
+    this.review(entry);
   }
 
   /** Marks a peer as drained on the evidence of its credential. After a crash, the departure is recovered again. */
@@ -419,8 +378,7 @@ export class MemberNodeRegistry {
     const entry = this.requireEntry(peerId);
     this.setRecord(entry, withRecoveredDeparture(entry.record, departure));
     this.writer.persist(entry.record);
-    this.updatePresence(entry);
-    this.emit(entry);
+    this.review(entry);
   }
 
   /**
@@ -467,7 +425,7 @@ export class MemberNodeRegistry {
     return (this.deps.uncounted ?? this.deps.store).commit([this.writer.op(entry.record)]);
   }
 
-  private saveReport(entry: Entry): void {
+  private saveReport(entry: PeerEntry): void {
     entry.record = { ...entry.record, report: getLastNodeReport(this.view(entry)) };
     this.writer.persist(entry.record, this.deps.uncounted);
   }
@@ -486,29 +444,19 @@ export class MemberNodeRegistry {
     if (errors.length > 0) throw errors[0];
   }
 
-  private updatePresence(entry: Entry): void {
-    const { startedAtMs } = this;
-    const { state, receipt } = entry.record;
-    const left = state === 'drained' && receipt !== undefined ? { receipt } : {};
-    const awayUntil = this.awayUntil(entry);
-    const away = awayUntil === undefined ? {} : { awayUntil };
-    const contact = { ...entry.heard, ...left, ...away, stoppedAt: entry.record.stop?.at };
-    const result = computePeerPresence(contact, this.deps.clock.monotonic(), {
-      ...this.options,
-      startedAtMs,
-      loopLateMs: this.loopLateMs,
-      // A later lag of the coordinator, perhaps from the failover itself, must not revive a lost node.
-      lagMs: entry.presence === 'alive' ? getLagMs(this.deps.clock) : 0,
-    });
-    entry.presence = result.presence;
-    entry.presenceReason = result.reason;
-    entry.lostAtMs = result.lostAtMs;
-    const isHealthy = result.presence === 'alive' && state === 'serving' && awayUntil === undefined;
-    entry.wellSinceMs = isHealthy ? (entry.wellSinceMs ?? this.deps.clock.monotonic()) : undefined;
+  /** Works out a changed peer's presence, and tells the listeners. */
+  private review(entry: PeerEntry): void {
+    this.updatePresence(entry);
+    this.emit(entry);
+  }
+
+  private updatePresence(entry: PeerEntry): void {
+    const { startedAtMs, loopLateMs } = this;
+    updatePeerPresence(entry, this.deps.clock, { ...this.options, startedAtMs, loopLateMs });
     this.updateStatus(entry);
   }
 
-  private updateStatus(entry: Entry): void {
+  private updateStatus(entry: PeerEntry): void {
     const peer = this.view(entry);
     const { status: from } = entry;
     const status = getShownStatus(peer);
@@ -518,10 +466,6 @@ export class MemberNodeRegistry {
       return;
     const { peerId, name } = peer.record;
     this.deps.log.info({ peer: peerId, name, status, reason: getShownReason(peer) }, 'peer status changed');
-  }
-
-  private awayUntil({ record: { awayUntil } }: Entry): number | undefined {
-    return awayUntil !== undefined && this.deps.clock.now() < awayUntil ? awayUntil : undefined;
   }
 
   /** Updates the peers' records from the member list. */
@@ -539,12 +483,11 @@ export class MemberNodeRegistry {
       }
       if (revoked && entry.record.state !== 'revoked') this.transition(entry, 'revoked');
       this.reconcileReceipt(entry);
-      this.updatePresence(entry);
-      this.emit(entry);
+      this.review(entry);
     }
   }
 
-  private reconcileReceipt(entry: Entry): void {
+  private reconcileReceipt(entry: PeerEntry): void {
     const departure = this.deps.members.get(entry.record.peerId)?.credential.departure;
     const record = reconcileDrainedRecord(entry.record, departure);
     if (record === entry.record) return;
@@ -554,73 +497,37 @@ export class MemberNodeRegistry {
     this.writer.persist(record);
   }
 
-  private put(peerId: string, record: PeerRecord): Entry {
+  private put(peerId: string, record: PeerRecord): PeerEntry {
     const credential = this.deps.members.get(peerId)?.credential;
-    const entry: Entry = {
-      record,
-      location: credential?.location ?? undefined,
-      heard: { open: false },
-      presence: 'away',
-      presenceReason: 'it has not registered since the coordinator started',
-      lostAtMs: this.startedAtMs,
-      wellSinceMs: undefined,
-      load: undefined,
-      url: createInitialPublicUrlCheck(record.publicUrl),
-      logPartners: [],
-      drainAnnounced: false,
-      expected: new RoutedUsersNotYetArrived(this.deps.clock),
-    };
+    const entry = createPeerEntry(record, credential?.location ?? undefined, this.deps.clock, this.startedAtMs);
     this.peers.set(peerId, entry);
     return entry;
   }
 
-  private transition(entry: Entry, to: PeerState): void {
+  private transition(entry: PeerEntry, to: PeerState): void {
     if (entry.record.state === to) return;
     this.setRecord(entry, withPeerState(entry.record, to));
     this.writer.persist(entry.record);
   }
 
-  private setRecord(entry: Entry, record: PeerRecord): void {
+  private setRecord(entry: PeerEntry, record: PeerRecord): void {
     const from = entry.record.state;
     const { peerId, name, state } = record;
     entry.record = record;
     if (state !== from) this.deps.log.info({ peer: peerId, name, from, state }, 'peer state changed');
   }
 
-  private requireEntry(peerId: string): Entry {
+  private requireEntry(peerId: string): PeerEntry {
     const entry = this.peers.get(peerId);
     if (entry === undefined) throw coordinatorErrors('no-such-peer', { peer: peerId });
     return entry;
   }
 
-  private view(entry: Entry): CoordinatorPeerView {
-    const { clock } = this.deps;
-    const { record, location, presence, presenceReason, lostAtMs, wellSinceMs, load, url, logPartners } = entry;
-    const { lastHeardMs } = entry.heard;
-    const awayUntil = this.awayUntil(entry);
-    const isAwaited = presence === 'away' && awayUntil === undefined && record.state !== 'joined';
-    return {
-      record,
-      location: location ?? entry.estimatedLocation,
-      presence,
-      presenceReason,
-      lostAtMs,
-      wellSinceMs,
-      lastHeardAt: lastHeardMs === undefined ? undefined : Math.round(clock.now() - (clock.monotonic() - lastHeardMs)),
-      load,
-      isOverdue: isAwaited && record.state !== 'revoked' && clock.monotonic() - this.startedAtMs >= REGISTRATION_DUE_MS,
-      isResuming: entry.resumedAtMs !== undefined && clock.monotonic() - entry.resumedAtMs < REGISTRATION_DUE_MS,
-      fullSince: entry.fullSince,
-      url,
-      awayUntil,
-      awaySinceMs: entry.awaySinceMs,
-      routable: presence === 'alive' && load !== undefined && record.state !== 'revoked',
-      logPartners,
-      assigned: entry.expected.size,
-    };
+  private view(entry: PeerEntry): CoordinatorPeerView {
+    return toPeerView(entry, this.deps.clock, this.startedAtMs);
   }
 
-  private emit(entry: Entry): void {
+  private emit(entry: PeerEntry): void {
     const peer = this.view(entry);
     this.listeners.tell(peer);
   }
