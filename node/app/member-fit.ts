@@ -92,7 +92,7 @@ export function createAccountMover(
     homecoming,
     isAsking,
     mayMove: (account) => !isLeaving() && homes.status(account).at === 'here' && !domain.interactive?.runsFor(account),
-    accountsWithQueuedJobs: () => keeper.accountsWithQueuedJobs(),
+    accountsWithQueuedJobs: () => keeper.table.accountsWithQueuedJobs(),
     isBlocked: (account) => reporter.needs.get(account)?.isBlocked === true,
     reportAgain: (account) => reporter.reportOtherWork(account),
     clock: core.runtime.clock,

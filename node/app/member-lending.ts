@@ -35,7 +35,7 @@ export function createJobLendingServices(deps: JobLendingServicesDeps): [string,
   const { options, live, runtime } = deps.core;
   const { jobs } = deps.domain;
   const side = jobs.jobSide;
-  const { loans } = side.keeper;
+  const { loans } = side.keeper.table;
   const { host } = deps.network;
   const { homeOf } = deps;
   const calls = new JobLendingRpcEndpoint({

@@ -6,30 +6,10 @@
  * visible outcome, regardless of crashes.
  */
 
-import { rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { createDraftEntry } from '../../protocol/account/entries.js';
-import type { DraftLogEntry } from '../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
-import type { BlobStore } from '../../protocol/blobs/blob.js';
-import type { AccountLog, AccountLogWriteLeaseSource } from '../../protocol/log/account-log.js';
-import type { Clock } from '../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
-import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
-import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
-import { raceWithAbortSignal } from '../../protocol/runtime/waiting/deadline.js';
-import type { ToolCredentials } from '../accounts/tool-credentials/tool-credentials.js';
-import type { UrlSecrets } from '../accounts/url-secrets/url-secrets.js';
 import type { InMemoryActiveJobState } from '../data/datasets/job-state.js';
-import { buildArchiveReleaseDrafts } from '../data/model-store/import-job.js';
-import type { ToolAndDataRequirementChecker } from '../toolbox/capabilities.js';
-import type { DataTables } from '../toolbox/data-tables/data-tables.js';
-import type { Toolbox } from '../toolbox/tool.js';
-import type { CollectionOperationRunnerDeps } from './collection-ops/operator.js';
-import type { DataManagers } from './data-managers/data-managers.js';
-import type { JobRouterDeps } from './dispatch/router.js';
-import type { ToolProgramResolver } from './dispatch/run-sandbox.js';
 import {
   type JobStateChange,
   JobTracker,
@@ -41,7 +21,7 @@ import { jobErrors } from './errors.js';
 import { readJobLogRange } from './handler/run-log.js';
 import { AbandonedJobReporter } from './handover/give-ups.js';
 import { MovedAccountJobHandover } from './handover/job-handover.js';
-import { type HomeNodeJobReportClient, JobOutcomeOutbox, listOutcomeBlobs } from './handover/outbox.js';
+import { JobOutcomeOutbox } from './handover/outbox.js';
 import { JobResultConflictResolver } from './handover/result-conflicts.js';
 import { LeavingTransfers } from './handover/transfers.js';
 import type { JobIsolation } from './isolation/job-isolation.js';
@@ -61,59 +41,19 @@ import { withJobRequestIds } from './job-log.js';
 import type { OffloadedJobConsole } from './lending/console.js';
 import type { IdleMemberSurvey } from './lending/idle-members.js';
 import { exposeJobTracker, type JobManagerPartsForLending, returnWaitingJobsToBorrowers } from './lending/job-side.js';
+import type { JobManagerDeps } from './manager-deps.js';
 import { createLinkedDatasetFileResolver, type JobManagerOptions, toJobTrackerOptions } from './manager-options.js';
-import { JOB_DB_NAMESPACES } from './namespaces.js';
-import { buildOutcomeWithoutRun } from './outputs/outcome.js';
-import { isJobAt, listKeptResults } from './queue/place.js';
+import { isJobAt } from './queue/place.js';
 import { JobQueue } from './queue/queue.js';
 import type { JobPhase, TrackedJob } from './queue/tracked.js';
 import { StartupJobRecovery } from './recovery.js';
-import { type PublishedResultSource, ResultReuser } from './reuse/reuser.js';
+import { ResultReuser } from './reuse/reuser.js';
 import type { JobRoutingResult } from './routing/routing.js';
 import { getJobRunFolderPaths, type JobExecutor, type ResourceLimitBackend } from './run-spec.js';
+import { JobStopper } from './stopper.js';
 import { findRequestedDownloads } from './submit/conversions.js';
-import { listUploadSourcePaths, PastedTextSpool } from './submit/spool.js';
-import { JobSubmitter, type JobSubmitterDeps } from './submit/submitter.js';
-
-export interface JobManagerDeps
-  extends Omit<JobRouterDeps, 'executor'>,
-    Pick<CollectionOperationRunnerDeps, 'datatypes'>,
-    Pick<JobSubmitterDeps, 'releaseGate'>,
-    Pick<JobTrackerDeps, 'confinement' | 'refresher' | 'exportTransfers' | 'historyImporter'> {
-  log: AccountLog;
-  store: KeyValueStore;
-  leases: AccountLogWriteLeaseSource;
-  blobs: Pick<BlobStore, 'has' | 'adopt' | 'path' | 'read' | 'put' | 'onAdded' | 'keep' | 'room' | 'verify'>;
-  toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions' | 'siteDatatypes'> &
-    Partial<Pick<Toolbox, 'expand'>>;
-  tables: Pick<DataTables, 'table' | 'untilCurrent'>;
-  /** Resolves the environment in which a tool runs, and rejects tools whose programs are not installed. */
-  programs: ToolProgramResolver | undefined;
-  /** This node's tools and reference data. Without them, reference data is not identified and missing tools fail jobs. */
-  capabilities: ToolAndDataRequirementChecker | undefined;
-  isolation: JobIsolation | undefined;
-  toolCredentials?: Pick<ToolCredentials, 'buildEnvironment'> | undefined;
-  secrets: UrlSecrets | undefined;
-  reuse: PublishedResultSource | undefined;
-  dataManagers: DataManagers | undefined;
-  /** How long an interactive tool may run. */
-  interactiveWalltimeMs?: number;
-  executor: JobExecutor;
-  home: HomeNodeJobReportClient;
-  /** Throws if the account has no storage quota left for new outputs. */
-  requireRoom: (account: string) => Promise<void>;
-  /** Fetches a blob to this node. Rejects if no holder is reachable. `from` is a peer known to have the blob. */
-  bringBlob: (account: string, blob: string, signal: AbortSignal, from?: string, size?: number) => Promise<void>;
-  /** Returns the free space on the folder's disk. Tests override it to simulate a full disk. */
-  freeBytes?: (folder: string) => Promise<number>;
-  /** Returns this node's display name. */
-  nodeName?: () => string;
-  clock: Clock;
-  logger: Logger;
-  ids: { next(): string };
-  /** Derives the id of a job's output from the job id and the output's name. */
-  derivedId: (parent: string, name: string) => string;
-}
+import { PastedTextSpool } from './submit/spool.js';
+import { JobSubmitter } from './submit/submitter.js';
 
 export { JOB_MANAGER_DEFAULT_OPTIONS, type JobManagerOptions } from './manager-options.js';
 
@@ -149,6 +89,7 @@ export class JobManager implements JobService, LifecycleService {
   private readonly keeperOptions: JobTrackerOptions;
   private readonly spool: PastedTextSpool;
   private readonly submitter: JobSubmitter;
+  private readonly stopper: JobStopper;
   private readonly background: BackgroundTasks;
   private readonly jobsFolder: string;
   /** Accounts whose adoption is waiting to be retried, and so need no second task. */
@@ -191,6 +132,7 @@ export class JobManager implements JobService, LifecycleService {
     keeper.searches =
       deps.reuse && new ResultReuser({ ...this.keeperDeps, ...deps.reuse, blobs, tracker: keeper }, this.keeperOptions);
     this.submitter = new JobSubmitter({ ...deps, queue, keeper, spool: this.spool }, options.peerId);
+    this.stopper = new JobStopper({ ...deps, queue, outbox, tracker: keeper, tellGaveUp }, options);
     const conflicts = new JobResultConflictResolver({ ...deps, background: this.background });
     this.background.signal.addEventListener('abort', conflicts.listen());
     this.across = new MovedAccountJobHandover({ ...deps, conflicts, queue, outbox, keeper, tellGaveUp });
@@ -268,40 +210,8 @@ export class JobManager implements JobService, LifecycleService {
     }));
   }
 
-  /** Cancels a job. A running job's processes are killed and its outcome follows. Finished jobs are unaffected. */
-  async cancel(account: string, job: string, reason?: string): Promise<void> {
-    const { dispatcher } = this.keeper;
-    let ended: TrackedJob | undefined;
-    try {
-      await this.deps.log.append(account, (view) => {
-        const record = view.get('job', job);
-        if (record === undefined) throw jobErrors('not-found', { job });
-        const item = this.keeper.get(job);
-        if (record.outcome || record.cancelled || item?.phase === 'ending') return [];
-        const drafts: DraftLogEntry[] = [
-          { type: 'job.cancelled', payload: { id: job, ...(reason ? { reason } : {}) } },
-          ...Object.values(record.outputs)
-            .filter((id) => !view.get('dataset', id)?.deleted)
-            .map((id) => ({ type: 'dataset.updated', payload: { id, deleted: true } })),
-        ];
-        // The job tracker kills the run when the `job.cancelled` entry is applied.
-        if (dispatcher.holds(job)) return drafts;
-        // A temporary home writes outcomes only for its own jobs. This job may already have finished at the home node.
-        if (item === undefined && this.deps.leases.current(account)?.standIn !== undefined) return drafts;
-        // Dequeue the job before the write, so that it cannot start in the meantime.
-        this.queue.remove(job);
-        ended = item;
-        const outcome = this.deletedOutcome(view, record, item, reason);
-        drafts.push(createDraftEntry('job.outcome', outcome), ...buildArchiveReleaseDrafts(view, record));
-        return { drafts, also: [this.queue.forget(job)] };
-      });
-    } catch (error) {
-      this.keeper.wake([job]);
-      throw error;
-    }
-    if (ended === undefined) return;
-    this.keeper.forget(ended);
-    for (const path of listUploadSourcePaths(ended.note.fetch)) await rm(path, { force: true });
+  cancel(account: string, job: string, reason?: string): Promise<void> {
+    return this.stopper.cancel(account, job, reason);
   }
 
   /** Adopts, in the background, the unfinished jobs of an account whose home is this node. */
@@ -424,7 +334,7 @@ export class JobManager implements JobService, LifecycleService {
   }
 
   accountsWithQueuedJobs(): Set<string> {
-    return this.keeper.accountsWithQueuedJobs();
+    return this.keeper.table.accountsWithQueuedJobs();
   }
 
   /** Resumes dispatching jobs after a cancelled drain. */
@@ -433,46 +343,12 @@ export class JobManager implements JobService, LifecycleService {
     this.keeper.wakeOperations();
   }
 
-  /** Kills a run or drops a queued transfer without recording an outcome, because the account's home will restart it. */
-  async abandon(job: string): Promise<void> {
-    const { keeper, queue } = this;
-    const item = keeper.get(job);
-    if (item === undefined) return this.outbox.dropLoan(job);
-    if (!(keeper.dispatcher.holds(job) || item.transfer) || item.phase === 'ending') return;
-    await this.deps.store.commit([queue.forget(job)]);
-    if (keeper.dispatcher.holds(job) || !item.transfer) return keeper.dispatcher.abandon(item);
-    queue.remove(job);
-    keeper.forget(item);
-    this.giveUps.tell(item.account, job, 'the node that was running the job is leaving the network');
+  abandon(job: string): Promise<void> {
+    return this.stopper.abandon(job);
   }
 
-  /** Stops an erased account's jobs without outcomes. `onOutputs` receives the blobs of undelivered outcomes. */
-  async erase(
-    account: string,
-    onOutputs: (blobs: Iterable<string>) => Promise<void>,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { keeper, queue } = this;
-    const { dispatcher } = keeper;
-    for (const { outcome } of keeper.of(account).flatMap(({ note }) => listKeptResults(note)))
-      await onOutputs(await listOutcomeBlobs(this.deps.blobs, outcome));
-    await onOutputs(await raceWithAbortSignal(keeper.imports.erase(account), signal));
-    for (const item of keeper.of(account)) if (dispatcher.holds(item.job)) dispatcher.overtake(item);
-    const waiting = keeper.of(account).filter(({ job }) => !dispatcher.holds(job));
-    for (const item of waiting) {
-      queue.remove(item.job);
-      keeper.forget(item);
-    }
-    for (const path of waiting.flatMap(({ note }) => listUploadSourcePaths(note.fetch)))
-      await rm(path, { force: true });
-    await dispatcher.until(() => !dispatcher.running().some((item) => item.account === account), signal);
-    await deleteRows(
-      this.deps.store,
-      JOB_DB_NAMESPACES.queue,
-      {},
-      (_job, note) => JSON.parse(note).account === account,
-    );
-    await this.outbox.erase(account, onOutputs);
+  erase(...erasure: Parameters<JobStopper['erase']>): Promise<void> {
+    return this.stopper.erase(...erasure);
   }
 
   /**
@@ -496,7 +372,7 @@ export class JobManager implements JobService, LifecycleService {
    */
   busySince(): number | undefined {
     const starts = this.keeper.dispatcher.running().map(({ takenAt }) => takenAt ?? 0);
-    for (const { note } of this.keeper.loans) starts.push(note.loan?.acceptedAt ?? 0);
+    for (const { note } of this.keeper.table.loans) starts.push(note.loan?.acceptedAt ?? 0);
     for (const start of this.outbox.startsOfRuns()) starts.push(start);
     return starts.length === 0 ? undefined : starts.reduce((oldest, start) => Math.min(oldest, start));
   }
@@ -508,7 +384,7 @@ export class JobManager implements JobService, LifecycleService {
 
   /** Number of accepted uploads whose content exists only on this node. */
   get uploadsLeft(): number {
-    return this.keeper.uploads;
+    return this.keeper.table.uploads;
   }
 
   /** Number of job outcomes that their home nodes have not acknowledged yet. */
@@ -527,18 +403,6 @@ export class JobManager implements JobService, LifecycleService {
       .catch((cause: unknown) => {
         throw jobErrors('still-running', { running: dispatcher.running().length }, { cause });
       });
-  }
-
-  private deletedOutcome(view: AccountView, job: JobRecord, item: TrackedJob | undefined, reason: string | undefined) {
-    // Outcomes with a higher lease epoch win. Use epoch 0, so that a former home node's successful result replaces this
-    // outcome (see ranked-outcome.ts).
-    const epoch = 0;
-    const attempt = Math.max(1, item?.attempt ?? 0, ...Object.keys(job.attempts).map(Number));
-    const base = { id: job.id, epoch, attempt, executor: this.options.peerId, endedAt: this.deps.clock.now() };
-    const place = item?.lender ?? (item && isJobAt(item, 'node') ? 'another node' : undefined);
-    const here = item?.phase === 'running' ? 'while it was running' : 'before it started';
-    const when = place === undefined ? here : `while it was running at ${place}`;
-    return buildOutcomeWithoutRun(view, job, base, 'deleted', reason ?? `The job was cancelled ${when}.`);
   }
 
   /** Waits up to `ms` until no outcome is being recorded. */

@@ -50,7 +50,7 @@ export class OffloadedRuns {
       // The jobs of an account that moves away are forgotten one by one, and none must start in between.
       tracker.forgotten.add(({ job }) => this.lent.has(job) && queueMicrotask(() => this.uncount(job))),
     ];
-    for (const { job } of tracker.jobsElsewhere()) await this.countAgain(tracker.get(job));
+    for (const { job } of tracker.table.jobsElsewhere()) await this.countAgain(tracker.get(job));
     return () => {
       for (const release of releases) release();
     };

@@ -22,7 +22,7 @@ export class PooledJobs {
     this.tracker = deps.tracker;
     this.atLenders = new OffloadedRuns(deps);
     this.atVolunteers = deps.tracker.dispatcher.delegated;
-    this.loans = deps.tracker.loans;
+    this.loans = deps.tracker.table.loans;
     this.events = deps.tracker;
   }
 

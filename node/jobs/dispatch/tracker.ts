@@ -14,10 +14,9 @@ import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { getJobState, type InMemoryActiveJobState, type JobState } from '../../data/datasets/job-state.js';
 import type { MetadataRefresher } from '../../data/datasets/metadata-refresher.js';
 import { hasControlledCopies, refreshCopyControls } from '../../data/sharing/copy-control.js';
-import { getJobPlace, isJobAt } from '../queue/place.js';
+import { isJobAt } from '../queue/place.js';
 import type { JobQueueRecord } from '../queue/queue.js';
 import { JobWaitExplainer } from '../queue/queue-status.js';
-import type { RemoteJob } from '../queue/tracked.js';
 import { createTrackedJob, type JobPhase, phaseToJobState, type TrackedJob } from '../queue/tracked.js';
 import { WaitingJobIndex } from '../queue/waiters.js';
 import { LenderCooldowns } from '../rules/failed-runs.js';
@@ -36,6 +35,7 @@ import { createExpressionToolEvaluator } from './expression-job.js';
 import { ImportJobs, type ImportJobsDeps } from './import-jobs.js';
 import { InputFetcher, type InputFetcherDeps } from './input-fetcher.js';
 import { JobsAwaitingToolsOrData } from './job-needs.js';
+import { countByPhase, JobTable } from './job-table.js';
 import { CollectionOperationJobs } from './operation-jobs.js';
 import { decideJobScheduling, type JobSchedulingDecision } from './placement.js';
 import { TransferClaims } from './transfer-claims.js';
@@ -94,17 +94,11 @@ export class JobTracker {
   readonly operations: CollectionOperationJobs;
   /** Set by the job manager, except on a volunteer. */
   searches: ResultSearches | undefined;
-  /** Other nodes' jobs, for which this one lends slots. */
-  readonly loans = new Set<TrackedJob>();
-  /** The transfers that this node runs or has queued. */
-  readonly transfers = new Set<TrackedJob>();
+  readonly table = new JobTable();
   /** Queue records in batches that are being written. Their jobs are already in the view but are not tracked yet. */
   readonly accepting = new Set<readonly JobQueueRecord[]>();
   readonly enqueued = new Listeners();
   readonly forgotten = new Listeners<TrackedJob>();
-  private readonly table = new Map<string, TrackedJob>();
-  /** Remote jobs, each with the PeerId of the node that has its run or its uploaded files. */
-  private readonly remoteJobs = new Map<TrackedJob, string>();
   readonly conversions: DatatypeConversionSubmitter;
   readonly imports: ImportJobs;
   readonly claims: TransferClaims;
@@ -112,8 +106,6 @@ export class JobTracker {
   private readonly waiters = new WaitingJobIndex();
   private readonly listeners = new Listeners<JobStateChange>();
   private readonly unsubscribe: (() => void)[] = [];
-  private runningCount = 0;
-  private pausedCount = 0;
 
   constructor(
     private readonly deps: JobTrackerDeps,
@@ -182,66 +174,27 @@ export class JobTracker {
     return [...this.table.values()].filter((item) => item.account === account);
   }
 
-  accountsWithQueuedJobs(): Set<string> {
-    const accounts = new Set<string>();
-    for (const { account, phase, transfer } of this.table.values())
-      if (phase === 'queued' && !transfer) accounts.add(account);
-    return accounts;
-  }
-
   local(job: string): InMemoryActiveJobState | undefined {
     const item = this.table.get(job);
     return item && this.prospects.describe(item);
   }
 
-  /** Returns the jobs whose run or uploaded files are on another node. */
-  jobsElsewhere(): RemoteJob[] {
-    const known = [...this.remoteJobs].filter(([item]) => !item.isOffered);
-    return known.map(([{ account, job, note, lender, isClaimable }, peer]) => {
-      const place = getJobPlace(note);
-      if (place.at !== 'node') return { account, job, peer, boot: undefined, isUpload: true };
-      return {
-        account,
-        job,
-        peer,
-        boot: place.boot,
-        isUpload: false,
-        ...(lender !== undefined && { isLent: true }),
-        ...(isClaimable && { isTransfer: true }),
-        ...place.run,
-      };
-    });
-  }
-
-  /** Number of unfinished uploads, without the transfers whose files all exist elsewhere. */
-  get uploads(): number {
-    let count = 0;
-    for (const { note, transfer, areBytesCarried } of this.table.values())
-      if (transfer ? transfer.hasLocalBytes && !areBytesCarried : note.fetch !== undefined) count += 1;
-    return count;
-  }
-
   /** Counts the jobs that need or have a slot. Paused jobs, transfers and imports of histories do not. */
   counts(): { queued: number; running: number; slots: number } {
-    const slots = this.deps.executor.slots();
-    let lent = 0;
-    for (const { lender } of this.remoteJobs.keys()) if (lender !== undefined) lent += 1;
-    const transfers = countByPhase([...this.transfers, ...this.imports.list()]);
-    const queued = this.table.size - this.runningCount - this.pausedCount - lent - transfers.queued;
-    return { queued, running: this.runningCount - transfers.running, slots };
+    return { ...this.table.countForSlots(this.imports.list()), slots: this.deps.executor.slots() };
   }
 
   /** Counts what `counts` leaves out. */
   countSlotless(): SlotlessJobCounts {
-    const [queued, direct] = [countByPhase([...this.transfers]), this.dispatcher.transfers.countDirect()];
+    const [queued, direct] = [countByPhase([...this.table.transfers]), this.dispatcher.transfers.countDirect()];
     const transfers = { running: queued.running + direct.running, queued: queued.queued + direct.queued };
-    return { paused: this.pausedCount, transfers: { ...transfers, limit: this.options.transfers.transfersMax } };
+    return { paused: this.table.pausedCount, transfers: { ...transfers, limit: this.options.transfers.transfersMax } };
   }
 
   /** Returns the reason why no queued job can start, if there is one. */
   private blockedReason(): string | undefined {
     if (!this.dispatcher.isTaking) return 'this node is not starting jobs at the moment';
-    return this.runningCount === 0 && this.deps.executor.free() === 0 ? 'no job handler is ready' : undefined;
+    return this.table.runningCount === 0 && this.deps.executor.free() === 0 ? 'no job handler is ready' : undefined;
   }
 
   onChange(listener: (change: JobStateChange) => void): () => void {
@@ -254,9 +207,7 @@ export class JobTracker {
     if (known !== undefined) return known;
     const attempt = Math.max(0, ...Object.keys(record?.attempts ?? {}).map(Number));
     const item = createTrackedJob(note, { attempt, crashes: Math.max(0, this.countAttempts(record) - note.forgiven) });
-    this.table.set(note.job, item);
-    if (note.loan !== undefined) this.loans.add(item);
-    if (item.transfer) this.transfers.add(item);
+    this.table.add(item);
     // After a restart, only the loan still has them.
     this.deps.toolbox.siteDatatypes?.borrow(note.loan?.records.datatypes);
     if (!isReserved) this.deps.queue.admit(1);
@@ -332,10 +283,10 @@ export class JobTracker {
       this.imports.begin(item, view.get('job', item.job) as JobRecord, this.dispatcher.isTaking);
     } else if (decision.in === 'claim') {
       this.claims.begin(item, decision.peer);
-      if (item.phase === 'elsewhere') this.remoteJobs.set(item, decision.peer);
+      if (item.phase === 'elsewhere') this.table.setRemote(item, decision.peer);
     } else if (decision.in === 'elsewhere') {
       item.isClaimable = view.get('job', item.job)?.transferPlan !== undefined;
-      this.remoteJobs.set(item, decision.peer);
+      this.table.setRemote(item, decision.peer);
       item.lender = decision.lender;
       this.move(item, 'elsewhere', decision.reason);
     } else {
@@ -474,36 +425,29 @@ export class JobTracker {
   move(item: TrackedJob, phase: JobPhase, reason: string, isHindered = false): void {
     const before = item.phase;
     if (phase === before && reason === item.reason) return;
-    item.phase = phase;
+    this.table.setPhase(item, phase);
     if (phase !== 'elsewhere') {
-      this.remoteJobs.delete(item);
       if (item.lender !== undefined) item.lending = [`The job was returned by ${item.lender}.`];
       item.lender = undefined;
     }
     item.reason = reason;
     item.isHindered = isHindered;
-    this.runningCount += Number(isRunning(phase)) - Number(isRunning(before));
-    this.pausedCount += Number(phase === 'paused') - Number(before === 'paused');
     if (item.note.loan === undefined) this.emit(item.account, item.job, phaseToJobState(phase, item.lender));
     if (phase === 'paused' || before === 'paused') this.wake(this.waiters.of('job', item.job));
   }
 
   forget(item: TrackedJob): void {
-    if (!this.table.delete(item.job)) return;
+    if (!this.table.remove(item)) return;
     this.searches?.abort(item.job);
     this.exports.abort(item.job);
     this.imports.abort(item.job);
-    this.remoteJobs.delete(item);
     this.waiters.leave(item.job);
     this.needs.leave(item);
-    if (isRunning(item.phase)) this.runningCount -= 1;
-    if (item.phase === 'paused') this.pausedCount -= 1;
     this.claims.abort(item.job);
-    this.transfers.delete(item);
     if (item.note.fetch !== undefined || item.phase === 'elsewhere') this.removeKeptFiles(item);
     this.deps.queue.finished();
     this.forgotten.tell(item);
-    if (this.loans.delete(item)) this.deps.onLoanEnded?.(item.account);
+    if (this.table.loans.delete(item)) this.deps.onLoanEnded?.(item.account);
   }
 
   private removeKeptFiles({ job, order }: TrackedJob): void {
@@ -565,7 +509,7 @@ export class JobTracker {
 
   private refreshInputs({ account, job }: TrackedJob, datasets: readonly string[]): void {
     this.retry('re-evaluating a waiting job', job, async (signal) => {
-      if (this.table.has(job) && this.isHome(account))
+      if (this.table.get(job) && this.isHome(account))
         await this.deps.refresher?.refreshForJob(account, datasets, signal);
       this.wake([job]);
     });
@@ -618,13 +562,4 @@ export class JobTracker {
       },
     });
   }
-}
-
-function isRunning(phase: JobPhase): boolean {
-  return phase === 'starting' || phase === 'running' || phase === 'ending';
-}
-
-function countByPhase(items: readonly TrackedJob[]): { running: number; queued: number } {
-  const running = items.filter(({ phase }) => isRunning(phase)).length;
-  return { running, queued: items.length - running };
 }

@@ -36,11 +36,12 @@ import { findKeptFile, getKeptFilesFolder, keepFile } from '../upload/kept-files
 import { findUnreadableUrl } from '../upload/readable-urls.js';
 import type { JobDispatcher } from './dispatcher.js';
 import type { InputFetcherDeps } from './input-fetcher.js';
+import type { JobTable } from './job-table.js';
 
 export interface TransferClaimsDeps extends Pick<TransferPlanDeps, 'secrets'> {
   keeper: {
     readonly dispatcher: Pick<JobDispatcher, 'router' | 'holds' | 'endWithout'>;
-    readonly transfers: Set<TrackedJob>;
+    readonly table: Pick<JobTable, 'transfers'>;
     move(item: TrackedJob, phase: JobPhase, reason: string, isHindered?: boolean): void;
     wake(jobs: Iterable<string>): void;
   };
@@ -149,7 +150,7 @@ export class TransferClaims {
     if (entries.length === 0 || signal.aborted) return undefined;
     item.areBytesCarried ||= item.note.fetch === undefined;
     item.transfer = findTransferTraits(changeJobRecord(item, change));
-    keeper.transfers.add(item);
+    keeper.table.transfers.add(item);
     keeper.move(item, 'waiting', 'the download has moved to this node');
     this.abort(item.job);
     keeper.wake([item.job]);

@@ -88,15 +88,15 @@ export class MovedAccountJobHandover {
   /** Returns the accounts that have another home now, but still a run or a transfer here. Lent slots do not count. */
   listMovedAccounts(): Set<string> {
     const { keeper } = this.deps;
-    const runs = [...keeper.dispatcher.running(), ...keeper.transfers].filter(
-      (item) => !keeper.isHome(item.account) && !keeper.loans.has(item),
+    const runs = [...keeper.dispatcher.running(), ...keeper.table.transfers].filter(
+      (item) => !keeper.isHome(item.account) && !keeper.table.loans.has(item),
     );
     return new Set(runs.map(({ account }) => account));
   }
 
   /** Returns the local accounts' jobs whose run or uploaded files are on another node. */
   elsewhere(): RemoteJob[] {
-    return this.deps.keeper.jobsElsewhere();
+    return this.deps.keeper.table.jobsElsewhere();
   }
 
   /**
@@ -189,7 +189,7 @@ export class MovedAccountJobHandover {
   async acceptGaveUp(account: string, job: string, peer: string, reason: string): Promise<void> {
     const { keeper, logger } = this.deps;
     if (!keeper.isHome(account)) throw jobErrors('not-home', { job });
-    const isAwaited = keeper.jobsElsewhere().some((item) => item.job === job && item.peer === peer);
+    const isAwaited = keeper.table.jobsElsewhere().some((item) => item.job === job && item.peer === peer);
     if (!isAwaited) return;
     logger.info({ account, job, peer, reason }, 'peer abandoned a job');
     await this.reclaim(account, [job], `another node abandoned the job (${reason})`);
@@ -268,7 +268,7 @@ export class MovedAccountJobHandover {
     // replication.
     if (record?.outcome !== undefined) return 'finished';
     if (item === undefined || item.account !== account) return undefined;
-    const isMine = keeper.dispatcher.holds(item.job) || item.note.fetch !== undefined || keeper.loans.has(item);
+    const isMine = keeper.dispatcher.holds(item.job) || item.note.fetch !== undefined || keeper.table.loans.has(item);
     // If two nodes both believe that they are the account's home, this node reports the job as running until it learns
     // that it is not the home.
     return isMine || (keeper.isHome(account) && item.phase !== 'elsewhere') ? 'running' : undefined;

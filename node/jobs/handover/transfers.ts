@@ -26,7 +26,7 @@ import { linkOrCopy } from '../upload/fetch.js';
 import { findKeptFile, getKeptFilesFolder, type KeptFile } from '../upload/kept-files.js';
 
 export interface LeavingTransfersDeps {
-  keeper: Pick<JobTracker, 'transfers' | 'imports' | 'isHome'>;
+  keeper: Pick<JobTracker, 'table' | 'imports' | 'isHome'>;
   log: Pick<AccountLog, 'append' | 'view'>;
   blobs: Pick<BlobStore, 'adopt'>;
   clock: Clock;
@@ -71,7 +71,7 @@ export class LeavingTransfers {
 
   /** `isOnlyCopy` is true if the transfer has uploaded, pasted or linked files that exist nowhere else. */
   list(): { job: string; hasLocalBytes: boolean; isOnlyCopy: boolean }[] {
-    return Array.from(this.deps.keeper.transfers, ({ job, transfer, areBytesCarried }) => {
+    return Array.from(this.deps.keeper.table.transfers, ({ job, transfer, areBytesCarried }) => {
       const hasLocalBytes = transfer?.hasLocalBytes === true;
       return { job, hasLocalBytes, isOnlyCopy: hasLocalBytes && !areBytesCarried };
     });
@@ -79,8 +79,8 @@ export class LeavingTransfers {
 
   /** Returns the accounts that have a transfer which could move with them, or that are importing a history. */
   listAccounts(): string[] {
-    const { transfers, imports } = this.deps.keeper;
-    const movable = [...transfers].filter(({ transfer }) => transfer?.mayMove);
+    const { table, imports } = this.deps.keeper;
+    const movable = [...table.transfers].filter(({ transfer }) => transfer?.mayMove);
     return [...new Set([...movable, ...imports.list()].map(({ account }) => account))];
   }
 
@@ -91,7 +91,7 @@ export class LeavingTransfers {
   async describe(which: 'all' | 'bound'): Promise<string> {
     const { keeper, log } = this.deps;
     const found: AccountPlace[] = [];
-    for (const [account, items] of Map.groupBy([...keeper.transfers], (item) => item.account)) {
+    for (const [account, items] of Map.groupBy([...keeper.table.transfers], (item) => item.account)) {
       const view = await log.view(account);
       for (const item of items) {
         const isFixed = which === 'all' || getTransferNode(view.get('job', item.job)) === undefined;
@@ -112,8 +112,8 @@ export class LeavingTransfers {
 
   /** Counts the transfers, and the imports of histories that download their archive. */
   count(): number {
-    const { transfers, imports } = this.deps.keeper;
-    return transfers.size + imports.listDownloads().length;
+    const { table, imports } = this.deps.keeper;
+    return table.transfers.size + imports.listDownloads().length;
   }
 
   private async describePlaces(found: readonly AccountPlace[]): Promise<string> {
@@ -133,7 +133,7 @@ export class LeavingTransfers {
   /** Records the files of an account's transfers for its next home, as far as the limits allow. Never rejects. */
   async carry(account: string, { timeMs, finishedBytesMax }: TransferCarryLimits, signal: AbortSignal): Promise<void> {
     const { keeper, clock, logger } = this.deps;
-    const items = [...keeper.transfers].filter((item) => item.account === account && item.transfer?.mayMove);
+    const items = [...keeper.table.transfers].filter((item) => item.account === account && item.transfer?.mayMove);
     if (items.length === 0 || !keeper.isHome(account)) return;
     const onFailure = (err: unknown) => logger.warn({ account, err }, 'failed to carry the files of a download');
     const stored: (CarriedTransferFile & { job: string; key: string })[] = [];

@@ -268,7 +268,7 @@ export class LendingNodePair {
   /** Waits until the lender has no lent slots and no running jobs. */
   peerIsFree(): Promise<void> {
     const { jobs } = this.peer;
-    return this.until(() => jobs.jobSide.keeper.loans.size === 0 && jobs.running().length === 0);
+    return this.until(() => jobs.jobSide.keeper.table.loans.size === 0 && jobs.running().length === 0);
   }
 
   private async startServices(fixture: JobManagerFixture, parts: LendingService[]): Promise<void> {
