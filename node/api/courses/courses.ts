@@ -1,8 +1,8 @@
 /** This folder serves courses, which Galaxy's API does not have. This file has the JSON routes: /api/courses. */
 import { UNCOMPRESSED } from '../../../protocol/runtime/http/response-compression.js';
 import { courseChangeSchema, newCourseSchema } from '../../accounts/courses/rules.js';
-import { requireAdmin, requireAuthenticated } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
+import { requireAdmin, requireAuthenticated } from '../http/required-caller.js';
 import { reads, withRules } from '../http/route-rules.js';
 import { entityIdParam, parseRequestInput } from '../http/validation.js';
 

@@ -9,16 +9,12 @@ import { COURSE_JOIN_PATH, type FoundCourse } from '../../accounts/courses/cours
 import { hasJoined } from '../../accounts/courses/enrolments.js';
 import { courseErrors } from '../../accounts/courses/errors.js';
 import { findJoinObstacle, getCourseState, isParticipant } from '../../accounts/courses/rules.js';
-import {
-  cookieOptions,
-  isAnonymousCaller,
-  rejectCrossSiteForm,
-  requireSignedInUser,
-  SESSION_COOKIE,
-} from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
+import { cookieOptions, SESSION_COOKIE } from '../http/cookies.js';
+import { rejectCrossSiteForm } from '../http/cross-site.js';
 import { apiErrors, toGalaxyErrorResponse } from '../http/errors.js';
 import { isPageLoad } from '../http/moved.js';
+import { isAnonymousCaller, requireSignedInUser } from '../http/required-caller.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { reads, withRules } from '../http/route-rules.js';
 import { entityIdParam, parseRequestInput } from '../http/validation.js';

@@ -17,10 +17,10 @@ import {
   dependsOnGenomeBuild,
 } from '../../toolbox/conversions.js';
 import type { Tool } from '../../toolbox/tool.js';
-import type { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { fieldSelectionParams } from '../http/queries.js';
+import type { requireUserOrAnonymousAccount } from '../http/required-caller.js';
 import { reads } from '../http/route-rules.js';
 import { entityIdParam, parseRequestInput } from '../http/validation.js';
 import { serializeDatasetDetails } from '../serializers/dataset.js';

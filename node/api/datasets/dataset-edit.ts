@@ -9,9 +9,9 @@ import { computeMetadataAttributeChange, getEditableAttributes } from '../../dat
 import type { DatasetChange } from '../../data/datasets/datasets.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
 import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
-import { isAnonymousCaller, requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { isAnonymousCaller, requireUserOrAnonymousAccount } from '../http/required-caller.js';
 import { reads } from '../http/route-rules.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
 import { buildDatasetEditForms } from '../serializers/dataset-edit.js';

@@ -19,12 +19,12 @@ import {
   findDisplayApplications,
   formatViewerUrl,
 } from '../../formats/datatypes/display-applications.js';
-import { requireAdmin, requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { type InterstitialPage, renderInterstitialPage } from '../http/entry-page.js';
 import { apiErrors, toGalaxyErrorResponse } from '../http/errors.js';
 import { isPageLoad, toSafeRedirectPath } from '../http/moved.js';
 import { getRequestBaseUrl } from '../http/request-address.js';
+import { requireAdmin, requireSignedInUser } from '../http/required-caller.js';
 import { reads } from '../http/route-rules.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
 import { findOrStartConversion } from './converted.js';

@@ -15,9 +15,9 @@ import {
 } from '../../toolbox/data-tables/genome-sequence.js';
 import { listKnownGenomeBuilds } from '../../toolbox/data-tables/known-builds.js';
 import type { ToolParameterDataLookup } from '../../toolbox/tool.js';
-import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { requireSignedInUser } from '../http/required-caller.js';
 import { reads, withRules } from '../http/route-rules.js';
 import { integerParam, parseRequestInput } from '../http/validation.js';
 import { createDisconnectSignal } from './display.js';

@@ -7,8 +7,8 @@ import { datasetErrors } from '../../data/datasets/errors.js';
 import { assertCopyOpen, deriveCopyControl } from '../../data/sharing/copy-control.js';
 import { deriveDatasetAccess } from '../../data/sharing/derivation.js';
 import { toDeferredDownloadItem } from '../../jobs/submit/deferred.js';
-import { requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiRouteRegistrar } from '../http/context.js';
+import { requireSignedInUser } from '../http/required-caller.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 
 const body = z.object({ source: z.enum(['hda', 'ldda']), content: entityId });

@@ -1,9 +1,9 @@
 /** Forms for default dataset permissions: for new datasets in a history, and for a user's new histories. */
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { requireSignedInUser } from '../http/required-caller.js';
 import { reads, rules } from '../http/route-rules.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
 import { listSelectableRoles } from '../users/roles.js';

@@ -8,7 +8,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { isLoopbackHost, isPublicAddress, parseIpAddress } from '../../../protocol/runtime/addresses.js';
 import { TUS_UPLOAD_URL_PATH } from '../../data/uploads/uploads.js';
 import { isDirectClientRequest } from '../http/administration.js';
-import { isHttpsRequest, SHARING_LINKS_COOKIE } from '../http/auth.js';
+import { isHttpsRequest, SHARING_LINKS_COOKIE } from '../http/cookies.js';
 import type { ApiRouteDepsAndOptions } from '../http/route-file.js';
 import type { RequestToForwardToPeer } from './forwarding.js';
 import { hasApiKeyInUrl, isAddressedToNetworkWideHost } from './requests.js';

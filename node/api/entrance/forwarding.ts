@@ -26,7 +26,8 @@ import type { AccountProxyDecision, AccountProxyTargetQuery } from '../../networ
 import { accountHomeErrors } from '../../network/homes/home-errors.js';
 import { ACCOUNT_ARRIVAL_WAIT_MS } from '../../network/homes/homes.js';
 import { isDirectClientRequest } from '../http/administration.js';
-import { isHttpsRequest, isStateChangingRequest } from '../http/auth.js';
+import { isStateChangingRequest } from '../http/auth.js';
+import { isHttpsRequest } from '../http/cookies.js';
 import { isPageLoad, setHomeUrlForMovedResponse, toSafeRedirectPath } from '../http/moved.js';
 import type { ApiRouteDepsAndOptions } from '../http/route-file.js';
 import { canForwardPassword, getRequestHost, hasApiKeyInUrl } from './requests.js';

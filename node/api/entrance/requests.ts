@@ -6,7 +6,8 @@ import type { AccountIdOrLogin } from '../../../protocol/calls/fallback-routing.
 import { getViewerLinkAccount } from '../../../protocol/wire/viewer-links.js';
 import { accountOfApiKey, getApiKeyHashFromLogin, getApiKeyLogin } from '../../accounts/auth/api-keys.js';
 import { isRelayedRequest } from '../http/administration.js';
-import { findDecidingPass, getRequestApiKey, isMasterKey, SESSION_COOKIE } from '../http/auth.js';
+import { findDecidingPass, getRequestApiKey, isMasterKey } from '../http/auth.js';
+import { SESSION_COOKIE } from '../http/cookies.js';
 import type { ApiRouteDepsAndOptions } from '../http/route-file.js';
 import { parseBasicAuth } from '../users/user-keys.js';
 

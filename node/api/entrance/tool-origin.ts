@@ -3,8 +3,8 @@ import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { proxyPermissionErrors } from '../../../protocol/placement/proxies.js';
 import { getTunnelPeer } from '../../../protocol/wire/http-proxy.js';
 import { INTERACTIVE_TOOL_PATH_ROOT } from '../../jobs/interactive/addresses.js';
-import { isAnonymousCaller } from '../http/auth.js';
 import { isPageLoad, toSafeRedirectPath } from '../http/moved.js';
+import { isAnonymousCaller } from '../http/required-caller.js';
 import type { ApiRouteDepsAndOptions } from '../http/route-file.js';
 import { hasApiKeyInUrl, isAddressedTo, isAddressedToNetworkWideHost } from './requests.js';
 

@@ -8,9 +8,9 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import { sanitizePathSegment } from '../../data/datasets/archive-paths.js';
 import type { NewExport } from '../../data/exports/archive-exports.js';
 import { archiveExportOptionsSchema, toExportOptions } from '../histories/store-download.js';
-import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { requireSignedInUser } from '../http/required-caller.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';
 
 type Deps = Pick<ApiDeps, 'archiveExports'>;

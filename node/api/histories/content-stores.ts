@@ -8,9 +8,9 @@ import { type FilteredHistoryExportOptions, planArchiveMembers } from '../../dat
 import type { ArchiveExportRequest } from '../../data/model-store/exports.js';
 import { serializeExportRecords } from '../exports/export-records.js';
 import { acceptWriteStore } from '../exports/export-requests.js';
-import { requireSignedInUser, requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { fieldSelectionParams } from '../http/queries.js';
+import { requireSignedInUser, requireUserOrAnonymousAccount } from '../http/required-caller.js';
 import { reads } from '../http/route-rules.js';
 import { entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
 import { serializeHistoryItem } from './contents.js';

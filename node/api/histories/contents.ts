@@ -13,11 +13,11 @@ import type { HistoryWithOwner } from '../../data/sharing/owners.js';
 import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { createCollection, newCollectionSchema, updateCollection } from '../datasets/collections.js';
 import { datasetUpdateSchema, updateDataset } from '../datasets/datasets.js';
-import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { commaListSchema, fieldSelectionParams, listFilterQuerySchemas, pagingQuerySchemas } from '../http/queries.js';
+import { requireUserOrAnonymousAccount } from '../http/required-caller.js';
 import { reads } from '../http/route-rules.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import {

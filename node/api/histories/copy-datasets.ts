@@ -2,9 +2,9 @@
 import { z } from 'zod';
 import type { HistoryRecord } from '../../../protocol/account/records.js';
 import type { HistoryItemRef } from '../../data/datasets/bulk.js';
-import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { requireSignedInUser } from '../http/required-caller.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 
 type Uses = 'histories' | 'datasets' | 'collections';

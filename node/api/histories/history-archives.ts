@@ -17,11 +17,11 @@ import { getSharingLinkKey, type UserRequestingDataAccess } from '../../data/sha
 import { getOwnerView } from '../../data/sharing/owner-view.js';
 import { listItemExports, serializeExportRecords } from '../exports/export-records.js';
 import { acceptWriteStore, requestExport } from '../exports/export-requests.js';
-import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { toGalaxyErrorResponse } from '../http/errors.js';
 import { pagingQuerySchemas } from '../http/queries.js';
 import { getRequestBaseUrl } from '../http/request-address.js';
+import { requireUserOrAnonymousAccount } from '../http/required-caller.js';
 import { reads } from '../http/route-rules.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { isBrowserNavigation, isWebClient } from '../http/web-client.js';

@@ -13,10 +13,10 @@ import {
 import type { UploadedFile } from '../../data/uploads/uploads.js';
 import { rejectPrivateUploadUrl } from '../../jobs/upload/plan.js';
 import { createDisconnectSignal } from '../datasets/display.js';
-import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { type FormBody, parseJsonField, releaseUploadedFiles } from '../http/form-body.js';
+import { requireSignedInUser } from '../http/required-caller.js';
 import { parseRequestInput } from '../http/validation.js';
 import { serializeJobSummary } from '../serializers/job.js';
 import { loadCallerFileSources } from '../uploads/allowed-sources.js';

@@ -7,8 +7,8 @@ import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.j
 import { refreshJobIndex, selectJobs } from '../../data/datasets/job-queries.js';
 import { getJobState } from '../../data/datasets/job-state.js';
 import { parseTimestampToMs } from '../../data/histories/query.js';
-import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
+import { requireUserOrAnonymousAccount } from '../http/required-caller.js';
 import { reads, rules } from '../http/route-rules.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';

@@ -10,9 +10,9 @@ import type { AccountView, ShareableItemKind } from '../../../protocol/account/r
 import { UNCOMPRESSED } from '../../../protocol/runtime/http/response-compression.js';
 import type { ItemSharingService, ShareRecipient, SharingSettingsChange } from '../../data/sharing/shareables.js';
 import type { DatasetPermissions, HistoryShareResult, SharedDatasetAccessOption } from '../../data/sharing/sharing.js';
-import { requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { requireAuthenticated, requireSignedInUser } from '../http/required-caller.js';
 import { reads } from '../http/route-rules.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput, stringListParam } from '../http/validation.js';
 import { serializeSharingStatus } from '../serializers/history.js';

@@ -1,12 +1,8 @@
 /**
  * Authenticates each request by API key, master key, session cookie or page pass before any handler runs.
  * Authorisation is left to the domain services.
- * To prevent CSRF, a state-changing request with a cookie must come from this origin, checked by SameSite=Lax, Origin
- * and Sec-Fetch-Site. The sign-in and sign-up forms also carry Galaxy's session_csrf_token. Requests with an API key
- * or a page pass need none of these checks.
  */
 
-import { createHash, hash, timingSafeEqual } from 'node:crypto';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { AccountView } from '../../../protocol/account/records.js';
 import {
@@ -16,20 +12,23 @@ import {
   resolveClientAddress,
 } from '../../../protocol/runtime/addresses.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { type Random, randomHex } from '../../../protocol/runtime/random.js';
 import type { PagePass } from '../../../protocol/trust/page-pass.js';
 import { getTunnelPeer } from '../../../protocol/wire/http-proxy.js';
 import { REPORT_LINK_ROUTE, VIEWER_LINK_ROUTE } from '../../../protocol/wire/viewer-links.js';
 import type { SignInResult } from '../../accounts/accounts.js';
 import type { WaitUntilAccountServedHere } from '../../accounts/auth/account-keys.js';
-import {
-  ANONYMOUS_SESSION_LIFETIME_MS,
-  getSessionRevocationCutoff,
-  type SessionTokenClaims,
-} from '../../accounts/auth/session.js';
+import { getSessionRevocationCutoff, type SessionTokenClaims } from '../../accounts/auth/session.js';
 import { refreshCopyControls } from '../../data/sharing/copy-control.js';
 import { isAdministrationRequest, isDirectClientRequest } from './administration.js';
 import type { ApiCaller, ApiDeps } from './context.js';
+import {
+  clearSessionCookie,
+  cookieOptions,
+  SESSION_COOKIE,
+  SHARING_LINKS_COOKIE,
+  setSessionCookie,
+} from './cookies.js';
+import { type CrossSiteOptions, constantTimeEquals, isCrossSite } from './cross-site.js';
 import { apiErrors } from './errors.js';
 import { createIncompleteMarker } from './incomplete.js';
 import { clearRedirectCounter, isPageLoad, isRedirectLoop, isSignInPage } from './moved.js';
@@ -38,12 +37,6 @@ import { getRouteRules } from './route-rules.js';
 import { applyBodyRunAs, runAs, takeBodyRunAs } from './run-as.js';
 import { authenticateViewer, identifyReportReader } from './viewer-auth.js';
 import { isWebClient } from './web-client.js';
-
-export const SESSION_COOKIE = 'galaxysession';
-/** Cookie with a random value from which the CSRF token is derived before sign-in. */
-const VISIT_COOKIE = 'galaxyvisit';
-/** Cookie that stores the sharing links that the browser has opened. */
-export const SHARING_LINKS_COOKIE = 'galaxylinks';
 
 const ANONYMOUS: ApiCaller = { account: undefined, view: undefined, admin: false, via: 'anonymous' };
 const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS']);
@@ -70,9 +63,7 @@ declare module 'fastify' {
 
 export type AuthDeps = Pick<ApiDeps, 'accounts' | 'options' | 'random' | 'log' | 'importedIds'>;
 
-export interface AuthOptions {
-  /** Returns additional origins that pass the CSRF check, such as the network's address. Called for each request. */
-  origins?: () => readonly string[];
+export interface AuthOptions extends CrossSiteOptions {
   /** Waits for an account that is moving to this node, and throws if its home is another node. */
   whenHere?: WaitUntilAccountServedHere;
   /** The coordinator's PeerId, once this node belongs to a network. */
@@ -169,56 +160,6 @@ function scriptOf({ account, via }: ApiCaller): string | undefined {
   return via === 'api-key' || via === 'master-key' ? account : undefined;
 }
 
-type Owner = ApiCaller & { account: string; view: AccountView };
-
-/**
- * Returns the caller, who must be a signed-in user.
- * @throws `api/sign-in-needed`
- */
-export function requireSignedInUser(request: FastifyRequest): Owner {
-  if (request.caller.via === 'visitor') throw apiErrors('sign-in-needed');
-  return requireUserOrAnonymousAccount(request);
-}
-
-/**
- * Returns the caller, who must have a registered or an anonymous account.
- * @throws `api/sign-in-needed`, `api/user-needed`
- */
-export function requireUserOrAnonymousAccount(request: FastifyRequest): Owner {
-  const { account, view } = request.caller;
-  if (account === undefined || view === undefined) {
-    throw apiErrors(request.caller.via === 'master-key' ? 'user-needed' : 'sign-in-needed');
-  }
-  return { ...request.caller, account, view };
-}
-
-/**
- * Returns the caller, who must be an administrator.
- * @throws `api/sign-in-needed`, `api/admin-needed`
- */
-export function requireAdmin(request: FastifyRequest): ApiCaller {
-  request.usesAdminRights = request.caller.admin;
-  if (request.caller.admin) return request.caller;
-  throw apiErrors(isAnonymousCaller(request.caller) ? 'sign-in-needed' : 'admin-needed');
-}
-
-/**
- * Returns the caller, who must be a signed-in user or use the master key.
- * @throws `api/sign-in-needed`
- */
-export function requireAuthenticated(request: FastifyRequest): ApiCaller {
-  if (isAnonymousCaller(request.caller)) throw apiErrors('sign-in-needed');
-  return request.caller;
-}
-
-/**
- * Like `requireAuthenticated`, but also accepts an anonymous account.
- * @throws `api/sign-in-needed`
- */
-export function requireAccountOrMasterKey(request: FastifyRequest): ApiCaller {
-  return request.caller.via === 'visitor' ? request.caller : requireAuthenticated(request);
-}
-
 /** Whether the request may change something. */
 export function isStateChangingRequest(request: FastifyRequest): boolean {
   return !SAFE_METHODS.has(request.method) || getRouteRules(request).changesState === true;
@@ -243,35 +184,6 @@ export async function recheckCredentials(
   if (!session || !(await accounts.viewOfSession(session, whenHere))) throw apiErrors('sign-in-needed');
 }
 
-/** Whether the caller is not signed in, with or without an anonymous account. */
-export function isAnonymousCaller({ via }: Pick<ApiCaller, 'via'>): boolean {
-  return via === 'anonymous' || via === 'visitor';
-}
-
-/** Returns the CSRF token for pages to embed. Sets the visit cookie if the browser has neither it nor a session. */
-export function getCsrfToken(
-  request: FastifyRequest,
-  reply: FastifyReply,
-  random: Random,
-  publicUrl: string | null,
-): string {
-  if (request.session) return request.session.csrf;
-  let visit = request.cookies[VISIT_COOKIE];
-  if (visit === undefined || !/^[0-9a-f]{32}$/.test(visit)) {
-    visit = randomHex(random, 16);
-    reply.setCookie(VISIT_COOKIE, visit, cookieOptions(request, publicUrl));
-  }
-  return visitToken(visit);
-}
-
-/** Whether a form's CSRF token matches the browser's session or visit cookie. */
-export function isCsrfTokenValid(request: FastifyRequest, token: unknown): boolean {
-  if (typeof token !== 'string') return false;
-  if (request.session && constantTimeEquals(token, request.session.csrf)) return true;
-  const visit = request.cookies[VISIT_COOKIE];
-  return visit !== undefined && constantTimeEquals(token, visitToken(visit));
-}
-
 /** Returns the client's IP address. For a tunnelled request, this is the address that the peer reports. */
 export function getRequestClientAddress(request: FastifyRequest, trustedProxies: readonly Cidr[]): string {
   const { remoteAddress: direct, remotePeer } = request.raw.socket as { remoteAddress?: string; remotePeer?: string };
@@ -281,43 +193,6 @@ export function getRequestClientAddress(request: FastifyRequest, trustedProxies:
   return (
     (typeof forwarded === 'string' ? forwarded.split(',')[0]?.trim().slice(0, 64) : undefined) || (direct ?? 'unknown')
   );
-}
-
-/**
- * Checks the origin and CSRF token of a form that works without a session, such as sign-in and sign-up.
- * @throws `api/cross-site`
- */
-export function rejectCrossSiteForm(
-  request: FastifyRequest,
-  deps: AuthDeps,
-  options: AuthOptions,
-  token: unknown,
-): void {
-  rejectCrossSiteRequest(request, deps, options);
-  if (!isCsrfTokenValid(request, token)) throw apiErrors('cross-site');
-}
-
-/**
- * Rejects a cross-site request. Sign-in routes need this, or an attacker could sign a user in to the wrong account.
- * @throws `api/cross-site`
- */
-export function rejectCrossSiteRequest(request: FastifyRequest, deps: AuthDeps, options: AuthOptions): void {
-  if (isCrossSite(request, deps, options)) throw apiErrors('cross-site');
-}
-
-export function setSessionCookie(
-  request: FastifyRequest,
-  reply: FastifyReply,
-  token: string,
-  deps: Pick<ApiDeps, 'accounts' | 'options'>,
-): void {
-  const lifetimeMs = deps.accounts.sessions.open(token)?.visitor
-    ? ANONYMOUS_SESSION_LIFETIME_MS
-    : deps.accounts.sessions.lifeMs;
-  reply.setCookie(SESSION_COOKIE, token, {
-    ...cookieOptions(request, deps.options.publicUrl),
-    maxAge: Math.floor(lifetimeMs / 1000),
-  });
 }
 
 /**
@@ -339,10 +214,6 @@ export async function completeSignIn(
   // of the account's sessions.
   if (administers && !here) await deps.accounts.remote.view(account);
   if (here || administers) setSessionCookie(request, reply, (await deps.accounts.openSession(account)).token, deps);
-}
-
-export function clearSessionCookie(request: FastifyRequest, reply: FastifyReply, publicUrl: string | null): void {
-  reply.clearCookie(SESSION_COOKIE, cookieOptions(request, publicUrl));
 }
 
 export function getRequestApiKey(request: FastifyRequest): string | undefined {
@@ -478,44 +349,4 @@ function isClientPageRequest({ method, url, headers, routeOptions }: FastifyRequ
   const wantsPage = headers.accept === undefined || headers.accept === '*/*' || headers.accept.includes('text/html');
   const isPage = routeOptions.url === undefined || routeOptions.url === '/';
   return method === 'GET' && isPage && wantsPage && !/^\/(api|static|login|register)(\/|\?|$)/.test(url);
-}
-
-/** Whether the Origin or Sec-Fetch-Site header shows a cross-site request. Non-browser clients send neither. */
-function isCrossSite(request: FastifyRequest, deps: AuthDeps, options: AuthOptions): boolean {
-  const origin = request.headers.origin;
-  const ours = () => {
-    const host = request.headers.host?.toLowerCase();
-    // The network's gateway sets X-Forwarded-Host. A cross-site page cannot set it without a CORS preflight.
-    const forwarded = request.headers['x-forwarded-host'];
-    const hosts = [host, typeof forwarded === 'string' ? forwarded.toLowerCase() : undefined];
-    const own = hosts.flatMap((name) => (name === undefined ? [] : [`http://${name}`, `https://${name}`]));
-    const published = deps.options.publicUrl === null ? [] : [new URL(deps.options.publicUrl).origin];
-    return [...own, ...published, ...(options.origins?.() ?? [])].includes(origin?.toLowerCase() ?? '');
-  };
-  if (origin !== undefined) return !ours();
-  const site = request.headers['sec-fetch-site'];
-  return site !== undefined && site !== 'same-origin' && site !== 'none';
-}
-
-export function cookieOptions(request: FastifyRequest, publicUrl: string | null) {
-  return { path: '/', httpOnly: true, sameSite: 'lax' as const, secure: isHttpsRequest(request, publicUrl) };
-}
-
-/** Whether the client used HTTPS. Decided per request, because a Secure cookie is never returned over plain HTTP. */
-export function isHttpsRequest(request: FastifyRequest, publicUrl: string | null): boolean {
-  const forwarded = request.headers['x-forwarded-proto'];
-  if (typeof forwarded === 'string') return forwarded.split(',')[0]?.trim() === 'https';
-  if (publicUrl === null) return false;
-  const url = new URL(publicUrl);
-  return url.protocol === 'https:' && url.host === request.headers.host?.toLowerCase();
-}
-
-function visitToken(visit: string): string {
-  return createHash('sha256').update(`galaxy visit ${visit}`).digest('hex').slice(0, 32);
-}
-
-/** Compares two strings in constant time. */
-function constantTimeEquals(a: string, b: string): boolean {
-  const digest = (text: string) => hash('sha256', text, 'buffer');
-  return timingSafeEqual(digest(a), digest(b));
 }

@@ -5,7 +5,7 @@
 import type { FastifyRequest } from 'fastify';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { NodeDeparture } from '../../network/own-state.js';
-import { isAnonymousCaller } from './auth.js';
+import { isAnonymousCaller } from './required-caller.js';
 
 declare module 'fastify' {
   interface FastifyRequest {

@@ -12,7 +12,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { issueReturnUrlToken, SIGN_IN_RETURN_TO_NODE_PATH } from '../../../protocol/trust/return-url.js';
 import { SIGNED_TOKEN_CHARS_MAX } from '../../../protocol/trust/signed.js';
-import { cookieOptions } from './auth.js';
+import { cookieOptions } from './cookies.js';
 import { isPageLoad, toSafeRedirectPath } from './moved.js';
 import type { ApiRouteDepsAndOptions, ApiRouteModuleInstaller } from './route-file.js';
 import { parseRequestInput } from './validation.js';

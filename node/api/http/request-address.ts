@@ -1,6 +1,6 @@
 /** Derives this server's base URL from request headers. It is client-controlled, so return it only to that client. */
 import type { FastifyRequest } from 'fastify';
-import { cookieOptions } from './auth.js';
+import { cookieOptions } from './cookies.js';
 import { apiErrors } from './errors.js';
 
 /**

@@ -9,7 +9,7 @@ import {
   ApiCallerFairShareScheduler,
   UNLIMITED_CPU_AND_MEMORY_SHARE,
 } from '../../../protocol/runtime/input/shares.js';
-import { isAnonymousCaller } from './auth.js';
+import { isAnonymousCaller } from './required-caller.js';
 
 const requestShares = new WeakMap<FastifyRequest, ApiCallerCpuAndMemoryShare>();
 const openResponses = new WeakMap<Socket, Set<() => void>>();

@@ -17,9 +17,11 @@ import {
   type InteractiveToolProxyRoute,
   rewriteInteractiveToolUrlPath,
 } from '../../jobs/interactive/proxy-headers.js';
-import { type AuthDeps, type AuthOptions, rejectCrossSiteRequest, requireSignedInUser } from '../http/auth.js';
+import type { AuthDeps, AuthOptions } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
+import { rejectCrossSiteRequest } from '../http/cross-site.js';
 import { getRequestBaseUrl } from '../http/request-address.js';
+import { requireSignedInUser } from '../http/required-caller.js';
 import { reads } from '../http/route-rules.js';
 import { routeWebSockets } from '../http/upgrades.js';
 

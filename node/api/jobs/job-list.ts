@@ -12,11 +12,11 @@ import { getOwnerView } from '../../data/sharing/owner-view.js';
 import { shortToolId } from '../../toolbox/tool-address.js';
 import type { Invocations } from '../../workflows/invocations/invocations.js';
 import { getExistingStepJobs } from '../../workflows/invocations/progress.js';
-import { requireAccountOrMasterKey } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { pagingQuerySchemas } from '../http/queries.js';
+import { requireAccountOrMasterKey } from '../http/required-caller.js';
 import { reads } from '../http/route-rules.js';
 import { booleanParam, entityId, parseRequestInput, stringListParam } from '../http/validation.js';
 import {

@@ -17,9 +17,9 @@ import {
   loadModelStoreFromBody,
   modelStoreImportRequestSchema,
 } from '../histories/store-source.js';
-import { requireAdmin, requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { requireAdmin, requireAuthenticated, requireSignedInUser } from '../http/required-caller.js';
 import { reads, withRules } from '../http/route-rules.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import {

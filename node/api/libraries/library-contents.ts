@@ -11,12 +11,12 @@ import { getUploadLinkUri, getUploadSourceNode } from '../../jobs/submit/submiss
 import type { PlannedUploadItem } from '../../jobs/upload/planned-item.js';
 import { createLibraryCollection, newCollectionSchema } from '../datasets/collections.js';
 import { roleIdListSchema } from '../histories/sharing.js';
-import { requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
 import { limitList } from '../http/incomplete.js';
 import { LazyJsonList } from '../http/long-json.js';
+import { requireAuthenticated, requireSignedInUser } from '../http/required-caller.js';
 import { reads, rules, withRules } from '../http/route-rules.js';
 import { tagListOrTextSchema } from '../http/tag-texts.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';

@@ -13,9 +13,9 @@ import {
   type LibraryFolderWithAccountView,
 } from '../../data/libraries/libraries.js';
 import { escapeActiveMarkup, unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
-import { requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { requireAuthenticated, requireSignedInUser } from '../http/required-caller.js';
 import { reads, withRules } from '../http/route-rules.js';
 import { booleanParam, entityId, integerParam, parseRequestInput } from '../http/validation.js';
 import {

@@ -3,7 +3,7 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { NETWORK_VISIT_PATH } from '../../../protocol/wire/network-visit.js';
 import { isRelayedRequest } from '../http/administration.js';
-import { cookieOptions } from '../http/auth.js';
+import { cookieOptions } from '../http/cookies.js';
 import { toSafeRedirectPath } from '../http/moved.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { parseRequestInput } from '../http/validation.js';

@@ -11,7 +11,7 @@ import {
   parseSettingsForm,
   SETTINGS_FORM_OPTIONS,
 } from '../../status/settings-form.js';
-import { requireAdmin } from '../http/auth.js';
+import { requireAdmin } from '../http/required-caller.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { reads, withRules } from '../http/route-rules.js';
 import { parseRequestInput } from '../http/validation.js';

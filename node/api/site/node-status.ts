@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import { accountErrors } from '../../accounts/errors.js';
 import type { NodeStatusReporter } from '../../status/node-status.js';
-import { isAnonymousCaller, requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import { apiErrors } from '../http/errors.js';
+import { isAnonymousCaller, requireAuthenticated, requireSignedInUser } from '../http/required-caller.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { reads } from '../http/route-rules.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';

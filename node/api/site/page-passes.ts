@@ -1,5 +1,5 @@
 /** Issues the pass with which an open page goes on working after its user has moved. Scripts and impersonators get none. */
-import { requireSignedInUser } from '../http/auth.js';
+import { requireSignedInUser } from '../http/required-caller.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 
 const ORIGIN_CHARS_MAX = 512;

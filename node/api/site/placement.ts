@@ -13,7 +13,7 @@ import { entityIdSchema } from '../../../protocol/wire/ids.js';
 import { accountErrors } from '../../accounts/errors.js';
 import type { UserDataPlacementService } from '../../commands/user-placement.js';
 import { hasApiKeyInUrl } from '../entrance/requests.js';
-import { requireAdmin, requireSignedInUser } from '../http/auth.js';
+import { requireAdmin, requireSignedInUser } from '../http/required-caller.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { reads, rules } from '../http/route-rules.js';
 import { addCallerHook } from '../http/run-as.js';

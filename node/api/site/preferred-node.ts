@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { peerId } from '../../../protocol/calls/shapes.js';
 import type { NetworkAccountsClient } from '../../network/network-client.js';
-import { requireSignedInUser } from '../http/auth.js';
+import { requireSignedInUser } from '../http/required-caller.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { reads } from '../http/route-rules.js';
 import { parseRequestInput } from '../http/validation.js';

@@ -2,8 +2,8 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { requireAdmin } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
+import { requireAdmin } from '../http/required-caller.js';
 import { reads, withRules } from '../http/route-rules.js';
 import { parseRequestInput } from '../http/validation.js';
 

@@ -5,8 +5,8 @@
 import { z } from 'zod';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
-import type { requireUserOrAnonymousAccount } from '../http/auth.js';
 import { apiErrors } from '../http/errors.js';
+import type { requireUserOrAnonymousAccount } from '../http/required-caller.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
 import { parseUrlInput, planUrlInput, startUrlInput, type UrlInputDeps } from '../uploads/url-inputs.js';
 import type { InputsWithCopies } from './outside-inputs.js';

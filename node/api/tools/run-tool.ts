@@ -9,10 +9,10 @@ import { type ErrorKind, isDomainError, sanitiseForDisplay } from '../../../prot
 import { submitToolRun, type ToolRunResult } from '../../jobs/submit/run-tool.js';
 import { findNewestTool } from '../../toolbox/parameters/former.js';
 import type { Tool } from '../../toolbox/tool.js';
-import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { requirePassableTool } from '../http/page-pass.js';
+import { requireUserOrAnonymousAccount } from '../http/required-caller.js';
 import { buildMissingToolAdvice, failBackIfToolsMissing, type MissingToolAdviceDeps } from '../http/seek-tools.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
 import type { UrlInputDeps } from '../uploads/url-inputs.js';

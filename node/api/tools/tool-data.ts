@@ -15,10 +15,10 @@ import {
   getTableRowDetails,
   removeDataTableRow,
 } from '../../toolbox/data-tables/table-fields.js';
-import { requireAdmin, requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseRange } from '../http/ranges.js';
+import { requireAdmin, requireSignedInUser } from '../http/required-caller.js';
 import { getRouteRules, reads, withRules } from '../http/route-rules.js';
 import { parseRequestInput } from '../http/validation.js';
 

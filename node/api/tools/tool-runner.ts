@@ -18,11 +18,11 @@ import {
   translateDataSourceResponse,
 } from '../../toolbox/data-source.js';
 import type { DataSourceToolConfig, Tool } from '../../toolbox/tool.js';
-import { isAnonymousCaller, requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { apiErrors } from '../http/errors.js';
 import { getRequestBaseUrl } from '../http/request-address.js';
+import { isAnonymousCaller, requireSignedInUser } from '../http/required-caller.js';
 import { reads, rules } from '../http/route-rules.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
 import { parseUrlUploadSource } from '../uploads/upload-source.js';

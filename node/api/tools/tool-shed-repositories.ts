@@ -13,9 +13,9 @@ import {
   shedUrlSchema,
 } from '../../toolbox/shed/names.js';
 import type { ToolShedInstallStatus } from '../../toolbox/shed/shed-service.js';
-import { requireAdmin } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors, requireFound } from '../http/errors.js';
+import { requireAdmin } from '../http/required-caller.js';
 import { reads, withRules } from '../http/route-rules.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 

@@ -12,8 +12,8 @@ import { downloadTooLargeError } from '../../remote/download.js';
 import { describeHttpStatus, followRedirects } from '../../remote/http.js';
 import { describeDownloadFailure } from '../../remote/transfer.js';
 import { createDisconnectSignal } from '../datasets/display.js';
-import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
+import { requireSignedInUser } from '../http/required-caller.js';
 import { reads } from '../http/route-rules.js';
 import { parseRequestInput } from '../http/validation.js';
 

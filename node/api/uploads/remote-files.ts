@@ -17,8 +17,8 @@ import {
 } from '../../data/file-sources/file-sources.js';
 import { toBareUri } from '../../data/file-sources/institution-uris.js';
 import { createFileSourceFolder, getFileSourceDeps, listFileSource } from '../../data/file-sources/sources.js';
-import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
+import { requireSignedInUser } from '../http/required-caller.js';
 import { reads } from '../http/route-rules.js';
 import { booleanParam, integerParam, parseRequestInput, stringListParam } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';

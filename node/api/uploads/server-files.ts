@@ -19,9 +19,9 @@ import {
 import { type FileSourceDeps, getFileSourceDeps, listFileSource } from '../../data/file-sources/sources.js';
 import { UPLOAD_ITEMS_MAX } from '../../jobs/submit/submission.js';
 import { fileSourceErrors } from '../../remote/errors.js';
-import { isAnonymousCaller } from '../http/auth.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { isAnonymousCaller } from '../http/required-caller.js';
 import { type FileSourceAccessDeps, loadCallerFileSources, toLocalUri } from './allowed-sources.js';
 
 export interface FileSourceFileToImport {

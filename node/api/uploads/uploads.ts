@@ -16,10 +16,10 @@ import { checkUploadCollectionShape, resolveUpload } from '../../jobs/upload/pla
 import type { PlannedUploadItem } from '../../jobs/upload/planned-item.js';
 import { submitWithFiles } from '../../jobs/upload/submit-files.js';
 import { getDirectUploadUrl } from '../entrance/direct-transfers.js';
-import { isAnonymousCaller, requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
+import { isAnonymousCaller, requireUserOrAnonymousAccount } from '../http/required-caller.js';
 import type { ApiRouteDepsAndOptions } from '../http/route-file.js';
 import { rules, withRules } from '../http/route-rules.js';
 import { entityId, parseRequestInput } from '../http/validation.js';

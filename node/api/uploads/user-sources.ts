@@ -15,8 +15,8 @@ import {
   type UserSourceChange,
   type UserSourceFault,
 } from '../../data/file-sources/own/user-sources.js';
-import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
+import { requireSignedInUser } from '../http/required-caller.js';
 import { reads, withRules } from '../http/route-rules.js';
 import { parseRequestInput } from '../http/validation.js';
 

@@ -21,9 +21,9 @@ import { parseBase64Spreadsheet, WORKBOOK_ROWS_MAX, XLSX_TYPE } from '../../data
 import { type WorkbookTemplate, writeWorkbookTemplate } from '../../data/workbooks/template.js';
 import { getReadableCollection } from '../datasets/collections.js';
 import { formatContentDisposition } from '../datasets/display.js';
-import { requireAccountOrMasterKey } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { getCallerFairShare } from '../http/request-share.js';
+import { requireAccountOrMasterKey } from '../http/required-caller.js';
 import { reads, rules } from '../http/route-rules.js';
 import { parseRequestInput } from '../http/validation.js';
 

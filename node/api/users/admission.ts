@@ -8,10 +8,11 @@ import { describeError, isDomainError } from '../../../protocol/runtime/errors.j
 import type { PendingSignUpRequirement } from '../../accounts/admission/admission.js';
 import { EMAIL_VERIFICATION_PATH } from '../../accounts/admission/email-verification.js';
 import { accountErrors } from '../../accounts/errors.js';
-import { isAnonymousCaller, rejectCrossSiteForm, requireAdmin, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
+import { rejectCrossSiteForm } from '../http/cross-site.js';
 import { sendFormPage } from '../http/form-page.js';
 import { isPageLoad, toSafeRedirectPath } from '../http/moved.js';
+import { isAnonymousCaller, requireAdmin, requireSignedInUser } from '../http/required-caller.js';
 import type { ApiRouteDepsAndOptions, ApiRouteModuleInstaller } from '../http/route-file.js';
 import { type RouteRules, rules } from '../http/route-rules.js';
 import { entityIdParam, parseRequestInput } from '../http/validation.js';

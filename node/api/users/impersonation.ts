@@ -3,8 +3,9 @@
  * link back to the administrator's account (configuration.ts).
  */
 import { z } from 'zod';
-import { requireAdmin, setSessionCookie } from '../http/auth.js';
+import { setSessionCookie } from '../http/cookies.js';
 import { apiErrors } from '../http/errors.js';
+import { requireAdmin } from '../http/required-caller.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { rules, withRules } from '../http/route-rules.js';
 import { entityId, parseRequestInput } from '../http/validation.js';

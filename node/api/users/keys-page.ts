@@ -4,8 +4,9 @@ import { describeError, isDomainError } from '../../../protocol/runtime/errors.j
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import { runAdminActionOnUser } from '../../accounts/administration/user-actions.js';
 import type { ListedApiKey } from '../../accounts/auth/account-keys.js';
-import { isAnonymousCaller, rejectCrossSiteForm, requireSignedInUser } from '../http/auth.js';
+import { rejectCrossSiteForm } from '../http/cross-site.js';
 import { renderFormPage, sendFormPage } from '../http/form-page.js';
+import { isAnonymousCaller, requireSignedInUser } from '../http/required-caller.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { reads } from '../http/route-rules.js';
 import { entityId, parseRequestInput } from '../http/validation.js';

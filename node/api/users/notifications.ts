@@ -18,10 +18,10 @@ import {
   notificationPreferencesSchema,
   notificationVariantSchema,
 } from '../../accounts/notifications/schemas.js';
-import { requireAdmin, requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { limitList } from '../http/incomplete.js';
+import { requireAdmin, requireSignedInUser } from '../http/required-caller.js';
 import { reads, rules } from '../http/route-rules.js';
 import { entityId, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';

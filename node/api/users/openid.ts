@@ -6,10 +6,11 @@ import { describeError, isDomainError } from '../../../protocol/runtime/errors.j
 import type { SignInResult } from '../../accounts/accounts.js';
 import { listLinkedIdentities } from '../../accounts/auth/identities.js';
 import { accountErrors } from '../../accounts/errors.js';
-import { cookieOptions, isAnonymousCaller, requireSignedInUser } from '../http/auth.js';
+import { cookieOptions } from '../http/cookies.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { readForm, releaseUploadedFiles } from '../http/form-body.js';
 import { getVerifiedOwnUrl } from '../http/hand-off.js';
+import { isAnonymousCaller, requireSignedInUser } from '../http/required-caller.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { reads, rules, withRules } from '../http/route-rules.js';
 import { parseRequestInput } from '../http/validation.js';

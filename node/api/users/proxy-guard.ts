@@ -1,8 +1,8 @@
 /** Keeps a user's keys and settings from a proxy that the user's placement rules forbid, because it can read them. */
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { dataPlacementErrors } from '../../../protocol/calls/placement.js';
-import { requireAdmin, requireAuthenticated } from '../http/auth.js';
 import { apiErrors } from '../http/errors.js';
+import { requireAdmin, requireAuthenticated } from '../http/required-caller.js';
 import { getRouteRules, type RouteRules } from '../http/route-rules.js';
 import { entityId } from '../http/validation.js';
 import { listRouteParameters } from '../imported/id-kinds.js';

@@ -5,10 +5,10 @@ import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { Role, UserGroup } from '../../accounts/roles.js';
 import { applyOffsetAndLimit } from '../../data/histories/query.js';
-import { requireAdmin, requireAuthenticated } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors, requireDeleted, requireFound } from '../http/errors.js';
 import { pagingQuerySchemas } from '../http/queries.js';
+import { requireAdmin, requireAuthenticated } from '../http/required-caller.js';
 import { reads, rules, withRules } from '../http/route-rules.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 

@@ -15,9 +15,9 @@ import {
   requireCredentialGroup,
 } from '../../accounts/tool-credentials/groups.js';
 import { serializeCredentialService } from '../../toolbox/requirements/credentials.js';
-import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { requireSignedInUser } from '../http/required-caller.js';
 import { reads, rules, withRules } from '../http/route-rules.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';

@@ -6,9 +6,10 @@ import { resetUserPassword, sendAdminActionToHome } from '../../accounts/adminis
 import { needsEmailVerification } from '../../accounts/admission/policy.js';
 import { buildVolunteerChoice, hasOptedOutOfVolunteers } from '../../accounts/volunteer-choice.js';
 import { accountHomeErrors } from '../../network/homes/home-errors.js';
-import { requireAuthenticated, setSessionCookie } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
+import { setSessionCookie } from '../http/cookies.js';
 import { apiErrors } from '../http/errors.js';
+import { requireAuthenticated } from '../http/required-caller.js';
 import { reads, rules, withRules } from '../http/route-rules.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';

@@ -12,18 +12,12 @@ import { SignInThrottle } from '../../accounts/auth/attempts.js';
 import { accountErrors } from '../../accounts/errors.js';
 import { isNetworkWideUrlUnreachable } from '../entrance/requests.js';
 import { isAdminPage, isDirectClientRequest, isRelayedRequest } from '../http/administration.js';
-import {
-  clearSessionCookie,
-  completeSignIn,
-  isCsrfTokenValid,
-  rejectCrossSiteForm,
-  rejectCrossSiteRequest,
-  requireSignedInUser,
-  SHARING_LINKS_COOKIE,
-  setSessionCookie,
-} from '../http/auth.js';
+import { completeSignIn } from '../http/auth.js';
+import { clearSessionCookie, SHARING_LINKS_COOKIE, setSessionCookie } from '../http/cookies.js';
+import { isCsrfTokenValid, rejectCrossSiteForm, rejectCrossSiteRequest } from '../http/cross-site.js';
 import { apiErrors, toGalaxyErrorResponse } from '../http/errors.js';
 import { beginSignInHandOff, clearHandOffCookies, deferSignInHandOff } from '../http/hand-off.js';
+import { requireSignedInUser } from '../http/required-caller.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { reads, rules } from '../http/route-rules.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';

@@ -8,9 +8,9 @@ import {
   createReferenceGenomeDatasetLookup,
 } from '../../data/visualizations/initial-config.js';
 import { canPluginShowDatatype } from '../../data/visualizations/plugin-xml.js';
-import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { requireUserOrAnonymousAccount } from '../http/required-caller.js';
 import { reads, withRules } from '../http/route-rules.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { serializeVisualizationPlugin, type VisualizationPluginResponse } from '../serializers/plugin.js';

@@ -15,9 +15,9 @@ import type { SavedVisualization } from '../../data/visualizations/saved.js';
 import { savedVisualizationErrors } from '../../data/visualizations/saved.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { listGenomeBuildOptions } from '../datasets/genomes.js';
-import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { requireSignedInUser } from '../http/required-caller.js';
 import { reads, rules } from '../http/route-rules.js';
 import { filterAndSortShareables, listVisibleShareables } from '../http/shareable-lists.js';
 import {

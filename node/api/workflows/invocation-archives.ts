@@ -37,8 +37,8 @@ import {
   loadModelStoreFromBody,
   modelStoreImportRequestSchema,
 } from '../histories/store-source.js';
-import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
+import { requireSignedInUser } from '../http/required-caller.js';
 import { reads } from '../http/route-rules.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { buildBioComputeObject } from '../serializers/biocompute.js';

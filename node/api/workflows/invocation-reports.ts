@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import { buildInvocationErrorReport } from '../../workflows/invocations/error-report.js';
 import { invocationErrors } from '../../workflows/invocations/errors.js';
-import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
+import { requireSignedInUser } from '../http/required-caller.js';
 import { entityIdParam, parseRequestInput } from '../http/validation.js';
 
 const body = z.object({ message: z.string().max(16_384).nullish() });

@@ -11,9 +11,9 @@ import {
   getInvocationStepId,
   type ResolvedWorkflowInvocation,
 } from '../../workflows/invocations/progress.js';
-import { requireAuthenticated } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { requireAuthenticated } from '../http/required-caller.js';
 import { reads, withRules } from '../http/route-rules.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { serializeInvocationStep } from '../serializers/invocation.js';

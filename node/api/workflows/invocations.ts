@@ -18,9 +18,9 @@ import {
 import { buildInvocationReport, listReportErrors, type MappedJobsNaming } from '../../workflows/invocations/report.js';
 import { blankForeignReportIds } from '../../workflows/invocations/report-ids.js';
 import { getLatestWorkflowVersionIds, WORKFLOW_UUID_PATTERN } from '../../workflows/versions.js';
-import { requireAccountOrMasterKey, requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { requireAccountOrMasterKey, requireAuthenticated, requireSignedInUser } from '../http/required-caller.js';
 import { reads, rules } from '../http/route-rules.js';
 import { booleanParam, entityId, integerParam, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';

@@ -9,10 +9,10 @@ import {
   trsToolVersionsSchema,
 } from '../../workflows/registries.js';
 import { createDisconnectSignal } from '../datasets/display.js';
-import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { parseJsonField } from '../http/form-body.js';
 import { getCallerFairShare } from '../http/request-share.js';
+import { requireSignedInUser } from '../http/required-caller.js';
 import { reads, withRules } from '../http/route-rules.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';
 import { fetchWorkflowText } from './workflow-sources.js';

@@ -14,10 +14,10 @@ import {
 import { findExtractionCandidates } from '../../workflows/extractable.js';
 import { readWorkflow } from '../../workflows/read.js';
 import type { WorkflowWithVersions } from '../../workflows/workflows.js';
-import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
+import { requireSignedInUser } from '../http/required-caller.js';
 import { reads, rules } from '../http/route-rules.js';
 import { acceptJsonString, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { serializeExtractionJob } from '../serializers/extraction.js';

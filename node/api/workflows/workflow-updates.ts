@@ -24,9 +24,9 @@ import { createWorkflowSizeBudget, readWorkflow } from '../../workflows/read.js'
 import { generateRefactoredFile, workflowRefactorActionSchema } from '../../workflows/refactor.js';
 import { findMissingWorkflowTools, runFormsInSlices } from '../../workflows/step-model.js';
 import type { WorkflowUpdateFields } from '../../workflows/workflows.js';
-import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { requireSignedInUser } from '../http/required-caller.js';
 import { withRules } from '../http/route-rules.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { sendTextAsQuotedJson } from '../http/text.js';

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
-import { getCsrfToken } from '../../../../node/api/http/auth.js';
+import { getCsrfToken } from '../../../../node/api/http/cross-site.js';
 import { createShareableItemDeps } from '../../../../node/app/data-services.js';
 import { createUnprovedUserCommands } from '../../../../node/commands/unproved-users.js';
 import { createInvitationCommands } from '../../../../node/commands/users.js';
