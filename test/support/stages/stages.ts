@@ -1,16 +1,26 @@
 /** Every check of the project, in the order in which test/run.ts runs them. */
 import { join } from 'node:path';
 import type { TestTier } from '../tiers.js';
-import { CORE_E2E_FILES, NETWORK_E2E_FILES, NODE_E2E_FILES } from './e2e-lists.js';
+import { CORE_E2E_FILES, MOVES_E2E_FILES, NETWORK_E2E_FILES, NODE_E2E_FILES } from './e2e-lists.js';
 import { listQuickIntegrationFiles, SLOW_INTEGRATION_FILES } from './slow-list.js';
 import { readStageCountFile, readVitestCounts, type TestStageCounts } from './stage-count.js';
 
 /** The groups of stages. `npm test` runs the first, `.ci/run` the first three, and `.ci/run --all` all of them. */
-export const TEST_STAGE_GROUPS = ['fast', 'integration', 'core', 'slow', 'node', 'network', 'long', 'galaxy'] as const;
+export const TEST_STAGE_GROUPS = [
+  'fast',
+  'integration',
+  'core',
+  'slow',
+  'node',
+  'network',
+  'moves',
+  'long',
+  'galaxy',
+] as const;
 export type TestStageGroup = (typeof TEST_STAGE_GROUPS)[number];
 
 /** The groups that `--groups e2e` selects. */
-const E2E_GROUPS: readonly TestStageGroup[] = ['core', 'node', 'network'];
+const E2E_GROUPS: readonly TestStageGroup[] = ['core', 'node', 'network', 'moves'];
 /** The number of simulator seeds that the full run derives from the commit. */
 const NEW_SEEDS = 6;
 
@@ -93,6 +103,7 @@ export function listStages(scratch: string, commit: string): TestStage[] {
     stage('node', 50, vitest('e2e', 'node e2e tests', NODE_E2E_FILES)),
     stage('network', 15, buildReleases('earlier releases')),
     stage('network', 60, vitest('e2e', 'network e2e tests', NETWORK_E2E_FILES)),
+    stage('moves', 60, vitest('e2e', 'e2e tests of moves', MOVES_E2E_FILES)),
     stage('long', 20, simulate('simulator', '3-10')),
     stage('long', 20, simulate('simulator', `${firstNewSeed}-${firstNewSeed + NEW_SEEDS - 1}`)),
     stage('long', 15, simulate('takeovers', '1-10', '--standby')),
