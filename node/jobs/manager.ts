@@ -41,8 +41,9 @@ import { withJobRequestIds } from './job-log.js';
 import type { OffloadedJobConsole } from './lending/console.js';
 import type { IdleMemberSurvey } from './lending/idle-members.js';
 import { exposeJobTracker, type JobManagerPartsForLending, returnWaitingJobsToBorrowers } from './lending/job-side.js';
-import type { JobManagerDeps } from './manager-deps.js';
-import { createLinkedDatasetFileResolver, type JobManagerOptions, toJobTrackerOptions } from './manager-options.js';
+import type { JobManagerDeps } from './manager/deps.js';
+import { createLinkedDatasetFileResolver, type JobManagerOptions, toJobTrackerOptions } from './manager/options.js';
+import { JobStopper } from './manager/stopper.js';
 import { isJobAt } from './queue/place.js';
 import { JobQueue } from './queue/queue.js';
 import type { JobPhase, TrackedJob } from './queue/tracked.js';
@@ -50,12 +51,11 @@ import { StartupJobRecovery } from './recovery.js';
 import { ResultReuser } from './reuse/reuser.js';
 import type { JobRoutingResult } from './routing/routing.js';
 import { getJobRunFolderPaths, type JobExecutor, type ResourceLimitBackend } from './run-spec.js';
-import { JobStopper } from './stopper.js';
 import { findRequestedDownloads } from './submit/conversions.js';
 import { PastedTextSpool } from './submit/spool.js';
 import { JobSubmitter } from './submit/submitter.js';
 
-export { JOB_MANAGER_DEFAULT_OPTIONS, type JobManagerOptions } from './manager-options.js';
+export { JOB_MANAGER_DEFAULT_OPTIONS, type JobManagerOptions } from './manager/options.js';
 
 export type ReloadableJobSettings = Required<Pick<JobManagerDeps, 'routing' | 'interactiveWalltimeMs'>>;
 

@@ -70,7 +70,7 @@ const LAYERS: Record<string, string[][]> = {
 /** The layers of node/jobs/, by the same rules. */
 const JOB_LAYERS = [
   ['manager.ts'],
-  ['recovery.ts', 'manager-options.ts'],
+  ['recovery.ts', 'manager'],
   ['volunteers'],
   ['lending', 'reuse'],
   ['handover'],

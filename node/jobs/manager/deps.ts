@@ -1,25 +1,25 @@
 /** What the job manager needs from the rest of the node. */
 
-import type { BlobStore } from '../../protocol/blobs/blob.js';
-import type { AccountLog, AccountLogWriteLeaseSource } from '../../protocol/log/account-log.js';
-import type { Clock } from '../../protocol/runtime/clock.js';
-import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
-import type { ToolCredentials } from '../accounts/tool-credentials/tool-credentials.js';
-import type { UrlSecrets } from '../accounts/url-secrets/url-secrets.js';
-import type { ToolAndDataRequirementChecker } from '../toolbox/capabilities.js';
-import type { DataTables } from '../toolbox/data-tables/data-tables.js';
-import type { Toolbox } from '../toolbox/tool.js';
-import type { CollectionOperationRunnerDeps } from './collection-ops/operator.js';
-import type { DataManagers } from './data-managers/data-managers.js';
-import type { JobRouterDeps } from './dispatch/router.js';
-import type { ToolProgramResolver } from './dispatch/run-sandbox.js';
-import type { JobTrackerDeps } from './dispatch/tracker.js';
-import type { HomeNodeJobReportClient } from './handover/outbox.js';
-import type { JobIsolation } from './isolation/job-isolation.js';
-import type { PublishedResultSource } from './reuse/reuser.js';
-import type { JobExecutor } from './run-spec.js';
-import type { JobSubmitterDeps } from './submit/submitter.js';
+import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
+import type { ToolCredentials } from '../../accounts/tool-credentials/tool-credentials.js';
+import type { UrlSecrets } from '../../accounts/url-secrets/url-secrets.js';
+import type { ToolAndDataRequirementChecker } from '../../toolbox/capabilities.js';
+import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
+import type { Toolbox } from '../../toolbox/tool.js';
+import type { CollectionOperationRunnerDeps } from '../collection-ops/operator.js';
+import type { DataManagers } from '../data-managers/data-managers.js';
+import type { JobRouterDeps } from '../dispatch/router.js';
+import type { ToolProgramResolver } from '../dispatch/run-sandbox.js';
+import type { JobTrackerDeps } from '../dispatch/tracker.js';
+import type { HomeNodeJobReportClient } from '../handover/outbox.js';
+import type { JobIsolation } from '../isolation/job-isolation.js';
+import type { PublishedResultSource } from '../reuse/reuser.js';
+import type { JobExecutor } from '../run-spec.js';
+import type { JobSubmitterDeps } from '../submit/submitter.js';
 
 export interface JobManagerDeps
   extends Omit<JobRouterDeps, 'executor'>,

@@ -1,22 +1,22 @@
 /** Ends jobs before they finish: at their user's request, because the node leaves, or because the account is erased. */
 
 import { rm } from 'node:fs/promises';
-import { createDraftEntry } from '../../protocol/account/entries.js';
-import type { DraftLogEntry } from '../../protocol/account/entry.js';
-import type { AccountView, JobRecord } from '../../protocol/account/records.js';
-import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
-import { raceWithAbortSignal } from '../../protocol/runtime/waiting/deadline.js';
-import { buildArchiveReleaseDrafts } from '../data/model-store/import-job.js';
-import type { JobTracker } from './dispatch/tracker.js';
-import { jobErrors } from './errors.js';
-import { type JobOutcomeOutbox, listOutcomeBlobs } from './handover/outbox.js';
-import type { JobManagerDeps } from './manager-deps.js';
-import { JOB_DB_NAMESPACES } from './namespaces.js';
-import { buildOutcomeWithoutRun } from './outputs/outcome.js';
-import { isJobAt, listKeptResults } from './queue/place.js';
-import type { JobQueue } from './queue/queue.js';
-import type { TrackedJob } from './queue/tracked.js';
-import { listUploadSourcePaths } from './submit/spool.js';
+import { createDraftEntry } from '../../../protocol/account/entries.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
+import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import { deleteRows } from '../../../protocol/runtime/store/delete-rows.js';
+import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
+import { buildArchiveReleaseDrafts } from '../../data/model-store/import-job.js';
+import type { JobTracker } from '../dispatch/tracker.js';
+import { jobErrors } from '../errors.js';
+import { type JobOutcomeOutbox, listOutcomeBlobs } from '../handover/outbox.js';
+import { JOB_DB_NAMESPACES } from '../namespaces.js';
+import { buildOutcomeWithoutRun } from '../outputs/outcome.js';
+import { isJobAt, listKeptResults } from '../queue/place.js';
+import type { JobQueue } from '../queue/queue.js';
+import type { TrackedJob } from '../queue/tracked.js';
+import { listUploadSourcePaths } from '../submit/spool.js';
+import type { JobManagerDeps } from './deps.js';
 
 export interface JobStopperDeps extends Pick<JobManagerDeps, 'log' | 'store' | 'leases' | 'blobs' | 'clock'> {
   tracker: JobTracker;

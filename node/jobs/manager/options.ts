@@ -1,9 +1,9 @@
 /** The job manager's options, and the settings derived from them for its components. */
-import type { FileSource } from '../data/file-sources/file-sources.js';
-import { LinkedDatasetFileReader } from '../data/file-sources/linked-files.js';
-import { getFileSourceStateFolder } from '../data/file-sources/source-access.js';
-import type { JobTrackerOptions } from './dispatch/tracker.js';
-import { DEFAULT_TRANSFER_LIMITS, type TransferLimits } from './queue/transfer-allowance.js';
+import type { FileSource } from '../../data/file-sources/file-sources.js';
+import { LinkedDatasetFileReader } from '../../data/file-sources/linked-files.js';
+import { getFileSourceStateFolder } from '../../data/file-sources/source-access.js';
+import type { JobTrackerOptions } from '../dispatch/tracker.js';
+import { DEFAULT_TRANSFER_LIMITS, type TransferLimits } from '../queue/transfer-allowance.js';
 
 export interface JobManagerOptions {
   dataFolder: string;
