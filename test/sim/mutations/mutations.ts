@@ -96,7 +96,7 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
   {
     name: 'stranded-file-twice',
     breaks: TWICE,
-    edits: [['node/status/risk.ts', 'subtractAmounts(others, unlocated, movedWithCopies)', 'others']],
+    edits: [['node/status/risk.ts', 'subtractAmounts(others, absent, movedWithCopies)', 'others']],
   },
   {
     name: 'tus-then-drain',
