@@ -28,6 +28,9 @@ export function createHistoryImporter(core: NodeCore, { fetchBlob, ...parts }: H
         const holder = findHolder(core.neighbours.holders, peer);
         return holder?.absence === 'away' || (holder?.serving === true && holder.absence !== 'gone');
       },
+      requestReturn: (account, peer) => {
+        if (findHolder(core.neighbours.holders, peer)?.absence !== 'away') core.neighbours.now.hurryFailback(account);
+      },
       requireRoom: (account, bytes) => accounts.usage.requireRoom(account, bytes),
     },
     live.follow(() => ({

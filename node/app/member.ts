@@ -205,6 +205,10 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
     return { preferred, nodes: [{ id: self, name: this.deps.record.name }, ...nodes] };
   }
 
+  hurryFailback(account: string): void {
+    this.homecoming.hurry(account);
+  }
+
   findHomeOffer(account: string, address: string): Promise<HomeNodeOffer | undefined> {
     const { peers, members } = this.network;
     const { core, domain } = this.deps;

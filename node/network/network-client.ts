@@ -157,6 +157,8 @@ export interface NetworkAccountsClient {
    * @throws `directory/…`
    */
   prefer(account: string, node?: string, isAwaited?: boolean): Promise<HomeNodePreference>;
+  /** Lets an account return to its preferred node without waiting for a pause in its user's work. */
+  hurryFailback(account: string): void;
   /** Returns where the account is going to move, and a node that is clearly nearer to the user's IP address. */
   findHomeOffer(account: string, address: string): Promise<HomeNodeOffer | undefined>;
   /** Lists other institutions that admit an address at this domain, each with its registration form. */
@@ -289,6 +291,7 @@ export const standaloneNetworkClient: NetworkClient = {
   fileCensus: { count: createEmptyCensusTotals, isLocating: false },
   findMissingChanges: () => ({ changes: [], isChecking: false }),
   separateLocalOnly: (status) => status,
+  hurryFailback: () => {},
   asks: () => () => {},
   nodesWith: async () => [],
   namesOfNodesWith: async () => [],

@@ -56,6 +56,8 @@ export interface HistoryImporterDeps extends ModelStoreLoadDeps {
   isInstitutionNode(peer: string): boolean;
   /** Whether accounts can return to the node: it is not leaving the network, and is not considered lost. */
   isStaying(peer: string): boolean;
+  /** Moves the account back if the node has returned. A script that polls its job would never make the usual pause. */
+  requestReturn(account: string, peer: string): void;
   requireRoom(account: string, bytes?: number): Promise<void>;
   ids: { next(): string };
   clock: Clock;
@@ -201,6 +203,7 @@ export class HistoryImporter {
     if (obstacle === undefined) return undefined;
     const reason = `It cannot continue here, because ${removeUrlSecrets(obstacle)}`;
     onStatus('waiting', `waiting for your account to return to the node at which the import began. ${reason}`);
+    this.deps.requestReturn(view.account, node);
     return getRetryDelayMs(ageMs);
   }
 

@@ -59,6 +59,7 @@ function createImporter(): HistoryImporter {
       bringBlob: () => Promise.reject(new Error('there is no other node')),
       sourceDeps: () => ({ clock: systemClock, privateHosts: ['127.0.0.1'] }),
       isStaying: () => false,
+      requestReturn: () => {},
       requireRoom: async () => {},
       ...replacements,
     },
@@ -139,9 +140,12 @@ it("waits for the account's allowance of downloads, unless its archive was uploa
 });
 
 it.each(['ok', 'error'])('waits at a home that may not read the host, and ends as %s', async (state) => {
-  replacements = { sourceDeps: () => ({ clock: systemClock }), isStaying: () => true };
+  const returns = new Set<string>();
+  const requestReturn = (account: string, peer: string) => void returns.add(`${account} to ${peer}`);
+  replacements = { sourceDeps: () => ({ clock: systemClock }), isStaying: () => true, requestReturn };
   const job = await submit({ kind: 'url', url: `${server.url}/reads.tar`, node: 'node-b' });
   await waitFor(() => expect(node.jobs.local(job)?.reason).toMatch(/^waiting for your account .* private network/));
+  expect([...returns]).toEqual([`${ANNA} to node-b`]);
   // Either the account is at a node that may read the host, or the first node has left.
   replacements = state === 'ok' ? { isStaying: () => true } : { ...replacements, isStaying: () => false };
   expect(await node.ended(job)).toMatchObject({ state });
