@@ -223,8 +223,10 @@ function awaitResponse(outgoing: ClientRequest, { body, idleMs }: OutgoingReques
   return new Promise((resolve, reject) => {
     outgoing.on('error', reject).on('response', (response) => {
       // Node.js ends a body of unknown length normally after a reset or a timeout, so a part would pass for the whole.
+      // For any other body, it reports a timeout as a reset.
       outgoing.on('error', (error) => {
-        if (!response.complete && isDelimitedByClose(response)) response.destroy(error);
+        const isMisreported = isDelimitedByClose(response) || error instanceof IdleConnectionError;
+        if (!response.complete && isMisreported) response.destroy(error);
       });
       resolve(response);
     });

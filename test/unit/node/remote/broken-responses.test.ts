@@ -38,3 +38,9 @@ it('fails if the server switches to another protocol', async () => {
   const upgrade = 'HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n';
   await expect(requestRaw(upgrade)).rejects.toThrow('without a usable response');
 });
+
+it('names a silent server as the cause when a body of known length stops', async () => {
+  const { response } = await requestRaw('HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nrows');
+  response.socket.setTimeout(1);
+  await expect(text(response)).rejects.toThrow('sent nothing');
+});
