@@ -29,17 +29,26 @@ export function buildHistoryArchive(name: string, texts: readonly string[]): Buf
   ]);
 }
 
-/** Serves `archive` at every path but `/missing`. While `isHolding` is set, each response stops after half of it. */
+/** A node gives up on a silent server, which a test on a busy machine would otherwise outlast. */
+const HELD_BYTE_INTERVAL_MS = 20_000;
+
+/** Serves `archive` at every path but `/missing`. While `isHolding` is set, each response only trickles after half of it. */
 export async function startArchiveServer(archive: Buffer, host = '127.0.0.1') {
-  const held: ServerResponse[] = [];
-  const half = () => Math.floor(state.archive.length / 2);
+  /** The bytes that each held response has yet to send. */
+  const held = new Map<ServerResponse, Buffer>();
+  const send = (response: ServerResponse, rest: Buffer, count: number) => {
+    response.write(rest.subarray(0, count));
+    held.set(response, rest.subarray(count));
+  };
+  const trickle = setInterval(() => {
+    for (const [response, rest] of held) if (!response.destroyed && rest.length > 1) send(response, rest, 1);
+  }, HELD_BYTE_INTERVAL_MS).unref();
   const server = createServer((request, response) => {
     state.requests.push(request.url ?? '');
     if (request.url?.startsWith('/missing')) return void response.writeHead(404).end();
     response.writeHead(200, { 'content-length': state.archive.length });
     if (!state.isHolding) return void response.end(state.archive);
-    response.write(state.archive.subarray(0, half()));
-    held.push(response);
+    send(response, state.archive, Math.floor(state.archive.length / 2));
   });
   await once(server.listen(0, host), 'listening');
   const state = {
@@ -47,12 +56,14 @@ export async function startArchiveServer(archive: Buffer, host = '127.0.0.1') {
     archive,
     isHolding: false,
     requests: [] as string[],
-    countConnected: () => held.filter((response) => !response.destroyed).length,
+    countConnected: () => [...held.keys()].filter((response) => !response.destroyed).length,
     release() {
       state.isHolding = false;
-      for (const response of held.splice(0)) response.end(state.archive.subarray(half()));
+      for (const [response, rest] of held) response.end(rest);
+      held.clear();
     },
     close() {
+      clearInterval(trickle);
       server.closeAllConnections();
       server.close();
     },
