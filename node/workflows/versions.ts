@@ -24,6 +24,12 @@ export const WORKFLOW_BYTES_MAX = 16 * 1024 * 1024;
 export const WORKFLOW_UUID_PATTERN = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 
 const BY_WORKFLOW: RecordGrouping<'workflowVersion'> = { kind: 'workflowVersion', keyOf: ({ workflow }) => workflow };
+/** The key of the versions whose records lack their UUIDs. */
+const NO_UUIDS = '';
+const BY_CONTAINED_UUID: RecordGrouping<'workflowVersion'> = {
+  kind: 'workflowVersion',
+  keyOf: ({ uuids }) => uuids?.map(toWorkflowUuidKey) ?? NO_UUIDS,
+};
 
 const definitionCache = new WeakMap<object, WorkflowDefinition>();
 const readerCache = new WeakMap<WorkflowDefinition, WorkflowDefinition>();
@@ -66,6 +72,14 @@ export function getWorkflowAndSubworkflowUuids(
   { id, uuids }: WorkflowVersionRecord,
 ): readonly string[] {
   return uuids?.map(toWorkflowUuidKey) ?? uuidsIn(loadWorkflowDefinition(view, id));
+}
+
+/** Returns the complete versions of existing workflows that have this UUID key, or a subworkflow with it. */
+export function listVersionsWithUuid(view: AccountView, uuid: string): WorkflowVersionRecord[] {
+  return [uuid, NO_UUIDS]
+    .flatMap((key) => listRecordGroup(view, BY_CONTAINED_UUID, key))
+    .filter((one) => hasAllDefinitionParts(one) && view.get('workflow', one.workflow) !== undefined)
+    .filter((one) => getWorkflowAndSubworkflowUuids(view, one).includes(uuid));
 }
 
 function uuidsIn({ uuid, steps }: WorkflowDefinition): string[] {

@@ -25,6 +25,7 @@ import {
   getWorkflowAndSubworkflowUuids,
   groupVersionsByWorkflow,
   hasAllDefinitionParts,
+  listVersionsWithUuid,
   listWorkflowVersions,
   loadWorkflowDefinition,
   WORKFLOW_UUID_PATTERN,
@@ -99,13 +100,12 @@ export class Workflows {
   idOf(view: AccountView | undefined, named: string): string {
     if (view === undefined) return named;
     if (!WORKFLOW_UUID_PATTERN.test(named)) return view.get('workflowVersion', named)?.workflow ?? named;
-    const all = this.list(view);
     const uuid = toWorkflowUuidKey(named);
-    const has = (fits: (uuids: readonly string[]) => boolean) =>
-      all.find(({ versions }) => versions.some((one) => fits(getWorkflowAndSubworkflowUuids(view, one))));
-    const found = has(([own]) => own === uuid) ?? has((uuids) => uuids.includes(uuid));
-    if (found === undefined) throw workflowErrors('not-found', { what: 'workflow', id: named });
-    return found.record.id;
+    const all = listVersionsWithUuid(view, uuid);
+    const own = all.filter((one) => getWorkflowAndSubworkflowUuids(view, one)[0] === uuid);
+    const [oldest] = (own.length > 0 ? own : all).map(({ workflow }) => workflow).sort();
+    if (oldest === undefined) throw workflowErrors('not-found', { what: 'workflow', id: named });
+    return oldest;
   }
 
   /** Finds a subworkflow of the workflow `id` by its UUID. */
@@ -277,8 +277,7 @@ export class Workflows {
     const { view: own, links } = reader;
     if (links === undefined || own?.get('workflow', named) || own?.get('workflowVersion', named)) return undefined;
     // A copy has the UUIDs of its original, and the reader's own workflow comes first.
-    if (isUuid && own && this.list(own).some(({ versions }) => versions.some((one) => hasUuid(own, one))))
-      return undefined;
+    if (isUuid && own && listVersionsWithUuid(own, uuid).length > 0) return undefined;
     const owners = new SharedItemOwnerLookup(this.deps);
     for await (const { view, record } of iterateLinkedRuns(owners, this.deps.community, reader)) {
       if (record.version === named || hasUuid(view, view.get('workflowVersion', record.version)))

@@ -2,13 +2,21 @@
  * Finds an account's records by a key, such as the folders of one parent, at a cost that does not depend on how many
  * other records exist. A stored view indexes a grouping on first use; other views are scanned.
  */
+import type { EventLoopYielder } from '../runtime/event-loop-yielder.js';
 import type { AccountRecordKind, AccountRecordsByKind } from './kinds.js';
 
 /** A way to group the records of a kind. Declare it once, as a constant, because its identity names the index. */
 export interface RecordGrouping<K extends AccountRecordKind = AccountRecordKind> {
   readonly kind: K;
-  /** Returns the key of the record's group, or undefined if it is in none. May read only the record. */
-  keyOf(record: AccountRecordsByKind[K]): string | undefined;
+  /** May read only the record. */
+  keyOf(record: AccountRecordsByKind[K]): RecordGroupKeys;
+}
+
+/** The key of a record's group, the keys of several, or undefined if it is in none. */
+export type RecordGroupKeys = string | readonly string[] | undefined;
+
+export function listGroupKeys(keys: RecordGroupKeys): readonly string[] {
+  return typeof keys === 'string' ? [keys] : (keys ?? []);
 }
 
 /** The indexed groups of one grouping. */
@@ -33,28 +41,59 @@ export function listRecordGroup<K extends AccountRecordKind>(
 ): AccountRecordsByKind[K][] {
   const ids = view.groupsBy?.(grouping).idsOf(key);
   const records = ids?.flatMap((id) => view.get(grouping.kind, id) ?? []) ?? [...view.list(grouping.kind)];
-  return (records as AccountRecordsByKind[K][]).filter((record) => grouping.keyOf(record) === key);
+  return (records as AccountRecordsByKind[K][]).filter((record) => listGroupKeys(grouping.keyOf(record)).includes(key));
+}
+
+/** Returns the index of a grouping after updating it in batches. A query would do so without yielding. */
+export async function refreshRecordGroups(
+  view: GroupedView,
+  grouping: RecordGrouping,
+  slices: EventLoopYielder,
+): Promise<RecordGroupIndex | undefined> {
+  const index = view.groupsBy?.(grouping);
+  while (index?.indexNext()) if (slices.isDue()) await slices.pause();
+  return index;
+}
+
+/** Does what `listRecordGroup` does in batches, for kinds of which an account can have very many records. */
+export async function loadRecordGroup<K extends AccountRecordKind>(
+  view: GroupedView,
+  grouping: RecordGrouping<K>,
+  key: string,
+  slices: EventLoopYielder,
+): Promise<AccountRecordsByKind[K][]> {
+  const index = await refreshRecordGroups(view, grouping, slices);
+  if (index === undefined) return listRecordGroup(view, grouping, key);
+  const records: AccountRecordsByKind[K][] = [];
+  await slices.each(index.idsOf(key), (id) => {
+    const record = view.get(grouping.kind, id);
+    if (record !== undefined && listGroupKeys(grouping.keyOf(record)).includes(key)) records.push(record);
+  });
+  return records;
 }
 
 export function countRecordGroup(view: GroupedView, grouping: RecordGrouping, key: string): number {
   return view.groupsBy?.(grouping).countOf(key) ?? listRecordGroup(view, grouping, key).length;
 }
 
-/** Sets of ids by key. A key without ids takes no memory. */
+/** Sets of ids by key. A key without ids takes no memory, and a single id needs no `Set`. */
 export class IdsByKey {
-  private readonly sets = new Map<string, Set<string>>();
+  private readonly sets = new Map<string, string | Set<string>>();
 
   get(key: string): ReadonlySet<string> {
-    return this.sets.get(key) ?? NO_IDS;
+    const ids = this.sets.get(key) ?? NO_IDS;
+    return typeof ids === 'string' ? new Set([ids]) : ids;
   }
 
   add(key: string, id: string): void {
-    this.sets.set(key, (this.sets.get(key) ?? new Set<string>()).add(id));
+    const ids = this.sets.get(key);
+    if (typeof ids === 'object') ids.add(id);
+    else this.sets.set(key, ids === undefined || ids === id ? id : new Set([ids, id]));
   }
 
   delete(key: string, id: string): void {
     const ids = this.sets.get(key);
-    if (ids?.delete(id) && ids.size === 0) this.sets.delete(key);
+    if (typeof ids === 'object' ? ids.delete(id) && ids.size === 0 : ids === id) this.sets.delete(key);
   }
 }
 

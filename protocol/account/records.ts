@@ -4,6 +4,7 @@ import { WRONG_CLOCK_SKEW_THRESHOLD_MS } from '../runtime/cautious-clock.js';
 import type { AccountViewChangeFeed } from './changes.js';
 import { type DatasetContent, getPrimaryFile } from './content.js';
 import type { CopyGuard } from './copy-control.js';
+import type { ElementPosition } from './element-ids.js';
 import type { HybridTimeWriterStamp, JsonObject } from './entry.js';
 import type { HistoryItemSummariesByKind } from './item-summary.js';
 import type { AccountLogRecordBase, BlobReferencedByLogEntry } from './kind.js';
@@ -93,8 +94,13 @@ export interface AccountView {
   readonly patchCount?: number;
   /** Change tracking for this view. Not available on temporary views. */
   readonly changes?: AccountViewChangeFeed;
-  /** Returns the ids of the collections that directly contain a dataset. Not available on temporary views. */
-  collectionsWith?(dataset: string): string[];
+  /** Returns the ids of the collections that directly contain an item, by default a dataset. Not on temporary views. */
+  collectionsWith?(item: string, kind?: 'dataset' | 'collection'): string[];
+  /**
+   * Returns the position that an element's id stands for, and yields after each step of indexing. The collection may
+   * since have lost that element to another run of its job. Not available on temporary views.
+   */
+  searchElement?(id: string): Generator<void, ElementPosition | undefined>;
   /** Returns when a field or one of its keys was last written, or else when the record was created. */
   stampOf?(kind: AccountRecordKind, id: string, field?: string, key?: string): HybridTimeWriterStamp | undefined;
   /** The complete view, if this one is for a reader other than the owner. */

@@ -1,16 +1,16 @@
 /** Keeps one grouping of a view's records up to date, by reading only the records that changed since the last query. */
-import { IdsByKey, type RecordGroupIndex } from '../account/record-groups.js';
+import { IdsByKey, listGroupKeys, type RecordGroupIndex, type RecordGroupKeys } from '../account/record-groups.js';
 
 export interface FollowedRecordGroupsDeps {
   /** The ids of the new and changed records. The view adds to this set, and the index empties it. */
   changed: Set<string>;
-  keyOf(id: string): string | undefined;
+  keyOf(id: string): RecordGroupKeys;
   inListOrder(ids: string[]): string[];
 }
 
 export class FollowedRecordGroups implements RecordGroupIndex {
   private readonly groups = new IdsByKey();
-  private readonly keys = new Map<string, string>();
+  private readonly keys = new Map<string, RecordGroupKeys>();
   /** The position in `changed`. Starting over for each record would pass all the entries that were removed before. */
   private pending: Iterator<string> | undefined;
 
@@ -31,13 +31,11 @@ export class FollowedRecordGroups implements RecordGroupIndex {
     const next = pending.next();
     if (next.done) return false;
     const id = next.value;
-    const [before, key] = [this.keys.get(id), this.deps.keyOf(id)];
-    if (before !== undefined) this.groups.delete(before, id);
-    if (key === undefined) this.keys.delete(id);
-    else {
-      this.groups.add(key, id);
-      this.keys.set(id, key);
-    }
+    const keys = this.deps.keyOf(id);
+    for (const key of listGroupKeys(this.keys.get(id))) this.groups.delete(key, id);
+    for (const key of listGroupKeys(keys)) this.groups.add(key, id);
+    if (keys === undefined) this.keys.delete(id);
+    else this.keys.set(id, keys);
     this.deps.changed.delete(id);
     this.pending = pending;
     return true;

@@ -4,7 +4,10 @@
  * stay in memory, and records are read on demand.
  * Loading all records was rejected: it takes half a minute and 2 GB for a million entries.
  */
+
+import type { ElementPosition } from '../account/element-ids.js';
 import { BlobSizeTotal } from './blob-size-total.js';
+import { CollectionElementIndex } from './element-index.js';
 import { HistoryMembers } from './history-members.js';
 import { type IndexedHistoryItemKind, LazyHistoryItemIndex } from './item-index.js';
 import {
@@ -50,6 +53,7 @@ export class AccountRecordIndex {
   readonly histories = new HistoryMembers((kind) => this.entriesOf(kind));
   /** Maps each `kind/id` to the records that derive from it. */
   private readonly dependents = new LazyHistoryItemIndex<string | Set<string>>(this.items(), indexSources);
+  private elements: CollectionElementIndex | undefined;
   private tagCounts: TagCounts | undefined;
   /** The blobs of the first `countedDatasets` datasets. */
   private blobs: BlobSizeTotal | undefined;
@@ -131,8 +135,19 @@ export class AccountRecordIndex {
     if (kind === 'dataset') this.indexPlaceholder(summary);
     if (summary.hasRivals) this.withRivals?.add(summary.id);
     if (!isHistoryItemKind(kind)) return true;
-    if (!areSame(before?.from, summary.from)) this.dependents.change(kind, before, summary);
+    if (areSame(before?.from, summary.from)) return true;
+    this.dependents.change(kind, before, summary);
+    if (kind === 'collection') this.elements?.note(this.positionOf(kind, summary.id));
     return true;
+  }
+
+  searchElement(id: string): Generator<void, ElementPosition | undefined> {
+    this.elements ??= new CollectionElementIndex(() => this.entriesOf('collection'));
+    return this.elements.search(id);
+  }
+
+  get indexedElementCount(): number {
+    return this.elements?.size ?? 0;
   }
 
   /** Returns the ids of the visible records of a kind, in creation order. */
@@ -216,12 +231,23 @@ export class AccountRecordIndex {
 
   /** Returns the total size of the distinct blobs that count against the quota, and a sorted list of all tags. */
   usage(): { bytes: number; tags: string[] } {
+    const listTags = () => this.listTags();
+    return {
+      bytes: this.usedBytes(),
+      // The tags are listed on access, because the quota check of each job needs only the size.
+      get tags() {
+        return listTags();
+      },
+    };
+  }
+
+  private listTags(): string[] {
     if (!this.tagCounts) {
       this.tagCounts = { tags: new Map() };
       for (const kind of TAGGED_RECORD_KINDS) for (const one of this.entriesOf(kind)) countTags(this.tagCounts, one, 1);
     }
     this.tagCounts.sortedTags ??= [...this.tagCounts.tags.keys()].sort();
-    return { bytes: this.usedBytes(), tags: this.tagCounts.sortedTags.slice() };
+    return this.tagCounts.sortedTags.slice();
   }
 
   usedBytes(): number {

@@ -7,6 +7,7 @@
  */
 
 import { type CopyGuard, isPlaceholderCopy } from '../account/copy-control.js';
+import type { ElementPosition } from '../account/element-ids.js';
 import type { HybridTimeWriterStamp, JsonObject } from '../account/entry.js';
 import type { HistoryItemSummariesByKind } from '../account/item-summary.js';
 import type { ProducedFilesByJobOutputName } from '../account/kind.js';
@@ -42,6 +43,8 @@ const OUTLINES_PER_RECORD = 12;
  * for each is included.
  */
 const FOLLOWED_PER_RECORD = 5;
+/** Number of indexed collection elements that use about as much memory as one record. */
+const ELEMENTS_PER_RECORD = 30;
 
 /**
  * Revision kinds, whose last record is the current one. They are listed in log order, because ids depend on node
@@ -150,7 +153,7 @@ export class MaterialisedAccountView implements AccountView {
   /** The view's estimated memory use, in records. */
   get weight(): number {
     const perRecord = this.changeTracker?.isFollowed ? FOLLOWED_PER_RECORD : OUTLINES_PER_RECORD;
-    return this.loaded + Math.ceil(this.size / perRecord);
+    return this.loaded + Math.ceil(this.size / perRecord + this.outlines.indexedElementCount / ELEMENTS_PER_RECORD);
   }
 
   get changes(): ViewChangeTracker {
@@ -325,9 +328,13 @@ export class MaterialisedAccountView implements AccountView {
     return dependents.filter((name) => name.startsWith('dataset/')).map((name) => name.slice('dataset/'.length));
   }
 
-  collectionsWith(dataset: string): string[] {
-    if (this.successor) return this.successor.collectionsWith(dataset);
-    const dependents = [...this.outlines.derivedFrom(`dataset/${dataset}`)];
+  searchElement(id: string): Generator<void, ElementPosition | undefined> {
+    return (this.successor ?? this.outlines).searchElement(id);
+  }
+
+  collectionsWith(item: string, kind: 'dataset' | 'collection' = 'dataset'): string[] {
+    if (this.successor) return this.successor.collectionsWith(item, kind);
+    const dependents = [...this.outlines.derivedFrom(`${kind}/${item}`)];
     return dependents.filter((name) => name.startsWith('collection/')).map((name) => name.slice('collection/'.length));
   }
 

@@ -91,10 +91,13 @@ export class Notifications {
 
   /** Returns the user's published, unexpired and undeleted notifications, newest first. */
   shown(view: AccountView): NotificationRecord[] {
-    const now = this.deps.clock.now();
     return [...view.list('notification')]
-      .filter((one) => !one.deleted && (UNDATED_SOURCES.includes(one.source) || isNotificationActive(one, now)))
+      .filter((one) => this.isShown(one))
       .sort((a, b) => b.createdAt - a.createdAt || (a.id < b.id ? 1 : -1));
+  }
+
+  isShown(one: NotificationRecord): boolean {
+    return !one.deleted && (UNDATED_SOURCES.includes(one.source) || isNotificationActive(one, this.deps.clock.now()));
   }
 
   /** Marks notifications as seen or deleted, and returns how many of the ids belong to the account. */

@@ -161,7 +161,7 @@ export const collectionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 
   app.get('/api/dataset_collection_element/:id', reads(), async (request) => {
     const { view } = requireUserOrAnonymousAccount(request);
-    const found = collections.element(view, entityIdParam(request.params));
+    const found = await collections.element(view, entityIdParam(request.params));
     return serializeCollectionElement(found.element, found.outer);
   });
 };

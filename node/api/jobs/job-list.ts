@@ -179,9 +179,10 @@ function getImplicitJobIds(view: AccountView, id: string | undefined): Set<strin
 function getInvocationJobIds(invocations: Invocations, view: AccountView, query: ListQuery): Set<string> | undefined {
   const { invocation_id: invocation, workflow_id: workflow } = query;
   if (invocation === undefined && workflow === undefined) return undefined;
-  const records = invocations
-    .list(view, { nested: invocation !== undefined })
-    .filter((one) => (invocation ?? one.id) === one.id && (workflow ?? one.workflow) === one.workflow);
+  const records =
+    invocation === undefined
+      ? invocations.listOfWorkflow(view, workflow ?? '')
+      : [view.get('invocation', invocation) ?? []].flat().filter((one) => (workflow ?? one.workflow) === one.workflow);
   return new Set(
     records.flatMap(({ id }) => {
       const one = invocations.get(view, id);

@@ -2,11 +2,12 @@
  * Lets a tool or workflow read data that is in a library or belongs to another user. It is copied into the history
  * first, so that the job's input has the restrictions of an import and keeps its content like one.
  */
+
 import { z } from 'zod';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import { selectCollectionElements } from '../../data/collections/traversal.js';
+import { searchCollectionElement } from '../../data/collections/lookup.js';
 import { getCandidateLibraryIdsForItem } from '../../data/libraries/library-finder.js';
 import { isObject, parseDataReferences, serializeDataReference } from '../../toolbox/parameters/data-reference.js';
 import { createParameterFinder, type ParameterFinder } from '../../toolbox/parameters/finder.js';
@@ -97,13 +98,11 @@ export async function copyOutsideInputs(
 /** Finds those of the collection elements that belong to other users, and that the caller may read. */
 export async function findOutsideElements({ histories }: Pick<Deps, 'histories'>, caller: Caller, ids: string[]) {
   const outside = new Set(ids.filter((id) => entityId.safeParse(id).success));
-  await new EventLoopYielder('finding collection elements').each(
-    outside.size > 0 ? caller.view.list('collection') : [],
-    (record) => {
-      for (const { id } of outside.size > 0 ? selectCollectionElements(caller.view, record, outside) : [])
-        outside.delete(id);
-    },
-  );
+  const slices = new EventLoopYielder('finding collection elements');
+  for (const id of outside) {
+    if (await slices.run(searchCollectionElement(caller.view, id))) outside.delete(id);
+    if (slices.isDue()) await slices.pause();
+  }
   return histories.items.sharedElements(caller, outside);
 }
 

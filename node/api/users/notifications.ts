@@ -212,8 +212,9 @@ export const notificationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   );
 
   const requireNotification = (view: Parameters<typeof notifications.shown>[0], id: string): NotificationRecord => {
-    const found = notifications.shown(view).find((one) => one.id === id);
-    if (found === undefined) throw apiErrors('not-found', { what: 'notification', id });
+    const found = view.get('notification', id);
+    if (found === undefined || !notifications.isShown(found))
+      throw apiErrors('not-found', { what: 'notification', id });
     return found;
   };
   app.get('/api/notifications/:id', reads({ ids: { id: null } }), async (request) =>

@@ -58,7 +58,7 @@ async function loadReadableStep(
 ): Promise<{ invocation: ResolvedWorkflowInvocation; index: number }> {
   if (!request.caller.links) requireAuthenticated(request);
   const id = entityIdParam(request.params, 'step');
-  for await (const invocation of iterateCandidateInvocations(deps, request)) {
+  for await (const invocation of iterateCandidateInvocations(deps, request, id)) {
     const index = invocation.definition.steps.findIndex((_, at) => getInvocationStepId(invocation.record, at) === id);
     if (index < 0) continue;
     // An administrator's search covers all accounts, including those that placement rules close to this request.
@@ -74,6 +74,7 @@ async function loadReadableStep(
 async function* iterateCandidateInvocations(
   { invocations, histories, accounts }: Pick<ApiDeps, Uses>,
   request: FastifyRequest,
+  step: string,
 ): AsyncGenerator<ResolvedWorkflowInvocation> {
   const { caller } = request;
   function* iterateAccount(view: AccountView) {
@@ -84,7 +85,10 @@ async function* iterateCandidateInvocations(
     const view = await histories.items.invocationHolder(caller, named);
     if (view) yield* flattenInvocations(invocations.get(view, named));
   }
-  if (caller.view) yield* iterateAccount(caller.view);
+  if (caller.view) {
+    for (const { id } of await invocations.listWithStep(caller.view, step)) yield invocations.get(caller.view, id);
+    yield* iterateAccount(caller.view);
+  }
   if (caller.admin) {
     for await (const view of accounts.views({ has: (tally) => tally.invocations > 0 })) yield* iterateAccount(view);
     return;

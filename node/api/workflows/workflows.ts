@@ -106,8 +106,7 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys | 'jobs'> = (pare
     const counts: { [state: string]: number } = {};
     if (view === undefined) return counts;
     const readState = createInvocationStateReader(deps.jobs);
-    for (const one of deps.invocations.list(view)) {
-      if (one.workflow !== record.id) continue;
+    for (const one of deps.invocations.listOfWorkflow(view, record.id)) {
       const state = readState(view, one);
       counts[state] = (counts[state] ?? 0) + 1;
     }

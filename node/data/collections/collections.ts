@@ -34,6 +34,7 @@ import {
   generateElementTreeDrafts,
 } from './collection-drafts.js';
 import { preloadUnsummarisedElements } from './element-survey.js';
+import { listDirectContainers, searchCollectionElement } from './lookup.js';
 import {
   getElementsForCopy,
   type NewCollectionElement,
@@ -45,7 +46,6 @@ import {
   COLLECTION_NESTING_MAX,
   type CollectionElementAtPosition,
   countMissingSheetRows,
-  findCollectionElementById,
   getPopulatedState,
   iterateCollectionDatasets,
   iterateCollectionElementRange,
@@ -142,12 +142,8 @@ export class DatasetCollectionService {
 
   /** Returns the collections that directly contain the dataset. */
   async holding(view: AccountView, dataset: string): Promise<ComputedCollectionState[]> {
-    const ids: string[] = [];
-    await new EventLoopYielder('searching collections').each(view.list('collection'), ({ id, elements }) => {
-      if (elements.some((element) => element.id === dataset)) ids.push(id);
-    });
     const found: ComputedCollectionState[] = [];
-    for (const id of ids) found.push(await this.read(view, id));
+    for (const { id } of listDirectContainers(view, dataset)) found.push(await this.read(view, id));
     return found;
   }
 
@@ -191,8 +187,8 @@ export class DatasetCollectionService {
    * Finds a collection element by id. `outer` is the id of its top-level collection.
    * @throws `datasets/element-not-found`
    */
-  element(view: AccountView, id: string): { element: CollectionElementInfo; outer: string } {
-    const found = findCollectionElementById(view, id);
+  async element(view: AccountView, id: string): Promise<{ element: CollectionElementInfo; outer: string }> {
+    const found = await new EventLoopYielder('finding collection elements').run(searchCollectionElement(view, id));
     if (found === undefined) throw datasetErrors('element-not-found', { id });
     return { element: this.describe(view, found.place, COLLECTION_NESTING_MAX), outer: found.outer.id };
   }

@@ -1,9 +1,5 @@
-/**
- * Traverses the elements of nested collections, and derives the ids by which Galaxy's clients refer to elements
- * (`dce`). An element is not a separate record: its id is derived from the collection id and its index, so it is the
- * same on every node.
- */
-import { createHash } from 'node:crypto';
+/** Traverses the elements of nested collections. */
+import { deriveElementId } from '../../../protocol/account/element-ids.js';
 import type { AccountView, CollectionRecord, DatasetRecord } from '../../../protocol/account/records.js';
 import { isUploadJob } from '../datasets/job-state.js';
 
@@ -39,7 +35,7 @@ export function* iterateCollectionElementRange(
     const index = from + at;
     const place: CollectionElementAtPosition = {
       get id() {
-        return elementIdCache.get(record)?.[index] ?? deriveElementId(record.id, index);
+        return deriveElementId(record.id, index);
       },
       index,
       identifier,
@@ -86,19 +82,6 @@ export function* iterateNestedCollections(
   }
 }
 
-/** Finds an element by id in any collection of the account, along with its top-level collection. */
-export function findCollectionElementById(
-  view: AccountView,
-  id: string,
-): { place: CollectionElementAtPosition; outer: CollectionRecord } | undefined {
-  for (const record of view.list('collection')) {
-    const index = idsOf(record).indexOf(id);
-    const [place] = index < 0 ? [] : iterateCollectionElementRange(view, record, index, index + 1);
-    if (place) return { place, outer: outermost(view, record) };
-  }
-  return undefined;
-}
-
 /** Returns the id and identifier that a nested collection has as an element of its parent. */
 export function findPlaceInParent(
   view: Pick<AccountView, 'get'>,
@@ -108,27 +91,6 @@ export function findPlaceInParent(
   const index = parent?.elements.findIndex((element) => element.id === id) ?? -1;
   const element = parent?.elements[index];
   return parent && element && { id: deriveElementId(parent.id, index), identifier: element.identifier };
-}
-
-/** Returns the elements of one collection that have one of the given ids. */
-export function selectCollectionElements(
-  view: AccountView,
-  record: CollectionRecord,
-  ids: ReadonlySet<string>,
-): CollectionElementAtPosition[] {
-  return idsOf(record).flatMap((id, at) =>
-    ids.has(id) ? [...iterateCollectionElementRange(view, record, at, at + 1)] : [],
-  );
-}
-
-function outermost(view: AccountView, record: CollectionRecord): CollectionRecord {
-  let outer = record;
-  for (let depth = 0; depth < COLLECTION_NESTING_MAX && outer.parent !== undefined; depth += 1) {
-    const next = view.get('collection', outer.parent);
-    if (next === undefined) break;
-    outer = next;
-  }
-  return outer;
 }
 
 /**
@@ -218,20 +180,4 @@ function countMissingElements(view: AccountView, record: CollectionRecord): numb
   const missing = record.elements.filter(({ kind, id }) => view.get(kind, id) === undefined).length;
   if (missing === 0) completeCollections.add(record);
   return missing;
-}
-
-/** Cached element ids of each collection record. Records are immutable, so the ids never become stale. */
-const elementIdCache = new WeakMap<CollectionRecord, readonly string[]>();
-
-function idsOf(record: CollectionRecord): readonly string[] {
-  let ids = elementIdCache.get(record);
-  if (ids === undefined) {
-    ids = record.elements.map((_, index) => deriveElementId(record.id, index));
-    elementIdCache.set(record, ids);
-  }
-  return ids;
-}
-
-export function deriveElementId(collection: string, index: number): string {
-  return createHash('sha256').update(`element:${collection}:${index}`).digest('hex').slice(0, 16);
 }

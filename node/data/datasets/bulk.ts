@@ -4,7 +4,8 @@ import type { LogEntryPayload, RecomputedMetadata } from '../../../protocol/acco
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, CollectionRecord, DatasetRecord } from '../../../protocol/account/records.js';
 import type { BulkChangeDraftLogEntry } from '../bulk/plan.js';
-import { iterateCollectionDatasets, iterateNestedCollections } from '../collections/traversal.js';
+import { isInCollection } from '../collections/lookup.js';
+import { iterateCollectionDatasets } from '../collections/traversal.js';
 import { getHistoryItemKind, type HistoryItemRecord } from '../provenance/lineage.js';
 import { buildRecomputedMetadataFields } from './inspection.js';
 
@@ -80,14 +81,12 @@ function* generateHiddenElementSteps(
       yield;
     }
   }
-  for (const other of deleted && hidden.size > 0 ? view.list('collection') : []) {
-    yield;
-    // A selected collection of another history is rejected, and so remains.
-    const isDeleted = other.deleted || (selected.has(other.id) && other.history === history);
-    if (isDeleted || other.parent !== undefined) continue;
-    for (const { elements } of iterateNestedCollections(view, other)) for (const { id } of elements) hidden.delete(id);
-  }
-  for (const id of hidden) yield { type: 'dataset.updated', payload: { id, deleted } };
+  // A selected collection of another history is rejected, and so remains.
+  const remains = (other: CollectionRecord) => !other.deleted && !(selected.has(other.id) && other.history === history);
+  for (const id of hidden)
+    yield deleted && isInCollection(view, id, remains)
+      ? undefined
+      : { type: 'dataset.updated', payload: { id, deleted } };
 }
 
 /**

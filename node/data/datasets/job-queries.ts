@@ -1,5 +1,6 @@
 /** Filters, sorts and pages a user's jobs. */
 
+import { loadRecordGroup, type RecordGrouping } from '../../../protocol/account/record-groups.js';
 import { type AccountView, getLastChangeTime, type JobRecord } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { EXPORT_HISTORY_TOOL_ID, IMPORT_HISTORY_TOOL_ID } from '../model-store/import-job.js';
@@ -66,22 +67,31 @@ export async function refreshJobIndex(view: AccountView, { among }: Pick<JobQuer
   if (among === undefined) await getSortedJobIndex(view)?.backlog.shorten();
 }
 
-/**
- * Returns the jobs of the given tools that satisfy `isWanted`, newest first. Loads only those tools' jobs, in batches.
- */
-export async function findJobsByTool(
+const BY_TOOL: RecordGrouping<'job'> = { kind: 'job', keyOf: ({ tool }) => tool };
+
+/** Returns the jobs of the given tools that satisfy `isWanted`, newest first. */
+export function findJobsByTool(
   view: AccountView,
   tools: readonly string[],
   isWanted: (job: JobRecord) => boolean,
 ): Promise<JobRecord[]> {
-  await refreshJobIndex(view);
-  const rows = rowsFor(view, { orderBy: 'create_time' }).filter(({ tool }) => tools.includes(tool));
+  return findGroupedJobs(view, { grouping: BY_TOOL, keys: tools }, isWanted, new EventLoopYielder('searching jobs'));
+}
+
+/** Returns the jobs of some groups that satisfy `isWanted`, newest first. Loads them in batches. */
+export async function findGroupedJobs(
+  view: AccountView,
+  { grouping, keys }: { grouping: RecordGrouping<'job'>; keys: readonly string[] },
+  isWanted: (job: JobRecord) => boolean,
+  slices: EventLoopYielder,
+): Promise<JobRecord[]> {
   const wanted: JobRecord[] = [];
-  await new EventLoopYielder('searching jobs').each(rows.reverse(), ({ id }) => {
-    const job = view.get('job', id);
-    if (job !== undefined && isWanted(job)) wanted.push(job);
-  });
-  return wanted;
+  for (const key of new Set(keys)) {
+    await slices.each(await loadRecordGroup(view, grouping, key, slices), (job) => {
+      if (isWanted(job)) wanted.push(job);
+    });
+  }
+  return wanted.sort(compareJobsNewestFirst('create_time'));
 }
 
 export async function countAccountJobs(view: AccountView): Promise<number> {

@@ -14,10 +14,10 @@ import {
   getMergedMetadata,
   type JobRecord,
 } from '../../../protocol/account/records.js';
+import { findCollectionElementById } from '../collections/lookup.js';
 import {
   COLLECTION_NESTING_MAX,
   type CollectionElementAtPosition,
-  findCollectionElementById,
   listPositionedCollectionElements,
 } from '../collections/traversal.js';
 

@@ -4,9 +4,11 @@
  *
  * The choice is derived rather than stored, so that it is also found for old, copied and imported jobs.
  */
+
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, CollectionRecord, JobRecord } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { listDirectContainers } from '../collections/lookup.js';
 import { iterateCollectionElementRange } from '../collections/traversal.js';
 import { mapDataReferences } from './job-references.js';
 import { findHistoryItem, getCopiedFromChain } from './lineage.js';
@@ -89,7 +91,8 @@ class ElementIndex {
     if (references.length === 0) return;
     for (const reference of references) this.places.set(this.keyOfReference(reference), []);
     const identifiers = new Set(references.map((one) => one.element_identifier));
-    await new EventLoopYielder('finding the collections of a job').each(this.view.list('collection'), (collection) => {
+    const slices = new EventLoopYielder('finding the collections of a job');
+    await slices.each(await this.listCandidates(references, slices), (collection) => {
       for (const [index, { id, identifier }] of collection.elements.entries()) {
         if (identifiers.has(identifier)) this.places.get(this.keyOf(id, identifier))?.push({ collection, index });
       }
@@ -119,6 +122,20 @@ class ElementIndex {
       start += longest.elements.length;
     }
     return found;
+  }
+
+  /** In another history, any collection may hold a copy of an input, and no index leads from a dataset to its copies. */
+  private async listCandidates(
+    references: readonly JsonObject[],
+    slices: EventLoopYielder,
+  ): Promise<Iterable<CollectionRecord>> {
+    const { history, job } = this.target;
+    if (history !== job.history) return this.view.list('collection');
+    const found = new Map<string, CollectionRecord>();
+    await slices.each(references, ({ id }) => {
+      for (const collection of listDirectContainers(this.view, String(id))) found.set(collection.id, collection);
+    });
+    return [...found.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
   }
 
   /** Prefers the rerun's history, then a collection that is not deleted, then one that is older than the job. */

@@ -2,11 +2,13 @@
  * Finds elements of other users' collections. An element's id is a hash that names no owner, so the accounts that share
  * something with the reader are searched.
  */
+
 import { PUBLISHED_RECORDS_INDEX_KEY } from '../../../protocol/account/kind.js';
 import { type AccountView, isAccountPurged } from '../../../protocol/account/records.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import { type CollectionElementAtPosition, selectCollectionElements } from '../collections/traversal.js';
+import { searchCollectionElement } from '../collections/lookup.js';
+import type { CollectionElementAtPosition } from '../collections/traversal.js';
 import { isReadBlockedByDataPlacement, type UserDataAccessSettings, type UserRequestingDataAccess } from './access.js';
 import type { SharedItemOwnerLookup } from './owners.js';
 import { getReaderView } from './reader-view.js';
@@ -29,15 +31,13 @@ export async function findSharedElements(
   const slices = new EventLoopYielder('finding the elements of shared collections');
   for await (const owner of wanted.size > 0 ? iterateSharingAccounts(owners, policy, reader) : []) {
     const view = getReaderView(reader, owner, policy);
-    await slices.each(owner.list('collection'), (stored) => {
-      if (view.isListed?.('collection', stored.id) === false) return;
-      if (selectCollectionElements(owner, stored, wanted).length === 0) return;
-      const record = view.get('collection', stored.id);
-      for (const place of record ? selectCollectionElements(view, record, wanted) : []) {
-        wanted.delete(place.id);
-        if (place.collection ?? (place.dataset && !place.dataset.isWithheld)) found.set(place.id, place);
-      }
-    });
+    for (const id of wanted) {
+      if (slices.isDue()) await slices.pause();
+      const place = (await slices.run(searchCollectionElement(view, id)))?.place;
+      if (place === undefined) continue;
+      wanted.delete(id);
+      if (place.collection ?? (place.dataset && !place.dataset.isWithheld)) found.set(id, place);
+    }
     if (wanted.size === 0) break;
   }
   return found;

@@ -1,4 +1,5 @@
 /** Yields the units of the collections in some histories, with the builder of the archive importer. */
+import { deriveElementId } from '../../../protocol/account/element-ids.js';
 import { createDraftEntry, sampleSheetSchema } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import { deriveImportedId } from '../../../protocol/account/imported-ids.js';
@@ -7,7 +8,7 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { deriveNestedCollectionId } from '../../data/collections/collection-drafts.js';
 import { checkSheetSize } from '../../data/collections/sample-sheet.js';
-import { COLLECTION_NESTING_MAX, deriveElementId } from '../../data/collections/traversal.js';
+import { COLLECTION_NESTING_MAX } from '../../data/collections/traversal.js';
 import { clipText } from '../../data/datasets/outcome-size.js';
 import type { ModelStoreCollectionElement, ModelStoreCollectionTree } from '../../data/model-store/attributes.js';
 import { generateCollectionImport } from '../../data/model-store/import-collections.js';

@@ -2,6 +2,7 @@
 
 import type { AccountView, CollectionRecord } from '../../../protocol/account/records.js';
 import type { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { isInCollection } from '../../data/collections/lookup.js';
 import { iterateCollectionDatasets, iterateNestedCollections } from '../../data/collections/traversal.js';
 import type { DeletedHistoryItemRef } from '../../data/datasets/deletion-listener.js';
 
@@ -32,13 +33,10 @@ export async function findAbandonedElements(
   await slices.each(causes, ([job, cause]) => {
     for (const id of listHiddenOutputs(view, job)) hidden.set(id, cause);
   });
-  for (const other of hidden.size === 0 ? [] : view.list('collection')) {
-    if (slices.isDue()) await slices.pause();
-    if (other.deleted || other.parent !== undefined || view.get('history', other.history)?.purged) continue;
-    await slices.each(iterateNestedCollections(view, other), ({ elements }) => {
-      for (const { id } of elements) hidden.delete(id);
-    });
-  }
+  const remains = ({ deleted, history }: CollectionRecord) => !deleted && !view.get('history', history)?.purged;
+  await slices.each(hidden.keys(), (id) => {
+    if (isInCollection(view, id, remains)) hidden.delete(id);
+  });
   // Cancelling thousands of jobs takes a while, and restoring the collection meanwhile keeps the remaining ones.
   const has = (id: string) => hidden.has(id) && view.get('collection', hidden.get(id) as string)?.deleted === true;
   return { jobs: new Set(causes.keys()), has };

@@ -10,7 +10,6 @@ import type { JsonValue } from '../../../protocol/account/entry.js';
 import { SITE_DATATYPES_MAX, type SiteDatatype } from '../../../protocol/account/kinds/site-datatypes.js';
 import {
   type AccountView,
-  type CollectionRecord,
   getDatasetContent,
   getHistoryItemNumber,
   isAnonymousAccount,
@@ -26,11 +25,8 @@ import {
   lentJobAccountDataSchema,
 } from '../../../protocol/calls/lending.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import {
-  findCollectionElementById,
-  iterateNestedCollections,
-  listPositionedCollectionElements,
-} from '../../data/collections/traversal.js';
+import { findCollectionElementById } from '../../data/collections/lookup.js';
+import { iterateNestedCollections } from '../../data/collections/traversal.js';
 import { createCustomGenomeLengthsLookup } from '../../data/datasets/genome-builds.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
 import { getJsonByteLength } from '../../data/datasets/outcome-size.js';
@@ -301,7 +297,7 @@ function recordsOf(deps: JobOffloadCheckDeps, view: AccountView, job: JobRecord)
     .flatMap(({ kind, id }) => (kind === 'collection' ? (view.get('collection', id) ?? []) : []));
   const collections = new Set([
     ...given.flatMap((record) => [...iterateNestedCollections(view, record)]),
-    ...elementIdsIn(job.params).flatMap((place) => parentCollection(view, place) ?? []),
+    ...elementIdsIn(job.params).flatMap((place) => findCollectionElementById(view, place)?.parent ?? []),
   ]);
   const owner = view.get('account', view.account);
   return {
@@ -325,14 +321,4 @@ function elementIdsIn(value: JsonValue | undefined): string[] {
   if (typeof value !== 'object' || value === null) return [];
   if (!Array.isArray(value) && value.src === 'dce' && typeof value.id === 'string') return [value.id];
   return Object.values(value).flatMap(elementIdsIn);
-}
-
-function parentCollection(view: AccountView, place: string): CollectionRecord | undefined {
-  const outer = findCollectionElementById(view, place)?.outer;
-  return (
-    outer &&
-    [...iterateNestedCollections(view, outer)].find((one) =>
-      listPositionedCollectionElements(view, one).some(({ id }) => id === place),
-    )
-  );
 }

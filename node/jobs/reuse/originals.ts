@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isAccountWithdrawn } from '../../../protocol/account/deletion.js';
 import type { JobFingerprint } from '../../../protocol/account/kinds/job.js';
-import type { RecordGrouping } from '../../../protocol/account/record-groups.js';
+import { type RecordGrouping, refreshRecordGroups } from '../../../protocol/account/record-groups.js';
 import type { AccountView, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
@@ -49,8 +49,7 @@ export async function* listCandidates(
   like: ComparedJob,
 ): AsyncGenerator<JobInAccount> {
   const slices = new EventLoopYielder('searching published results');
-  const index = view.groupsBy?.(grouping);
-  while (index?.indexNext()) if (slices.isDue()) await slices.pause();
+  const index = await refreshRecordGroups(view, grouping, slices);
   for (const id of index?.idsOf(getKey(like)).slice(-CANDIDATES_MAX).reverse() ?? []) {
     if (slices.isDue()) await slices.pause();
     const job = view.get('job', id);
@@ -66,8 +65,7 @@ const FINGERPRINTED_JOBS: RecordGrouping<'job'> = {
 /** Whether a job of the history lacks a dataset that reuse needs, as after a workflow has deleted its intermediates. */
 export async function hasWithheldJob(view: AccountView, history: string): Promise<boolean> {
   const slices = new EventLoopYielder('checking published results');
-  const index = view.groupsBy?.(FINGERPRINTED_JOBS);
-  while (index?.indexNext()) if (slices.isDue()) await slices.pause();
+  const index = await refreshRecordGroups(view, FINGERPRINTED_JOBS, slices);
   for (const id of index?.idsOf(history) ?? []) {
     if (slices.isDue()) await slices.pause();
     const job = view.get('job', id);
@@ -85,8 +83,7 @@ const TOOL_JOBS: RecordGrouping<'job'> = {
 /** Lists the successful jobs of a history that ran a command, oldest first. */
 export async function listToolJobs(view: AccountView, history: string): Promise<JobRecord[]> {
   const slices = new EventLoopYielder('checking published results');
-  const index = view.groupsBy?.(TOOL_JOBS);
-  while (index?.indexNext()) if (slices.isDue()) await slices.pause();
+  const index = await refreshRecordGroups(view, TOOL_JOBS, slices);
   return index?.idsOf(history).flatMap((id) => view.get('job', id) ?? []) ?? [];
 }
 

@@ -3,7 +3,7 @@
  * (../submit/job-cache.ts): jobs whose inputs were unfinished or are named differently, and discovered outputs.
  */
 import type { JobFingerprint } from '../../../protocol/account/kinds/job.js';
-import type { RecordGrouping } from '../../../protocol/account/record-groups.js';
+import { type RecordGrouping, refreshRecordGroups } from '../../../protocol/account/record-groups.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { areAllJobOutputsUndeleted } from '../../data/datasets/same-inputs.js';
@@ -59,8 +59,7 @@ async function listCandidates(
   fingerprint: Partial<JobFingerprint>,
 ): Promise<JobRecord[]> {
   const slices = new EventLoopYielder('searching the job cache');
-  const index = view.groupsBy?.(grouping);
-  while (index?.indexNext()) if (slices.isDue()) await slices.pause();
+  const index = await refreshRecordGroups(view, grouping, slices);
   const candidates: JobRecord[] = [];
   await slices.each(index?.idsOf(getKey(tool, fingerprint)).slice(-CANDIDATES_MAX).reverse() ?? [], (id) => {
     const job = view.get('job', id);

@@ -7,9 +7,10 @@ import {
   OVERSIZED_FOLDER_DIGEST_PREFIX,
   type RequiredDataTableRow,
 } from '../../../protocol/account/needs.js';
+import type { RecordGrouping } from '../../../protocol/account/record-groups.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import { findJobsByTool } from '../../data/datasets/job-queries.js';
+import { findGroupedJobs } from '../../data/datasets/job-queries.js';
 import { areAllJobOutputsUndeleted, computeInputsDigest, hasIdenticalInputs } from '../../data/datasets/same-inputs.js';
 import { isSuspectJob } from '../../data/provenance/suspect-tag.js';
 import type { Tool } from '../../toolbox/tool.js';
@@ -20,6 +21,19 @@ import type { JobService, JobSubmission } from '../job.js';
 const COMPARISONS_PER_REQUEST_MAX = 200;
 /** Number of skipped jobs on the same data whose parameters are compared with a skipped submission. */
 const SKIPPED_CANDIDATES_MAX = 20;
+
+const REUSABLE_BY_DIGESTS: RecordGrouping<'job'> = {
+  kind: 'job',
+  keyOf: ({ outcome }) =>
+    outcome?.state === 'ok' && !outcome.found && outcome.digests
+      ? toDigestKey(outcome.digests.tool, outcome.digests.inputs)
+      : undefined,
+};
+const SKIPPED_BY_TOOL: RecordGrouping<'job'> = {
+  kind: 'job',
+  keyOf: ({ tool, outcome, copiedFrom }) =>
+    outcome?.state === 'skipped' && copiedFrom === undefined ? tool : undefined,
+};
 
 /**
  * Computes the digests of a job's tool and inputs. A run records them when its command is rendered, so that the job
@@ -41,21 +55,17 @@ export async function applyJobCache(
   service?: Pick<JobService, 'isCurrent'>,
 ): Promise<JobSubmission[]> {
   const digest = computeNodeSpecificToolDigest(tool);
-  const isReusable = (job: JobRecord) =>
-    job.outcome?.state === 'ok' &&
-    !job.outcome.found &&
-    !isSuspectJob(view, job) &&
-    job.outcome.digests?.tool === digest &&
-    areAllJobOutputsUndeleted(view, job);
-  const jobs = await findJobsByTool(view, [...new Set(submissions.map((one) => one.tool))], isReusable);
-  // A result that the user has had computed afresh goes before one from a published history.
-  jobs.sort((a, b) => Number(Boolean(a.outcome?.reusedFrom)) - Number(Boolean(b.outcome?.reusedFrom)));
   const slices = new EventLoopYielder('searching the job cache');
-  const jobsByInputs = new Map<string | undefined, JobRecord[]>();
-  await slices.each(jobs, (job) => {
-    const inputs = job.outcome?.digests?.inputs;
-    if (jobsByInputs.get(inputs)?.push(job) === undefined) jobsByInputs.set(inputs, [job]);
-  });
+  const candidatesByInputs = new Map<string, JobRecord[]>();
+  const listCandidates = async (inputs: string) => {
+    const known = candidatesByInputs.get(inputs);
+    if (known) return known;
+    const jobs = await findIntactJobs(view, REUSABLE_BY_DIGESTS, [toDigestKey(digest, inputs)], slices);
+    // A result that the user has had computed afresh goes before one from a published history.
+    jobs.sort((a, b) => Number(Boolean(a.outcome?.reusedFrom)) - Number(Boolean(b.outcome?.reusedFrom)));
+    candidatesByInputs.set(inputs, jobs);
+    return jobs;
+  };
   let comparisonsLeft = COMPARISONS_PER_REQUEST_MAX;
   const isCurrent = async (job: JobRecord) => {
     if (service?.isCurrent === undefined) return true;
@@ -65,12 +75,12 @@ export async function applyJobCache(
     return false;
   };
   const reusing = async (submission: JobSubmission): Promise<JobSubmission> => {
-    if (submission.known || jobs.length === 0) return submission;
+    if (submission.known) return submission;
     const inputs = computeInputsDigest(view, submission.state);
     if (slices.isDue()) await slices.pause();
-    for (const job of jobsByInputs.get(inputs) ?? []) {
+    for (const job of await listCandidates(inputs)) {
       if (slices.isDue()) await slices.pause();
-      if (job.outcome?.digests?.inputs === inputs && isSame(view, job, submission)) {
+      if (job.outcome && isSame(view, job, submission)) {
         return (await isCurrent(job)) ? { ...submission, known: job.outcome, copiedFrom: job.id } : submission;
       }
     }
@@ -84,6 +94,21 @@ export async function applyJobCache(
   return all;
 }
 
+function toDigestKey(tool: string, inputs: string): string {
+  return `${tool} ${inputs}`;
+}
+
+/** Returns the jobs of some groups whose results are not suspect and not deleted, newest first. */
+function findIntactJobs(
+  view: AccountView,
+  grouping: RecordGrouping<'job'>,
+  keys: readonly string[],
+  slices: EventLoopYielder,
+): Promise<JobRecord[]> {
+  const isIntact = (job: JobRecord) => !isSuspectJob(view, job) && areAllJobOutputsUndeleted(view, job);
+  return findGroupedJobs(view, { grouping, keys }, isIntact, slices);
+}
+
 /**
  * Marks each skipped submission as the repetition of an equal skipped job. Its outputs then count as copies, so that the
  * jobs which read them can be reused.
@@ -95,14 +120,9 @@ async function linkSkippedJobs(
   const isSkipped = ({ known }: JobSubmission) => known?.state === 'skipped';
   const tools = [...new Set(submissions.filter(isSkipped).map(({ tool }) => tool))];
   if (tools.length === 0) return submissions;
-  const isOriginal = (job: JobRecord) =>
-    job.outcome?.state === 'skipped' &&
-    job.copiedFrom === undefined &&
-    !isSuspectJob(view, job) &&
-    areAllJobOutputsUndeleted(view, job);
   const slices = new EventLoopYielder('searching the job cache');
   const jobsByInputs = new Map<string, JobRecord[]>();
-  await slices.each(await findJobsByTool(view, tools, isOriginal), (job) => {
+  await slices.each(await findIntactJobs(view, SKIPPED_BY_TOOL, tools, slices), (job) => {
     const inputs = computeInputsDigest(view, job.params);
     if (jobsByInputs.get(inputs)?.push(job) === undefined) jobsByInputs.set(inputs, [job]);
   });

@@ -6,7 +6,7 @@
 import type { DraftLogEntry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { getHistoryItemNumber } from '../../../protocol/account/records.js';
-import { iterateNestedCollections } from '../../data/collections/traversal.js';
+import { isInCollection } from '../../data/collections/lookup.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { stripToolIdVersion } from '../../toolbox/tool-address.js';
 import { jobErrors } from '../errors.js';
@@ -132,11 +132,6 @@ export function getJobRemapOption(view: AccountView, job: JobRecord): boolean | 
     if (Object.values(inputs).some((list) => list.some(({ id }) => outputs.has(id)))) return true;
   }
   if (Object.keys(job.outputCollections ?? {}).length > 0) return 'job_produced_collection_elements';
-  const around = view.changes?.itemsBehind(job.id).flatMap(({ id }) => view.get('collection', id) ?? []);
-  for (const record of around ?? view.list('collection')) {
-    for (const { elements } of record.implicit ? iterateNestedCollections(view, record) : []) {
-      if (elements.some(({ id }) => outputs.has(id))) return 'job_produced_collection_elements';
-    }
-  }
-  return false;
+  const isMapped = [...outputs].some((id) => isInCollection(view, id, ({ implicit }) => implicit === true));
+  return isMapped && 'job_produced_collection_elements';
 }

@@ -10,10 +10,10 @@ import { getErrnoCode } from '../../../protocol/blobs/disk.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
+import { findCollectionElementById } from '../../data/collections/lookup.js';
 import {
   COLLECTION_NESTING_MAX,
   type CollectionElementAtPosition,
-  findCollectionElementById,
   getPopulatedState,
   iterateCollectionDatasets,
   listPositionedCollectionElements,

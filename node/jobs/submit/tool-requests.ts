@@ -4,11 +4,14 @@
  */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
+import { listRecordGroup, type RecordGrouping } from '../../../protocol/account/record-groups.js';
 import type { AccountView, ToolRequestRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { jobErrors } from '../errors.js';
 import type { SubmittedJob } from '../job.js';
+
+const BY_HISTORY: RecordGrouping<'toolRequest'> = { kind: 'toolRequest', keyOf: ({ history }) => history };
 
 export interface ToolRunRequestServiceDeps {
   log: Pick<AccountLog, 'append'>;
@@ -59,6 +62,6 @@ export class ToolRunRequestService {
   }
 
   ofHistory(view: AccountView, history: string): ToolRequestRecord[] {
-    return [...view.list('toolRequest')].filter((one) => one.history === history);
+    return listRecordGroup(view, BY_HISTORY, history);
   }
 }

@@ -5,6 +5,7 @@
  */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
+import { listRecordGroup, type RecordGrouping } from '../../../protocol/account/record-groups.js';
 import type { AccountView, UserToolRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -148,8 +149,10 @@ function getToolUuid({ id, uuid }: UserToolRecord): string {
   return uuid ?? deriveDatasetUuid(id);
 }
 
+const BY_UUID: RecordGrouping<'userTool'> = { kind: 'userTool', keyOf: getToolUuid };
+
 function find(view: AccountView, uuid: string): UserTool | undefined {
   if (!/^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(uuid)) return undefined;
-  for (const record of view.list('userTool')) if (getToolUuid(record) === uuid) return { uuid, record };
-  return undefined;
+  const [record] = listRecordGroup(view, BY_UUID, uuid);
+  return record && { uuid, record };
 }

@@ -2,10 +2,12 @@
  * Ensures that a step reads only data that the user chose: what is connected to it, what the request names, and the
  * fixed ids that the user wrote. The planned jobs are checked, because a workflow can also compute an id while it runs.
  */
+
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import { findCollectionElementById, iterateNestedCollections } from '../../data/collections/traversal.js';
+import { findCollectionElementById } from '../../data/collections/lookup.js';
+import { iterateNestedCollections } from '../../data/collections/traversal.js';
 import { mapDataReferences } from '../../data/provenance/job-references.js';
 import { BLANK_ID } from '../../data/sharing/planted-ids.js';
 import { parseDataReferences } from '../../toolbox/parameters/data-reference.js';

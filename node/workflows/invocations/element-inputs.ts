@@ -1,6 +1,8 @@
 /** Accepts an element of a collection (`src: dce`) as a workflow input. No I/O. */
+
 import type { AccountView } from '../../../protocol/account/records.js';
-import { type CollectionElementAtPosition, findCollectionElementById } from '../../data/collections/traversal.js';
+import { findCollectionElementById } from '../../data/collections/lookup.js';
+import type { CollectionElementAtPosition } from '../../data/collections/traversal.js';
 import { isObject, parseDataReferences } from '../../toolbox/parameters/data-reference.js';
 import type { NormalizedInvocationRequest } from './request.js';
 

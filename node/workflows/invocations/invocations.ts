@@ -5,9 +5,11 @@
 
 import { createDraftEntry, type LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
+import { listRecordGroup, loadRecordGroup, type RecordGrouping } from '../../../protocol/account/record-groups.js';
 import type { AccountView, InvocationInput, InvocationRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { ModelStoreImportTarget } from '../../data/model-store/import.js';
 import type { ParsedModelStore } from '../../data/model-store/read.js';
 import { applyArchiveAccess } from '../../data/sharing/derivation.js';
@@ -15,7 +17,22 @@ import { buildRunSharingDrafts, findShareableRun } from '../../data/sharing/invo
 import type { WorkflowDefinition } from '../definition.js';
 import { invocationErrors } from './errors.js';
 import { buildInvocationImportDrafts, type WorkflowVersionRefWithDrafts } from './import.js';
-import { flattenInvocations, type ResolvedWorkflowInvocation, resolveInvocation } from './progress.js';
+import {
+  flattenInvocations,
+  getInvocationStepId,
+  type ResolvedWorkflowInvocation,
+  resolveInvocation,
+} from './progress.js';
+
+const BY_WORKFLOW: RecordGrouping<'invocation'> = {
+  kind: 'invocation',
+  keyOf: ({ workflow, parent }) => (parent === undefined ? workflow : undefined),
+};
+const BY_STEP: RecordGrouping<'invocation'> = {
+  kind: 'invocation',
+  keyOf: (record) =>
+    Object.keys({ ...record.inputs, ...record.steps }).map((step) => getInvocationStepId(record, Number(step))),
+};
 
 export interface InvocationsDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
@@ -140,6 +157,16 @@ export class Invocations {
   list(view: AccountView, options: { nested?: boolean } = {}): InvocationRecord[] {
     const all = [...view.list('invocation')].reverse();
     return options.nested ? all : all.filter(({ parent }) => parent === undefined);
+  }
+
+  /** Lists a workflow's invocations, newest first, without those as a subworkflow. */
+  listOfWorkflow(view: AccountView, workflow: string): InvocationRecord[] {
+    return listRecordGroup(view, BY_WORKFLOW, workflow).reverse();
+  }
+
+  /** Lists the invocations with this step, newest first. It finds only given inputs and scheduled steps. */
+  async listWithStep(view: AccountView, step: string): Promise<InvocationRecord[]> {
+    return (await loadRecordGroup(view, BY_STEP, step, new EventLoopYielder('finding a step of a run'))).reverse();
   }
 
   /**

@@ -5,10 +5,13 @@ import { countRecordGroup, listRecordGroup, type RecordGrouping } from '../../..
 import { FollowedRecordGroups } from '../../../../protocol/log/record-group-index.js';
 import { MaterialisedAccountView } from '../../../../protocol/log/view.js';
 
-const BY_TITLE: RecordGrouping<'pageRevision'> = { kind: 'pageRevision', keyOf: ({ title }) => title || undefined };
+const BY_TITLE: RecordGrouping<'pageRevision'> = {
+  kind: 'pageRevision',
+  keyOf: ({ title }) => (title?.includes(' ') ? title.split(' ') : title || undefined),
+};
 const change = fc.record({
   id: fc.constantFrom('a', 'b', 'c', 'd'),
-  title: fc.constantFrom('', 'x', 'y'),
+  title: fc.constantFrom('', 'x', 'y', 'x y', 'x x'),
   isCreated: fc.boolean(),
   isQueried: fc.boolean(),
 });

@@ -1,9 +1,10 @@
 /** The ids and links of two imported servers that had the same `id_secret`, and so the same ids. */
+
 import { readdirSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { replaceFieldIds } from '../../../../../node/api/imported/id-fields.js';
 import { ID_FIELD_KINDS, listRouteParameters, SOURCE_FIELDS } from '../../../../../node/api/imported/id-kinds.js';
-import { deriveElementId } from '../../../../../node/data/collections/traversal.js';
+import { deriveElementId } from '../../../../../protocol/account/element-ids.js';
 import { createDraftEntry } from '../../../../../protocol/account/entries.js';
 import { deriveImportedId } from '../../../../../protocol/account/imported-ids.js';
 import {

@@ -1,6 +1,10 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { Readable } from 'node:stream';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import type { Toolbox } from '../../../../../node/toolbox/tool.js';
 import { createCollectionToolbox, removeCollectionTools } from '../../../../fixtures/node/api/collection-tools.js';
+import { countEarlierRecordsRead } from '../../../../fixtures/node/data/earlier-records.js';
 import {
   ANNA_ACCOUNT_ID,
   JOB_HISTORY_ID,
@@ -50,6 +54,55 @@ it('an invocation of 200 jobs writes only a few log entries besides its jobs and
     ...{ 'job.submitted': 200, 'dataset.created': 200, 'collection.created': 2, 'collection.elements': 2 },
     ...{ 'invocation.created': 1, 'invocation.advanced': 2, 'invocation.ended': 1 },
   });
+});
+
+it('scheduling, running and finishing a cached workflow on pairs reads nothing of an earlier study', async () => {
+  const fixture = await JobManagerFixture.create();
+  fixture.deps = { toolbox };
+  await fixture.open();
+  const engine = await startWorkflowEngine(fixture, toolbox);
+  const chain = buildTestWorkflow(
+    buildWorkflowStep('data_collection_input', { state: { collection_type: 'list:paired' } }),
+    buildToolStep('join_pair', { pair: [0, 'output'] }),
+    buildToolStep('double', { one: [1, 'out'] }),
+  );
+  const described = { state: 'ok', extension: 'txt', peek: '', blurb: '', metadata: {}, info: '' } as const;
+  let finished = 0;
+  const finishNextRun = async (text: string) => {
+    await fixture.fake.until(finished + 1);
+    const spec = fixture.fake.given[finished++];
+    if (spec?.work.kind !== 'command') throw new Error('not a command');
+    const outputs = spec.work.outputs.map(({ name, file }) => {
+      mkdirSync(dirname(file), { recursive: true });
+      writeFileSync(file, text);
+      return { ...described, name, file };
+    });
+    fixture.fake.finish(spec.job, { outputs });
+    expect(await fixture.ended(spec.job)).toMatchObject({ state: 'ok' });
+  };
+  const study = async (name: string) => {
+    const { blob, size } = await fixture.blobs.put(Readable.from([Buffer.from(name)]));
+    const content = { ...described, size, files: [{ role: 'primary', path: '', blob, size }] };
+    const [history, reads, list, pair] = [nextId(), nextId(), nextId(), nextId()];
+    const common = { history, createdAt: 1, name, hid: 1 };
+    const mates = ['forward', 'reverse'].map((identifier) => ({ identifier, kind: 'dataset', id: reads }));
+    const pairs = [{ identifier: 'liver', kind: 'collection', id: pair }];
+    await fixture.log.append(ANNA_ACCOUNT_ID, () => [
+      { type: 'history.created', payload: { id: history, name, createdAt: 1 } },
+      { type: 'dataset.created', payload: { ...common, id: reads, hid: 2, uuid: reads, extension: 'txt', content } },
+      {
+        type: 'collection.created',
+        payload: { ...common, id: pair, parent: list, collectionType: 'paired', elements: mates },
+      },
+      { type: 'collection.created', payload: { ...common, id: list, collectionType: 'list:paired', elements: pairs } },
+    ]);
+    const id = await engine.run(chain, { history, useCached: true, inputs: { 0: { kind: 'collection', id: list } } });
+    expect(await engine.ended(id)).toMatchObject({ state: 'scheduled' });
+    for (const step of [1, 2]) await finishNextRun(`${name} ${step}`);
+    await fixture.idle();
+  };
+  expect(await countEarlierRecordsRead(await fixture.view(), study)).toEqual({});
+  await engine.scheduler.stop();
 });
 
 it('a long workflow does not keep the node from stopping', async () => {
