@@ -13,6 +13,7 @@ import type { GenomeReport } from '../../node/commands/genome/report.js';
 import { findJobProcessesUnderFolder } from '../../node/jobs/run-folder/process-sweep.js';
 import { createDataTables } from '../../node/toolbox/data-tables/data-tables.js';
 import { buildMapperWrapper, publishIndexManager, publishSequenceManager } from '../fixtures/genome-managers.js';
+import { createTestAuthority, startImpersonatingProxy } from '../fixtures/node/remote/campus.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { killAllPrograms, runProgramToExit, scratchFolder, spawnProgram } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
@@ -45,8 +46,20 @@ const rowsOf = (table: string, key: string) =>
   findGenomeRows(createDataTables({ folder: join(folder, 'tool-data') }), table, key);
 const contentOf = (table: string, key: string) => fs.readFileSync(rowsOf(table, key)[0]?.path ?? '', 'utf8');
 
+/** UCSC's name leads to the test's own proxy, which by default rejects it. */
+async function getProxyVariables(site?: Parameters<typeof startImpersonatingProxy>[0]) {
+  const variables = { https_proxy: await startImpersonatingProxy(site), no_proxy: '', NO_PROXY: '' };
+  return { ...variables, ...(site && { NODE_EXTRA_CA_CERTS: site.authority }) };
+}
+
 async function install(...words: string[]) {
-  const { code, stdout, stderr } = await runProgramToExit('galaxy-node', installWords([...words, '--json']));
+  return installWith(await getProxyVariables(), words);
+}
+
+async function installWith(environment: Record<string, string>, words: string[]) {
+  const { code, stdout, stderr } = await runProgramToExit('galaxy-node', installWords([...words, '--json']), {
+    environment,
+  });
   const report = JSON.parse(stdout) as GenomeReport & { error?: { code: string } };
   const states = Object.fromEntries((report.steps ?? []).map(({ name, state }) => [name, state]));
   return { code, report, states, stderr, error: report.error?.code };
@@ -55,7 +68,10 @@ async function install(...words: string[]) {
 beforeAll(async () => {
   shed = await FakeToolShed.start();
   publishSequenceManager(shed);
-  for (const index of ['bwa', 'bowtie2']) publishIndexManager(shed, index);
+  publishIndexManager(shed, 'bowtie2');
+  publishIndexManager(shed, 'bwa', 'echo bwa $index_algorithm');
+  const starValues = '$advanced_options.genomeSAindexNbases $advanced_options.genomeChrBinNbits';
+  publishIndexManager(shed, 'star', `echo $auto_sa_index_nbases $auto_chr_bin_nbits ${starValues}`);
   publishIndexManager(shed, 'samtools', 'grep CapEff /proc/self/status');
   publishIndexManager(shed, 'bowtie', `test ! -e ${steering('fail')} || { echo the disk is on fire >&2; exit 3; }`);
   const wait = `touch ${steering('started')}; while test -e ${steering('wait')}; do sleep 0.1; done`;
@@ -156,12 +172,33 @@ it.runIf(canRunAsNobody)("gives a data manager none of root's rights when root i
   fs.chownSync(other.path, NOBODY, NOBODY);
   await runProgramToExit('galaxy-node', ['init', '--data', other.path, '--set', 'jobs.isolation=off']);
   const words = ['genome', 'install', 'ce11', '--indexes', 'samtools', '--shed', shed.url, '--data', other.path];
-  expect(await runProgramToExit('galaxy-node', words)).toMatchObject({ code: 0 });
+  expect(await runProgramToExit('galaxy-node', words, { environment: await getProxyVariables() })).toMatchObject({
+    code: 0,
+  });
   const index = join(other.path, 'tool-data/managed/genomes/ce11/fasta_indexes/index');
   expect(fs.readFileSync(index, 'utf8')).toMatch(/^CapEff:\s0+\n/);
 });
 
-it('asks the data manager for a UCSC name, with the name that Galaxy lists', async () => {
+it("overrides the formulas of STAR's manager", async () => {
+  expect(await install('phage', '--indexes', 'star')).toMatchObject({ code: 0 });
+  expect(contentOf('rnastar_index2x_versioned', 'phage')).toBe(`false false 1 18\n${TIDY}`);
+});
+
+itWithPrograms('openssl')(
+  'takes a genome from UCSC by HTTPS, and leaves an archive of chromosomes to FTP',
+  async () => {
+    const environment = await getProxyVariables({
+      authority: createTestAuthority('hgdownload.soe.ucsc.edu'),
+      listener: ({ url }, response) =>
+        url === '/goldenPath/dm6/bigZips/dm6.fa.gz' ? response.end(gzipSync(UNTIDY)) : response.writeHead(404).end(),
+    });
+    for (const key of ['dm6', 'dm3'])
+      expect(await installWith(environment, [key, '--indexes', 'none'])).toMatchObject({ code: 0 });
+    expect([contentOf('all_fasta', 'dm6'), contentOf('all_fasta', 'dm3')]).toEqual([TIDY, '>ucsc_dm3\nACGT\n']);
+  },
+);
+
+it('asks the data manager for a UCSC name where HTTPS is blocked, with the name that Galaxy lists', async () => {
   expect(await install('sacCer3', '--indexes', 'none')).toMatchObject({ code: 0 });
   expect(contentOf('all_fasta', 'sacCer3')).toBe('>ucsc_sacCer3\nACGT\n');
   expect(rowsOf('all_fasta', 'sacCer3')[0]?.name).toContain('S. cerevisiae');
@@ -188,5 +225,5 @@ it('tells users whom to ask, and gives a running node the index of a new mapper'
   expect(await install('phage')).toMatchObject({ code: 0, states: { bwa: 'built', bowtie: 'present' } });
   const { outputs } = await visitor.runTool(history, 'second_mapper', { genome: 'phage' });
   const { id } = await visitor.waitForDataset(outputs[0]?.id ?? '', PROCESS_HANG_MS);
-  expect((await visitor.fetch(`/api/datasets/${id}/display?to_ext=data`)).body.toString()).toBe(`bwa\n${TIDY}`);
+  expect((await visitor.fetch(`/api/datasets/${id}/display?to_ext=data`)).body.toString()).toBe(`bwa is\n${TIDY}`);
 });

@@ -3,7 +3,12 @@ import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { genomeErrors } from '../../../node/commands/genome/errors.js';
 import type { FastaSummary } from '../../../node/commands/genome/fasta.js';
-import { getIndexValues, getSequenceValues, getStarValues } from '../../../node/commands/genome/manager-inputs.js';
+import {
+  getBwaValues,
+  getIndexValues,
+  getSequenceValues,
+  getStarValues,
+} from '../../../node/commands/genome/manager-inputs.js';
 import type { GenomeOffer } from '../../../node/commands/genome/offer.js';
 import {
   ASSUMED_BASES,
@@ -14,6 +19,7 @@ import {
   findTableReaders,
   type GenomeStep,
   getDefaultGenomeName,
+  getUcscUrl,
   isUcscKey,
   parseIndexNames,
   planGenomeSteps,
@@ -29,7 +35,12 @@ import { SEQUENCE_MANAGER } from '../../../node/toolbox/data-tables/genome-manag
 import { asLoadedTool } from '../../../node/toolbox/loaded.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
-import { describeError, isDomainError, sanitiseListForDisplay } from '../../../protocol/runtime/errors.js';
+import {
+  describeError,
+  getErrorMessage,
+  isDomainError,
+  sanitiseListForDisplay,
+} from '../../../protocol/runtime/errors.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { formatBytes } from '../../../protocol/runtime/text/amounts.js';
 import { printNotice } from '../../cli/printed-commands.js';
@@ -42,6 +53,7 @@ import { findGenomeOffer, installOfferedBundles } from './member-bundles.js';
 import { type ManagerRun, runDataManager } from './work-node.js';
 
 const UCSC = 'UCSC';
+const FASTA_FILE = 'genome.fa';
 
 /** Progress goes to standard error, so that the result can be piped. */
 const say = (line: string) => printNotice(sanitiseListForDisplay(line));
@@ -62,6 +74,8 @@ class GenomeInstallation {
   private readonly folder: string;
   /** The offer that the administrator has accepted, until its sequence turns out to differ. */
   private accepted: GenomeOffer | undefined;
+  /** Why the sequence did not come from UCSC by HTTPS. */
+  private httpsFailure: string | undefined;
 
   constructor(
     private readonly site: GenomeSite,
@@ -126,7 +140,7 @@ class GenomeInstallation {
     const { steps, report } = await this.plan();
     for (const line of formatGenomePlan(report)) say(line);
     await this.prepare(steps, report);
-    const fasta = await this.readSource(join(workFolder, 'genome.fa'));
+    const fasta = await this.readSource(join(workFolder, FASTA_FILE));
     const count = steps.filter(isMissing).length;
     let started = 0;
     for (const [index, step] of steps.entries()) {
@@ -158,7 +172,7 @@ class GenomeInstallation {
       const sizes = managers
         .map((manager) => estimateNeeds(manager, bases))
         .flatMap(({ memoryBytes, diskBytes }) => (this.fitsMemory(memoryBytes) ? diskBytes : []));
-      checkSpace(this.site, this.folder, sizes, this.source ? bases : 0);
+      checkSpace(this.site, this.folder, sizes, this.source || managers.includes(SEQUENCE_MANAGER) ? bases : 0);
     }
     if (managers.length > 0) await this.managers.prepare(managers);
   }
@@ -166,15 +180,7 @@ class GenomeInstallation {
   /** Checks and tidies the source, and compares it with the sequence that the node has. Returns the tidy file. */
   private async readSource(target: string): Promise<string | undefined> {
     if (this.source === undefined) return undefined;
-    const bars = { download: createProgressBar('Downloading'), check: createProgressBar('Checking the sequences') };
-    const { digest } = await this.source
-      .copyTo(target, (phase, done, total) => {
-        if (phase === 'check') bars.download.end();
-        bars[phase].update(done, total);
-      })
-      .finally(() => {
-        for (const bar of Object.values(bars)) bar.end();
-      });
+    const { digest } = await copyWithProgress(this.source, target);
     if (this.findSequence() === undefined) return target;
     if ((await this.summariseSequence()).digest !== digest) throw genomeErrors('other-content', { key: this.key });
     return undefined;
@@ -199,18 +205,18 @@ class GenomeInstallation {
     try {
       if (await this.fetchBundles(step, report)) return { state: 'fetched' };
       const run = await (step.manager === SEQUENCE_MANAGER
-        ? this.planSequenceRun(report.name, files.fasta)
+        ? this.planSequenceRun(report.name, files)
         : this.planIndexRun(step));
       const context = { site, tables, signal, say, workFolder: files.workFolder };
       await runDataManager({ ...run, key: this.key, expectedTables: step.missingTables }, context);
       return { state: 'built' };
     } catch (error) {
       signal.throwIfAborted();
-      const isFromUcsc =
-        step.manager === SEQUENCE_MANAGER && isDomainError(error, 'genome/manager-failed') && !files.fasta;
-      const hint = isFromUcsc
-        ? " If this machine cannot reach UCSC's FTP server, give the genome's URL with --from."
-        : '';
+      const isFromUcsc = step.manager === SEQUENCE_MANAGER && isDomainError(error, 'genome/manager-failed');
+      const hint =
+        isFromUcsc && this.httpsFailure
+          ? ` It was asked to use UCSC's FTP server, because HTTPS had failed. ${this.httpsFailure} Give the genome's file or URL with --from.`
+          : '';
       const code = isDomainError(error) ? error.code : 'internal';
       return { state: 'failed', error: { code, message: describeError(error) + hint } };
     }
@@ -230,26 +236,50 @@ class GenomeInstallation {
 
   private async planSequenceRun(
     name: string,
-    fasta: string | undefined,
+    files: { workFolder: string; fasta: string | undefined },
   ): Promise<Pick<ManagerRun, 'tool' | 'getValues'>> {
     this.checkHasSource();
+    const tool = await this.managers.provide(SEQUENCE_MANAGER);
+    const fasta = files.fasta ?? (await this.downloadFromUcsc(join(files.workFolder, FASTA_FILE)));
     return {
-      tool: await this.managers.provide(SEQUENCE_MANAGER),
+      tool,
       getValues: async (upload) => getSequenceValues(this.key, name, fasta && (await upload(fasta))),
     };
   }
 
+  /**
+   * Returns the tidy file, or undefined if the data manager must fetch the genome. That is the second choice, because
+   * the manager knows only FTP, and ignores proxies.
+   */
+  private async downloadFromUcsc(target: string): Promise<string | undefined> {
+    const source = this.openSource(getUcscUrl(this.key));
+    say(`Downloading ${source.label}`);
+    try {
+      await copyWithProgress(source, target);
+      return target;
+    } catch (error) {
+      if (!isDomainError(error, 'genome/unreadable-source') && !isDomainError(error, 'genome/bad-fasta')) throw error;
+      this.httpsFailure = getErrorMessage(error);
+      say(`${this.httpsFailure} The data manager tries UCSC's FTP server instead.`);
+      return undefined;
+    }
+  }
+
   private async planIndexRun({ manager }: GenomeStep): Promise<Pick<ManagerRun, 'tool' | 'getValues'>> {
-    const { memoryBytes, diskBytes } = estimateNeeds(manager, this.findSequence()?.bytes ?? 0);
+    // The file's size is slightly above its number of bases.
+    const bases = this.findSequence()?.bytes ?? 0;
+    const { memoryBytes, diskBytes } = estimateNeeds(manager, bases);
     if (!this.fitsMemory(memoryBytes)) {
       const [needed, available] = [memoryBytes, getMemoryBytes()].map(formatBytes);
       throw genomeErrors('no-memory', { needed, available, index: manager.name });
     }
     checkSpace(this.site, this.folder, [diskBytes], 0);
     const tool = await this.managers.provide(manager);
+    const wrapper = asLoadedTool(tool);
     const values = {
-      ...getIndexValues(asLoadedTool(tool), this.key),
-      ...(manager.name === 'star' && getStarValues(await this.summariseSequence())),
+      ...getIndexValues(wrapper, this.key),
+      ...(manager.name === 'bwa' && getBwaValues(wrapper, bases)),
+      ...(manager.name === 'star' && getStarValues(wrapper, await this.summariseSequence())),
     };
     return { tool, getValues: async () => values };
   }
@@ -282,6 +312,18 @@ class GenomeInstallation {
     const privateHosts = this.site.options['uploads.privateHosts'];
     return new GenomeSource({ clock: systemClock }, given, { privateHosts, bytesMax, signal: this.signal });
   }
+}
+
+function copyWithProgress(source: GenomeSource, target: string): Promise<FastaSummary> {
+  const bars = { download: createProgressBar('Downloading'), check: createProgressBar('Checking the sequences') };
+  return source
+    .copyTo(target, (phase, done, total) => {
+      if (phase === 'check') bars.download.end();
+      bars[phase].update(done, total);
+    })
+    .finally(() => {
+      for (const bar of Object.values(bars)) bar.end();
+    });
 }
 
 function isMissing({ missingTables }: GenomeStep): boolean {

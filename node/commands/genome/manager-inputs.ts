@@ -3,6 +3,7 @@
  * differ between revisions. A missing one is an error, so that no setting is lost.
  */
 import type { JsonObject } from '../../../protocol/account/entry.js';
+import { BWA_LINEAR_BASES_MAX } from '../../toolbox/data-tables/genome-managers.js';
 import type { LoadedTool, LoadedToolParameter } from '../../toolbox/loaded.js';
 import { genomeErrors } from './errors.js';
 import type { FastaSummary } from './fasta.js';
@@ -12,8 +13,10 @@ type Wrapper = Pick<LoadedTool, 'id' | 'version' | 'inputs'>;
 const STAR_DEFAULTS = { genomeSAindexNbases: 14, genomeChrBinNbits: 18 };
 /** STAR wastes up to one bin per sequence, which only matters for assemblies with more sequences than this. */
 const STAR_FEW_SEQUENCES = 5000;
+/** `bwa index -a is` counts both strands in a signed 32-bit number, and writes an invalid index when that overflows. */
+const BWA_OVERFLOW_BASES = 2 ** 30;
 
-/** Returns the values for the manager that fetches a sequence: from a dataset, or else from UCSC. */
+/** Returns the values for the manager that fetches a sequence: from a dataset, or else from UCSC by FTP. */
 export function getSequenceValues(key: string, name: string, dataset: string | undefined): JsonObject {
   return {
     dbkey_source_selector: 'new',
@@ -32,17 +35,36 @@ export function getIndexValues(tool: Wrapper, key: string): JsonObject {
   const all = flatten(tool.inputs);
   const genome = all.find(({ dynamic }) => dynamic?.source.kind === 'table' && dynamic.source.table === 'all_fasta');
   if (genome === undefined) throw unknownManagerError(tool, 'it has no parameter that selects from all_fasta');
-  return { [genome.name]: key, ...(all.some(({ name }) => name === 'sequence_id') && { sequence_id: key }) };
+  return { [genome.name]: key, ...keepAccepted(tool, { sequence_id: key }) };
 }
 
-/** Returns the settings that STAR's manual requires for small or fragmented genomes. Its defaults crash on them. */
-export function getStarValues({ bases, sequences }: Pick<FastaSummary, 'bases' | 'sequences'>): JsonObject {
-  const genomeSAindexNbases = Math.max(1, Math.floor(Math.log2(bases) / 2 - 1));
-  const genomeChrBinNbits = Math.floor(Math.log2(Math.max(bases / sequences, 100)));
+/**
+ * Returns the settings that STAR's manual prescribes. Its defaults crash on small or fragmented genomes, and the newer
+ * managers' own formula gives a human genome bins of 8 bases, which costs every mapping job gigabytes.
+ */
+export function getStarValues(
+  tool: Wrapper,
+  { bases, sequences }: Pick<FastaSummary, 'bases' | 'sequences'>,
+): JsonObject {
+  const indexBases = Math.max(1, Math.floor(Math.log2(bases) / 2 - 1));
+  const binBits = Math.floor(Math.log2(Math.max(bases / sequences, 100)));
   return {
-    ...(genomeSAindexNbases < STAR_DEFAULTS.genomeSAindexNbases && { genomeSAindexNbases }),
-    ...(sequences > STAR_FEW_SEQUENCES && genomeChrBinNbits < STAR_DEFAULTS.genomeChrBinNbits && { genomeChrBinNbits }),
+    ...keepAccepted(tool, { ...STAR_DEFAULTS, auto_sa_index_nbases: false, auto_chr_bin_nbits: false }),
+    ...(indexBases < STAR_DEFAULTS.genomeSAindexNbases && { genomeSAindexNbases: indexBases }),
+    ...(sequences > STAR_FEW_SEQUENCES && binBits < STAR_DEFAULTS.genomeChrBinNbits && { genomeChrBinNbits: binBits }),
   };
+}
+
+/** Returns BWA's algorithm. Left to themselves, older managers take `is` for up to twice the size that it can index. */
+export function getBwaValues(tool: Wrapper, bases: number): JsonObject {
+  const values = { index_algorithm: bases > BWA_LINEAR_BASES_MAX ? 'bwtsw' : 'is' };
+  return bases < BWA_OVERFLOW_BASES ? keepAccepted(tool, values) : values;
+}
+
+/** Omits the values that the wrapper has no parameter for. Only for settings without which the index is still valid. */
+function keepAccepted(tool: Wrapper, values: JsonObject): JsonObject {
+  const names = new Set(flatten(tool.inputs).map(({ name }) => name));
+  return Object.fromEntries(Object.entries(values).filter(([name]) => names.has(name)));
 }
 
 /**

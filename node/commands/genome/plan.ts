@@ -60,6 +60,11 @@ export function isUcscKey(key: string): boolean {
   return UCSC_KEY_PATTERN.test(key) || listKnownGenomeBuilds(undefined).has(key);
 }
 
+/** Returns the address of an assembly as one file. Some older assemblies have only an archive of their chromosomes. */
+export function getUcscUrl(key: string): string {
+  return `https://hgdownload.soe.ucsc.edu/goldenPath/${key}/bigZips/${key}.fa.gz`;
+}
+
 export function estimateUcscBases(key: string): number | undefined {
   return UCSC_BASES.get(key.replace(/\d+$/, ''));
 }

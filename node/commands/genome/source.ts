@@ -52,10 +52,10 @@ export class GenomeSource {
     });
   }
 
-  /** Checks the genome, and writes its tidy form to `target`. */
+  /** Checks the genome, and writes its tidy form to `target`. A failure leaves no file. */
   copyTo(target: string, onProgress: (phase: 'download' | 'check', done: number, total: number) => void) {
-    return this.explainFailure(async () => {
-      const downloaded = `${target}.download`;
+    const downloaded = `${target}.download`;
+    const copy = async () => {
       if (this.url) {
         const report = (done: number, total = 0) => onProgress('download', done, total);
         await writeFile(downloaded, this.download(this.url, { onProgress: report }));
@@ -67,9 +67,14 @@ export class GenomeSource {
       await writeFile(target, pieces);
       const { rest, summary } = tidier.finish();
       await writeFile(target, rest, { flag: 'a' });
-      await rm(downloaded, { force: true });
       return summary;
-    });
+    };
+    return this.explainFailure(copy)
+      .catch(async (error: unknown) => {
+        await rm(target, { force: true });
+        throw error;
+      })
+      .finally(() => rm(downloaded, { force: true }));
   }
 
   /** Checks a local file without copying it. */

@@ -16,8 +16,8 @@ export interface GenomeManager {
 }
 
 export const GENOME_KEY_PATTERN = /^[A-Za-z0-9][\w.-]{0,99}$/;
-/** BWA's data manager changes to a slower algorithm that needs less memory at about this size. */
-const BWA_LINEAR_BASES_MAX = 2e9;
+/** Above this size, BWA is asked for `bwtsw`, which needs a third of the memory of its linear algorithm `is`. */
+export const BWA_LINEAR_BASES_MAX = 50e6;
 
 export const SEQUENCE_MANAGER: GenomeManager = {
   name: 'sequence',
@@ -59,7 +59,7 @@ export const INDEX_MANAGERS: readonly GenomeManager[] = [
     repository: 'devteam/data_manager_bwa_mem_index_builder',
     toolId: 'bwa_mem_index_builder_data_manager',
     tables: ['bwa_mem_indexes'],
-    memory: (bases) => (bases < BWA_LINEAR_BASES_MAX ? 5.4 : 1.7) * bases,
+    memory: (bases) => Math.max(5.4 * Math.min(bases, BWA_LINEAR_BASES_MAX), 1.7 * bases),
     diskBytesPerBase: 1.8,
   },
   {

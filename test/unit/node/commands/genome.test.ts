@@ -2,11 +2,11 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { FastaTidier } from '../../../../node/commands/genome/fasta.js';
-import { buildManagerInputs, getStarValues } from '../../../../node/commands/genome/manager-inputs.js';
+import { buildManagerInputs, getBwaValues, getStarValues } from '../../../../node/commands/genome/manager-inputs.js';
 import { chooseGenomeOffer } from '../../../../node/commands/genome/offer.js';
 import { checkGenomeNames, parseIndexNames, planGenomeSteps } from '../../../../node/commands/genome/plan.js';
 import type { ListedToolOrDataBundle } from '../../../../node/network/bundles/bundles.js';
-import { formatGenomeInstall } from '../../../../node/toolbox/data-tables/genome-managers.js';
+import { formatGenomeInstall, INDEX_MANAGERS } from '../../../../node/toolbox/data-tables/genome-managers.js';
 import type { LoadedToolParameter } from '../../../../node/toolbox/loaded.js';
 
 function tidy(text: string, chunkBytes = 1000) {
@@ -108,6 +108,13 @@ describe('the plan', () => {
     expect(chooseGenomeOffer('h', plan(tablesWith()), listed, { hasOwnSource: false })).toBeUndefined();
   });
 
+  it('never needs more memory for a smaller genome', () => {
+    for (const manager of INDEX_MANAGERS) {
+      const needs = [1e7, 4.9e7, 5.1e7, 1.5e8, 1.7e9, 3.2e9].map((bases) => manager.memory(bases));
+      expect(needs, manager.name).toEqual(needs.toSorted((one, other) => one - other));
+    }
+  });
+
   it('lets no shell syntax into a name or a suggested command', () => {
     expect(() => checkGenomeNames('g', "it's $(mine)")).toThrow('cannot be the name');
     expect(formatGenomeInstall('mm10')).toBe('galaxy-node genome install mm10');
@@ -124,10 +131,33 @@ describe("a data manager's inputs", () => {
   const tool = { id: 'star', version: '9', inputs };
 
   it("follow the examples of STAR's manual", () => {
-    expect(getStarValues({ bases: 1.1e6, sequences: 1 })).toEqual({ genomeSAindexNbases: 9 });
-    expect(getStarValues({ bases: 1e5, sequences: 1 })).toEqual({ genomeSAindexNbases: 7 });
-    expect(getStarValues({ bases: 3.3e9, sequences: 100_000 })).toEqual({ genomeChrBinNbits: 15 });
-    expect(getStarValues({ bases: 3.2e9, sequences: 455 })).toEqual({});
+    const bare = { ...tool, inputs: [] };
+    expect(getStarValues(bare, { bases: 1.1e6, sequences: 1 })).toEqual({ genomeSAindexNbases: 9 });
+    expect(getStarValues(bare, { bases: 1e5, sequences: 1 })).toEqual({ genomeSAindexNbases: 7 });
+    expect(getStarValues(bare, { bases: 3.3e9, sequences: 100_000 })).toEqual({ genomeChrBinNbits: 15 });
+    expect(getStarValues(bare, { bases: 3.2e9, sequences: 455 })).toEqual({});
+  });
+
+  const withParameters = (...names: string[]) => ({
+    ...tool,
+    inputs: names.map((name) => ({ name })) as LoadedToolParameter[],
+  });
+
+  it("turn off the STAR manager's own formulas, and state both values", () => {
+    const values = { genomeSAindexNbases: 14, genomeChrBinNbits: 18 };
+    for (const expected of [values, { ...values, auto_sa_index_nbases: false, auto_chr_bin_nbits: false }]) {
+      const manager = withParameters(...Object.keys(expected));
+      expect(buildManagerInputs(manager, getStarValues(manager, { bases: 3.2e9, sequences: 455 }))).toEqual(expected);
+    }
+  });
+
+  it("choose BWA's algorithm, and reject a manager that might take one that overflows", () => {
+    const build = (bases: number, ...names: string[]) =>
+      buildManagerInputs(withParameters(...names), getBwaValues(withParameters(...names), bases));
+    expect(build(1.2e7, 'index_algorithm')).toEqual({ index_algorithm: 'is' });
+    expect(build(1.1e9, 'index_algorithm')).toEqual({ index_algorithm: 'bwtsw' });
+    expect(build(1e8)).toEqual({});
+    expect(() => build(1.1e9)).toThrow('does not accept the settings index_algorithm');
   });
 
   it('select the case that has a parameter, and never drop a setting', () => {
