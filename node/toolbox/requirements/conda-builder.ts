@@ -16,6 +16,13 @@ import {
   type CondaSettings,
   summariseOutput,
 } from './conda-runner.js';
+import {
+  type CondaOverrides,
+  getConfinedOverrides,
+  listCondaSettingsPaths,
+  readConnectionSettings,
+  withCondaSettings,
+} from './conda-settings.js';
 import { readLastingCreator, recordEnvironmentCreator } from './environment-records.js';
 import {
   buildPostLinkCommand,
@@ -88,6 +95,17 @@ export class CondaBuilder {
     while (isRunning()) await sleep(this.clock, ORPHAN_POLL_MS, signal);
   }
 
+  private async withOverrides(
+    program: string,
+    { say }: CondaProgress,
+    work: (overrides: CondaOverrides) => Promise<void>,
+  ): Promise<void> {
+    const { folder, environment, confinement } = this.settings;
+    if (confinement) return work(await getConfinedOverrides(program));
+    const settings = await readConnectionSettings(await listCondaSettingsPaths(program, folder, environment), say);
+    return withCondaSettings(program, settings, environment, work);
+  }
+
   /** Builds an environment from the first of the package lists that the channels can provide. */
   async create(program: string, prefix: string, lists: string[][], progress: CondaProgress): Promise<void> {
     const { folder, channels, minFreeBytes = 0 } = this.settings;
@@ -102,25 +120,17 @@ export class CondaBuilder {
     const priorities = [['--strict-channel-priority'], ...(channels.length > 1 ? [[]] : [])];
     const sources = ['--override-channels', ...channels.flatMap((channel) => ['--channel', channel])];
     // With --quiet, micromamba does not say why it fails.
-    const commands = lists.flatMap((packages) =>
-      priorities.map((priority) => [
-        program,
-        'create',
-        '--yes',
-        ...priority,
-        ...sources,
-        '--prefix',
-        prefix,
-        ...packages,
-      ]),
+    const attempts = lists.flatMap((packages) =>
+      priorities.map((priority) => ['--yes', ...priority, ...sources, '--prefix', prefix, ...packages]),
     );
-    const attempt = async ([command = [], ...rest]: string[][]): Promise<void> => {
+    const attempt = async (overrides: CondaOverrides, [args = [], ...rest]: string[][]): Promise<void> => {
       await remove();
+      const command = [program, 'create', ...overrides.args, ...args];
       await this.runner
-        .runPackageCode(command, prefix, { marker, env: { BASH_ENV: recorder } }, progress)
+        .runPackageCode(command, prefix, { marker, env: { ...overrides.env, BASH_ENV: recorder } }, progress)
         .catch((error: unknown) => {
           if (rest.length === 0 || progress.signal.aborted) throw error;
-          return attempt(rest);
+          return attempt(overrides, rest);
         });
     };
     writeFileSync(recorder, POST_LINK_RECORDER_SCRIPT);
@@ -133,7 +143,7 @@ export class CondaBuilder {
     writeFileSync(marker, '');
     await fsyncPath(dirname(prefix));
     try {
-      await attempt(commands);
+      await this.withOverrides(program, progress, (overrides) => attempt(overrides, attempts));
       await this.completeScripts(prefix, progress);
       if (creator) recordEnvironmentCreator(prefix, creator);
       // Conda does not flush its files. After a power cut, truncated ones must not count as a complete environment.

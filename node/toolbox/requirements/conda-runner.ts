@@ -12,13 +12,14 @@ import {
 } from '../../../protocol/runtime/outgoing/child-environment.js';
 import { getProcessStartTime } from '../../../protocol/runtime/process-lock.js';
 import { formatDuration } from '../../../protocol/runtime/text/amounts.js';
+import { isVariablePassedToConda } from './conda-settings.js';
 
 export interface CondaSettings {
   /** Root folder of the conda installation, which contains `envs`. */
   folder: string;
   channels: readonly string[];
   path: string;
-  /** Environment variables passed to conda, for proxies, certificates and its own settings. */
+  /** The owner's environment variables. Of conda's own, only those for proxies, mirrors and certificates are used. */
   environment: Readonly<Record<string, string | undefined>>;
   /** Confines conda and the packages' scripts. Without it, they can do whatever this process can. */
   confinement?: CondaConfinement;
@@ -80,7 +81,7 @@ export class CondaRunner {
     { signal, say }: CondaProgress,
   ): Promise<void> {
     const { folder, path, environment } = this.settings;
-    const inherited = Object.entries(environment).filter(([name]) => !name.startsWith('GALAXY_'));
+    const inherited = Object.entries(environment).filter(([name]) => isVariablePassedToConda(name));
     // The node's user may have no writable home. A cache on the same file system also lets environments share files.
     const env = {
       CONDA_PKGS_DIRS: join(folder, 'pkgs'),
