@@ -307,7 +307,7 @@ export const NODE_OPTIONS = withRetiredOptions(['api.strictGalaxy'], {
   'jobs.memoryMb': defineLiveOption(
     z.number().int().min(16).nullable(),
     null,
-    "Default memory per job in MiB, unless a routing rule sets it. null: a job is assigned its slot's share, but is killed only at 90 % of the machine's memory.",
+    "Default memory per job in MiB, unless a routing rule sets it. null: a tool is told its slots' share but at least 8 GiB, and is killed only at 90 % of the machine's memory.",
   ),
   'jobs.walltimeMinutes': defineLiveOption(
     z.number().positive().nullable(),

@@ -1,9 +1,9 @@
 /**
  * Sizes a server's heap from the machine's memory (docs/design/decisions/125-heap-size.md). The built programs call
- * this for `start` before they load anything else, so it imports only built-in modules.
+ * this for `start` before they load anything else, so it imports almost nothing.
  */
-import { totalmem } from 'node:os';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { readMachineSize } from '../../protocol/runtime/machine-size.js';
 
 /** A node leaves most of the memory to its jobs. */
 const MEMORY_SHARES = { 'galaxy-node': 1 / 4, 'galaxy-coordinator': 1 / 2 };
@@ -13,23 +13,15 @@ const DESCRIPTOR_PATH = /\/(dev|proc\/self)\/fd\//;
 export interface HeapSizeInput {
   program: keyof typeof MEMORY_SHARES;
   machineBytes: number;
-  /** The limit of the process's control group. Without one, Node.js reports nothing, 0 or a huge number. */
-  cgroupBytes: number | undefined;
   heapBytes: number;
   /** The flags of Node.js itself, from the command line and the environment. */
   flags: readonly string[];
 }
 
 /** Returns the heap size to restart with, or undefined if the present one is the operator's choice or large enough. */
-export function chooseHeapMb({
-  program,
-  machineBytes,
-  cgroupBytes,
-  heapBytes,
-  flags,
-}: HeapSizeInput): number | undefined {
+export function chooseHeapMb({ program, machineBytes, heapBytes, flags }: HeapSizeInput): number | undefined {
   if (flags.some((flag) => HEAP_FLAG.test(flag))) return undefined;
-  const bytes = Math.min(machineBytes, cgroupBytes || machineBytes) * MEMORY_SHARES[program];
+  const bytes = machineBytes * MEMORY_SHARES[program];
   return bytes > heapBytes ? Math.floor(bytes / 2 ** 20) : undefined;
 }
 
@@ -38,8 +30,7 @@ export function sizeHeap(program: HeapSizeInput['program']): void {
   const { argv, argv0, execArgv, execPath, env } = process;
   const heapMb = chooseHeapMb({
     program,
-    machineBytes: totalmem(),
-    cgroupBytes: process.constrainedMemory(),
+    machineBytes: readMachineSize().memoryBytes,
     heapBytes: getHeapStatistics().heap_size_limit,
     flags: [...execArgv, env.NODE_OPTIONS ?? ''],
   });

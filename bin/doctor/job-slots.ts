@@ -1,11 +1,7 @@
 /** Compares a node's job slots and threads with those that a new node would get on this machine. */
-import {
-  chooseJobSlots,
-  DEFAULT_JOB_THREADS,
-  JOB_SLOTS_MIN,
-  type MachineSize,
-} from '../../node/jobs/rules/machine-size.js';
+import { chooseJobSlots, DEFAULT_JOB_THREADS, JOB_SLOTS_MIN } from '../../node/jobs/rules/machine-shares.js';
 import type { NodeOptions } from '../../node/options.js';
+import type { MachineSize } from '../../protocol/runtime/machine-size.js';
 import { formatBytes, pluralise } from '../../protocol/runtime/text/amounts.js';
 import type { DoctorCheckResult } from './findings.js';
 
@@ -24,7 +20,7 @@ export function assessJobSlots(
       ? [`galaxy-node config set jobs.threads ${DEFAULT_JOB_THREADS}`]
       : []),
   ];
-  const size = `${pluralise(Math.floor(machine.cores), 'core')} and ${formatBytes(machine.memoryBytes)}`;
+  const size = `${pluralise(machine.cores, 'core')} and ${formatBytes(machine.memoryBytes)}`;
   return {
     level: isDefault && slots !== possible ? 'warning' : 'ok',
     found: `${formatJobCapacity(options)} The machine has ${size}.`,

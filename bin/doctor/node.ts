@@ -6,7 +6,6 @@ import { listTools } from '../../node/commands/tool-admin/tool-list.js';
 import { openToolbox } from '../../node/commands/tool-admin/toolbox-offline.js';
 import type { UnprovedUsersReport } from '../../node/commands/unproved-users.js';
 import type { ImportedServerState } from '../../node/import/state.js';
-import { readMachineSize } from '../../node/jobs/rules/machine-size.js';
 import type { PeerConnectionDiagnostics } from '../../node/network/network-snapshot.js';
 import type { NodeOptions } from '../../node/options.js';
 import { LDAP_PROBLEM_REMEDY } from '../../node/status/health.js';
@@ -17,6 +16,7 @@ import { systemClock } from '../../protocol/runtime/clock.js';
 import type { EffectiveConfig } from '../../protocol/runtime/config/live-options.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
+import { readMachineSize } from '../../protocol/runtime/machine-size.js';
 import { assessAddresses } from './addresses.js';
 import { checkBackupDamage, checkBackupEncryption, checkBackupTargets } from './backup.js';
 import {

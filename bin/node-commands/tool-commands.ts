@@ -1,12 +1,12 @@
 /** `galaxy-node tool …`: lists, installs, tests and lints tool wrappers. The node need not be running. */
 
 import { existsSync } from 'node:fs';
-import { availableParallelism } from 'node:os';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
+import { readMachineSize } from '../../protocol/runtime/machine-size.js';
 import { collectRepeatedFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { runCommandAndExit, runInterruptible } from '../cli/run.js';
@@ -142,7 +142,7 @@ Example:
           {
             set: flags.set ?? [],
             only: flags.test,
-            parallel: flags.parallel ?? availableParallelism(),
+            parallel: flags.parallel ?? readMachineSize().cores,
             timeoutMs: flags.timeout === undefined ? undefined : flags.timeout * 1000,
             // With --json, progress goes to standard error so that standard output stays valid JSON.
             print: (line) => (flags.json ? process.stderr : process.stdout).write(`${line}\n`),

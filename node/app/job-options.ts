@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import { readMachineSize } from '../../protocol/runtime/machine-size.js';
 import type { AdminFiles } from '../formats/admin-files.js';
 import { logConfigProblems } from '../formats/config-problems.js';
 import type { JobManagerOptions, ReloadableJobSettings } from '../jobs/manager.js';
@@ -9,7 +10,7 @@ import { ROUTING_DOWNLOAD_ENTITY } from '../jobs/routing/download.js';
 import { loadRouting } from '../jobs/routing/load.js';
 import { TWO_PART_TIME_NOTE } from '../jobs/routing/native-specification.js';
 import { formatJobRoutingConfigProblem } from '../jobs/routing/problems.js';
-import { readMachineSize } from '../jobs/rules/machine-size.js';
+import { ANNOUNCED_MEMORY_MB_MIN } from '../jobs/rules/machine-shares.js';
 import type { NodeOptions } from '../options.js';
 
 const PROBLEMS_LOGGED_MAX = 20;
@@ -24,13 +25,15 @@ export const JOB_LIMIT_AND_ROUTING_OPTION_NAMES = [
 
 export function getJobLimits(options: NodeOptions) {
   const minutes = options['jobs.walltimeMinutes'];
+  const machineMemoryMb = Math.floor(readMachineSize().memoryBytes / 2 ** 20);
   return {
     queueMax: options['jobs.queueMax'],
     coresPerJob: options['jobs.cores'] ?? 1,
     threadsPerJob: options['jobs.threads'],
     coresMax: options['jobs.cores'] ?? undefined,
-    memoryMbPerJob:
-      options['jobs.memoryMb'] ?? Math.floor(readMachineSize().memoryBytes / 2 ** 20 / options['jobs.slots']),
+    memoryMbPerJob: options['jobs.memoryMb'] ?? Math.floor(machineMemoryMb / options['jobs.slots']),
+    memoryMbMin: ANNOUNCED_MEMORY_MB_MIN,
+    machineMemoryMb,
     memoryMbMax: options['jobs.memoryMb'] ?? undefined,
     walltimeMs: minutes === null ? null : Math.ceil(minutes * 60_000),
     processesMax: options['jobs.processesMax'],

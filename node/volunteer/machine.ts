@@ -1,8 +1,9 @@
 /** Reads from Linux whether the machine is on its battery, and whether somebody is using it. */
 import { readdir, readFile, stat } from 'node:fs/promises';
-import { availableParallelism, constants, getPriority, setPriority, totalmem } from 'node:os';
+import { constants, getPriority, setPriority } from 'node:os';
 import { join } from 'node:path';
 import type { Clock } from '../../protocol/runtime/clock.js';
+import { type MachineSize, readMachineSize } from '../../protocol/runtime/machine-size.js';
 import { createCommandExecutor, type ExecCommand } from '../jobs/runners/local.js';
 import { getJobSearchPath } from '../toolbox/requirements/job-path.js';
 import type { MachineReadings, VolunteerConditions } from './conditions.js';
@@ -21,8 +22,12 @@ const LOAD_WINDOW_MS = 60_000;
 const TICK_MS = 10;
 const COMMAND_MS = 2000;
 
+function toCapacity({ cores, memoryBytes }: MachineSize): VolunteerCapacity {
+  return { cores, memoryMb: Math.floor(memoryBytes / 2 ** 20) };
+}
+
 export class LinuxMachine implements VolunteerMachine {
-  readonly size = { cores: availableParallelism(), memoryMb: Math.floor(totalmem() / 2 ** 20) };
+  readonly size = toCapacity(readMachineSize());
   private loads: { at: number; busyMs: number }[] = [];
   private usedAt = Number.NEGATIVE_INFINITY;
 

@@ -141,7 +141,7 @@ const assignment = jobOfferSchema
   .omit({ lease: true, isUnchecked: true, isRemoteOnly: true, mayUseVolunteers: true })
   .required({ resources: true })
   .extend({
-    /** The memory that the tool is told of, as at the sponsor. Unlike `resources.memoryMb`, it is no limit. */
+    /** The memory that the tool is told of, as at the sponsor, unless the owner allows less. It is no limit. */
     announcedMemoryMb: z.number().nonnegative().optional(),
     /** Sent to a volunteer of another release, which must build the same command and outputs. */
     workDigest: z.string().max(64).optional(),

@@ -4,24 +4,20 @@ import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
+import { buildPretendedMachine } from '../support/pretended-machine.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { eventually, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
 
 const scratch = scratchFolder('machine-size-');
 const at = (name: string) => join(scratch.path, name);
-const LARGE_MACHINE = `const os = require('node:os');
-os.availableParallelism = () => 64;
-os.totalmem = () => 256 * 2 ** 30;
-process.constrainedMemory = () => 0;
-require('node:module').syncBuiltinESMExports();`;
 const environment = { NODE_OPTIONS: `--require ${at('machine.cjs')}` };
 const command = (folder: string, ...words: string[]) =>
   runProgramToExit('galaxy-node', [...words, '--data', at(folder)], { environment });
 const buildWrapper = (id: string, text: string) =>
   `<tool id="${id}" name="${id}" version="1"><command>${text} > '$out'</command><outputs><data name="out" format="txt"/></outputs></tool>`;
 
-writeFileSync(at('machine.cjs'), LARGE_MACHINE);
-writeFileSync(at('small.cjs'), LARGE_MACHINE.replace('64', '8'));
+writeFileSync(at('machine.cjs'), buildPretendedMachine(64, 256));
+writeFileSync(at('small.cjs'), buildPretendedMachine(8, 256));
 
 afterAll(async () => {
   await killAllPrograms();
@@ -34,13 +30,17 @@ it("fills the machine with threaded jobs, and still takes another user's upload"
   );
   mkdirSync(at('new/tools'));
   writeFileSync(at('new/tools/threads.xml'), buildWrapper('threads', 'echo \\$GALAXY_SLOTS'));
+  writeFileSync(at('new/tools/heap.xml'), buildWrapper('heap', 'echo \\$GALAXY_MEMORY_MB'));
   writeFileSync(at('new/tools/aligner.xml'), buildWrapper('aligner', 'sleep 600; echo \\$GALAXY_SLOTS'));
   writeFileSync(at('new/tools/sleeper.xml'), buildWrapper('sleeper', 'sleep 600'));
   const { url } = await startStandaloneTestNode({ folder: at('new'), listen: getLoopbackAddress(3, 214), environment });
   const [busy, student] = [await signUpTestUser(url, 'busy'), await signUpTestUser(url, 'student')];
-  const { outputs } = await busy.visitor.runTool(busy.history, 'threads', {});
-  const { id } = await busy.visitor.waitForDataset(outputs[0]?.id ?? '', PROCESS_HANG_MS);
-  expect((await busy.visitor.fetch(`/api/datasets/${id}/display?to_ext=data`)).body.toString()).toBe('4\n');
+  const readOutput = async (tool: string) => {
+    const { outputs } = await busy.visitor.runTool(busy.history, tool, {});
+    const { id } = await busy.visitor.waitForDataset(outputs[0]?.id ?? '', PROCESS_HANG_MS);
+    return (await busy.visitor.fetch(`/api/datasets/${id}/display?to_ext=data`)).body.toString();
+  };
+  expect([await readOutput('threads'), await readOutput('heap')]).toEqual(['4\n', '8192\n']);
 
   for (const tool of ['sleeper', 'sleeper', ...Array(98).fill('aligner')])
     await busy.visitor.runTool(busy.history, tool, {});

@@ -11,6 +11,7 @@ import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { findJobProcessesUnderFolder } from '../../node/jobs/run-folder/process-sweep.js';
+import { buildPretendedMachine } from '../support/pretended-machine.js';
 import {
   killAllPrograms,
   runProgramToExit,
@@ -403,8 +404,7 @@ describe('the heap of a node', () => {
   /** Pretends that the machine has 64 GiB. On SIGUSR2, it reports the limits of the process and of a limited thread. */
   const PROBE = `
     const { Worker, isMainThread } = require('node:worker_threads');
-    require('node:os').totalmem = () => 2 ** 36;
-    process.constrainedMemory = () => 0;
+    ${buildPretendedMachine(2, 64)}
     const readGib = 'Math.floor(require("node:v8").getHeapStatistics().heap_size_limit / 2 ** 30)';
     if (isMainThread) process.on('SIGUSR2', () => {
       const options = { eval: true, resourceLimits: { maxOldGenerationSizeMb: 64 } };

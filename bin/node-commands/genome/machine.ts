@@ -3,8 +3,8 @@ import { statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { genomeErrors } from '../../../node/commands/genome/errors.js';
 import { findExistingFolder } from '../../../node/commands/tool-admin/prerequisites.js';
-import { readMachineSize } from '../../../node/jobs/rules/machine-size.js';
 import { TOOL_PATHS_IN_DATA_FOLDER } from '../../../node/toolbox/tool-folders.js';
+import { readMachineSize } from '../../../protocol/runtime/machine-size.js';
 import { formatBytes } from '../../../protocol/runtime/text/amounts.js';
 import type { GenomeSite } from './commands.js';
 

@@ -1,10 +1,10 @@
 /** Derives the options of the temporary node that runs a data manager from those of the real node. */
 import { existsSync } from 'node:fs';
-import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
 import { checkConfigFiles } from '../../../node/app/config-files.js';
 import { getJobIsolationOptions } from '../../../node/app/isolation-options.js';
 import { findAdjacentDataFolders, findDataFolderSymlinks } from '../../../node/jobs/isolation/machine-paths.js';
+import { getDefaultMemoryLimitMb } from '../../../node/jobs/rules/machine-shares.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../../node/options.js';
 import { condaFolder } from '../../../node/toolbox/requirements/programs.js';
 import type { Tool } from '../../../node/toolbox/tool.js';
@@ -16,17 +16,17 @@ import { systemClock } from '../../../protocol/runtime/clock.js';
 import { loadConfig } from '../../../protocol/runtime/config/config.js';
 import { EMPTY_CONFIG_SOURCES } from '../../../protocol/runtime/config/live-options.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
+import { readMachineSize } from '../../../protocol/runtime/machine-size.js';
 import type { GenomeSite } from './commands.js';
-import { getMemoryBytes } from './machine.js';
 
 export const MANAGER_WALLTIME_MINUTES = 48 * 60;
 /** The indexers gain little from more threads. */
 const CORES_MAX = 16;
-const MEMORY_SHARE = 0.9;
 
 export async function getWorkNodeOptions(site: GenomeSite, tool: Tool, genomeFolder: string): Promise<NodeOptions> {
   const { options, folder } = site;
-  const cores = Math.min(options['jobs.slots'], availableParallelism(), CORES_MAX);
+  const machine = readMachineSize();
+  const cores = Math.min(options['jobs.slots'], machine.cores, CORES_MAX);
   const conda = condaFolder(options, folder);
   const container = options['tools.container'];
   const references = [join(folder, TOOL_PATHS_IN_DATA_FOLDER.tables), options['tools.dataManagerFolder'] ?? []].flat();
@@ -41,7 +41,7 @@ export async function getWorkNodeOptions(site: GenomeSite, tool: Tool, genomeFol
     'uploads.sizeMaxBytes': Number.MAX_SAFE_INTEGER,
     'jobs.slots': cores,
     'jobs.cores': cores,
-    'jobs.memoryMb': Math.floor((getMemoryBytes() * MEMORY_SHARE) / 2 ** 20),
+    'jobs.memoryMb': getDefaultMemoryLimitMb(machine.memoryBytes / 2 ** 20),
     'jobs.walltimeMinutes': MANAGER_WALLTIME_MINUTES,
     'jobs.bounds': options['jobs.bounds'],
     'tools.folders': [findManagerFolder(tool.file)],

@@ -101,6 +101,8 @@ export interface JobDispatcherOptions extends JobRunCompletionHandlerOptions {
   cores: number;
   threads: number | undefined;
   memoryMb: number;
+  memoryMbMin: number;
+  machineMemoryMb: number;
   limits: JobRunResourceLimits;
   transfers: TransferLimits;
   /** Maximum number of jobs that this node has in batch systems at a time. */

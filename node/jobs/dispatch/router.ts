@@ -29,6 +29,7 @@ import {
 import type { JobRoutingDataset } from '../routing/types.js';
 import { listJobInputDatasets } from '../rules/job-inputs.js';
 import { sumFileSizes } from '../rules/loan.js';
+import { chooseAnnouncedMemoryMb } from '../rules/machine-shares.js';
 import type { JobRunResourceLimits, JobRunResult, JobRunSpec } from '../run-spec.js';
 import {
   createConvertedInputLookup,
@@ -54,7 +55,10 @@ export interface JobRouterOptions {
   cores: number;
   /** Number of threads for a tool that can use several, when neither a rule nor `limits` sets its cores. */
   threads: number | undefined;
+  /** The memory of one slot, or the limit in `limits`. */
   memoryMb: number;
+  memoryMbMin: number;
+  machineMemoryMb: number;
   limits: JobRunResourceLimits;
   transfers: TransferLimits;
 }
@@ -162,12 +166,13 @@ export class JobRouter {
     const { loan } = item.note;
     const { runner, gpus, submitArguments, walltimeMs, outputBytesMax, sharedCores } = destination;
     const isPlain = this.routing.isEmpty && loan?.resources === undefined;
-    if (isPlain && sharedCores === undefined) return { cores, memoryMb, limits, slots: cost };
+    if (isPlain && sharedCores === undefined)
+      return { cores, memoryMb: this.chooseMemoryMb(destination, cost, limits.memoryMbMax), limits, slots: cost };
     const given = Math.ceil(destination.cores);
     const memoryMbMax = destination.memoryMb === null ? undefined : Math.ceil(destination.memoryMb);
     return {
       cores: given,
-      memoryMb: destination.announcedMemoryMb ?? memoryMbMax ?? memoryMb * Math.min(given, this.deps.executor.slots()),
+      memoryMb: this.chooseMemoryMb(destination, given, memoryMbMax ?? limits.memoryMbMax),
       limits: {
         ...limits,
         walltimeMs,
@@ -181,6 +186,14 @@ export class JobRouter {
         ? { slots: cost }
         : { slots: 0, batch: { system: runner, gpus, arguments: submitArguments, ...(loan && { isBorrowed: true }) } }),
     };
+  }
+
+  private chooseMemoryMb(destination: JobDestination, cores: number, limitMb: number | undefined): number {
+    const { memoryMb, memoryMbMin: floorMb, machineMemoryMb: machineMb } = this.options;
+    const shareMb = memoryMb * Math.min(cores, this.deps.executor.slots());
+    // This machine's size says nothing about a cluster, whose job script reads the real allocation.
+    if (destination.runner !== 'local') return limitMb ?? shareMb;
+    return chooseAnnouncedMemoryMb({ machineMb, shareMb, floorMb, limitMb, assignedMb: destination.announcedMemoryMb });
   }
 
   /** Returns the resubmission that the rules prescribe for a failed run, if any. */

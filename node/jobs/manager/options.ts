@@ -15,7 +15,11 @@ export interface JobManagerOptions {
   coresPerJob: number;
   /** The threads of a tool that can use several. */
   threadsPerJob: number;
+  /** The memory of one slot, or the administrator's figure for a job. */
   memoryMbPerJob: number;
+  /** The least memory that a local tool without a limit is told of, if the machine has it. */
+  memoryMbMin: number;
+  machineMemoryMb: number;
   /** Default enforced core limit per job. If omitted, `coresPerJob` is passed to the tool but not enforced. */
   coresMax?: number | undefined;
   memoryMbMax?: number | undefined;
@@ -44,6 +48,8 @@ export interface JobManagerOptions {
 export const JOB_MANAGER_DEFAULT_OPTIONS = {
   coresPerJob: 1,
   threadsPerJob: 1,
+  memoryMbMin: 0,
+  machineMemoryMb: Number.POSITIVE_INFINITY,
   transfers: DEFAULT_TRANSFER_LIMITS,
   walltimeMs: null,
   logBytesMax: 16 * 2 ** 20,
@@ -64,6 +70,8 @@ export function toJobTrackerOptions(options: JobManagerOptions, jobsFolder: stri
     cores: options.coresPerJob,
     threads: options.threadsPerJob,
     memoryMb: options.memoryMbPerJob,
+    memoryMbMin: options.memoryMbMin,
+    machineMemoryMb: options.machineMemoryMb,
     limits: {
       walltimeMs,
       logBytesMax,

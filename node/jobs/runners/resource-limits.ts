@@ -3,9 +3,10 @@
  * limits. The cgroups are created in the node's own group or systemd slice, whose limits therefore also apply.
  */
 import { accessSync, constants, existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
-import { totalmem } from 'node:os';
 import { basename, dirname, join } from 'node:path';
+import { readMachineSize } from '../../../protocol/runtime/machine-size.js';
 import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
+import { getDefaultMemoryLimitMb } from '../rules/machine-shares.js';
 import { buildUniqueJobRunName } from '../run-folder/run-name.js';
 import { getJobRunFolderPaths, type JobRunSpec, type ResourceLimitBackend } from '../run-spec.js';
 
@@ -18,8 +19,6 @@ export const RESOURCE_LIMIT_BACKENDS = [
 
 const CONTROLLERS = ['memory', 'pids', 'cpu'] as const;
 const PERIOD_US = 100_000;
-/** Fraction of the machine's memory that a job without a memory limit may use. */
-const MEMORY_SHARE = 0.9;
 const PROCESSES_MAX = 4096;
 /** A job's CPU weight is a fifth of the kernel's default, so that the node still responds when jobs occupy all cores. */
 const JOB_CPU_WEIGHT = { v1: 205, v2: 20 };
@@ -175,7 +174,7 @@ function applyBackendLimits(spec: JobRunSpec): ResourceLimitShellHooks {
   }
   const groups = groupsOf(spec);
   if (groups === undefined) return NO_RESOURCE_LIMIT_SHELL_HOOKS;
-  const bytes = memoryMbMax === undefined ? Math.floor(totalmem() * MEMORY_SHARE) : memoryMbMax * 2 ** 20;
+  const bytes = (memoryMbMax ?? getDefaultMemoryLimitMb(readMachineSize().memoryBytes / 2 ** 20)) * 2 ** 20;
   const quota = coresMax === undefined ? undefined : Math.ceil(coresMax * PERIOD_US);
   const all = [...new Set(Object.values(groups))];
   for (const group of all) mkdirSync(group, { recursive: true });

@@ -4,9 +4,10 @@
  * native code cannot be interrupted.
  */
 import { fork } from 'node:child_process';
-import { availableParallelism, constants, setPriority } from 'node:os';
+import { constants, setPriority } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import type { Clock } from '../../runtime/clock.js';
+import { readMachineSize } from '../../runtime/machine-size.js';
 import type {
   DuckDbRequest,
   DuckDbResponse,
@@ -51,7 +52,7 @@ export class UsageStatisticsQueryEngine {
     signal?: AbortSignal,
   ): Promise<UsageQueryResultTable> {
     const { timeMs, memoryMb, rowsMax } = limits;
-    const threads = Math.min(availableParallelism(), THREADS_MAX);
+    const threads = Math.min(readMachineSize().cores, THREADS_MAX);
     return this.execute(
       { query: { ...work, rowsMax }, memoryMb, threads },
       timeMs,

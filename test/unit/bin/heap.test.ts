@@ -6,7 +6,6 @@ const GiB = 2 ** 30;
 const MACHINE: HeapSizeInput = {
   program: 'galaxy-node',
   machineBytes: 64 * GiB,
-  cgroupBytes: undefined,
   heapBytes: 4 * GiB,
   flags: [],
 };
@@ -14,9 +13,7 @@ const MACHINE: HeapSizeInput = {
 it.each<[Partial<HeapSizeInput>, number | undefined]>([
   [{}, 16_384],
   [{ program: 'galaxy-coordinator' }, 32_768],
-  [{ cgroupBytes: 32 * GiB }, 8192],
-  [{ cgroupBytes: 0 }, 16_384],
-  [{ cgroupBytes: 2 ** 64 }, 16_384],
+  [{ machineBytes: 32 * GiB }, 8192],
   [{ machineBytes: 15 * GiB }, undefined],
   [{ flags: ['--no-warnings --max-old-space-size=1024'] }, undefined],
   [{ flags: ['--max_old_space_size=1024'] }, undefined],

@@ -589,6 +589,11 @@ describe('dependency rules', () => {
     expect(files.filter((file) => file !== 'bin/cli/run.ts' && /\bprocess\.exit\(/.test(textOf(file)))).toEqual([]);
   });
 
+  it("only one file reads the machine's memory", () => {
+    const found = files.filter((file) => /\b(?:totalmem|constrainedMemory)\b/.test(textOf(file)));
+    expect(found, 'Use readMachineSize, which knows control groups').toEqual(['protocol/runtime/machine-size.ts']);
+  });
+
   it('node, coordinator and protocol use the injected clock', () => {
     const inside = files.filter((file) => top(file) !== 'bin' && !file.startsWith('protocol/runtime/'));
     // `createTimeoutSignal` in clock.ts uses real time, and exists for external programs.

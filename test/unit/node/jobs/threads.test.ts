@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { JobRouter } from '../../../../node/jobs/dispatch/router.js';
 import { getRequestedResources } from '../../../../node/jobs/lending/lendable.js';
 import type { TrackedJob } from '../../../../node/jobs/queue/tracked.js';
-import { chooseJobSlots, readCoreQuota } from '../../../../node/jobs/rules/machine-size.js';
+import { ANNOUNCED_MEMORY_MB_MIN, chooseJobSlots } from '../../../../node/jobs/rules/machine-shares.js';
 import { toJobResources } from '../../../../node/jobs/volunteers/assignment.js';
 import { checkVolunteerFits } from '../../../../node/jobs/volunteers/matching.js';
 import { AssignedResourceRules, checkOwnerLimits, grantResources } from '../../../../node/volunteer/resources.js';
@@ -19,6 +19,8 @@ interface Machine {
   slots?: number;
   threads?: number;
   coresMax?: number;
+  machineMb?: number;
+  memoryMbMax?: number;
   lentSlots?: number;
   /** What the home of a borrowed job asks for. */
   resources?: JobResources | undefined;
@@ -29,14 +31,22 @@ interface Machine {
  * Routes a job, and returns what it takes and gets.
  * @throws The reason why the job cannot run
  */
-function provision(tool: string, { slots = 62, threads = 4, coresMax, lentSlots, resources, routing }: Machine = {}) {
+function provision(tool: string, machine: Machine = {}) {
+  const { slots = 62, threads = 4, machineMb = 62_000, coresMax, memoryMbMax, lentSlots, resources, routing } = machine;
   const deps = {
     routing,
     belongsTo: () => ({ roles: [], groups: [] }),
     executor: { slots: () => slots },
     toolbox: { tool: (id: string) => TOOLS[id] },
   };
-  const options = { cores: coresMax ?? 1, threads, memoryMb: 1000, limits: { walltimeMs: null, coresMax } };
+  const options = {
+    cores: coresMax ?? 1,
+    threads,
+    memoryMb: memoryMbMax ?? machineMb / slots,
+    memoryMbMin: ANNOUNCED_MEMORY_MB_MIN,
+    machineMemoryMb: machineMb,
+    limits: { walltimeMs: null, coresMax, memoryMbMax },
+  };
   const router = new JobRouter(deps as never, options as never);
   if (lentSlots) router.lentSlots = () => lentSlots;
   const item = { note: resources ? { loan: { resources } } : {} } as TrackedJob;
@@ -57,17 +67,6 @@ describe("a new node's slots", () => {
     [1, 1, 2],
   ])('%i cores and %i GiB give %i', (cores, memory, slots) => {
     expect(chooseJobSlots({ cores, memoryBytes: memory * GIB })).toBe(slots);
-  });
-
-  it('obey the lowest CPU quota above the process', () => {
-    const read = (files: Record<string, string>) => readCoreQuota((file) => files[file] ?? '');
-    const quotas = { '/sys/fs/cgroup/a/b/cpu.max': 'max 100000\n', '/sys/fs/cgroup/a/cpu.max': '850000 100000\n' };
-    expect(read({ '/proc/self/cgroup': '0::/a/b\n', ...quotas })).toBe(8.5);
-    const older = (quota: string) => ({
-      '/sys/fs/cgroup/cpu/cpu.cfs_quota_us': quota,
-      '/sys/fs/cgroup/cpu/cpu.cfs_period_us': '100000\n',
-    });
-    expect([read(older('300000\n')), read(older('-1\n')), read({})]).toEqual([3, Infinity, Infinity]);
   });
 });
 
@@ -110,5 +109,41 @@ describe('threads', () => {
     expect(granted).toMatchObject({ cores: 2, memoryMb: 4000 });
     const routing = new AssignedResourceRules(() => granted);
     expect(provision('aligner', { routing, resources, threads: 1 })).toMatchObject({ threads: 4, coresMax: 2 });
+  });
+});
+
+describe('the memory that a tool is told of', () => {
+  const getMemoryMb = (tool: string, machine: Machine) => provision(tool, machine).run.memoryMb;
+
+  it("is its slots' share, but at least 8 GiB", () => {
+    expect(getMemoryMb('cutter', { slots: 32, machineMb: 64_000 })).toBe(8192);
+    expect(getMemoryMb('cutter', { slots: 4, machineMb: 64_000 })).toBe(16_000);
+    expect(getMemoryMb('aligner', { slots: 16, machineMb: 64_000 })).toBe(16_000);
+    expect(getMemoryMb('cutter', { slots: 16, machineMb: 64_000, coresMax: 4 })).toBe(16_000);
+  });
+
+  it('is at most the 90% of the machine at which the job is killed', () => {
+    expect(getMemoryMb('cutter', { slots: 2, machineMb: 4000 })).toBe(3600);
+    expect(getMemoryMb('aligner', { slots: 2, machineMb: 64_000 })).toBe(57_600);
+  });
+
+  it("is the administrator's figure, if the machine has that much", () => {
+    expect(getMemoryMb('cutter', { memoryMbMax: 500 })).toBe(500);
+    expect(getMemoryMb('aligner', { memoryMbMax: 500 })).toBe(500);
+    expect(getMemoryMb('cutter', { memoryMbMax: 9000, machineMb: 4000 })).toBe(4000);
+  });
+
+  it("is the home's limit at a lender, which takes no job for memory that it lacks", () => {
+    const asking = (memoryMb: number | null) => ({ slots: 8, machineMb: 16_000, resources: { ...THREADED, memoryMb } });
+    expect([getMemoryMb('aligner', asking(500)), getMemoryMb('aligner', asking(null))]).toEqual([500, 8192]);
+    expect(() => provision('aligner', asking(20_000))).toThrow('16000 MB instead of 20000');
+  });
+
+  it("is the sponsor's figure at a volunteer, within the owner's limit", () => {
+    const onVolunteer = (memoryMb: number) => {
+      const routing = new AssignedResourceRules(() => ({ ...THREADED, memoryMb, announcedMemoryMb: 8192 }));
+      return getMemoryMb('aligner', { routing, resources: THREADED });
+    };
+    expect([onVolunteer(16_000), onVolunteer(4000)]).toEqual([8192, 4000]);
   });
 });
