@@ -4,6 +4,7 @@ import { type Command, Option } from 'commander';
 import { benchCourse, COURSE_BENCH_TARGETS, type CourseBenchOptions, PHAGE_READS_FOLDER } from '../bench-course.js';
 import { benchDispatch, probeDispatch } from '../bench-dispatch.js';
 import { benchPool, POOL_BENCH_PARTS, POOL_BENCH_TARGETS, type PoolBenchOptions } from '../bench-pool.js';
+import { benchStudy, STUDY_BENCH_CASES, STUDY_BENCH_TARGETS, type StudyBenchOptions } from '../bench-study.js';
 import {
   benchThousandUsers,
   THOUSAND_USERS_CASES,
@@ -13,6 +14,7 @@ import {
 import { benchTools } from '../bench-tools.js';
 import { benchWorkflows, type WorkflowsBenchOptions } from '../bench-workflows.js';
 import { getBenchMachineInfo } from '../machine.js';
+import { STUDY_TOOLS } from '../study/tools.js';
 import { JOBS_PER_TEST_USER_MAX, LOAD_TEST_USERS_MAX } from '../thousand/user.js';
 import {
   addBenchmark,
@@ -33,6 +35,21 @@ export function addJobBenchmarks(program: Command): void {
       const notes: string[] = [];
       const rows = await benchDispatch({ runs: options.runs, onSkipped: (note) => notes.push(note) });
       printReport({ bench: 'dispatch', machine, rows, notes, probes: await probeDispatch() }, options);
+    });
+
+  addBenchmark(program, 'study', { runs: 1 })
+    .description('Send many samples through trivial steps on a node, and compare with Snakemake and a smaller study.')
+    .option('--samples <count>', 'number of samples; the smaller study has a tenth', parseCountUpTo(5000), 1000)
+    .option('--steps <count>', 'number of consecutive steps', parseCountUpTo(100), 8)
+    .addOption(new Option('--tool <name>', "each step's tool").choices(Object.keys(STUDY_TOOLS)).default('single'))
+    .option('--earlier <count>', 'number of pairs that the old account has', parseCount, 30_000)
+    .option('--idle-seconds <count>', 'how long the other user works on the idle node', parseCount, 20)
+    .addOption(new Option('--only <cases...>', 'run only these cases').choices(STUDY_BENCH_CASES))
+    .addHelpText('after', '\nExample:\n  SNAKEMAKE=venv/bin/snakemake npm run bench -- study --samples 250 --tool pair')
+    .action(async (options: CommonOptions & StudyBenchOptions) => {
+      const machine = getBenchMachineInfo();
+      const measured = await benchStudy(options, { say, signal: interrupted.signal });
+      printReport({ bench: 'study', machine, ...measured, notes: [STUDY_BENCH_TARGETS] }, options);
     });
 
   addBenchmark(program, 'pool', { runs: 1 })

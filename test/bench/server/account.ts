@@ -58,6 +58,19 @@ export class BenchAccount {
     return outputs[0].id;
   }
 
+  /** Uploads datasets with the lines "note 0", "note 1" and so on, and returns the first once all are ready. */
+  async pasteNotes(history: string, count: number): Promise<string> {
+    const elements = Array.from({ length: count }, (_, at) => ({
+      src: 'pasted',
+      ext: 'txt',
+      paste_content: `note ${at}\n`,
+    }));
+    const targets = [{ destination: { type: 'hdas' }, elements }];
+    const { jobs, outputs } = await this.client.post(SUBMISSION, '/api/tools/fetch', { history_id: history, targets });
+    await this.waitForJob(jobs[0].id);
+    return outputs[0].id;
+  }
+
   /** Runs a tool, and returns its first output once that is ready. */
   async runTool(history: string, tool: string, inputs: object): Promise<string> {
     const { jobs, outputs } = await this.client.post(SUBMISSION, '/api/tools', {

@@ -97,7 +97,11 @@ export class GalaxyClient {
   }
 
   download<T>(dataset: string, extension: string, read: (content: Readable) => Promise<T>): Promise<T> {
-    const path = `/api/datasets/${dataset}/display?to_ext=${extension}`;
+    return this.read(`/api/datasets/${dataset}/display?to_ext=${extension}`, read);
+  }
+
+  /** Passes a response of any type to `read`. */
+  read<T>(path: string, read: (content: Readable) => Promise<T>): Promise<T> {
     return this.request({ method: 'GET', path }, this.options.signal, read);
   }
 

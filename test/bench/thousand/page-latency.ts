@@ -1,11 +1,9 @@
 /** Compares the latency of one user's history page at rest with that while all other users submit their jobs. */
-import { fork } from 'node:child_process';
-import { once } from 'node:events';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { type BenchResultRow, percentile } from '../rows.js';
 import type { LoadTestCluster } from './cluster.js';
 import { createLoadTestUsers, runJobs, submitJobs } from './crowd.js';
-import type { PageReaderPlan } from './page-reader.js';
+import { PageReaderProcess } from './page-reader-process.js';
 import type { LoadTestUser } from './user.js';
 
 const PAGE_ITEMS = 50;
@@ -19,32 +17,24 @@ export async function measurePageLatency(
   const { jobs, say, signal } = options;
   const [owner] = (await createLoadTestUsers(cluster.site, { count: 1, signal })) as [LoadTestUser];
   const users = [owner];
-  const reader = fork(new URL('page-reader.js', import.meta.url), { detached: true });
-  const exited = new AbortController();
-  reader.once('exit', () => exited.abort(new Error('the page reader failed')));
-  const ask = async (message: PageReaderPlan | 'report'): Promise<number[]> => {
-    exited.signal.throwIfAborted();
-    reader.send(message);
-    return (await once(reader, 'message', { signal: AbortSignal.any([signal, exited.signal]) }))[0];
-  };
+  const reader = new PageReaderProcess(signal);
   try {
     await runJobs([owner], PAGE_ITEMS, signal);
     await cluster.settle(SETTLE_MS, { includesFiles: true });
-    const path = `/api/histories/${owner.history}/contents?v=dev&order=hid&offset=0&limit=100`;
-    await ask({ url: cluster.url, key: owner.key, path, items: PAGE_ITEMS });
+    await reader.start({ url: cluster.url, key: owner.key, history: owner.history, items: PAGE_ITEMS });
     // The other users are created afterwards, because the background work for new accounts would disturb the rest.
     say('reading the page at rest');
     await sleep(systemClock, REST_MS, signal);
-    const rest = await ask('report');
+    const rest = await reader.takeLatencies();
     say(`creating ${options.users} users`);
     users.push(...(await createLoadTestUsers(cluster.site, { count: options.users, first: 1, signal })));
     await cluster.settle(SETTLE_MS);
     say(`${options.users} users submit ${jobs} jobs each`);
-    await ask('report');
+    await reader.takeLatencies();
     const from = systemClock.monotonic();
     await submitJobs(users.slice(1), jobs);
     const acceptMs = systemClock.monotonic() - from;
-    const busy = await ask('report');
+    const busy = await reader.takeLatencies();
     const row = (metric: string, value: number, unit = 'ms') => ({ case: 'page', metric, value, unit });
     return [
       row('accept_s', acceptMs / 1000, 's'),
@@ -56,7 +46,7 @@ export async function measurePageLatency(
       row('ratio', percentile(busy, 0.99) / percentile(rest, 0.99), '×'),
     ];
   } finally {
-    reader.kill('SIGKILL');
+    reader.stop();
     for (const user of users) user.leave();
   }
 }

@@ -10,7 +10,7 @@ import { RetryingApiClient } from './client.js';
 export interface PageReaderPlan {
   url: string;
   key: string;
-  path: string;
+  history: string;
   items: number;
 }
 
@@ -23,7 +23,7 @@ const client = new RetryingApiClient({ signal: new AbortController().signal }, p
 
 async function readPage(): Promise<number> {
   const from = systemClock.monotonic();
-  const reply = await client.insist(plan.path);
+  const reply = await client.insist(`/api/histories/${plan.history}/contents?v=dev&order=hid&offset=0&limit=100`);
   const latencyMs = systemClock.monotonic() - from;
   if (reply.kind !== 'answered') throw new Error(`the page failed: ${reply.why}`);
   if (JSON.parse(reply.text).length !== plan.items) throw new Error(`the page does not have ${plan.items} items`);

@@ -14,6 +14,7 @@ export const SLOW_INTEGRATION_FILES = [
   'bench/tools-generator',
   'bench/server',
   'bench/dispatch',
+  'bench/study',
   // Long scenarios and sweeps.
   'sim/rights',
   'sim/controlled-copies',
