@@ -101,7 +101,7 @@ export class FileBlobStore implements BlobStore {
       this.ownerProblem = () => offsite.ownerProblem;
       this.comparison = () => offsite.comparison;
     } else {
-      const integrity = new BlobIntegrityChecker(this, deps.clock);
+      const integrity = new BlobIntegrityChecker(this, deps.clock, deps.files);
       this.integrity = integrity;
       this.earlyRemover = createEarlyBlobRemover({ ...deps, remove: (...args) => this.remove(...args) });
       this.comparison = () => comparison.status;

@@ -8,10 +8,12 @@ import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
 import { LruCache } from '../runtime/lru-cache.js';
 import type { BlobId, BlobStore, BlobVerificationPurpose } from './blob.js';
+import { SMALL_BLOB_BYTES_MAX } from './blob-index.js';
 import { splitIntoChunks } from './chunker.js';
 import { isDiskDamage } from './disk.js';
-import { computeBlobId } from './manifest.js';
+import { computeBlobId, hashSmallBlob } from './manifest.js';
 import { ManifestHasher } from './manifest-hasher.js';
+import type { SmallFileIo } from './small-files.js';
 
 const MIB = 2 ** 20;
 /** Files up to these sizes are hashed before every use, since disk corruption does not change the modification time. */
@@ -60,6 +62,7 @@ export class BlobIntegrityChecker {
   constructor(
     private readonly blobs: Pick<BlobStore, 'size' | 'path' | 'read' | 'quarantine'>,
     private readonly clock: Pick<Clock, 'monotonic'>,
+    private readonly files: Pick<SmallFileIo, 'read'>,
   ) {}
 
   /** Records that a blob's file has just been hashed. Also called for every new blob. */
@@ -102,6 +105,7 @@ export class BlobIntegrityChecker {
       await this.blobs.quarantine(blob, 'its file is missing or has the wrong size');
       return false;
     }
+    if (size <= SMALL_BLOB_BYTES_MAX && (await this.matchesSmallFile(blob, size))) return true;
     const known = this.hashed.get(blob);
     if (size > ALWAYS_HASHED_BYTES[user] && (known === undefined || known.stamp === stamp)) {
       if (known !== undefined && this.clock.monotonic() - known.at < TRUSTED_MS) return true;
@@ -110,6 +114,14 @@ export class BlobIntegrityChecker {
     const check = this.checks.get(blob) ?? this.hash(blob, stamp, signal).finally(() => this.checks.delete(blob));
     this.checks.set(blob, check);
     return check;
+  }
+
+  /** The quick check of a small file. The full one looks into any failure. */
+  private matchesSmallFile(blob: BlobId, size: number): Promise<boolean> {
+    return this.files.read(this.blobs.path(blob), size).then(
+      (bytes) => hashSmallBlob(bytes).blob === blob,
+      () => false,
+    );
   }
 
   private async hash(blob: BlobId, stamp: string, signal: AbortSignal | undefined): Promise<boolean> {

@@ -3,8 +3,7 @@
  * with constant memory; above the size limit, the blurb shows the file size instead.
  */
 
-import { createReadStream } from 'node:fs';
-import { stat } from 'node:fs/promises';
+import { createReadStream, statSync } from 'node:fs';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { getBinaryPeek } from '../../../protocol/account/peeks.js';
 import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
@@ -65,7 +64,7 @@ export async function inspectFile(
   kind: DatatypeWithAncestors,
   options: FileLineCountingLimits,
 ): Promise<DatasetFileInspectionResult> {
-  const { size } = await stat(file);
+  const { size } = statSync(file);
   const { extension } = kind;
   if (size === 0) return { extension, state: 'empty', peek: '', blurb: 'empty', metadata: {} };
   const is = (type: string) => kind.lineage.includes(type);

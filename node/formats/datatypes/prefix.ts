@@ -2,12 +2,15 @@
  * Reads the start of a plain or compressed file, and detects its compression. Returns at most 1 MiB by default,
  * regardless of the file's size or compression ratio.
  */
+import { readFileSync, statSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { decompressFile, type StreamCompression } from '../archives/decompress.js';
 
 export { isText } from './text-encoding.js';
 
 export const FILE_PREFIX_BYTES_MAX = 1024 * 1024;
+/** A file up to this size is handled by synchronous calls, which take less time than a trip through the thread pool. */
+export const DIRECT_FILE_BYTES_MAX = 64 * 1024;
 
 export interface LeadingFileBytes {
   bytes: Buffer;
@@ -16,6 +19,11 @@ export interface LeadingFileBytes {
 }
 
 export async function readLeadingFileBytes(file: string, bytesMax = FILE_PREFIX_BYTES_MAX): Promise<LeadingFileBytes> {
+  const found = statSync(file);
+  if (found.isFile() && found.size <= DIRECT_FILE_BYTES_MAX) {
+    const bytes = readFileSync(file);
+    return { bytes: bytes.subarray(0, bytesMax), truncated: bytes.length > bytesMax };
+  }
   const handle = await open(file, 'r');
   try {
     const { size } = await handle.stat();

@@ -5,14 +5,13 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
-import { open } from 'node:fs/promises';
 import { getFileStamp } from '../../../protocol/blobs/manifest-hasher.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { decompressFile } from '../../formats/archives/decompress.js';
 import { UnreadableArchiveError } from '../../formats/archives/unreadable-archive-error.js';
-import { detectCompression } from '../../formats/datatypes/prefix.js';
+import { detectCompression, readLeadingFileBytes } from '../../formats/datatypes/prefix.js';
 import { getCompleteUtf8Length } from '../../formats/datatypes/text-encoding.js';
-import { ignoreMissingPathError } from '../run-folder/work-files.js';
+import { statIfExists } from '../run-folder/work-files.js';
 
 const HEAD_BYTES = 64 * 1024;
 const CHUNK_BYTES = 2 ** 20;
@@ -34,20 +33,16 @@ export class InputEncodingCache {
   }
 
   private async inspect(file: string, signal: AbortSignal): Promise<boolean> {
-    await using handle = await open(file).catch(ignoreMissingPathError);
-    if (handle === undefined) return false;
-    const stats = await handle.stat();
+    const stats = statIfExists(file);
+    if (stats === undefined) return false;
     const key = `${file} ${getFileStamp(stats)}`;
     const known = this.known.get(key);
     if (known !== undefined || !stats.isFile()) return known ?? false;
-    const { buffer, bytesRead } = await handle.read(Buffer.allocUnsafe(Math.min(stats.size, HEAD_BYTES)));
-    const head = buffer.subarray(0, bytesRead);
+    const { bytes: head, truncated } = await readLeadingFileBytes(file, HEAD_BYTES);
     const compression = detectCompression(head);
     const readChunks = () => {
       if (compression === 'gzip' || compression === 'bzip2') return decompressFile(file, compression);
-      return bytesRead === stats.size || isBinary(head)
-        ? [head]
-        : createReadStream(file, { highWaterMark: CHUNK_BYTES });
+      return !truncated || isBinary(head) ? [head] : createReadStream(file, { highWaterMark: CHUNK_BYTES });
     };
     const isOther = await isTextOfOtherEncoding(readChunks(), signal).catch((error: unknown) => {
       // The tool reports a damaged file in its own words.

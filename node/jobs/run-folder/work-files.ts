@@ -3,7 +3,7 @@
  * run's folder are accepted, and links to the job's own inputs. Those and hard-linked files are copied, since they could
  * still be modified.
  */
-import { constants, lstatSync, rmSync, type Stats, writeFileSync } from 'node:fs';
+import { constants, lstatSync, rmSync, type Stats, statSync, writeFileSync } from 'node:fs';
 import { copyFile, lstat, mkdir, readdir, realpath, rename, rm } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, sep } from 'node:path';
 import { type DiskSpaceGuard, noopDiskSpaceGuard } from '../disk-space.js';
@@ -20,8 +20,12 @@ const PATH_CHARS_MAX = 4000;
  * Returns a path's `lstat`, or undefined if it is missing. Synchronous, as the thread pool costs four times as much.
  */
 export function lstatIfExists(path: string): Stats | undefined {
+  return statIfExists(path, lstatSync);
+}
+
+export function statIfExists(path: string, stat = statSync): Stats | undefined {
   try {
-    return lstatSync(path, { throwIfNoEntry: false });
+    return stat(path, { throwIfNoEntry: false });
   } catch (error) {
     return ignoreMissingPathError(error as NodeJS.ErrnoException);
   }

@@ -158,6 +158,14 @@ export function applyResourceLimits(spec: JobRunSpec): ResourceLimitShellHooks {
   return spec.isOnVolunteer ? { ...hooks, enter } : hooks;
 }
 
+let defaultMemoryLimitMb: number | undefined;
+
+/** Reads the machine's size only once, because that takes a dozen files. */
+function readDefaultMemoryLimitMb(): number {
+  defaultMemoryLimitMb ??= getDefaultMemoryLimitMb(readMachineSize().memoryBytes / 2 ** 20);
+  return defaultMemoryLimitMb;
+}
+
 function applyBackendLimits(spec: JobRunSpec): ResourceLimitShellHooks {
   const { bounds, limits } = spec;
   const { processesMax = PROCESSES_MAX, memoryMbMax, coresMax, walltimeMs } = limits;
@@ -174,7 +182,7 @@ function applyBackendLimits(spec: JobRunSpec): ResourceLimitShellHooks {
   }
   const groups = groupsOf(spec);
   if (groups === undefined) return NO_RESOURCE_LIMIT_SHELL_HOOKS;
-  const bytes = (memoryMbMax ?? getDefaultMemoryLimitMb(readMachineSize().memoryBytes / 2 ** 20)) * 2 ** 20;
+  const bytes = (memoryMbMax ?? readDefaultMemoryLimitMb()) * 2 ** 20;
   const quota = coresMax === undefined ? undefined : Math.ceil(coresMax * PERIOD_US);
   const all = [...new Set(Object.values(groups))];
   for (const group of all) mkdirSync(group, { recursive: true });

@@ -241,10 +241,11 @@ function listCommandCalls(
 
 /** Whether the code names a path on this machine, or a file beside the wrapper that the tool's digest does not cover. */
 function readsOtherFiles(code: string, { tool, run, work }: FingerprintedRun, digested: ReadonlySet<string>): boolean {
+  const folders = code.match(ABSOLUTE_PATH) ?? [];
   // Looking up a folder itself would block on a stalled mount.
-  const existing = new Set(['.', '..', ...readdirSync('/')]);
+  const existing = new Set(folders.length === 0 ? [] : ['.', '..', ...readdirSync('/')]);
   // A pattern of awk or sed looks like a path too, but this node cannot see which folders a cluster has.
-  if (code.match(ABSOLUTE_PATH)?.some((folder) => run.batch || existing.has(folder.slice(1)))) return true;
+  if (folders.some((folder) => run.batch || existing.has(folder.slice(1)))) return true;
   if (work.command.home === 'shared' && /\bHOME\b|~\//.test(code)) return true;
   const named = Array.from(code.matchAll(TOOL_FILE), ([, path = '']) => join(dirname(tool.file), path));
   return named.length < code.split(TOOL_FOLDER).length - 1 || named.some((path) => !digested.has(path));
