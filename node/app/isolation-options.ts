@@ -25,7 +25,6 @@ export function getJobIsolationOptions(sources: IsolationSources): JobIsolationO
   const managedFolder = options['tools.dataManagerFolder'] ?? folder.file(TOOL_PATHS_IN_DATA_FOLDER.managed);
   // Besides these, a job sees only the system, the programs that it may call, and its own files.
   const read = [
-    PACKAGE_PARTS.map((part) => join(packageRoot(), part)),
     process.execPath,
     folder.file(TOOL_PATHS_IN_DATA_FOLDER.installed),
     folder.file(TOOL_PATHS_IN_DATA_FOLDER.tables),
@@ -60,6 +59,7 @@ export function getJobIsolationOptions(sources: IsolationSources): JobIsolationO
     // A user without a home folder has `/` as HOME.
     homes: [homedir(), findRealPath(homedir()) ?? '/'].filter((path) => path !== '/'),
     ownFolders: [packageRoot(), options['client.folder'], options['tours.folder']].flatMap((path) => path ?? []),
+    packageParts: PACKAGE_PARTS.map((part) => join(packageRoot(), part)),
     defaults: {
       read: read.flatMap((paths) => paths ?? []),
       write: [],

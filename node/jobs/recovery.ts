@@ -26,7 +26,7 @@ import {
   removeStagedInputs,
 } from './run-folder/run-state.js';
 import { getLocalRunPath } from './run-folder/shared-run.js';
-import { JOB_AUTHORITIES_FOLDER, type JobExecutor } from './run-spec.js';
+import { JOB_AUTHORITIES_FOLDER, JOB_SETTINGS_FOLDER, type JobExecutor } from './run-spec.js';
 import { removeRunCgroups } from './runners/resource-limits.js';
 import { listUploadSourcePaths, type PastedTextSpool, rebaseUploadPaths } from './submit/spool.js';
 import { KEPT_FILES_FOLDER, removeOtherKeptFiles } from './upload/kept-files.js';
@@ -112,8 +112,8 @@ export class StartupJobRecovery {
     const kept = new Set(
       folders.flatMap((folder) => [folder, getJobRunStateFolder(folder)]).map((folder) => basename(folder)),
     );
-    // Preserve the shared HOME folder and the certificates, which running tools may be using.
-    if (runs.length > 0) kept.add('home').add(JOB_AUTHORITIES_FOLDER);
+    // Preserve the shared HOME folder, the certificates and the settings, which running tools may be using.
+    if (runs.length > 0) kept.add('home').add(JOB_AUTHORITIES_FOLDER).add(JOB_SETTINGS_FOLDER);
     for (const folder of listJobRunFolders(this.options.jobsFolder)) {
       if (folders.includes(folder)) continue;
       await Promise.all([removeStagedInputs(folder), removeSharedRun(folder)]).catch((err: unknown) => {

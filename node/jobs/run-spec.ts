@@ -248,6 +248,8 @@ export interface JobRunSpec {
   attempt: number;
   /** Id of the request that created the job, for the handler's log. */
   request?: string | undefined;
+  /** The job's owner, whose later runs may get this one's emptied folders. */
+  account?: string | undefined;
   /** Absolute path of the run's folder, which is used by this attempt only. */
   folder: string;
   /** The run's path in the data folder, if `folder` is in the shared folder (see run-folder/shared-run.ts). */
@@ -510,6 +512,9 @@ export function getJobRunFolderPaths(folder: string) {
 
 /** The folder beside the runs that holds their certificate authorities. */
 export const JOB_AUTHORITIES_FOLDER = 'authorities';
+
+/** The folder beside the runs' that has the copies of the system's settings, which their sandboxes show. */
+export const JOB_SETTINGS_FOLDER = 'settings';
 
 /** Environment variable set in every process of a run, used to find processes that left the run's process group. */
 export const JOB_PROCESS_MARKER_ENV_VARIABLE = 'GALAXY_JOB_FOLDER';

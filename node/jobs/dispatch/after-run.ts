@@ -26,6 +26,7 @@ import { getLentJobAccountView } from '../rules/loan.js';
 import { UNWRITABLE_RUN_FOLDER_REASON } from '../run-folder/shared-run.js';
 import type { JobRunCallbacks, JobRunResult } from '../run-spec.js';
 import { BatchFolderChooser } from './batch-folders.js';
+import type { FinishBatches } from './finish-batches.js';
 import type { DispatchedJobs } from './held-jobs.js';
 import { decideNextDispatchStep, type JobDispatchStep, WAITING_FOR_SPACE_MESSAGE } from './next.js';
 import type { JobRouter } from './router.js';
@@ -34,6 +35,7 @@ import type { FinishedJobFinalizer, FinishedJobRun, PreparedJobRunWithEpoch } fr
 export interface JobRunCompletionHandlerDeps {
   held: DispatchedJobs;
   runEnd: FinishedJobFinalizer;
+  batches: Pick<FinishBatches, 'join'>;
   router: Pick<JobRouter, 'resubmission'>;
   runTimes: Pick<RecentJobDurationStats, 'record'>;
   queue: Pick<JobQueue<TrackedJob>, 'has' | 'record' | 'forget'>;
@@ -273,6 +275,7 @@ export class JobRunCompletionHandler {
     blobs: OutputBlobWriter,
   ): Promise<void> {
     this.events.moved(item, 'ending', 'saving the outputs');
+    await this.deps.batches.join(item.account);
     const problem = result.state === 'stopped' ? undefined : await this.inputProblem(item, ready, result);
     if (problem !== undefined) return this.handleLostRun(item, ready, problem);
     const again = await this.resubmission(item, result);

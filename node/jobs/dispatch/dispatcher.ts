@@ -48,6 +48,7 @@ import {
   type JobRunCompletionHandlerOptions,
 } from './after-run.js';
 import { DelegatedRuns } from './delegated-runs.js';
+import { FinishBatches } from './finish-batches.js';
 import { DispatchedJobs } from './held-jobs.js';
 import {
   decideNextDispatchStep,
@@ -134,6 +135,7 @@ export class JobDispatcher {
   private readonly held = new DispatchedJobs((item) => this.slots.release(item));
   private readonly runEnd: FinishedJobFinalizer;
   private readonly afterRun: JobRunCompletionHandler;
+  private readonly batches: FinishBatches;
   /** The specification of each held job's current run, once it has one. */
   private readonly specs = new WeakMap<TrackedJob, JobRunSpec>();
   private stopped = false;
@@ -153,9 +155,14 @@ export class JobDispatcher {
       },
     });
     this.runEnd = new FinishedJobFinalizer(deps, options);
-    const { held, runEnd, router, runTimes } = this;
+    this.batches = new FinishBatches({
+      clock: deps.clock,
+      countQueued: () => deps.queue.sizeWithoutTransfers,
+      countFreeSlots: () => this.slots.free,
+    });
+    const { held, runEnd, router, runTimes, batches } = this;
     const review: DelegatedRuns['review'] = (...run) => this.delegated.review(...run);
-    const parts = { ...deps, held, runEnd, router, runTimes, review };
+    const parts = { ...deps, held, runEnd, router, runTimes, batches, review };
     this.afterRun = new JobRunCompletionHandler(parts, options, this, events);
     this.delegated = new DelegatedRuns({ ...parts, afterRun: this.afterRun, dispatcher: this, events }, options);
     this.repeats = new RepeatRuns(deps, {
@@ -259,6 +266,7 @@ export class JobDispatcher {
   stop(): void {
     this.stopped = true;
     this.throttle.stop();
+    this.batches.release();
   }
 
   /** Waits until `isDone` returns true, re-checking whenever a job is released. Rejects if the signal aborts. */
@@ -414,6 +422,7 @@ export class JobDispatcher {
     const { commandLine, inputBlobs, digests, programs, epoch } = ready;
     const spec = {
       ...ready.spec,
+      account: item.account,
       ...(item.note.request === undefined ? {} : { request: item.note.request }),
       facts: { commandLine, inputBlobs, digests, programs, epoch, environment: item.destination?.environment },
     };

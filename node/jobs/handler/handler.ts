@@ -19,6 +19,7 @@ import type { JobDestination } from '../destination.js';
 import { type DiskSpaceGuard, getFreeDiskBytes, InsufficientSpaceError, isOutOfSpaceError } from '../disk-space.js';
 import { copyLinkedInputs } from '../isolation/input-copies.js';
 import { stageInputs } from '../isolation/staged-inputs.js';
+import { MACHINE_SETTINGS, SystemView } from '../isolation/system-view.js';
 import { describeJobOutputError, failedOutputResult } from '../outputs/collect.js';
 import { JobOutputFileIndexer } from '../outputs/index-files.js';
 import { waitForRunFiles } from '../run-folder/file-sizes.js';
@@ -66,6 +67,7 @@ import {
 } from './run-environment.js';
 import { readRunLogs } from './run-log.js';
 import { JobRunRemover } from './run-remover.js';
+import { SpareRunFolders } from './spare-folders.js';
 
 export interface JobRunSupervisorChannel {
   send(message: MessageFromJobHandlerProcess): void;
@@ -121,6 +123,8 @@ export class JobRunSupervisor {
   private readonly collector: JobRunResultCollector;
   private readonly network: JobNetworkAccess;
   private readonly remover: JobRunRemover;
+  private readonly spares: SpareRunFolders;
+  private readonly system: SystemView;
   private stopBeat: Cancel = () => {};
   private probe = UNPROBED_MACHINE;
   private closed = false;
@@ -141,7 +145,9 @@ export class JobRunSupervisor {
       ...(Object.fromEntries(batchRunners) as Record<BatchSystemId, JobRunner>),
     };
     this.network = new JobNetworkAccess(deps.environment ?? {});
-    this.remover = new JobRunRemover({ path });
+    this.spares = new SpareRunFolders({ clock, listRunning: () => this.running.values().map(({ spec }) => spec) });
+    this.remover = new JobRunRemover({ spares: this.spares }, { path });
+    this.system = new SystemView(deps, { ...MACHINE_SETTINGS, bootId: getMachineBootId() });
     this.collector = new JobRunResultCollector({ ...deps, freeBytes }, { path });
   }
 
@@ -188,6 +194,7 @@ export class JobRunSupervisor {
     }
     for (const runner of Object.values(this.runners)) runner.close();
     this.remover.close();
+    this.spares.clear();
     this.running.clear();
   }
 
@@ -219,6 +226,7 @@ export class JobRunSupervisor {
     this.running.delete(runKey(spec));
     if (active.signal.aborted)
       ending = cancelled('lost' in ending ? emptyResult(startedAt, clock.now(), '') : ending, work);
+    if (!('lost' in ending) && ending.state === 'ok' && ending.exitCode === 0) this.spares.noteSuccess(spec);
     log.debug({ request, job, attempt, state: 'lost' in ending ? 'lost' : ending.state }, 'run finished');
     if ('lost' in ending) this.send({ type: 'lost', job, attempt, text: ending.lost.slice(0, TEXT_CHARS_MAX) });
     else this.send({ type: 'finished', job, attempt, result: ending });
@@ -240,13 +248,14 @@ export class JobRunSupervisor {
   private setUpRun(spec: JobRunSpec, work: ToolCommandWorkload): JobLaunchCommand {
     const { script, working } = getJobRunFolderPaths(spec.folder);
     const probe = selectProbeForRun(this.probe, spec);
-    createToolRunFolder(spec, work, probe);
+    createToolRunFolder(spec, work, probe, this.spares.take(spec));
     const own = buildToolEnvVarsWithSearchPath(spec, this.options.path, {
       ...work.command.environment,
       ...work.credentials,
     });
+    const request = { script, cwd: working, purpose: 'tool', probe, system: this.system } as const;
     return this.network.prepare(spec, work, own, (environment, completed) =>
-      prepareLaunchCommand(spec, completed, { script, cwd: working, environment, purpose: 'tool', probe }),
+      prepareLaunchCommand(spec, completed, { ...request, environment }),
     );
   }
 

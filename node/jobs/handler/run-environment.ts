@@ -59,8 +59,16 @@ export function isJobRunFolderMissing({ folder }: JobRunSpec): boolean {
   return !existsSync(folder);
 }
 
-/** Creates a tool run's folder with its script, config files and input links, and the run's state folder. */
-export function createToolRunFolder(spec: JobRunSpec, work: ToolCommandWorkload, probe = UNPROBED_MACHINE): void {
+/**
+ * Creates a tool run's folder with its script, config files and input links, and the run's state folder. With
+ * `hasEmptyFolders`, only the files are missing.
+ */
+export function createToolRunFolder(
+  spec: JobRunSpec,
+  work: ToolCommandWorkload,
+  probe = UNPROBED_MACHINE,
+  hasEmptyFolders = false,
+): void {
   const { outputs, links = [] } = work;
   const { folder, localPath } = spec;
   const paths = getJobRunFolderPaths(folder);
@@ -71,8 +79,10 @@ export function createToolRunFolder(spec: JobRunSpec, work: ToolCommandWorkload,
     linkSharedRun(localPath, folder);
     createEmptyFolder(getJobRunStateFolder(localPath));
   }
-  createJobRunFolder(spec);
-  createEmptyFolder(getJobRunStateFolder(folder));
+  if (!hasEmptyFolders) {
+    createJobRunFolder(spec);
+    createEmptyFolder(getJobRunStateFolder(folder));
+  }
   if (localPath !== undefined) writeJobRunMarkerFile(folder, WANTED_RUN_FILE);
   for (const { path, target } of links) symlinkSync(target, insideFolder(folder, path));
   for (const { file, precreateFolder } of outputs)

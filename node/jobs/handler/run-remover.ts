@@ -1,6 +1,6 @@
 /**
- * Removes runs with `rm`, which waiting shells start, because forking Node.js takes milliseconds. Sending each file
- * through the thread pool takes several times the CPU time, and synchronous calls would stall the handler on the disk.
+ * Removes runs. All but small ones go with `rm`, which waiting shells start, because forking Node.js takes milliseconds.
+ * Sending each file through the thread pool takes several times the CPU time.
  */
 import { rmSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
@@ -10,8 +10,10 @@ import {
   removeJobRunFolders,
   removeStagedInputs,
 } from '../run-folder/run-state.js';
+import { removeIfSmall } from '../run-folder/small-trees.js';
 import { lstatIfExists } from '../run-folder/work-files.js';
 import { type PrestartedJobSupervisorShell, prestartJobSupervisorShell } from '../runners/local.js';
+import type { SpareRunFolders } from './spare-folders.js';
 
 /** Further removals use the thread pool, so that they do not wait behind large folders. */
 const SHELLS_MAX = 8;
@@ -22,7 +24,10 @@ export class JobRunRemover {
   private busyShells = 0;
   private isClosed = false;
 
-  constructor(private readonly options: { path: string }) {}
+  constructor(
+    private readonly deps: { spares: Pick<SpareRunFolders, 'keep'> },
+    private readonly options: { path: string },
+  ) {}
 
   /** Has the effect of `removeJobRunFolders`, to which it leaves a run in the shared folder, and whatever `rm` leaves. */
   async remove(folder: string): Promise<void> {
@@ -30,6 +35,7 @@ export class JobRunRemover {
       await removeStagedInputs(folder);
       // `rm` goes on after an error, and a run that has lost some of its files must never be recovered.
       rmSync(getJobRunStateFilePath(folder, 'run.json'), { force: true });
+      if (this.deps.spares.keep(folder) || removeIfSmall([getJobRunStateFolder(folder), folder])) return;
       if (this.busyShells < SHELLS_MAX) await this.removeInShell(folder);
     }
     if (lstatIfExists(folder) || lstatIfExists(getJobRunStateFolder(folder))) await removeJobRunFolders(folder);

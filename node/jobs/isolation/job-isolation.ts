@@ -8,6 +8,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { isInside } from '../../../protocol/runtime/paths.js';
+import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
 import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import type { RenderedJobCommand, Tool } from '../../toolbox/tool.js';
 import { listToolDigestFiles } from '../../toolbox/tool-digest.js';
@@ -62,6 +63,8 @@ export interface JobIsolationOptions {
   homes: readonly string[];
   /** Folders that stay read-only if they lie in a writable one, because the node runs or serves their files. */
   ownFolders: readonly string[];
+  /** The node's own programs, which a job sees if its tool is bundled or names one of them. */
+  packageParts: readonly string[];
   defaults: PathsByAccess;
   /**
    * Paths that the administrator has configured as readable, writable or hidden for jobs. They override the defaults.
@@ -184,7 +187,7 @@ export class JobIsolation implements LifecycleService {
       if ([...defaults.read, ...searchFolders].some((path) => resolve(path) === folder))
         inferred.push(...(await findMentionedEntries(folder, job.command)));
     }
-    const copied = job.tool.bundled ? [] : await selectSmallInputsToCopy(job.blobs);
+    const copied = job.tool.bundled ? [] : selectSmallInputsToCopy(job.blobs);
     const foreign = this.deps.foreignFolders();
     const isMounted = (blob: string) => foreign.includes(dirname(dirname(blob))) && !copied.includes(blob);
     return {
@@ -209,14 +212,14 @@ export class JobIsolation implements LifecycleService {
       ...references.filter((path) => !isWritable(path)).map(listReferenceLinks),
     ]);
     const hasWrapper = isAbsolute(tool.file) && !tool.bundled;
-    const wrapper = hasWrapper ? await this.programs.selectNarrow([dirname(tool.file)]) : [];
+    const wrapper = hasWrapper ? await this.programs.selectToolFolder(dirname(tool.file)) : [];
     const programFolders = searchFolders.filter((folder) => installations.some((one) => isInside(folder, one)));
     const rules = [
       // These readable paths are only guessed from names. They come first, so that the rule hiding a file source wins
       // if it has the same path.
       rulesFor('read', referenceFiles.flat(), installations, hasWrapper ? listToolDigestFiles(tool) : []),
       rulesFor('hidden', fileSources),
-      rulesFor('read', defaults.read, ownFolders.filter(isWritable), programFolders),
+      rulesFor('read', this.selectPackageParts(job), defaults.read, ownFolders.filter(isWritable), programFolders),
       rulesFor('read', wrapper, references, job.linkedFiles),
       rulesFor('write', defaults.write, this.devices, scratch, tool.dataManager ? [managedFolder] : []),
       rulesFor('hidden', defaults.hidden, [...this.foundFolders], readBackupTargetPaths(dataFolder)),
@@ -232,6 +235,18 @@ export class JobIsolation implements LifecycleService {
     const shared = temporary.filter((folder) => !isProtected(folder));
     const enclosed = ownFolders.filter((own) => shared.some((folder) => isInside(own, folder)));
     return [...rulesFor('write', shared), ...rulesFor('read', enclosed), ...rules];
+  }
+
+  private selectPackageParts({ tool, command }: JobSandboxAccessNeeds): readonly string[] {
+    const { packageParts } = this.options;
+    const texts = [command.script, command.versionScript ?? '', ...command.configFiles.map(({ text }) => text)];
+    const isNamed = (part: string) => {
+      const quoted = quoteForShell(part).slice(1, -1);
+      return [...texts, ...Object.values(command.environment)].some(
+        (one) => one.includes(part) || one.includes(quoted),
+      );
+    };
+    return tool.bundled || packageParts.some(isNamed) ? packageParts : [];
   }
 
   private searchIfDue(): Promise<void> {

@@ -35,11 +35,22 @@ export function findPathRule(
   rules: readonly JobSandboxPathAccessRule[],
   path: string,
 ): JobSandboxPathAccessRule | undefined {
-  const enclosing = rules.filter((rule) => isInside(path, rule.path));
-  return enclosing.sort((a, b) => a.path.length - b.path.length).at(-1);
+  let deepest: JobSandboxPathAccessRule | undefined;
+  for (const rule of rules)
+    if (rule.path.length >= (deepest?.path.length ?? 0) && isInside(path, rule.path)) deepest = rule;
+  return deepest;
 }
 
-export function buildBubblewrapMountArguments(given: readonly ResolvedSandboxPathRule[]): string[] {
+/** One operation of bubblewrap, whose last word is the path in the sandbox. */
+export type Mount = readonly string[];
+
+export const getMountTarget = (mount: Mount): string => mount.at(-1) ?? '';
+
+/** `shorten` may replace the mounts by fewer ones with the same effect. */
+export function buildBubblewrapMountArguments(
+  given: readonly ResolvedSandboxPathRule[],
+  shorten = (mounts: readonly Mount[]) => mounts,
+): string[] {
   const all = byPath(given);
   const accepted = given.filter((rule) => !isRedirected(rule, all));
   const needed = accepted.filter(({ access }) => access !== 'hidden');
@@ -67,9 +78,11 @@ export function buildBubblewrapMountArguments(given: readonly ResolvedSandboxPat
     if (!isShown(accessTo(at, rules))) mounts.set(at, ['--symlink', target, at]);
   }
   if (!mounts.has('/')) emptyFolders.push('/');
-  const parentsFirst = [...mounts.set('/proc', ['--proc', '/proc'])].sort(([a], [b]) => (a < b ? -1 : 1));
+  // Each mount makes the later ones slower, and /sys brings many with it.
+  const rank = (path: string) => (isInside(path, '/sys') ? `~${path}` : path);
+  const parentsFirst = [...mounts.set('/proc', ['--proc', '/proc'])].sort(([a], [b]) => (rank(a) < rank(b) ? -1 : 1));
   return [
-    ...parentsFirst.map(([, mount]) => mount),
+    ...shorten(parentsFirst.map(([, mount]) => mount)),
     // A write into a hidden folder must fail. Otherwise it would use memory and be lost without an error.
     ...emptyFolders.map((folder) => ['--remount-ro', folder]),
   ].flat();

@@ -1,5 +1,5 @@
 /** Resolves paths as `realpath` does, and also reports the symbolic links on the way, which a mount plan needs. */
-import { lstatSync, readlinkSync } from 'node:fs';
+import { existsSync, lstatSync, readlinkSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join } from 'node:path';
 import type { SymlinkResolvedPath } from './mount-plan.js';
 
@@ -31,7 +31,8 @@ export function createPathResolver(): (path: string) => SymlinkResolvedPath | un
     return target && { ...target, links: [...parent.links, { at, target: target.real }, ...target.links] };
   }
 
-  return (path) => resolve(path.replace(/^\/+/, '/'));
+  // Most paths that a job's rules name do not exist, which one call shows.
+  return (path) => (existsSync(path) ? resolve(path.replace(/^\/+/, '/')) : undefined);
 }
 
 function statOf(path: string) {

@@ -2,7 +2,7 @@
  * The temporary folders and the shared memory that each job has to itself. They are folders of the run, so they use disk
  * space instead of memory, count towards the job's size and are removed with it.
  */
-import { mkdtempSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync } from 'node:fs';
 import { lstat, readdir } from 'node:fs/promises';
 import { join, normalize } from 'node:path';
 import type { RenderedJobCommand } from '../../toolbox/tool.js';
@@ -23,11 +23,20 @@ const PROGRAM_LOCATION =
   /(?:(?:PATH|LIBS?(?:_\w+|DIR)?|PREFIX|ROOT|(?<!CACHE_|\b)HOME)=|(?:(?<!\S)\.|\bsource|\bactivate|\buse)[ \t]+(?:-\S+[ \t]+)*(?!activate))\S*/g;
 
 /**
- * Creates a folder for each of `targets`. Every start gets new ones, because the tool may have replaced earlier ones
- * with links, which the mounts of its version command would follow.
+ * Creates a folder for each of `targets`. Every start but the first gets new names, because the tool may have replaced
+ * the earlier folders with links, which the mounts of its version command would follow.
  */
-export function createPrivateFolders(run: string, targets: readonly string[]): PrivateFolder[] {
-  return targets.map((at) => ({ at, path: mkdtempSync(join(run, `private${at.replaceAll('/', '-')}-`)) }));
+export function createPrivateFolders(run: string, targets: readonly string[], isFirstStart = false): PrivateFolder[] {
+  return targets.map((at) => {
+    const path = getFirstPrivateFolder(run, at);
+    if (!isFirstStart) return { at, path: mkdtempSync(`${path}-`) };
+    if (!existsSync(path)) mkdirSync(path, { mode: 0o700 });
+    return { at, path };
+  });
+}
+
+export function getFirstPrivateFolder(run: string, at: string): string {
+  return join(run, `private${at.replaceAll('/', '-')}`);
 }
 
 /**

@@ -30,12 +30,20 @@ export class ProgramPathFinder {
   private readonly links = new LruCache<string, Promise<string[]>>(CACHED_FOLDERS_MAX);
   private readonly servers = new LruCache<string, Promise<boolean>>(CACHED_FOLDERS_MAX);
 
+  private readonly toolFolders = new LruCache<string, Promise<string[]>>(CACHED_FOLDERS_MAX);
+
   /** `homes` are the home folder of the node's user, as it is written and without links. */
   constructor(private readonly homes: readonly string[]) {}
 
   /** Has the next job search its folders for Galaxy servers again. */
   forgetServers(): void {
     this.servers.clear();
+    this.toolFolders.clear();
+  }
+
+  /** Like `selectNarrow`, for the folder of a wrapper, which all its jobs ask for. */
+  selectToolFolder(folder: string): Promise<string[]> {
+    return this.toolFolders.getOrMake(folder, () => this.selectNarrow([folder]));
   }
 
   /** Drops the folders that hold more than programs or reference data. */

@@ -3,10 +3,11 @@
  * folder. It is created inside the blob folder, because hard links cannot cross file systems. Each storage folder
  * therefore has its own.
  */
-import { accessSync, constants } from 'node:fs';
-import { chmod, copyFile, link, mkdir, rm, stat, symlink } from 'node:fs/promises';
+import { accessSync, chmodSync, constants, copyFileSync, type Stats, statSync } from 'node:fs';
+import { copyFile, link, mkdir, rm, symlink } from 'node:fs/promises';
 import { basename, dirname, join, relative } from 'node:path';
 import { STORAGE_SUBFOLDER_PREFIX } from '../../../protocol/blobs/location-file.js';
+import { DIRECT_FILE_BYTES_MAX } from '../../formats/datatypes/prefix.js';
 import { getJobRunStateFilePath, getStagedInputsFolderName, getStagedInputsLinkName } from '../run-folder/run-state.js';
 
 /** Maximum number of inputs that are mounted individually, which is cheaper than staging up to this number. */
@@ -18,17 +19,25 @@ const COPIED_BYTES_MAX = 64 * 2 ** 20;
  * Selects the inputs that are small enough to present as copies with Galaxy's file mode, still mounted read-only. Some
  * programs copy an input with its mode and then write to the copy, which fails for read-only blobs.
  */
-export async function selectSmallInputsToCopy(blobs: readonly string[]): Promise<string[]> {
+export function selectSmallInputsToCopy(blobs: readonly string[]): string[] {
   if (blobs.length > MOUNTED_MAX) return [];
   const copied: string[] = [];
   let bytesLeft = COPIED_BYTES_MAX;
   for (const blob of new Set(blobs)) {
-    const found = await stat(blob).catch(() => undefined);
+    const found = statIfPossible(blob);
     if (found === undefined || found.size > bytesLeft) continue;
     bytesLeft -= found.size;
     copied.push(blob);
   }
   return copied;
+}
+
+function statIfPossible(path: string): Stats | undefined {
+  try {
+    return statSync(path, { throwIfNoEntry: false });
+  } catch {
+    return undefined;
+  }
 }
 
 export function getStagedJobInputPath(run: string, blob: string): string {
@@ -98,8 +107,10 @@ export async function stageInputs(
   copied: readonly string[] = [],
 ): Promise<void> {
   for (const blob of copied) {
-    await copyFile(blob, getStagedJobInputPath(run, blob), constants.COPYFILE_FICLONE);
-    await chmod(getStagedJobInputPath(run, blob), 0o644);
+    const copy = getStagedJobInputPath(run, blob);
+    if (statSync(blob).size <= DIRECT_FILE_BYTES_MAX) copyFileSync(blob, copy);
+    else await copyFile(blob, copy, constants.COPYFILE_FICLONE);
+    chmodSync(copy, 0o644);
   }
   for (const [index, group] of planInputStaging(run, blobs).groups.entries()) {
     // Record the staging folder in the run's state first, so that it is cleaned up even after a crash.

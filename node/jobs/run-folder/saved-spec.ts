@@ -175,6 +175,7 @@ export const savedJobRunSpecSchema: z.ZodType<JobRunSpec> = z.looseObject({
   request: z.string().optional(),
   folder: z.string(),
   localPath: z.string().optional(),
+  account: z.string().optional(),
   datatypes: z.array(siteDatatypeSchema).optional(),
   work: z.looseObject({
     kind: z.literal('command'),

@@ -4,13 +4,14 @@
  * has started.
  */
 
+import { dirname } from 'node:path';
 import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
 import { ensureJavaPerfDataFolder } from '../isolation/machine-paths.js';
 import { buildBubblewrapMountArguments, type UnresolvedSandboxPathRule } from '../isolation/mount-plan.js';
 import { createPathResolver } from '../isolation/path-resolver.js';
 import { createPrivateFolders } from '../isolation/private-folders.js';
 import { getStagedJobInputPath, planInputStaging } from '../isolation/staged-inputs.js';
-import { expandSystemPaths, ISOLATED_JOB_SYSTEM_PATHS } from '../isolation/system-paths.js';
+import { resolveSystemRules } from '../isolation/system-view.js';
 import { writeFileWithoutFollowingLink } from '../run-folder/work-files.js';
 import {
   getJobRunFolderPaths,
@@ -37,14 +38,17 @@ export function buildIsolatedCommand(
   const isTool = start.purpose === 'tool';
   writeIsolatedEntry(folder, start, exec);
   const resolve = createPathResolver();
-  const rules = [
-    ...expandSystemPaths(ISOLATED_JOB_SYSTEM_PATHS).map((path) => ({ path, access: 'read' as const })),
-    ...listIsolationRules(folder, isTool ? isolation : { ...isolation, blobs: [] }),
-  ].flatMap(({ path, ...rule }) => {
-    const resolved = resolve(path);
-    return resolved ? [{ ...rule, ...resolved }] : [];
-  });
-  const mounts = buildBubblewrapMountArguments(rules);
+  const rules = listIsolationRules(folder, isTool ? isolation : { ...isolation, blobs: [] }, isTool).flatMap(
+    ({ path, ...rule }) => {
+      const resolved = resolve(path);
+      return resolved ? [{ ...rule, ...resolved }] : [];
+    },
+  );
+  const { system } = start;
+  const mounts = buildBubblewrapMountArguments(
+    [...(system?.listRules() ?? resolveSystemRules()), ...rules],
+    system && ((planned) => system.shorten(dirname(folder), planned)),
+  );
   if (mounts.filter((word) => word === '--ro-bind').length > MOUNTS_MAX) throw createTooManyMountsError();
   return {
     argv: bubblewrapCommand(bubblewrap, mounts, ['/bin/sh', paths.entry]),
@@ -80,7 +84,11 @@ export function createTooManyMountsError(): Error {
   );
 }
 
-export function listIsolationRules(folder: string, isolation: JobIsolationPaths): UnresolvedSandboxPathRule[] {
+export function listIsolationRules(
+  folder: string,
+  isolation: JobIsolationPaths,
+  isFirstStart = false,
+): UnresolvedSandboxPathRule[] {
   const { stdout, stderr } = getJobRunFolderPaths(folder);
   const { groups, single } = planInputStaging(folder, isolation.blobs);
   const inputs = [
@@ -89,7 +97,7 @@ export function listIsolationRules(folder: string, isolation: JobIsolationPaths)
       isolation.copied?.includes(path) ? { path, source: getStagedJobInputPath(folder, path) } : { path },
     ),
   ];
-  const privateFolders = createPrivateFolders(folder, isolation.privateFolders ?? []);
+  const privateFolders = createPrivateFolders(folder, isolation.privateFolders ?? [], isFirstStart);
   const counters = isolation.privateFolders?.includes('/tmp') ? undefined : ensureJavaPerfDataFolder();
   return [
     ...(counters ? [{ path: counters, access: 'hidden' as const }] : []),

@@ -106,6 +106,7 @@ become() {
   exec >&12 2>&13 3<&- 4>&- 5>&- 6>&- 8>&- 10>&- 11>&- 12>&- 13>&-
   IFS= read -r folder <&7 || exit
   exec 7<&-
+  is_tool=yes
   . ${STATE}/run.sh || exit 125
   begin
 }
@@ -149,7 +150,10 @@ while :; do
 done
 `;
 
-/** Builds the per-run script that the reusable supervisor and its helpers source. */
+/**
+ * Builds the per-run script that the reusable supervisor and its helpers source. The command comes last, because only
+ * the tool's process needs to parse it.
+ */
 export function buildReusableSupervisorInput(
   spec: JobRunSpec,
   start: JobLaunchCommand,
@@ -163,6 +167,14 @@ export function buildReusableSupervisorInput(
   const argv = [...(others.length > 0 ? [ENV_PROGRAM, ...others] : []), ...hooks.before, ...command.argv];
   return `tick=${tickMs / 1000} missable=${Math.ceil(MISSING_JOB_STATE_GRACE_MS.here / tickMs)}
 blocks=${Math.floor(spec.limits.logBytesMax / BLOCK_BYTES) + 1}
+limits() {
+${buildJobLimitCheckScript(spec, 'return')}
+}
+${buildCleanupShellFunction(start)}
+after() { ${hooks.after || ':'}
+}
+last() { ${hooks.last || ':'}; }
+[ -n "$is_tool" ] || return 0
 begin() {
   ${hooks.enter}
   ulimit -n ${JOB_OPEN_FILES_MAX} 2>/dev/null
@@ -172,12 +184,5 @@ begin() {
   ${command.trap}
   exec ${quoteShellArguments(argv)}
 }
-limits() {
-${buildJobLimitCheckScript(spec, 'return')}
-}
-${buildCleanupShellFunction(start)}
-after() { ${hooks.after || ':'}
-}
-last() { ${hooks.last || ':'}; }
 `;
 }

@@ -9,6 +9,7 @@ import { WRAPPER_SCRIPT_HEADER } from '../../toolbox/rendering/script-header.js'
 import { hasImageStore } from '../../toolbox/requirements/requirement-engine.js';
 import { createPrivateFolders, PRIVATE_FOLDERS } from '../isolation/private-folders.js';
 import { BASIC_SETTINGS, expandSystemPaths, SYSTEM_FOLDERS } from '../isolation/system-paths.js';
+import type { SystemView } from '../isolation/system-view.js';
 import { writeFileWithoutFollowingLink } from '../run-folder/work-files.js';
 import type { JobRunSpec, JobRunWorkload, SandboxOrContainer } from '../run-spec.js';
 import { getJobRunFolderPaths, isConfinedAsUntrusted } from '../run-spec.js';
@@ -43,6 +44,8 @@ export interface JobScriptLaunchRequest {
   purpose: SandboxedJobLaunchRequest['purpose'];
   /** What the script's start need not find out about its machine. */
   probe?: MachineProbe;
+  /** What the handler knows of the system's part of the sandbox. */
+  system?: SystemView;
 }
 
 const CAN_SWITCH_TO_BASH = `[ -z "\${BASH_VERSION:-}" ] && command -v bash >/dev/null 2>&1`;

@@ -92,6 +92,7 @@ describe.skipIf(process.env.CI !== 'true' && !canRunHtcondor())('a job in HTCond
           searchFolders: [],
           homes: [],
           ownFolders: [],
+          packageParts: [],
         },
         defaults: { ...none, read: [pool.folder, pool.programs], hidden: [at('share')] },
         added: { ...none, write: [at('scratch')] },

@@ -88,6 +88,7 @@ export function useSlurmSite(onNode: (node: HandlerPoolFixture, slurm: OneMachin
           searchFolders: [],
           homes: [],
           ownFolders: [],
+          packageParts: [],
         },
         defaults: { ...none, read: [slurm.conf, ...read], hidden: [at('share'), at('read-only')] },
         added: { ...none, write: [at('scratch'), '/only/on/other/machines'] },

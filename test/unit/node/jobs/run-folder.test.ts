@@ -21,7 +21,7 @@ it('creates a run folder and its missing parent, clearing any earlier contents',
 
 it.each(['jobs', "other *'$x\\", 'other\nline'])('removes many runs in %j at once, and nothing else', async (jobs) => {
   const scratch = scratchFolder();
-  const remover = new JobRunRemover({ path: '/bin' });
+  const remover = new JobRunRemover({ spares: { keep: () => false } }, { path: '/bin' });
   onTestFinished(() => {
     remover.close();
     scratch.remove();
@@ -33,6 +33,8 @@ it.each(['jobs', "other *'$x\\", 'other\nline'])('removes many runs in %j at onc
     for (const folder of [`${run}/working`, `${run}.run`]) mkdirSync(folder, { recursive: true });
     symlinkSync(at('other'), `${run}/link`);
   }
+  // These are too large for synchronous calls.
+  for (const run of runs.slice(2)) writeFileSync(`${run}/working/large`, Buffer.alloc(2 ** 20 + 1));
   symlinkSync(at('shared/b-1'), at(jobs, 'b-1'));
   await Promise.all([...runs, at(jobs, 'b-1'), at(jobs, 'missing-1')].map((run) => remover.remove(run)));
   expect([jobs, 'shared', 'other'].map((folder) => readdirSync(at(folder)))).toEqual([[], [], ['kept']]);
