@@ -130,10 +130,11 @@ export class JobEmailNotifier implements LifecycleService {
         await forget(id);
         continue;
       }
-      const jobs = notice.jobs.flatMap((id) => view.get('job', id) ?? []);
-      const endedAt = jobs.map(({ outcome, cancelled }) => outcome?.endedAt ?? (cancelled ? 0 : undefined));
-      if (endedAt.includes(undefined)) continue;
-      const until = Math.max(notice.createdAt, ...endedAt.map((time) => time ?? 0)) + NOTIFICATION_TTL_MS;
+      // This runs after each job of the account, and jobs mostly end in their order, so the search starts at the last.
+      if (notice.jobs.findLast((job) => isUnfinished(view.get('job', job))) !== undefined) continue;
+      const jobs = notice.jobs.flatMap((job) => view.get('job', job) ?? []);
+      const until =
+        Math.max(notice.createdAt, ...jobs.map(({ outcome }) => outcome?.endedAt ?? 0)) + NOTIFICATION_TTL_MS;
       if (!owner.deleted && !this.queued.has(id))
         await mail.send({ id: notice.id, to: owner.email, until, ...composeEmail(view, jobs, url()) });
       this.queued.add(id);
@@ -142,6 +143,10 @@ export class JobEmailNotifier implements LifecycleService {
       await forget(id);
     }
   }
+}
+
+function isUnfinished(job: JobRecord | undefined): boolean {
+  return job !== undefined && job.outcome === undefined && !job.cancelled;
 }
 
 function* unsent(view: AccountView): Iterable<string> {

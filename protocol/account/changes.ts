@@ -37,10 +37,12 @@ export interface AccountViewChangeFeed {
    * or changed, or whose job or elements change. It may include nested collections. With `changesOnly`, it starts empty.
    */
   followItems(history: string, options?: { changesOnly: boolean }): ChangedHistoryItemIds;
-  /** Subscribes to job changes. The set starts with all job ids, then receives the id of each changed job. */
-  followJobs(): Set<string>;
+  /** Subscribes to job changes. The set starts with all job ids, unless `changesOnly`, then receives each changed one. */
+  followJobs(options?: { changesOnly: boolean }): Set<string>;
   /** Subscribes to the records of a kind, as `followJobs` does to jobs. */
   followRecords?(kind: string): Set<string>;
+  /** Calls the listener at once for each record that changes, or whose job or elements do. It must not read the view. */
+  onChange(listener: (kind: string, id: string) => void): void;
   /** Returns the ids of unfinished jobs without loading their records. */
   openJobIds(): Iterable<string>;
   /** Returns a job's outputs and the collections that contain them, without loading records. */

@@ -2,7 +2,9 @@
  * Finds an account's records by a key, such as the folders of one parent, at a cost that does not depend on how many
  * other records exist. A stored view indexes a grouping on first use; other views are scanned.
  */
+import { hash } from 'node:crypto';
 import type { EventLoopYielder } from '../runtime/event-loop-yielder.js';
+import type { HistoryItemTraits } from './item-summary.js';
 import type { AccountRecordKind, AccountRecordsByKind } from './kinds.js';
 
 /** A way to group the records of a kind. Declare it once, as a constant, because its identity names the index. */
@@ -10,6 +12,34 @@ export interface RecordGrouping<K extends AccountRecordKind = AccountRecordKind>
   readonly kind: K;
   /** May read only the record. */
   keyOf(record: AccountRecordsByKind[K]): RecordGroupKeys;
+  /** Returns the same keys from the record's entry in the index, or null if the record must be read. */
+  keyOfEntry?(entry: GroupedIndexEntry): RecordGroupKeys | null;
+  /** The letter under which the index stores the keys of finished jobs. See job-groupings.ts. */
+  readonly storedAs?: string;
+}
+
+/** The fields of an entry of the record index by which it can be grouped. */
+export interface GroupedIndexEntry {
+  open?: true | undefined;
+  purged?: true | undefined;
+  traits?: HistoryItemTraits | undefined;
+  copiedFrom?: string | undefined;
+}
+
+/** A letter and 48 bits of a hash. `listRecordGroup` and `loadRecordGroup` compare the whole key too. */
+const STORED_KEY_CHARS = 9;
+
+/** Returns the form of a key that the index uses. */
+export function toStoredGroupKey({ storedAs }: Pick<RecordGrouping, 'storedAs'>, key: string): string {
+  return storedAs === undefined ? key : `${storedAs}${hash('sha256', key, 'base64url')}`.slice(0, STORED_KEY_CHARS);
+}
+
+/** Picks one grouping's keys from the concatenated stored keys of a record. */
+export function listStoredGroupKeys(packed: string, storedAs: string): RecordGroupKeys {
+  const keys: string[] = [];
+  for (let at = 0; at < packed.length; at += STORED_KEY_CHARS)
+    if (packed[at] === storedAs) keys.push(packed.slice(at, at + STORED_KEY_CHARS));
+  return keys.length > 1 ? keys : keys[0];
 }
 
 /** The key of a record's group, the keys of several, or undefined if it is in none. */
@@ -79,6 +109,11 @@ export function countRecordGroup(view: GroupedView, grouping: RecordGrouping, ke
 /** Sets of ids by key. A key without ids takes no memory, and a single id needs no `Set`. */
 export class IdsByKey {
   private readonly sets = new Map<string, string | Set<string>>();
+
+  /** The number of keys. */
+  get size(): number {
+    return this.sets.size;
+  }
 
   get(key: string): ReadonlySet<string> {
     const ids = this.sets.get(key) ?? NO_IDS;

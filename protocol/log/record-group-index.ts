@@ -5,6 +5,8 @@ export interface FollowedRecordGroupsDeps {
   /** The ids of the new and changed records. The view adds to this set, and the index empties it. */
   changed: Set<string>;
   keyOf(id: string): RecordGroupKeys;
+  /** Returns a queried key in the form in which `keyOf` gives it. */
+  toIndexedKey(key: string): string;
   inListOrder(ids: string[]): string[];
 }
 
@@ -17,11 +19,11 @@ export class FollowedRecordGroups implements RecordGroupIndex {
   constructor(private readonly deps: FollowedRecordGroupsDeps) {}
 
   idsOf(key: string): string[] {
-    return this.deps.inListOrder([...this.current().get(key)]);
+    return this.deps.inListOrder([...this.current().get(this.deps.toIndexedKey(key))]);
   }
 
   countOf(key: string): number {
-    return this.current().get(key).size;
+    return this.current().get(this.deps.toIndexedKey(key)).size;
   }
 
   indexNext(): boolean {

@@ -1,5 +1,6 @@
 /** Derives the entries of the record index (record-index.ts) from records. */
 import type { HistoryItemSummary } from '../account/item-summary.js';
+import { packJobGroupKeys } from '../account/job-groupings.js';
 import type { ProducedFilesByJobOutputName } from '../account/kind.js';
 import { getQuotaSource } from '../account/kinds/dataset.js';
 import { ACCOUNT_RECORD_KIND_DEFINITIONS } from '../account/kinds.js';
@@ -34,13 +35,15 @@ export interface AccountRecordIndexEntry extends Partial<HistoryItemSummary> {
   controller?: string;
   /** See `getQuotaSource`. */
   quotaSource?: string;
+  /** A finished job's keys in the stored groupings. Versions up to 0.6.0 omit and drop them. */
+  groupKeys?: string;
 }
 
 /** The fields of an entry, apart from its id. */
 export const RECORD_INDEX_ENTRY_FIELDS = [
   ...['applied', 'open', 'hidden', 'hasRivals', 'history', 'nested', 'hid', 'hidMax', 'from', 'tags'],
   ...['files', 'traits', 'name', 'createdAt', 'size', 'copiedFrom', 'firstOriginal', 'controller', 'quotaSource'],
-  'purged',
+  ...['purged', 'groupKeys'],
 ] as const satisfies (keyof AccountRecordIndexEntry)[];
 
 /** The kinds whose entries can have tags or files. */
@@ -51,7 +54,7 @@ export function isHistoryItemKind(kind: string): kind is 'dataset' | 'collection
   return kind === 'dataset' || kind === 'collection';
 }
 
-/** Builds a record's index entry. A dataset gets `traits` only if `jobOf` is given. */
+/** Builds a record's index entry. A dataset gets `traits`, and a job `groupKeys`, only if `jobOf` is given. */
 export function toRecordIndexEntry(
   record: StampedAccountRecord,
   outcomeOf: (job: string) => ProducedFilesByJobOutputName | undefined,
@@ -62,6 +65,8 @@ export function toRecordIndexEntry(
   if (created === undefined) entry.hidden = true;
   if (record.once.purged) entry.purged = true;
   if (kind === 'job' && best.outcome === undefined) entry.open = true;
+  if (kind === 'job' && jobOf && !entry.open && !entry.hidden)
+    entry.groupKeys = packJobGroupKeys(toPartialPlainRecord(record) as unknown as JobRecord);
   if (best.outcome?.rivals !== undefined) entry.hasRivals = true;
   const tags = TAGGED_RECORD_KINDS.has(kind) ? last.tags?.[1] : undefined;
   if (Array.isArray(tags) && tags.length > 0) entry.tags = tags.filter((tag) => typeof tag === 'string');

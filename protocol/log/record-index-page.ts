@@ -160,6 +160,9 @@ class PackedEntry implements Entry, Record<Field, unknown> {
   get purged() {
     return this.read('purged', this.columns.parsed.purged);
   }
+  get groupKeys() {
+    return this.read('groupKeys', this.columns.parsed.groupKeys);
+  }
 
   private read<Name extends ColumnName>(name: Name, column: Column<Name> | undefined): ColumnValues[Name] | undefined {
     const values = column ?? this.columns.parse(name);

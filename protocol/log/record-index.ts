@@ -64,6 +64,7 @@ export class AccountRecordIndex {
   private withRivals: Set<string> | undefined;
   private controlled: Map<string, Set<string>> | undefined;
   private placeholders: Set<string> | undefined;
+  private sources: Map<string, BlobSizeTotal> | undefined;
 
   /**
    * Loads stored summaries, with later ones replacing earlier ones. `areNew` promises that they replace none.
@@ -133,6 +134,8 @@ export class AccountRecordIndex {
     }
     if (before?.controller !== summary.controller) this.indexController(before, summary);
     if (kind === 'dataset') this.indexPlaceholder(summary);
+    this.countSource(summary, 1);
+    if (before) this.countSource(before, -1);
     if (summary.hasRivals) this.withRivals?.add(summary.id);
     if (!isHistoryItemKind(kind)) return true;
     if (areSame(before?.from, summary.from)) return true;
@@ -219,14 +222,16 @@ export class AccountRecordIndex {
   }
 
   usageBySource(): Map<string, number> {
-    const totals = new Map<string, BlobSizeTotal>();
-    for (const entry of this.entriesOf('dataset')) {
-      const { quotaSource } = entry;
-      if (quotaSource === undefined) continue;
-      if (!totals.has(quotaSource)) totals.set(quotaSource, new BlobSizeTotal());
-      totals.get(quotaSource)?.count(entry.files, 1);
+    if (!this.sources) {
+      this.sources = new Map();
+      for (const entry of this.entriesOf('dataset')) this.countSource(entry, 1);
     }
-    return new Map(Array.from(totals, ([source, { bytes }]) => [source, bytes]));
+    return new Map(Array.from(this.sources, ([source, { bytes }]) => [source, bytes]));
+  }
+
+  private countSource(entry: AccountRecordIndexEntry, by: 1 | -1): void {
+    if (this.sources === undefined || entry.quotaSource === undefined) return;
+    this.sources.getOrInsertComputed(entry.quotaSource, () => new BlobSizeTotal()).count(entry.files, by);
   }
 
   /** Returns the total size of the distinct blobs that count against the quota, and a sorted list of all tags. */

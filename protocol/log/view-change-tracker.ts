@@ -9,8 +9,15 @@ import type {
   ItemRefWithHistoryId,
 } from '../account/changes.js';
 import type { HistoryItemSummariesByKind } from '../account/item-summary.js';
-import type { RecordGroupIndex, RecordGrouping } from '../account/record-groups.js';
-import type { AccountView } from '../account/records.js';
+import {
+  listGroupKeys,
+  listStoredGroupKeys,
+  type RecordGroupIndex,
+  type RecordGrouping,
+  type RecordGroupKeys,
+  toStoredGroupKey,
+} from '../account/record-groups.js';
+import type { AccountRecordKind, AccountRecordsByKind } from '../account/records.js';
 import { findInsertionIndex } from './history-members.js';
 import { FollowedRecordGroups } from './record-group-index.js';
 import type { AccountRecordIndex } from './record-index.js';
@@ -20,6 +27,7 @@ export class ViewChangeTracker implements AccountViewChangeFeed {
   private readonly itemSubscribers = new Map<string, ChangedHistoryItemIds[]>();
   private readonly recordSubscribers = new Map<string, Set<string>[]>();
   private readonly groups = new Map<RecordGrouping, RecordGroupIndex>();
+  private readonly listeners: ((kind: string, id: string) => void)[] = [];
 
   constructor(
     private readonly outlines: AccountRecordIndex,
@@ -57,32 +65,47 @@ export class ViewChangeTracker implements AccountViewChangeFeed {
     return changed;
   }
 
-  followJobs(): Set<string> {
-    return this.followRecords('job');
+  followJobs(options?: { changesOnly: boolean }): Set<string> {
+    return this.followRecords('job', options?.changesOnly ? [] : undefined);
   }
 
-  followRecords(kind: string): Set<string> {
-    const changed = new Set(this.outlines.inOrder(kind));
+  followRecords(kind: string, ids: Iterable<string> = this.outlines.inOrder(kind)): Set<string> {
+    const changed = new Set(ids);
     this.recordSubscribers.set(kind, [...(this.recordSubscribers.get(kind) ?? []), changed]);
     return changed;
+  }
+
+  onChange(listener: (kind: string, id: string) => void): void {
+    this.listeners.push(listener);
   }
 
   /** Returns the index of a grouping of this tracker's view. `reorder` takes sorted ids to the order of `view.list`. */
   groupsBy(
     grouping: RecordGrouping,
-    view: Pick<AccountView, 'get'>,
+    read: (id: string) => AccountRecordsByKind[AccountRecordKind] | undefined,
     reorder: (ids: string[]) => string[],
   ): RecordGroupIndex {
-    const index =
-      this.groups.get(grouping) ??
-      new FollowedRecordGroups({
-        changed: this.followRecords(grouping.kind),
-        keyOf: (id) => {
-          const record = view.get(grouping.kind, id);
-          return record && grouping.keyOf(record);
-        },
-        inListOrder: (ids) => reorder(ids.sort()),
-      });
+    const known = this.groups.get(grouping);
+    if (known) return known;
+    const { kind, keyOfEntry, storedAs } = grouping;
+    const toIndexedKey = (key: string) => toStoredGroupKey(grouping, key);
+    const keyOf = (id: string): RecordGroupKeys => {
+      const entry = this.outlines.get(kind, id);
+      if (entry === undefined || entry.hidden) return undefined;
+      if (storedAs !== undefined && entry.groupKeys !== undefined)
+        return listStoredGroupKeys(entry.groupKeys, storedAs);
+      const indexed = keyOfEntry ? keyOfEntry(entry) : null;
+      if (indexed !== null) return indexed;
+      const record = read(id);
+      const keys = record && grouping.keyOf(record);
+      return storedAs === undefined || keys === undefined ? keys : listGroupKeys(keys).map(toIndexedKey);
+    };
+    const members = keyOfEntry && this.outlines.entriesOf(kind).filter((entry) => keyOfEntry(entry) !== undefined);
+    const changed = this.followRecords(
+      kind,
+      members?.map(({ id }) => id),
+    );
+    const index = new FollowedRecordGroups({ changed, keyOf, toIndexedKey, inListOrder: (ids) => reorder(ids.sort()) });
     this.groups.set(grouping, index);
     return index;
   }
@@ -113,6 +136,7 @@ export class ViewChangeTracker implements AccountViewChangeFeed {
   /** Reports a changed record to subscribers. `history` is the history that contains it or that it has just left. */
   note(kind: string, id: string, history: string | undefined): void {
     for (const changed of this.recordSubscribers.get(kind) ?? []) changed.add(id);
+    for (const listener of this.listeners) listener(kind, id);
     const following = history === undefined ? undefined : this.itemSubscribers.get(history);
     if (following !== undefined && isHistoryItemKind(kind)) for (const changed of following) changed[kind].add(id);
   }

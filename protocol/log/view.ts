@@ -55,6 +55,8 @@ const REVISIONS: ReadonlySet<AccountRecordKind> = new Set(['workflowVersion', 'p
 interface Slot {
   record: StampedAccountRecord;
   plain?: AccountRecordsByKind[AccountRecordKind];
+  /** The outdated `plain`, if only its `applied` has changed, as a collection's does with each of its elements. */
+  formerPlain?: Slot['plain'];
   /** Sequence number of the store write that saves the record; 0 if the record was read from disk. */
   batch: number;
 }
@@ -197,8 +199,10 @@ export class MaterialisedAccountView implements AccountView {
   /** Bound to this view, so that an object derived from it, which may hide records, never feeds a shared index. */
   readonly groupsBy = (grouping: RecordGrouping): RecordGroupIndex =>
     this.successor?.groupsBy(grouping) ??
-    this.changes.groupsBy(grouping, this, (ids) =>
-      REVISIONS.has(grouping.kind) ? this.inLogOrder(grouping.kind, ids) : ids,
+    this.changes.groupsBy(
+      grouping,
+      (id) => this.readForGrouping(grouping, id),
+      (ids) => (REVISIONS.has(grouping.kind) ? this.inLogOrder(grouping.kind, ids) : ids),
     );
 
   items(history: string): { datasets: DatasetRecord[]; collections: CollectionRecord[] } {
@@ -392,6 +396,13 @@ export class MaterialisedAccountView implements AccountView {
     return this.outlines.isSummary(entry) && this.shownTimes.of(applied) === applied;
   }
 
+  private readForGrouping({ kind, storedAs }: RecordGrouping, id: string) {
+    // The index of an older version lacks a finished job's keys. The completed entry is saved with the next change.
+    if (storedAs !== undefined && !this.successor && !this.outlines.get(kind, id)?.open)
+      this.reindex(this.storedOf(kind, id) as StampedAccountRecord);
+    return this.get(kind, id);
+  }
+
   private inLogOrder(kind: AccountRecordKind, ids = this.outlines.inOrder(kind)): string[] {
     const stamped = ids.map((id) => ({ id, stamp: this.storedOf(kind, id)?.created ?? '' }));
     return stamped.sort((a, b) => Number(a.stamp > b.stamp) - Number(a.stamp < b.stamp)).map(({ id }) => id);
@@ -492,12 +503,19 @@ export class MaterialisedAccountView implements AccountView {
 
   private forgetPlain(kind: string, id: string): void {
     const slot = this.slots.get(kind)?.get(id);
-    if (slot) slot.plain = undefined;
+    if (slot?.plain === undefined) return;
+    slot.formerPlain = slot.plain;
+    slot.plain = undefined;
   }
 
   private forgetAllPlain(): void {
     this.awaitsSecrets = false;
-    for (const slots of this.slots.values()) for (const slot of slots.values()) slot.plain = undefined;
+    for (const slots of this.slots.values()) {
+      for (const slot of slots.values()) {
+        slot.plain = undefined;
+        slot.formerPlain = undefined;
+      }
+    }
   }
 
   private openSecrets(kind: string, stored: JsonObject): JsonObject {
@@ -513,10 +531,16 @@ export class MaterialisedAccountView implements AccountView {
     const slot = this.slot(kind, outline.id);
     if (slot === undefined) throw new Error(`${kind} ${outline.id} is indexed but has no record`);
     if (slot.plain === undefined) {
-      const plain = this.openSecrets(kind, toPlainRecord(slot.record) as JsonObject);
+      const { formerPlain } = slot;
+      const plain = formerPlain
+        ? ({ ...formerPlain } as JsonObject)
+        : this.openSecrets(kind, toPlainRecord(slot.record) as JsonObject);
       plain.applied = this.shownTimes.notBefore(this.getAppliedTime(slot.record, outline), Number(plain.writtenAt));
       // Entries are validated before they are applied, so a created record has its kind's shape.
-      slot.plain = deepFreeze(plain) as unknown as AccountRecordsByKind[AccountRecordKind];
+      slot.plain = (formerPlain
+        ? Object.freeze(plain)
+        : deepFreeze(plain)) as unknown as AccountRecordsByKind[AccountRecordKind];
+      slot.formerPlain = undefined;
     }
     return slot.plain;
   }

@@ -5,6 +5,7 @@
  * Notification settings are an account preference, which urgent notifications ignore.
  */
 
+import type { AccountViewChangeFeed } from '../../../protocol/account/changes.js';
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { NotificationRecord } from '../../../protocol/account/kinds/notification.js';
@@ -45,6 +46,9 @@ const PREFERENCE = 'notifications';
 const MAIL_LIFETIME_MS = 3 * 24 * 3_600_000;
 
 export class Notifications {
+  /** For each account, the ids of the notifications that were not deleted or expired at `at`, or have changed since. */
+  private readonly candidates = new WeakMap<AccountViewChangeFeed, { ids: Set<string>; at: number }>();
+
   constructor(
     private readonly deps: {
       accounts: Pick<Accounts, 'viewOf' | 'isHome' | 'setPreferences'>;
@@ -91,13 +95,33 @@ export class Notifications {
 
   /** Returns the user's published, unexpired and undeleted notifications, newest first. */
   shown(view: AccountView): NotificationRecord[] {
-    return [...view.list('notification')]
+    return this.listCandidates(view)
       .filter((one) => this.isShown(one))
       .sort((a, b) => b.createdAt - a.createdAt || (a.id < b.id ? 1 : -1));
   }
 
   isShown(one: NotificationRecord): boolean {
     return !one.deleted && (UNDATED_SOURCES.includes(one.source) || isNotificationActive(one, this.deps.clock.now()));
+  }
+
+  /** Open pages ask after each change of the account, so a notification that is gone is read only once. */
+  private listCandidates(view: AccountView): NotificationRecord[] {
+    const { changes } = view;
+    const listAll = () => [...view.list('notification')];
+    if (changes?.followRecords === undefined) return listAll();
+    const now = this.deps.clock.now();
+    const known = this.candidates.get(changes) ?? { ids: changes.followRecords('notification'), at: now };
+    this.candidates.set(changes, known);
+    // A clock that was fast may have let notifications expire.
+    if (now < known.at) for (const { id } of listAll()) known.ids.add(id);
+    known.at = now;
+    const found: NotificationRecord[] = [];
+    for (const id of known.ids) {
+      const one = view.get('notification', id);
+      if (one && (this.isShown(one) || (!one.deleted && one.publishedAt > now))) found.push(one);
+      else known.ids.delete(id);
+    }
+    return found;
   }
 
   /** Marks notifications as seen or deleted, and returns how many of the ids belong to the account. */

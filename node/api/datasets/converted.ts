@@ -2,13 +2,16 @@
  * Routes for datatype conversions: /api/datasets/{id}/converted. A missing conversion is created by a converter job as
  * a hidden dataset in the same history, like an implicit conversion for a tool.
  */
+
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import { JOBS_BY_FIRST_INPUT, toJobInputKey } from '../../../protocol/account/job-groupings.js';
 import { type AccountView, getLastChangeTime, type JobRecord } from '../../../protocol/account/records.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
 import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
-import { findJobsByTool } from '../../data/datasets/job-queries.js';
+import { findGroupedJobs } from '../../data/datasets/job-queries.js';
 import { submitToolRun } from '../../jobs/submit/run-tool.js';
 import {
   buildConverterState,
@@ -87,13 +90,10 @@ async function listConversions(
   failedSince = Number.POSITIVE_INFINITY,
 ): Promise<ComputedDatasetState[]> {
   const { id, extension } = facts;
-  const tools = (toolbox.convertersOf?.(extension) ?? []).map(({ tool }) => tool);
-  const usesDataset = ({ inputs, cancelled }: JobRecord) =>
-    !cancelled &&
-    Object.values(inputs)
-      .flat()
-      .some((one) => one.id === id);
-  return (await findJobsByTool(view, tools, usesDataset)).reverse().flatMap((job) => {
+  const keys = (toolbox.convertersOf?.(extension) ?? []).map(({ tool }) => toJobInputKey(tool, id));
+  const slices = new EventLoopYielder('finding conversions');
+  const jobs = await findGroupedJobs(view, { grouping: JOBS_BY_FIRST_INPUT, keys }, (job) => !job.cancelled, slices);
+  return jobs.reverse().flatMap((job) => {
     const output = datasets.find(view, Object.values(job.outputs)[0] ?? '');
     if (output === undefined || output.deleted || !isCurrent(view, facts, job, output)) return [];
     return output.state !== 'error' || output.updatedAt > failedSince ? [output] : [];

@@ -73,7 +73,7 @@ export const historyLegacyRoutes: ApiRouteRegistrar<'histories' | 'jobs'> = (app
     const { account, view } = requireUserOrAnonymousAccount(request);
     parseRequestInput(onlyCurrent, request.query);
     const { id: history } = await histories.current(account);
-    await refreshJobIndex(view);
+    await refreshJobIndex(view, { history });
     const paused = () =>
       selectJobs(view, { history, states: ['paused'], orderBy: 'create_time' }, (job) =>
         getJobState(job, jobs.local(job.id)),

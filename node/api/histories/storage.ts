@@ -3,6 +3,7 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { z } from 'zod';
 import type { ImportedIdKind } from '../../../protocol/account/imported-ids.js';
+import { loadRecordGroup, type RecordGrouping } from '../../../protocol/account/record-groups.js';
 import { type AccountView, getLastChangeTime, listUnpurged } from '../../../protocol/account/records.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
@@ -105,10 +106,19 @@ async function purgeTogether(purge: Purge, account: string, ids: readonly string
   }
 }
 
+const DISCARDED: RecordGrouping<'dataset'> = {
+  kind: 'dataset',
+  keyOf: ({ deleted, purged }) => (deleted && !purged ? '' : undefined),
+  keyOfEntry: ({ purged, traits }) => {
+    if (purged || traits?.purged || traits?.deleted === false) return undefined;
+    return traits === undefined ? null : '';
+  },
+};
+
 async function discardedDatasets({ datasets }: Pick<ApiDeps, Uses>, view: AccountView): Promise<Item[]> {
   const items: Item[] = [];
-  await new EventLoopYielder(LISTING_TASK).each(listUnpurged(view, 'dataset'), (record) => {
-    if (!record.deleted) return;
+  const slices = new EventLoopYielder(LISTING_TASK);
+  await slices.each(await loadRecordGroup(view, DISCARDED, '', slices), (record) => {
     const { size } = datasets.facts(view, record);
     items.push({
       id: record.id,

@@ -9,7 +9,9 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { describeToolOrDataRequirement, type ToolOrDataRequirement } from '../../../protocol/account/needs.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import { findJobsByTool } from '../../data/datasets/job-queries.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { findJobGroupsByInputs } from '../../data/datasets/input-search.js';
+import { findGroupedJobs } from '../../data/datasets/job-queries.js';
 import { TERMINAL_JOB_STATES } from '../../data/datasets/job-state.js';
 import {
   areAllJobOutputsUndeleted,
@@ -181,11 +183,18 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
     const wanted = normalizeJobInputs(view, inputs);
     const states = body.state == null ? undefined : [body.state].flat();
     const tools = [body.tool_id, shortToolId(body.tool_id)];
-    const same = await findJobsByTool(view, tools, (record) => {
+    const isSame = (record: JobRecord) => {
       const state = getApiJobState({ record, local: jobs.local(record.id) });
       const fits = states ? states.includes(state) : !['error', 'failed', 'deleted', 'paused'].includes(state);
       return fits && areAllJobOutputsUndeleted(view, record) && hasMatchingUnchangedInputs(view, record, wanted);
-    });
+    };
+    const slices = new EventLoopYielder('searching jobs');
+    const same = await findGroupedJobs(
+      view,
+      await findJobGroupsByInputs(view, tools, [wanted], slices),
+      isSame,
+      slices,
+    );
     return limitList(request.caller, same, SEARCH_HITS_MAX).map((record) =>
       serializeJobDetails({ view, record, local: jobs.local(record.id) }),
     );

@@ -20,10 +20,10 @@ import type { WorkflowStep } from '../../workflows/definition.js';
 import { createInvocationStateReader, type InvocationStateReader } from '../../workflows/invocations/completion.js';
 import { applyDefaultInputData } from '../../workflows/invocations/default-data.js';
 import { getInputConstraints } from '../../workflows/invocations/input-rules.js';
+import { listStepJobBlocks, type StepJobBlock } from '../../workflows/invocations/job-counts.js';
 import {
   deriveInvocationStepId,
   flattenInvocations,
-  getAllInvocationJobs,
   getExistingStepJobs,
   getInvocationStepId,
   getStepProgress,
@@ -55,8 +55,8 @@ type Jobs = Pick<JobService, 'local'>;
 interface SummaryOptions {
   /** Whether scheduling has not started. */
   isNew?: boolean;
-  /** For a list: the latest version of each workflow. */
-  newest?: ReadonlyMap<string, string>;
+  /** For a list: a cache of each workflow's latest version, which all its items share. */
+  newest?: Map<string, string | undefined>;
   /** For a list: the reader that all its items share. */
   readState?: InvocationStateReader;
 }
@@ -124,13 +124,13 @@ export function serializeInvocationDetails(
 function getInvokedWorkflowId(
   view: AccountView,
   record: InvocationRecord,
-  newest?: ReadonlyMap<string, string>,
+  newest = new Map<string, string | undefined>(),
 ): string {
   const { workflow, version, parent } = record;
   if (view.get('workflow', workflow) === undefined) return workflow;
   const inner = parent && resolveInvocation(view, record, loadWorkflowDefinition)?.definition.uuid;
   if (inner) return inner;
-  const latest = newest ? newest.get(workflow) : listWorkflowVersions(view, workflow).at(-1)?.id;
+  const latest = newest.getOrInsertComputed(workflow, () => listWorkflowVersions(view, workflow).at(-1)?.id);
   return (latest ?? version) === version ? workflow : version;
 }
 
@@ -207,7 +207,8 @@ export function serializeInvocationStep(
   if (step.type === 'pause' && !isReached(invocation, index)) return undefined;
   if (step.type === 'pick_value' && getStepProgress(record, index) === undefined) return undefined;
   const implicit = getStepProgress(record, index)?.implicit;
-  const ids = getExistingStepJobs(invocation, index);
+  // Two jobs are enough to show that the step has several.
+  const ids = getExistingStepJobs(invocation, index, withJobs ? undefined : 2);
   const first = view.get('job', ids[0] ?? '');
   const found = [...(produced ?? [])].filter(([, value]) => !isWithheld(view, value));
   const isOpen = step.type === 'pause' && record.reviews[index] === undefined;
@@ -287,7 +288,10 @@ export function summarizeInvocationJobs(
   invocation: ResolvedWorkflowInvocation,
   jobs: Jobs,
 ): Schemas['InvocationJobsResponse'] {
-  const states = statesOf(invocation, getAllInvocationJobs(invocation), jobs);
+  const blocks = flattenInvocations(invocation).flatMap((one) =>
+    one.definition.steps.flatMap((_, index) => listStepJobBlocks(one, index)),
+  );
+  const states = statesOf(blocks, jobs);
   return { id: invocation.record.id, model: 'WorkflowInvocation', populated_state: 'ok', states };
 }
 
@@ -295,11 +299,11 @@ export function summarizeInvocationJobs(
 export function summarizeStepJobs(invocation: ResolvedWorkflowInvocation, jobs: Jobs): StepJobsSummary[] {
   return flattenInvocations(invocation).flatMap((one) =>
     one.definition.steps.flatMap((_, index): StepJobsSummary[] => {
-      const ids = getExistingStepJobs(one, index);
-      const [first] = ids;
+      const blocks = listStepJobBlocks(one, index);
+      const first = blocks.find((block) => block.first !== undefined)?.first;
       if (first === undefined) return [];
       const implicitOutput = implicitJobs(one, index);
-      const states = statesOf(one, ids, jobs);
+      const states = statesOf(blocks, jobs);
       const [id, model] = implicitOutput
         ? ([implicitOutput, 'ImplicitCollectionJobs'] as const)
         : ([first, 'Job'] as const);
@@ -308,13 +312,14 @@ export function summarizeStepJobs(invocation: ResolvedWorkflowInvocation, jobs: 
   );
 }
 
-function statesOf({ view }: ResolvedWorkflowInvocation, ids: readonly string[], jobs: Jobs): JobStates {
+function statesOf(blocks: readonly StepJobBlock[], jobs: Jobs): JobStates {
   const states: JobStates = {};
-  for (const id of ids) {
-    const record = view.get('job', id);
-    if (record === undefined) continue;
-    const state = getApiJobState({ record, local: jobs.local(id) });
-    states[state] = (states[state] ?? 0) + 1;
+  const add = (state: string, count: number) => {
+    states[state] = (states[state] ?? 0) + count;
+  };
+  for (const { ended, unfinished } of blocks) {
+    for (const [state, count] of Object.entries(ended)) add(state, count);
+    for (const record of unfinished) add(getApiJobState({ record, local: jobs.local(record.id) }), 1);
   }
   return states;
 }

@@ -9,6 +9,7 @@ import { GALAXY_VERSION } from '../../version.js';
 import { toWorkflowUuidKey } from '../../workflows/definition.js';
 import { createInvocationStateReader } from '../../workflows/invocations/completion.js';
 import { invocationErrors } from '../../workflows/invocations/errors.js';
+import { listStepJobBlocks } from '../../workflows/invocations/job-counts.js';
 import {
   flattenInvocations,
   getAllInvocationJobs,
@@ -17,7 +18,7 @@ import {
 } from '../../workflows/invocations/progress.js';
 import { buildInvocationReport, listReportErrors, type MappedJobsNaming } from '../../workflows/invocations/report.js';
 import { blankForeignReportIds } from '../../workflows/invocations/report-ids.js';
-import { getLatestWorkflowVersionIds, WORKFLOW_UUID_PATTERN } from '../../workflows/versions.js';
+import { WORKFLOW_UUID_PATTERN } from '../../workflows/versions.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { requireAccountOrMasterKey, requireAuthenticated, requireSignedInUser } from '../http/required-caller.js';
@@ -205,8 +206,8 @@ function waitingSteps(
 ) {
   return flattenInvocations(invocation).flatMap((one) =>
     one.definition.steps.flatMap((_, index) => {
-      const held = getExistingStepJobs(one, index)
-        .map((job) => jobs.local(job))
+      const held = listStepJobBlocks(one, index)
+        .flatMap(({ unfinished }) => unfinished.map(({ id }) => jobs.local(id)))
         .find((local) => local?.state === 'waiting' && local.notice);
       const reason = scheduler?.whyWaiting(one.record.id, index) ?? held?.reason;
       return reason === undefined ? [] : [{ invocation_id: one.record.id, order_index: index, reason }];
@@ -236,7 +237,9 @@ async function list(deps: Pick<ApiDeps, 'invocations' | 'jobs' | 'accounts'>, ca
   const page = new PageCollector(createOrder(query), query.offset ?? undefined, query.limit ?? undefined);
   let total = 0;
   for await (const view of iterateVisibleAccountViews(accounts, caller, user, filter)) {
-    const records = invocations.list(view, { nested }).filter(createFilter(invocations, view, query));
+    const records = invocations
+      .list(view, { nested, of: findNamedRecord(view, query) })
+      .filter(createFilter(invocations, view, query));
     total += records.length;
     await page.add(records.map((record) => ({ view, record })));
   }
@@ -246,17 +249,22 @@ async function list(deps: Pick<ApiDeps, 'invocations' | 'jobs' | 'accounts'>, ca
     // The account may have been erased during the scan.
     if (view.get('invocation', one.record.id)) shown.push({ view, record: one.record });
   }
-  const newestIn = new Map(
-    [...new Set(shown.map(({ view }) => view))].map((view) => [view, getLatestWorkflowVersionIds(view)]),
-  );
+  const newest = new Map<string, string | undefined>();
   const readState = createInvocationStateReader(jobs);
   const answers = shown.map(({ view, record }) => {
-    const options = { withJobs: query.step_details ?? false, newest: newestIn.get(view) ?? new Map(), readState };
+    const options = { withJobs: query.step_details ?? false, newest, readState };
     return query.view === 'element' || query.step_details
       ? serializeInvocationDetails(invocations.get(view, record.id), jobs, options)
       : serializeInvocationSummary({ view, record }, jobs, options);
   });
   return { total, answers };
+}
+
+/** Returns the id of a history, workflow or version to which all matching invocations refer, if the query has one. */
+function findNamedRecord(view: AccountView, { history_id, job_id, workflow_id }: ListQuery): string | undefined {
+  if (history_id) return history_id;
+  if (job_id) return view.get('job', job_id)?.history ?? '';
+  return workflow_id && !WORKFLOW_UUID_PATTERN.test(workflow_id) ? workflow_id : undefined;
 }
 
 function createOrder(query: ListQuery): (a: ListedInvocation, b: ListedInvocation) => number {

@@ -12,6 +12,7 @@ import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.j
 import { type BulkAccountLogWriter, getBulkAccountLogWriter } from '../bulk/changes.js';
 import type { BulkChangeDraftLogEntry } from '../bulk/plan.js';
 import { buildItemUpdateDrafts } from '../datasets/bulk.js';
+import { getComputedCollectionState, preloadCollectionState } from '../datasets/collection-state.js';
 import { splitLongFileLists } from '../datasets/content-files.js';
 import { buildDatasetCopyDraft } from '../datasets/copies.js';
 import type { HistoryItemDeletionListener } from '../datasets/deletion-listener.js';
@@ -19,7 +20,6 @@ import { datasetErrors } from '../datasets/errors.js';
 import {
   type ComputedCollectionState,
   type ComputedDatasetState,
-  getComputedCollectionState,
   getComputedDatasetState,
   type LiveJobStates,
 } from '../datasets/item-info.js';
@@ -33,7 +33,6 @@ import {
   type CollectionElementTree,
   generateElementTreeDrafts,
 } from './collection-drafts.js';
-import { preloadUnsummarisedElements } from './element-survey.js';
 import { listDirectContainers, searchCollectionElement } from './lookup.js';
 import {
   getElementsForCopy,
@@ -120,7 +119,7 @@ export class DatasetCollectionService {
   /** Like `get`, but loads the records that the state depends on in batches that yield to the event loop. */
   async read(view: AccountView, id: string, history?: string): Promise<ComputedCollectionState> {
     const record = requireCollection(view, id, history);
-    await new EventLoopYielder('reading a collection').run(preloadUnsummarisedElements(view, record));
+    await new EventLoopYielder('reading a collection').run(preloadCollectionState(view, record, this.deps.activity));
     return this.get(view, id);
   }
 

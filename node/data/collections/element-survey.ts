@@ -25,6 +25,8 @@ export interface CollectionElementSurvey {
   jobs: Map<string, JobState | undefined>;
   /** Whether all elements exist, and all jobs that discover elements have succeeded. False if that is uncertain. */
   isComplete: boolean;
+  /** Whether an unfinished job has yet to discover some of the elements. */
+  isBeingDiscovered: boolean;
 }
 
 export function surveyCollectionElements(
@@ -38,6 +40,7 @@ export function surveyCollectionElements(
     records: [],
     jobs: new Map(),
     isComplete: true,
+    isBeingDiscovered: false,
   };
   const { traits, jobs } = survey;
 
@@ -73,7 +76,9 @@ export function surveyCollectionElements(
       else survey.isComplete = false;
     }
     if (!discovered || job === undefined) return;
-    if ((jobs.get(job) ?? view.get('job', job)?.outcome?.state) !== 'ok') survey.isComplete = false;
+    const discoverer = jobs.get(job) === undefined ? view.get('job', job) : undefined;
+    if ((jobs.get(job) ?? discoverer?.outcome?.state) !== 'ok') survey.isComplete = false;
+    if (discoverer && !discoverer.outcome && !discoverer.cancelled) survey.isBeingDiscovered = true;
   };
 
   visit(record, undefined, 0);

@@ -27,6 +27,7 @@ import {
   type HistoryItemBulkOperationResult,
   type HistoryItemRef,
 } from './bulk.js';
+import { getHistoryItems } from './collection-state.js';
 import { splitLongFileLists } from './content-files.js';
 import { type HistoryContentsPage, type HistoryContentsQuery, listSearchedHistories } from './contents.js';
 import { buildDatasetCopyDraft } from './copies.js';
@@ -44,7 +45,6 @@ import {
   type ComputedDatasetState,
   type ComputedHistoryItemState,
   getComputedDatasetState,
-  getHistoryItems,
   type LiveJobStates,
 } from './item-info.js';
 import { listHistoryItems } from './listing.js';

@@ -17,8 +17,7 @@ import {
   type JobRecord,
 } from '../../../protocol/account/records.js';
 import type { DataPlace } from '../../../protocol/risk/holding.js';
-import { surveyCollectionElements } from '../collections/element-survey.js';
-import { type CollectionPopulatedState, countMissingSheetRows, getPopulatedState } from '../collections/traversal.js';
+import type { CollectionPopulatedState } from '../collections/traversal.js';
 import { findProducingJob } from '../provenance/lineage.js';
 import { CACHED_RESULT_NOTE, describeReusedResult } from '../provenance/reused-result.js';
 import { getCopyAccess, toClosedCopy } from '../sharing/copy-control.js';
@@ -161,7 +160,7 @@ function stateOfContent({ state, deferred }: Pick<DatasetContent, 'state'> & { d
 }
 
 /** Maps a job's state to the state of an output for which the job has reported no content. */
-function stateWithoutContent(state: JobState): DatasetState {
+export function stateWithoutContent(state: JobState): DatasetState {
   switch (state) {
     case 'new':
     case 'waiting':
@@ -272,109 +271,4 @@ export function getJobOutcomeMessage(job: JobRecord | undefined): string {
   const lines = stderr.split('\n').filter((line) => line.trim() !== '' && !message.includes(line.trim()));
   const text = lines.slice(-REASON_LINES).join('\n').slice(-REASON_CHARS);
   return [message, text].filter(Boolean).join('\n');
-}
-
-export function getComputedCollectionState(
-  view: AccountView,
-  record: CollectionRecord,
-  activity: LiveJobStates,
-): ComputedCollectionState {
-  const states: Partial<Record<DatasetState, number>> = {};
-  const extensions = new Set<string>();
-  const genomeBuilds = new Set<string>();
-  let elementsDeleted = 0;
-  const survey = surveyCollectionElements(view, record, activity.lostSuffixes?.());
-  let updatedAt = Math.max(record.applied, survey.applied);
-  for (const [traits, count] of survey.traits) {
-    const state = getSummarisedDatasetState(traits);
-    states[state] = (states[state] ?? 0) + count;
-    extensions.add(resolveDatasetExtension(traits.extension, traits.content));
-    genomeBuilds.add(traits.genomeBuild ?? '?');
-    if (traits.deleted) elementsDeleted += count;
-  }
-  for (const dataset of survey.records) {
-    const facts = getComputedDatasetState(view, dataset, activity);
-    const state = getShownState(facts);
-    states[state] = (states[state] ?? 0) + 1;
-    if (!dataset.isWithheld) {
-      extensions.add(facts.extension);
-      genomeBuilds.add(facts.genomeBuild);
-    }
-    if (facts.deleted) elementsDeleted += 1;
-    updatedAt = Math.max(updatedAt, facts.updatedAt);
-  }
-  const jobStates: Partial<Record<JobState, number>> = {};
-  let firstJob: JobRecord | undefined;
-  for (const [id, finalState] of survey.jobs) {
-    if (finalState !== undefined && firstJob !== undefined) {
-      jobStates[finalState] = (jobStates[finalState] ?? 0) + 1;
-      continue;
-    }
-    const job = view.get('job', id);
-    if (job === undefined) continue;
-    firstJob ??= job;
-    const state = getJobState(job, activity.local(id));
-    jobStates[state] = (jobStates[state] ?? 0) + 1;
-    updatedAt = Math.max(updatedAt, job.applied, activity.touchedAt(id));
-  }
-  const population: CollectionPopulatedState =
-    survey.isComplete && !record.failure && countMissingSheetRows(record) === 0
-      ? { is: 'ok' }
-      : getPopulatedState(view, record);
-  return {
-    kind: 'collection',
-    record,
-    id: record.id,
-    hid: getHistoryItemNumber(record),
-    states,
-    jobs: jobStates,
-    job: firstJob,
-    population,
-    state: worst(population.is === 'ok' ? states : { ...states, ...predictElementStates(jobStates) }),
-    extensions: [...extensions].sort(),
-    genomeBuilds: [...genomeBuilds].sort(),
-    elementsDeleted,
-    deleted: record.deleted ?? false,
-    visible: record.visible ?? true,
-    tags: record.tags ?? [],
-    updatedAt,
-  };
-}
-
-/** Derives dataset states from job states, for collection elements that have not been discovered yet. */
-function predictElementStates(jobs: Partial<Record<JobState, number>>): Partial<Record<DatasetState, number>> {
-  return Object.fromEntries(
-    (Object.keys(jobs) as JobState[]).filter((state) => state !== 'ok').map((state) => [stateWithoutContent(state), 1]),
-  );
-}
-
-/** Precedence of states when summarising several datasets: errors first, then unfinished states. */
-const STATE_PRECEDENCE: readonly DatasetState[] = [
-  'error',
-  'failed_metadata',
-  'paused',
-  'running',
-  'setting_metadata',
-  'upload',
-  'queued',
-  'new',
-  'discarded',
-  'deferred',
-];
-
-function worst(states: Partial<Record<DatasetState, number>>): DatasetState {
-  return STATE_PRECEDENCE.find((state) => (states[state] ?? 0) > 0) ?? 'ok';
-}
-
-/** Returns all datasets and collections of a history, with their computed state. */
-export function getHistoryItems(
-  view: AccountView,
-  history: string,
-  activity: LiveJobStates,
-): ComputedHistoryItemState[] {
-  const { datasets, collections } = view.items(history);
-  return [
-    ...datasets.map((record) => getComputedDatasetState(view, record, activity)),
-    ...collections.map((record) => getComputedCollectionState(view, record, activity)),
-  ];
 }

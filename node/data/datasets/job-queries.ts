@@ -1,6 +1,7 @@
 /** Filters, sorts and pages a user's jobs. */
 
-import { loadRecordGroup, type RecordGrouping } from '../../../protocol/account/record-groups.js';
+import { JOBS_BY_HISTORY } from '../../../protocol/account/job-groupings.js';
+import { loadRecordGroup, type RecordGrouping, refreshRecordGroups } from '../../../protocol/account/record-groups.js';
 import { type AccountView, getLastChangeTime, type JobRecord } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { EXPORT_HISTORY_TOOL_ID, IMPORT_HISTORY_TOOL_ID } from '../model-store/import-job.js';
@@ -63,35 +64,35 @@ export function selectJobs(view: AccountView, query: JobQuery, state: (job: JobR
 /**
  * Updates the job index in batches that yield. Await this before `selectJobs`, which would otherwise block to do so.
  */
-export async function refreshJobIndex(view: AccountView, { among }: Pick<JobQuery, 'among'> = {}): Promise<void> {
-  if (among === undefined) await getSortedJobIndex(view)?.backlog.shorten();
+export async function refreshJobIndex(
+  view: AccountView,
+  { among, history }: Pick<JobQuery, 'among' | 'history'> = {},
+): Promise<void> {
+  if (among !== undefined || view.changes === undefined) return;
+  if (history !== undefined) await refreshRecordGroups(view, JOBS_BY_HISTORY, new EventLoopYielder('listing jobs'));
+  await getSortedJobIndex(view, history)?.backlog.shorten();
 }
 
-const BY_TOOL: RecordGrouping<'job'> = { kind: 'job', keyOf: ({ tool }) => tool };
-
-/** Returns the jobs of the given tools that satisfy `isWanted`, newest first. */
-export function findJobsByTool(
-  view: AccountView,
-  tools: readonly string[],
-  isWanted: (job: JobRecord) => boolean,
-): Promise<JobRecord[]> {
-  return findGroupedJobs(view, { grouping: BY_TOOL, keys: tools }, isWanted, new EventLoopYielder('searching jobs'));
+export interface JobGroups {
+  grouping: RecordGrouping<'job'>;
+  keys: readonly string[];
 }
 
 /** Returns the jobs of some groups that satisfy `isWanted`, newest first. Loads them in batches. */
 export async function findGroupedJobs(
   view: AccountView,
-  { grouping, keys }: { grouping: RecordGrouping<'job'>; keys: readonly string[] },
+  { grouping, keys }: JobGroups,
   isWanted: (job: JobRecord) => boolean,
   slices: EventLoopYielder,
 ): Promise<JobRecord[]> {
-  const wanted: JobRecord[] = [];
+  const wanted = new Map<string, JobRecord>();
   for (const key of new Set(keys)) {
     await slices.each(await loadRecordGroup(view, grouping, key, slices), (job) => {
-      if (isWanted(job)) wanted.push(job);
+      if (isWanted(job)) wanted.set(job.id, job);
     });
+    if (slices.isDue()) await slices.pause();
   }
-  return wanted.sort(compareJobsNewestFirst('create_time'));
+  return [...wanted.values()].sort(compareJobsNewestFirst('create_time'));
 }
 
 export async function countAccountJobs(view: AccountView): Promise<number> {
@@ -99,8 +100,8 @@ export async function countAccountJobs(view: AccountView): Promise<number> {
   return rowsFor(view, { orderBy: 'create_time' }).length;
 }
 
-function rowsFor(view: AccountView, { among, orderBy }: JobQuery): readonly JobIndexRow[] {
-  const kept = among === undefined ? getSortedJobIndex(view)?.by(orderBy) : undefined;
+function rowsFor(view: AccountView, { among, history, orderBy }: JobQuery): readonly JobIndexRow[] {
+  const kept = among === undefined ? getSortedJobIndex(view, history)?.by(orderBy) : undefined;
   if (kept !== undefined) return kept;
   const jobs = among === undefined ? [...view.list('job')] : [...among].flatMap((id) => view.get('job', id) ?? []);
   return jobs.map(toJobIndexRow).sort(compareJobRowsOldestFirst(orderBy));

@@ -1,9 +1,10 @@
 /** An index of a user's jobs, sorted by creation and by update time, and updated from the view's change tracking. */
 
 import type { AccountViewChangeFeed } from '../../../protocol/account/changes.js';
+import { JOBS_BY_HISTORY } from '../../../protocol/account/job-groupings.js';
 import { type AccountView, getLastChangeTime, type JobRecord } from '../../../protocol/account/records.js';
 import { looksImported } from '../../../protocol/ops/usage/origin.js';
-import { AccountRecordReindexQueue } from '../histories/backlog.js';
+import { AccountRecordReindexQueue, type AccountRecordsAwaitingReindex } from '../histories/backlog.js';
 
 /** The fields by which jobs are filtered and sorted without loading their records. */
 export interface JobIndexRow {
@@ -43,8 +44,14 @@ export class SortedJobIndex {
   /** Rows in each order, oldest first, so that most insertions are near the end and move few rows. */
   private readonly sorted: Record<JobOrder, JobIndexRow[]> = { create_time: [], update_time: [] };
 
-  constructor(view: AccountView, changed: Set<string>) {
-    this.backlog = new AccountRecordReindexQueue([{ ids: changed, look: (id) => this.replace(view.get('job', id)) }]);
+  /** `sources` are processed first, and may add to `changed`. */
+  constructor(
+    view: AccountView,
+    readonly changed: Set<string>,
+    sources: readonly AccountRecordsAwaitingReindex[] = [],
+  ) {
+    const own = { ids: changed, look: (id: string) => this.replace(view.get('job', id)) };
+    this.backlog = new AccountRecordReindexQueue([...sources, own]);
   }
 
   /** Returns the rows in the given order, oldest first. The array is valid until the account view changes. */
@@ -81,12 +88,39 @@ function findPosition(rows: readonly JobIndexRow[], row: JobIndexRow, order: Job
   return from;
 }
 
-const indexCache = new WeakMap<AccountViewChangeFeed, SortedJobIndex>();
+/** The indexes of single histories, which spare a list of one history's jobs the account's other jobs. */
+class HistoryJobIndexes {
+  private readonly indexes = new Map<string, SortedJobIndex>();
+  /** The changed jobs whose histories have not been looked up. */
+  private readonly unsorted: AccountRecordsAwaitingReindex;
 
-/** Returns the cached job index of an account view, or undefined if the view does not track changes. */
-export function getSortedJobIndex(view: AccountView): SortedJobIndex | undefined {
+  constructor(
+    private readonly view: AccountView,
+    changes: AccountViewChangeFeed,
+  ) {
+    const look = (id: string) => this.indexes.get(view.get('job', id)?.history ?? '')?.changed.add(id);
+    this.unsorted = { ids: changes.followJobs({ changesOnly: true }), look };
+  }
+
+  of(history: string): SortedJobIndex {
+    const { view, indexes } = this;
+    const index =
+      indexes.get(history) ??
+      new SortedJobIndex(view, new Set(view.groupsBy?.(JOBS_BY_HISTORY).idsOf(history)), [this.unsorted]);
+    // The id comes from a request, so an unknown one must take no memory.
+    if (index.changed.size > 0) indexes.set(history, index);
+    return index;
+  }
+}
+
+const accountIndexes = new WeakMap<AccountViewChangeFeed, SortedJobIndex>();
+const historyIndexes = new WeakMap<AccountViewChangeFeed, HistoryJobIndexes>();
+
+/** Returns the cached index of an account's or a history's jobs, or undefined if the view does not track changes. */
+export function getSortedJobIndex(view: AccountView, history?: string): SortedJobIndex | undefined {
   const { changes } = view;
   if (changes === undefined) return undefined;
-  if (!indexCache.has(changes)) indexCache.set(changes, new SortedJobIndex(view, changes.followJobs()));
-  return indexCache.get(changes);
+  if (history === undefined)
+    return accountIndexes.getOrInsertComputed(changes, () => new SortedJobIndex(view, changes.followJobs()));
+  return historyIndexes.getOrInsertComputed(changes, () => new HistoryJobIndexes(view, changes)).of(history);
 }

@@ -1,4 +1,5 @@
 /** The state of a job, from which the states of its datasets derive. node/jobs/job.ts shows the transitions. */
+import type { RecordGrouping } from '../../../protocol/account/record-groups.js';
 import type { JobRecord } from '../../../protocol/account/records.js';
 
 export type JobState =
@@ -26,6 +27,15 @@ export function getJobState(job: JobRecord, local: InMemoryActiveJobState | unde
   if (job.outcome) return job.outcome.state;
   if (job.cancelled) return 'deleted';
   return local?.state ?? (Object.keys(job.attempts).length > 0 ? 'queued' : 'new');
+}
+
+/** Returns a grouping of the unfinished jobs that are not cancelled. It never reads a finished job. */
+export function groupOpenJobsBy(keyOf: (job: JobRecord) => string | undefined): RecordGrouping<'job'> {
+  return {
+    kind: 'job',
+    keyOf: (job) => (job.outcome || job.cancelled ? undefined : keyOf(job)),
+    keyOfEntry: ({ open }) => (open ? null : undefined),
+  };
 }
 
 /** Whether the job uploads a user's files. */

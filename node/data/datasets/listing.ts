@@ -1,6 +1,7 @@
 /** Lists history items using the history indexes, so that only the records on the requested page are loaded. */
 import type { AccountView } from '../../../protocol/account/records.js';
 import { getHistoryRows } from '../histories/account-indexes.js';
+import { getHistoryItems } from './collection-state.js';
 import {
   compileHistoryContentsQuery,
   getRelatedHidFilter,
@@ -9,12 +10,7 @@ import {
   paginateRows,
   selectHistoryItems,
 } from './contents.js';
-import {
-  type ComputedHistoryItemState,
-  getComputedDatasetState,
-  getHistoryItems,
-  type LiveJobStates,
-} from './item-info.js';
+import { type ComputedHistoryItemState, getComputedDatasetState, type LiveJobStates } from './item-info.js';
 import type { HistoryIndexRow } from './item-row.js';
 
 /**

@@ -8,6 +8,7 @@ import { iterateHistoryRecords } from '../histories/item-walk.js';
 import { applyOffsetAndLimit } from '../histories/query.js';
 import { findProducingJob } from '../provenance/lineage.js';
 import type { HistoryItemRef } from './bulk.js';
+import { getComputedCollectionState } from './collection-state.js';
 import {
   compileHistoryContentsQuery,
   createRelatedItemQueryFields,
@@ -17,12 +18,7 @@ import {
   iterateRelatedItemIds,
   selectHistoryItems,
 } from './contents.js';
-import {
-  type ComputedHistoryItemState,
-  getComputedCollectionState,
-  getComputedDatasetState,
-  type LiveJobStates,
-} from './item-info.js';
+import { type ComputedHistoryItemState, getComputedDatasetState, type LiveJobStates } from './item-info.js';
 import type { HistoryIndexRow } from './item-row.js';
 import { loadItemInfo } from './listing.js';
 

@@ -54,6 +54,19 @@ export function normalizeJobInputs(view: AccountView, inputs: JsonObject): Norma
   return Array.from(flatten(view, inputs), ([path, value]) => ({ path, value }));
 }
 
+/**
+ * Returns the originals of which a job with these inputs must have one, or a copy, as the first dataset of a parameter.
+ * Undefined if the inputs name no dataset. The newest data is chosen, because the fewest jobs have read it.
+ */
+export function listLeadingOriginals(inputs: NormalizedJobInputs): string[] | undefined {
+  const choices = inputs.flatMap(({ value }) => {
+    const firsts = typeof value === 'string' ? [] : ('parts' in value ? value.parts : [value]).map(([first]) => first);
+    if (firsts.length === 0 || !firsts.every((first) => first?.record !== undefined)) return [];
+    return [{ originals: firsts.map((first) => first?.dataset ?? ''), createdAt: firsts[0]?.record?.createdAt ?? 0 }];
+  });
+  return choices.sort((a, b) => b.createdAt - a.createdAt)[0]?.originals;
+}
+
 export function hasMatchingInputs(
   view: AccountView,
   job: Pick<JobRecord, 'params'>,

@@ -7,10 +7,10 @@ import type { ChangedHistoryItemIds, HistoryItemList } from '../../../protocol/a
 import type { HistoryItemSummariesByKind } from '../../../protocol/account/item-summary.js';
 import type { AccountView, CollectionRecord } from '../../../protocol/account/records.js';
 import { BlobSizeTotal } from '../../../protocol/log/blob-size-total.js';
+import { getComputedCollectionState } from '../datasets/collection-state.js';
 import {
   DATASET_STATES,
   type DatasetState,
-  getComputedCollectionState,
   getComputedDatasetState,
   type LiveJobStates,
 } from '../datasets/item-info.js';

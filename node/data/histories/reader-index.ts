@@ -6,7 +6,8 @@
 import type { AccountViewChangeFeed } from '../../../protocol/account/changes.js';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 import type { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import { getComputedCollectionState, getComputedDatasetState, type LiveJobStates } from '../datasets/item-info.js';
+import { getComputedCollectionState } from '../datasets/collection-state.js';
+import { getComputedDatasetState, type LiveJobStates } from '../datasets/item-info.js';
 import { type HistoryIndexRow, toHistoryIndexCollectionRow, toHistoryIndexDatasetRow } from '../datasets/item-row.js';
 import type { LostSuffixes } from '../datasets/lost-content.js';
 import { findContentSources } from '../sharing/content-sources.js';

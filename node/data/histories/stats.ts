@@ -3,15 +3,11 @@
  * scan of all its items if no index is available.
  */
 
+import { listRecordGroup } from '../../../protocol/account/record-groups.js';
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
-import {
-  DATASET_STATES,
-  type DatasetState,
-  getHistoryItems,
-  getShownState,
-  type LiveJobStates,
-} from '../datasets/item-info.js';
-import { getJobState } from '../datasets/job-state.js';
+import { getHistoryItems } from '../datasets/collection-state.js';
+import { DATASET_STATES, type DatasetState, getShownState, type LiveJobStates } from '../datasets/item-info.js';
+import { getJobState, groupOpenJobsBy } from '../datasets/job-state.js';
 import { getOwnerView } from '../sharing/owner-view.js';
 import { getHistoryIndexes, getHistoryRows } from './account-indexes.js';
 import { createEmptyHistoryTotals, type HistoryTotals } from './history-index.js';
@@ -22,7 +18,7 @@ export interface HistoryStats extends HistoryTotals {
   /** Number of items that are not deleted. */
   count: number;
   empty: boolean;
-  /** Returns the history's state. It may visit the account's unfinished jobs, so it is computed only on request. */
+  /** Returns the history's state. It may visit its unfinished jobs, so it is computed only on request. */
   readState(): HistoryState;
   /** Ids of the non-deleted datasets, by state. Computed on access, so read this before the history changes. */
   readonly ids: Partial<Record<DatasetState, string[]>>;
@@ -39,6 +35,10 @@ export interface HistoryStats extends HistoryTotals {
 
 const RUNNING: readonly DatasetState[] = ['running', 'setting_metadata', 'upload'];
 const WAITING: readonly DatasetState[] = ['new', 'queued'];
+
+const COLLECTION_JOBS_BY_HISTORY = groupOpenJobsBy(({ history, outputCollections = {} }) =>
+  Object.keys(outputCollections).length > 0 ? history : undefined,
+);
 
 type Sums = Pick<HistoryStats, 'idRuns' | 'updatedAt'> & { totals: HistoryTotals };
 
@@ -136,12 +136,11 @@ function findCollectionJobState(view: AccountView, history: string, activity: Li
     const collection = view.get('collection', id);
     return collection !== undefined && !collection.deleted;
   };
-  const states = getOwnerView(view)
-    .openJobs()
-    .filter((job) => job.history === history && Object.values(job.outputCollections ?? {}).some(isPresent))
+  const states = listRecordGroup(getOwnerView(view), COLLECTION_JOBS_BY_HISTORY, history)
+    .filter((job) => Object.values(job.outputCollections ?? {}).some(isPresent))
     .map((job) => getJobState(job, activity.local(job.id)));
   if (states.includes('running')) return 'running';
-  return states.some((state) => state !== 'paused' && state !== 'deleted') ? 'queued' : undefined;
+  return states.some((state) => state !== 'paused') ? 'queued' : undefined;
 }
 
 /** Returns when the history or one of its items last changed on this node. The client polls against this time. */

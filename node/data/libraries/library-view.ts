@@ -41,6 +41,15 @@ export class MultiLogDataLibraryView implements AccountView {
     return this.curator.copyGuard;
   }
 
+  // Only the curator's collections are listed, so its indexes are enough.
+  get collectionsWith(): AccountView['collectionsWith'] {
+    return this.curator.collectionsWith?.bind(this.curator);
+  }
+
+  get searchElement(): AccountView['searchElement'] {
+    return this.curator.searchElement?.bind(this.curator);
+  }
+
   /** Whether logs other than the library owner's contain additions or edits. */
   get hasContributions(): boolean {
     return this.parts.some(

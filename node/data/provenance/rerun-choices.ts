@@ -9,7 +9,8 @@ import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, CollectionRecord, JobRecord } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { listDirectContainers } from '../collections/lookup.js';
-import { iterateCollectionElementRange } from '../collections/traversal.js';
+import { iterateCollectionElementRange, iterateNestedCollections } from '../collections/traversal.js';
+import { iterateHistoryRecords } from '../histories/item-walk.js';
 import { mapDataReferences } from './job-references.js';
 import { findHistoryItem, getCopiedFromChain } from './lineage.js';
 
@@ -124,17 +125,22 @@ class ElementIndex {
     return found;
   }
 
-  /** In another history, any collection may hold a copy of an input, and no index leads from a dataset to its copies. */
+  /** Lists the collections around the inputs. In another history, it adds that history's and those around the originals. */
   private async listCandidates(
     references: readonly JsonObject[],
     slices: EventLoopYielder,
   ): Promise<Iterable<CollectionRecord>> {
     const { history, job } = this.target;
-    if (history !== job.history) return this.view.list('collection');
+    const { view } = this;
+    const isMoved = history !== job.history;
     const found = new Map<string, CollectionRecord>();
+    const add = (collection: CollectionRecord) => void found.set(collection.id, collection);
     await slices.each(references, ({ id }) => {
-      for (const collection of listDirectContainers(this.view, String(id))) found.set(collection.id, collection);
+      for (const item of isMoved ? getCopiedFromChain(view, String(id)) : [String(id)])
+        for (const collection of listDirectContainers(view, item)) add(collection);
     });
+    for (const outer of isMoved ? iterateHistoryRecords(view, history, 'collection') : [])
+      await slices.each(iterateNestedCollections(view, outer), add);
     return [...found.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
   }
 

@@ -25,7 +25,7 @@ import type { ReadPermissionCheck } from '../provenance/lineage.js';
 import { getCopyAccess, getCopyControl, isCopyOpen } from './copy-control.js';
 import { findShareableRun, getRunLinkKey, isRunShared } from './invocation-links.js';
 import { getOwnerView } from './owner-view.js';
-import { getIndirectlySharedIds, type UnsharedPageIdFinder } from './references.js';
+import { createIndirectShareCheck, type UnsharedPageIdFinder } from './references.js';
 import { isItemRemoved } from './removal.js';
 import { getRequiredRoles, isExplicitAccessGrant } from './restrictions.js';
 import {
@@ -158,7 +158,7 @@ export function mayReadShareable(
   return mayRead({ ...reader, links: new Set([getSharingLinkKey(record)]) }, view, record, policy);
 }
 
-const referencesOfRequests = new WeakMap<UserRequestingDataAccess, { view: AccountView; ids: ReadonlySet<string> }>();
+const referencesOfRequests = new WeakMap<UserRequestingDataAccess, { view: AccountView; has(id: string): boolean }>();
 
 function isReferenced(
   reader: UserRequestingDataAccess,
@@ -167,10 +167,14 @@ function isReferenced(
   policy: UserDataAccessSettings,
 ): boolean {
   const known = referencesOfRequests.get(reader);
-  if (known?.view === view) return known.ids.has(id);
-  const ids = getIndirectlySharedIds(view, (shown) => mayRead(reader, view, shown, policy), policy.findUnsharedPageIds);
-  if (reader.request !== undefined) referencesOfRequests.set(reader, { view, ids });
-  return ids.has(id);
+  if (known?.view === view) return known.has(id);
+  const has = createIndirectShareCheck(
+    view,
+    (shown) => mayRead(reader, view, shown, policy),
+    policy.findUnsharedPageIds,
+  );
+  if (reader.request !== undefined) referencesOfRequests.set(reader, { view, has });
+  return has(id);
 }
 
 /** Returns when the sharing of a readable item with this reader began. `embedded` is as in `mayReadShareable`. */

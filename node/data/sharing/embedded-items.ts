@@ -10,7 +10,7 @@ import {
   type UserRequestingDataAccess,
 } from './access.js';
 import { getCopyControl } from './copy-control.js';
-import { iterateIndirectShares } from './references.js';
+import { listIdsSharedByPage } from './references.js';
 import { isItemRemoved } from './removal.js';
 import { getRequiredRoles } from './restrictions.js';
 
@@ -31,8 +31,7 @@ export function listClosedEmbeddedItems(
   policy: UserDataAccessSettings,
 ): ClosedItem[] {
   const readers = listReaders(page, policy);
-  const shares = iterateIndirectShares(view, (one) => one === page, policy.findUnsharedPageIds);
-  const ids = new Set([...shares].flatMap((share) => share.ids));
+  const ids = listIdsSharedByPage(view, page, policy.findUnsharedPageIds);
   return [...ids].flatMap((id): ClosedItem[] => {
     for (const kind of ['history', 'workflow', 'visualization'] as const) {
       const record = view.get(kind, id);

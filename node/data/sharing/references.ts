@@ -3,25 +3,33 @@
  * histories, and the ids in a page or a saved visualization. Only the owner's records count, so referring to another
  * user's id grants nothing.
  */
+import { listRecordGroup, type RecordGrouping } from '../../../protocol/account/record-groups.js';
 import type {
   AccountView,
   CollectionRecord,
   PageRecord,
   PageRevisionRecord,
-  ShareableItemKind,
   SharingFields,
+  VisualizationRecord,
 } from '../../../protocol/account/records.js';
-import { iterateNestedCollections } from '../collections/traversal.js';
-import { iterateHistoryRecords } from '../histories/item-walk.js';
+import { listDirectContainers } from '../collections/lookup.js';
+import { COLLECTION_NESTING_MAX, iterateNestedCollections } from '../collections/traversal.js';
 
 /** Matches an id used as a directive's argument, a JSON field, a link or an HTML embed, but not in running text. */
 const REFERENCE = /(?:id["']?\s{0,9}[=:]\s{0,9}["']?|datasets\/|(?:Association|History|Workflow)-)([0-9a-f]{16})\b/g;
 
-/**
- * Cache of the item ids that each record refers to. Never stale, because any change makes the account view replace the
- * record object (for a history item, also that of its history).
- */
-const idsByRecord = new WeakMap<object, readonly string[]>();
+/** The ids that each revision embeds. Never stale, because any change makes the account view replace the record. */
+const idsByRevision = new WeakMap<object, readonly string[]>();
+
+const toSharedKey = ({ published, importable, sharedWith }: SharingFields) =>
+  published || importable || Object.keys(sharedWith).length > 0 ? '' : undefined;
+const SHARED_PAGES: RecordGrouping<'page'> = { kind: 'page', keyOf: toSharedKey };
+const SHARED_VISUALIZATIONS: RecordGrouping<'visualization'> = { kind: 'visualization', keyOf: toSharedKey };
+const BY_PAGE: RecordGrouping<'pageRevision'> = { kind: 'pageRevision', keyOf: ({ page }) => page };
+export const REVISIONS_BY_VISUALIZATION: RecordGrouping<'visualizationRevision'> = {
+  kind: 'visualizationRevision',
+  keyOf: ({ visualization }) => visualization,
+};
 
 export function extractEmbeddedGalaxyItemIds(text: string): string[] {
   return Array.from(text.matchAll(REFERENCE), ([, id]) => id as string);
@@ -34,62 +42,65 @@ export type UnsharedPageIdFinder = (
   first: PageRevisionRecord,
 ) => readonly string[];
 
-/** The ids that the readable histories, pages and visualizations of an owner refer to. */
-export function getIndirectlySharedIds(
+/**
+ * Returns a test of whether a readable history, page or visualization of an owner refers to an id. It searches from the
+ * item outwards, so that its cost does not depend on the owner's other histories. Use it for one request only.
+ */
+export function createIndirectShareCheck(
   view: AccountView,
   isReadable: (shareable: SharingFields) => boolean,
-  findUnsharedIds?: UnsharedPageIdFinder,
-): ReadonlySet<string> {
-  const found = new Set<string>();
-  for (const { ids } of iterateIndirectShares(view, isReadable, findUnsharedIds)) for (const id of ids) found.add(id);
-  return found;
+  findUnsharedIds: UnsharedPageIdFinder,
+): (id: string) => boolean {
+  const embedded = new Set([
+    ...listRecordGroup(view, SHARED_PAGES, '')
+      .filter(isReadable)
+      .flatMap((page) => listEmbeddedIds(view, page, findUnsharedIds)),
+    ...listRecordGroup(view, SHARED_VISUALIZATIONS, '')
+      .filter(isReadable)
+      .flatMap((visualization) => listShownIds(view, visualization)),
+  ]);
+  const sharesElements = ({ id, deleted, parent, history }: CollectionRecord) => {
+    const container = parent === undefined ? view.get('history', history) : undefined;
+    return !deleted && (embedded.has(id) || (container !== undefined && isReadable(container)));
+  };
+  const isElement = (id: string) => {
+    let items = [id];
+    for (let depth = 0; depth <= COLLECTION_NESTING_MAX && items.length > 0; depth++) {
+      const containers = items.flatMap((item) => listDirectContainers(view, item));
+      if (containers.some(sharesElements)) return true;
+      items = [...new Set(containers.map((container) => container.id))];
+    }
+    return false;
+  };
+  const decided = new Map<string, boolean>();
+  return (id) => embedded.has(id) || decided.getOrInsertComputed(id, isElement);
 }
 
-/** Yields the ids that each readable history, page and visualization refers to. */
-export function* iterateIndirectShares(
+/** Returns the ids that a page shares: those that it embeds, followed by the elements of its collections. */
+export function listIdsSharedByPage(
   view: AccountView,
-  isReadable: (shareable: SharingFields) => boolean,
-  findUnsharedIds: UnsharedPageIdFinder | undefined,
-): Iterable<{ kind: ShareableItemKind; record: SharingFields & { id: string }; ids: readonly string[] }> {
-  const idsOf = (record: object, list: () => string[]) => {
-    const ids = idsByRecord.get(record) ?? list();
-    idsByRecord.set(record, ids);
-    return ids;
-  };
-  function* withElements(kind: ShareableItemKind, record: SharingFields & { id: string }, ids: readonly string[]) {
-    yield { kind, record, ids };
-    for (const embedded of [...new Set(ids)].flatMap((id) => view.get('collection', id) ?? [])) {
-      yield { kind, record, ids: idsOf(embedded, () => elementsOf(view, embedded)) };
-    }
-  }
-  // Revisions are listed oldest first, so each map keeps the current one.
-  const pages = [...view.list('page')].filter(isReadable);
-  const revisions = pages.length > 0 ? [...view.list('pageRevision')] : [];
-  const texts = new Map(revisions.map((one) => [one.page, one]));
-  const firstTexts = new Map(revisions.reverse().map((one) => [one.page, one]));
-  for (const page of pages) {
-    const [first, revision] = [firstTexts.get(page.id), texts.get(page.id)];
-    if (first === undefined || revision === undefined) continue;
-    const unshared = new Set(page.unsharedIds ?? findUnsharedIds?.(view, page, first));
-    const ids = idsOf(revision, () => extractEmbeddedGalaxyItemIds((revision.text ?? []).join('')));
-    yield* withElements('page', page, unshared.size > 0 ? ids.filter((id) => !unshared.has(id)) : ids);
-  }
-  const saved = [...view.list('visualization')].filter(isReadable);
-  const configs = new Map(
-    saved.length > 0 ? Array.from(view.list('visualizationRevision'), (one) => [one.visualization, one]) : [],
-  );
-  for (const visualization of saved) {
-    const revision = configs.get(visualization.id);
-    const ids = revision && idsOf(revision, () => extractEmbeddedGalaxyItemIds(JSON.stringify(revision.config)));
-    yield* withElements('visualization', visualization, ids ?? []);
-  }
-  for (const history of view.list('history')) {
-    if (!isReadable(history)) continue;
-    const ids = idsOf(history, () =>
-      [...iterateHistoryRecords(view, history.id, 'collection')].flatMap((outer) => elementsOf(view, outer)),
-    );
-    yield { kind: 'history', record: history, ids };
-  }
+  page: PageRecord,
+  findUnsharedIds: UnsharedPageIdFinder,
+): Set<string> {
+  const ids = [...new Set(listEmbeddedIds(view, page, findUnsharedIds))];
+  const collections = ids.flatMap((id) => view.get('collection', id) ?? []);
+  return new Set([...ids, ...collections.flatMap((collection) => elementsOf(view, collection))]);
+}
+
+function listEmbeddedIds(view: AccountView, page: PageRecord, findUnsharedIds: UnsharedPageIdFinder): string[] {
+  const revisions = listRecordGroup(view, BY_PAGE, page.id);
+  const [first, current] = [revisions[0], revisions.at(-1)];
+  if (first === undefined || current === undefined) return [];
+  const unshared = new Set(page.unsharedIds ?? findUnsharedIds(view, page, first));
+  return idsByRevision
+    .getOrInsertComputed(current, () => extractEmbeddedGalaxyItemIds((current.text ?? []).join('')))
+    .filter((id) => !unshared.has(id));
+}
+
+function listShownIds(view: AccountView, { id }: VisualizationRecord): readonly string[] {
+  const current = listRecordGroup(view, REVISIONS_BY_VISUALIZATION, id).at(-1);
+  if (current === undefined) return [];
+  return idsByRevision.getOrInsertComputed(current, () => extractEmbeddedGalaxyItemIds(JSON.stringify(current.config)));
 }
 
 function elementsOf(view: AccountView, outer: CollectionRecord): string[] {

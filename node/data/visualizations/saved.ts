@@ -13,6 +13,7 @@ import type {
 } from '../../../protocol/account/records.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { defineErrors } from '../../../protocol/runtime/errors.js';
+import { REVISIONS_BY_VISUALIZATION } from '../sharing/references.js';
 import { ItemSharingService, type ItemSharingServiceDeps } from '../sharing/shareables.js';
 import { buildShareableUpdate } from '../sharing/sharing-start.js';
 
@@ -79,10 +80,6 @@ const ACTIVE: RecordGrouping<'visualization'> = {
   kind: 'visualization',
   keyOf: ({ deleted }) => (deleted ? undefined : ''),
 };
-const BY_VISUALIZATION: RecordGrouping<'visualizationRevision'> = {
-  kind: 'visualizationRevision',
-  keyOf: ({ visualization }) => visualization,
-};
 
 export class SavedVisualizations {
   /** Sharing and access checks for saved visualisations. */
@@ -102,7 +99,8 @@ export class SavedVisualizations {
   /** Lists the account's saved visualisations, or only those in `ids`. */
   list(view: AccountView, ids?: ReadonlySet<string>): SavedVisualization[] {
     return [...view.list('visualization')].flatMap((record) => {
-      const revisions = (ids?.has(record.id) ?? true) ? listRecordGroup(view, BY_VISUALIZATION, record.id) : [];
+      const revisions =
+        (ids?.has(record.id) ?? true) ? listRecordGroup(view, REVISIONS_BY_VISUALIZATION, record.id) : [];
       return revisions.length > 0 ? [{ record, revisions }] : [];
     });
   }
@@ -113,7 +111,7 @@ export class SavedVisualizations {
    */
   get(view: AccountView, id: string): SavedVisualization {
     const record = view.get('visualization', id);
-    const revisions = listRecordGroup(view, BY_VISUALIZATION, id);
+    const revisions = listRecordGroup(view, REVISIONS_BY_VISUALIZATION, id);
     if (record === undefined || revisions.length === 0) throw savedVisualizationErrors('not-found', { id });
     return { record, revisions };
   }

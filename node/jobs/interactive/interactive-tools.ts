@@ -7,12 +7,14 @@
 
 import { writeFile } from 'node:fs/promises';
 import type { Socket } from 'node:net';
+import { listRecordGroup } from '../../../protocol/account/record-groups.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { Cancel, Clock } from '../../../protocol/runtime/clock.js';
 import { getErrorMessage } from '../../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
+import { groupOpenJobsBy } from '../../data/datasets/job-state.js';
 import type { InteractiveToolEntryPointSpec, Toolbox } from '../../toolbox/tool.js';
 import { isMissingPathError, readPersistedJobRunState } from '../run-folder/run-state.js';
 import type { ContainerSpec, JobRunSpec } from '../run-spec.js';
@@ -59,6 +61,8 @@ interface RunningTool {
 }
 
 export class InteractiveTools implements LifecycleService {
+  /** Pages poll for entry points. A job's tool is looked up again whenever the job changes, as when it starts. */
+  private readonly candidates = groupOpenJobsBy((job) => (this.mayHaveEntryPoints(job) ? '' : undefined));
   private readonly running = new Map<string, RunningTool>();
   private stopSweep: Cancel | undefined;
 
@@ -78,15 +82,17 @@ export class InteractiveTools implements LifecycleService {
   }
 
   /** Lists the entry points of the user's jobs that have not finished or been stopped. */
-  open(view: Pick<AccountView, 'openJobs'>): InteractiveEntryPoint[] {
-    return view.openJobs().flatMap((record) => (this.hasEnded(record) ? [] : this.of(record)));
+  open(view: AccountView): InteractiveEntryPoint[] {
+    return listRecordGroup(view, this.candidates, '').flatMap((record) =>
+      this.hasEnded(record) ? [] : this.of(record),
+    );
   }
 
   of(record: JobRecord): InteractiveEntryPoint[] {
+    // Avoid reading the run specification of a tool that is not interactive.
+    if (!this.mayHaveEntryPoints(record)) return [];
     const { id: job, tool, toolVersion } = record;
     const declared = this.deps.toolbox.tool(tool, toolVersion);
-    // Avoid reading the run specification of a tool that is not interactive.
-    if (declared !== undefined && declared.entryPoints === undefined && !this.running.has(job)) return [];
     const run = this.runOf(job);
     return (run?.points ?? declared?.entryPoints ?? []).map((point, index) => {
       const id = deriveEntityId(job, `entry point ${index}`);
@@ -170,6 +176,11 @@ export class InteractiveTools implements LifecycleService {
   /** Whether the account has an interactive tool running on this node. If so, the account should not be moved. */
   runsFor(account: string): boolean {
     return this.deps.jobs.running().some((one) => one.account === account && this.runOf(one.job) !== undefined);
+  }
+
+  private mayHaveEntryPoints({ id, tool, toolVersion }: JobRecord): boolean {
+    const declared = this.deps.toolbox.tool(tool, toolVersion);
+    return declared === undefined || declared.entryPoints !== undefined || this.running.has(id);
   }
 
   private runOf(job: string): RunningTool | undefined {

@@ -2,8 +2,9 @@
  * Searches the user's own jobs once a job's inputs are ready. It finds what the comparison at submission cannot
  * (../submit/job-cache.ts): jobs whose inputs were unfinished or are named differently, and discovered outputs.
  */
+import { OWN_RESULTS_BY_COMMAND, OWN_RESULTS_BY_DATA } from '../../../protocol/account/job-groupings.js';
 import type { JobFingerprint } from '../../../protocol/account/kinds/job.js';
-import { type RecordGrouping, refreshRecordGroups } from '../../../protocol/account/record-groups.js';
+import { refreshRecordGroups } from '../../../protocol/account/record-groups.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { areAllJobOutputsUndeleted } from '../../data/datasets/same-inputs.js';
@@ -13,36 +14,19 @@ import { listDiscoveredDatasets } from './originals.js';
 
 const CANDIDATES_MAX = 50;
 
-function groupOwnJobsBy(...parts: (keyof JobFingerprint)[]) {
-  const getKey = (tool: string, fingerprint: Partial<JobFingerprint>) =>
-    [tool, ...parts.map((part) => fingerprint[part])].join(' ');
-  const grouping: RecordGrouping<'job'> = {
-    kind: 'job',
-    keyOf: ({ tool, outcome }) => {
-      const fingerprint = outcome?.state === 'ok' ? outcome.digests?.fingerprint : undefined;
-      // A published result is taken from its publisher again, so that a withdrawal or a loss of trust applies.
-      return fingerprint && !outcome?.reusedFrom ? getKey(tool, fingerprint) : undefined;
-    },
-  };
-  return { grouping, getKey };
-}
-
-const BY_COMMAND = groupOwnJobsBy('data', 'command');
-const BY_DATA = groupOwnJobsBy('data');
-
 /** Returns an equal job, or else how the newest job with the same inputs differs, if there is one. */
 export async function findOwnResult(wanted: WantedResult): Promise<JobRecord | string | undefined> {
   const { view, job, fingerprint } = wanted;
-  const candidates = await listCandidates(view, BY_COMMAND, job.tool, fingerprint);
+  const candidates = await listCandidates(view, OWN_RESULTS_BY_COMMAND, job.tool, fingerprint);
   const found = candidates.find((one) => findRunDifference({ view, job: one }, wanted) === undefined);
   if (found) return found;
-  const similar = candidates[0] ?? (await listCandidates(view, BY_DATA, job.tool, fingerprint))[0];
+  const similar = candidates[0] ?? (await listCandidates(view, OWN_RESULTS_BY_DATA, job.tool, fingerprint))[0];
   return similar && `The owner's job ${similar.id} ${findRunDifference({ view, job: similar }, wanted)}.`;
 }
 
 /** Compares only the tool and the digest of the inputs, which needs none of their files. */
 export async function hasOwnJobWithData({ view, job }: JobInAccount, data: string): Promise<boolean> {
-  return (await listCandidates(view, BY_DATA, job.tool, { data })).length > 0;
+  return (await listCandidates(view, OWN_RESULTS_BY_DATA, job.tool, { data })).length > 0;
 }
 
 /** Whether a job's result is sound, and its owner still has all of it. */
@@ -54,7 +38,7 @@ export function isOwnResultIntact({ view, job }: JobInAccount): boolean {
 /** Lists the newest jobs of a group first. */
 async function listCandidates(
   view: AccountView,
-  { grouping, getKey }: typeof BY_DATA,
+  { grouping, getKey }: typeof OWN_RESULTS_BY_DATA,
   tool: string,
   fingerprint: Partial<JobFingerprint>,
 ): Promise<JobRecord[]> {

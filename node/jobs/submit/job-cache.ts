@@ -2,16 +2,22 @@
 
 import type { JobOutcome } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
+import { REUSABLE_JOBS_BY_DIGESTS, toJobDigestKey } from '../../../protocol/account/job-groupings.js';
 import {
   getToolOrDataRequirementKey,
   OVERSIZED_FOLDER_DIGEST_PREFIX,
   type RequiredDataTableRow,
 } from '../../../protocol/account/needs.js';
-import type { RecordGrouping } from '../../../protocol/account/record-groups.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import { findGroupedJobs } from '../../data/datasets/job-queries.js';
-import { areAllJobOutputsUndeleted, computeInputsDigest, hasIdenticalInputs } from '../../data/datasets/same-inputs.js';
+import { findJobGroupsByInputs } from '../../data/datasets/input-search.js';
+import { findGroupedJobs, type JobGroups } from '../../data/datasets/job-queries.js';
+import {
+  areAllJobOutputsUndeleted,
+  computeInputsDigest,
+  hasIdenticalInputs,
+  normalizeJobInputs,
+} from '../../data/datasets/same-inputs.js';
 import { isSuspectJob } from '../../data/provenance/suspect-tag.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { computeNodeSpecificToolDigest } from '../../toolbox/tool-digest.js';
@@ -21,19 +27,6 @@ import type { JobService, JobSubmission } from '../job.js';
 const COMPARISONS_PER_REQUEST_MAX = 200;
 /** Number of skipped jobs on the same data whose parameters are compared with a skipped submission. */
 const SKIPPED_CANDIDATES_MAX = 20;
-
-const REUSABLE_BY_DIGESTS: RecordGrouping<'job'> = {
-  kind: 'job',
-  keyOf: ({ outcome }) =>
-    outcome?.state === 'ok' && !outcome.found && outcome.digests
-      ? toDigestKey(outcome.digests.tool, outcome.digests.inputs)
-      : undefined,
-};
-const SKIPPED_BY_TOOL: RecordGrouping<'job'> = {
-  kind: 'job',
-  keyOf: ({ tool, outcome, copiedFrom }) =>
-    outcome?.state === 'skipped' && copiedFrom === undefined ? tool : undefined,
-};
 
 /**
  * Computes the digests of a job's tool and inputs. A run records them when its command is rendered, so that the job
@@ -60,7 +53,8 @@ export async function applyJobCache(
   const listCandidates = async (inputs: string) => {
     const known = candidatesByInputs.get(inputs);
     if (known) return known;
-    const jobs = await findIntactJobs(view, REUSABLE_BY_DIGESTS, [toDigestKey(digest, inputs)], slices);
+    const groups = { grouping: REUSABLE_JOBS_BY_DIGESTS, keys: [toJobDigestKey(digest, inputs)] };
+    const jobs = await findIntactJobs(view, groups, slices);
     // A result that the user has had computed afresh goes before one from a published history.
     jobs.sort((a, b) => Number(Boolean(a.outcome?.reusedFrom)) - Number(Boolean(b.outcome?.reusedFrom)));
     candidatesByInputs.set(inputs, jobs);
@@ -94,19 +88,15 @@ export async function applyJobCache(
   return all;
 }
 
-function toDigestKey(tool: string, inputs: string): string {
-  return `${tool} ${inputs}`;
-}
-
 /** Returns the jobs of some groups whose results are not suspect and not deleted, newest first. */
 function findIntactJobs(
   view: AccountView,
-  grouping: RecordGrouping<'job'>,
-  keys: readonly string[],
+  groups: JobGroups,
   slices: EventLoopYielder,
+  isWanted: (job: JobRecord) => boolean = () => true,
 ): Promise<JobRecord[]> {
   const isIntact = (job: JobRecord) => !isSuspectJob(view, job) && areAllJobOutputsUndeleted(view, job);
-  return findGroupedJobs(view, { grouping, keys }, isIntact, slices);
+  return findGroupedJobs(view, groups, (job) => isWanted(job) && isIntact(job), slices);
 }
 
 /**
@@ -118,11 +108,15 @@ async function linkSkippedJobs(
   submissions: readonly JobSubmission[],
 ): Promise<readonly JobSubmission[]> {
   const isSkipped = ({ known }: JobSubmission) => known?.state === 'skipped';
-  const tools = [...new Set(submissions.filter(isSkipped).map(({ tool }) => tool))];
+  const skipped = submissions.filter(isSkipped);
+  const tools = [...new Set(skipped.map(({ tool }) => tool))];
   if (tools.length === 0) return submissions;
   const slices = new EventLoopYielder('searching the job cache');
   const jobsByInputs = new Map<string, JobRecord[]>();
-  await slices.each(await findIntactJobs(view, SKIPPED_BY_TOOL, tools, slices), (job) => {
+  const requests = skipped.values().map(({ state }) => normalizeJobInputs(view, state));
+  const groups = await findJobGroupsByInputs(view, tools, requests, slices);
+  const isFirstSkip = ({ outcome, copiedFrom }: JobRecord) => outcome?.state === 'skipped' && copiedFrom === undefined;
+  await slices.each(await findIntactJobs(view, groups, slices, isFirstSkip), (job) => {
     const inputs = computeInputsDigest(view, job.params);
     if (jobsByInputs.get(inputs)?.push(job) === undefined) jobsByInputs.set(inputs, [job]);
   });

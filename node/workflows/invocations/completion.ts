@@ -3,14 +3,19 @@
  * is read from the jobs, and holds equally for imported runs and those of earlier releases. No I/O.
  */
 
+import { countRecordGroup } from '../../../protocol/account/record-groups.js';
 import type { AccountView, InvocationRecord } from '../../../protocol/account/records.js';
+import { groupOpenJobsBy } from '../../data/datasets/job-state.js';
 import type { JobService } from '../../jobs/job.js';
 import { loadWorkflowDefinition } from '../versions.js';
 import { findUnfinishedReplannedSteps } from './forks.js';
-import { flattenInvocations, getUnfinishedInvocationJobs, resolveInvocation } from './progress.js';
+import { iterateUnfinishedInvocationJobs } from './job-counts.js';
+import { flattenInvocations, resolveInvocation } from './progress.js';
 
 export type InvocationState = 'ready' | 'scheduled' | 'completed' | 'cancelled' | 'failed';
 export type InvocationStateReader = (view: AccountView, record: InvocationRecord) => InvocationState;
+
+const OPEN_BY_HISTORY = groupOpenJobsBy(({ history }) => history);
 
 /**
  * Returns a reader for one request. As in Galaxy, a scheduled invocation is completed once none of its jobs, nor those
@@ -18,12 +23,9 @@ export type InvocationStateReader = (view: AccountView, record: InvocationRecord
  */
 export function createInvocationStateReader(jobs: Pick<JobService, 'local'>): InvocationStateReader {
   const isActive = (job: string) => jobs.local(job)?.state !== 'paused';
-  // With these, a list reads the jobs of only those invocations that may still have an active one.
-  const busyHistories = new Map<AccountView, Set<string>>();
-  const findBusyHistories = (view: AccountView) =>
-    new Set(view.openJobs().flatMap(({ id, cancelled, history }) => (!cancelled && isActive(id) ? [history] : [])));
+  // With this, a list reads the jobs of only those invocations that may still have an active one.
   const mayBeActive = (view: AccountView, { history, forks }: InvocationRecord) =>
-    forks !== undefined || busyHistories.getOrInsertComputed(view, findBusyHistories).has(history);
+    forks !== undefined || countRecordGroup(view, OPEN_BY_HISTORY, history) > 0;
   return (shown, record) => {
     const state = record.ended?.state ?? 'ready';
     if (state !== 'scheduled') return state;
@@ -31,7 +33,7 @@ export function createInvocationStateReader(jobs: Pick<JobService, 'local'>): In
     const view = shown.unfiltered ?? shown;
     const invocation = mayBeActive(view, record) ? resolveInvocation(view, record, loadWorkflowDefinition) : undefined;
     const hasWork = (invocation ? flattenInvocations(invocation) : []).some(
-      (one) => findUnfinishedReplannedSteps(one).length > 0 || getUnfinishedInvocationJobs(one).some(isActive),
+      (one) => findUnfinishedReplannedSteps(one).length > 0 || iterateUnfinishedInvocationJobs(one).some(isActive),
     );
     return hasWork ? 'scheduled' : 'completed';
   };

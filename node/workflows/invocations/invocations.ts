@@ -28,6 +28,10 @@ const BY_WORKFLOW: RecordGrouping<'invocation'> = {
   kind: 'invocation',
   keyOf: ({ workflow, parent }) => (parent === undefined ? workflow : undefined),
 };
+const BY_REFERENCE: RecordGrouping<'invocation'> = {
+  kind: 'invocation',
+  keyOf: ({ history, workflow, version }) => [history, workflow, version],
+};
 const BY_STEP: RecordGrouping<'invocation'> = {
   kind: 'invocation',
   keyOf: (record) =>
@@ -153,10 +157,13 @@ export class Invocations {
     return found;
   }
 
-  /** Lists the account's invocations, newest first. Subworkflow invocations are only included with `nested`. */
-  list(view: AccountView, options: { nested?: boolean } = {}): InvocationRecord[] {
-    const all = [...view.list('invocation')].reverse();
-    return options.nested ? all : all.filter(({ parent }) => parent === undefined);
+  /**
+   * Lists the account's invocations, or those `of` a history, workflow or version, newest first. Subworkflow invocations
+   * are only included with `nested`.
+   */
+  list(view: AccountView, { nested, of }: { nested?: boolean; of?: string | undefined } = {}): InvocationRecord[] {
+    const all = (of === undefined ? [...view.list('invocation')] : listRecordGroup(view, BY_REFERENCE, of)).reverse();
+    return nested ? all : all.filter(({ parent }) => parent === undefined);
   }
 
   /** Lists a workflow's invocations, newest first, without those as a subworkflow. */

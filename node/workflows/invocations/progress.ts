@@ -85,7 +85,7 @@ function jobIds(record: InvocationRecord, step: number): string[] {
   return Array.from({ length: progress?.jobs ?? 1 }, (_, number) => getStepJobId(record, step, number));
 }
 
-function getStepJobId(record: InvocationRecord, step: number, number: number): string {
+export function getStepJobId(record: InvocationRecord, step: number, number: number): string {
   const part = record.jobIds?.[`${step}.${Math.floor(number / STEP_JOB_IDS_PER_PART)}`];
   return part?.[number % STEP_JOB_IDS_PER_PART] ?? deriveStepJobId(baseOf(record, step), step, number);
 }
@@ -273,9 +273,18 @@ export function flattenInvocations(invocation: ResolvedWorkflowInvocation): Reso
 }
 
 /** Returns the ids of a step's existing jobs, even if the step is only partly submitted. */
-export function getExistingStepJobs({ view, record, definition }: ResolvedWorkflowInvocation, step: number): string[] {
-  if (definition.steps[step]?.type !== 'tool') return [];
-  return jobIds(record, step).filter((job) => view.get('job', job) !== undefined);
+export function getExistingStepJobs(
+  { view, record, definition }: ResolvedWorkflowInvocation,
+  step: number,
+  limit = Number.POSITIVE_INFINITY,
+): string[] {
+  const count = definition.steps[step]?.type === 'tool' ? (getStepProgress(record, step)?.jobs ?? 1) : 0;
+  const jobs: string[] = [];
+  for (let number = 0; number < count && jobs.length < limit; number++) {
+    const job = getStepJobId(record, step, number);
+    if (view.get('job', job) !== undefined) jobs.push(job);
+  }
+  return jobs;
 }
 
 /** Returns the ids of all jobs of an invocation, including those of its subworkflows. */
@@ -283,20 +292,4 @@ export function getAllInvocationJobs(invocation: ResolvedWorkflowInvocation): st
   return flattenInvocations(invocation).flatMap((one) =>
     one.definition.steps.flatMap((_, step) => getExistingStepJobs(one, step)),
   );
-}
-
-/**
- * Returns the ids of an invocation's unfinished, uncancelled jobs. If two home nodes planned different jobs for a step,
- * both sets are included.
- */
-export function getUnfinishedInvocationJobs(invocation: ResolvedWorkflowInvocation): string[] {
-  const { forks, ...unforked } = invocation.record;
-  const jobs = invocation.definition.steps.flatMap((_, step) => [
-    ...getExistingStepJobs(invocation, step),
-    ...(forks?.[step] ? getExistingStepJobs({ ...invocation, record: unforked }, step) : []),
-  ]);
-  return jobs.filter((id) => {
-    const job = invocation.view.get('job', id);
-    return job !== undefined && job.outcome === undefined && !job.cancelled;
-  });
 }

@@ -8,7 +8,7 @@
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { hasPendingCompletionActions, isInvocationInProgress } from '../../../protocol/account/kinds/invocation.js';
 import { describeToolOrDataRequirement, type ToolOrDataRequirement } from '../../../protocol/account/needs.js';
-import type { AccountView } from '../../../protocol/account/records.js';
+import type { AccountView, InvocationRecord } from '../../../protocol/account/records.js';
 import type {
   AccountLog,
   AccountLogEntriesAppliedEvent,
@@ -27,12 +27,8 @@ import type { WorkflowDefinition } from '../definition.js';
 import { planIntermediateCleanup } from './cleanup.js';
 import { buildCompletionNotification } from './end-notice.js';
 import { findUnfinishedReplannedSteps } from './forks.js';
-import {
-  getUnfinishedInvocationJobs,
-  type InvocationMessage,
-  type ResolvedWorkflowInvocation,
-  resolveInvocation,
-} from './progress.js';
+import { iterateUnfinishedInvocationJobs } from './job-counts.js';
+import { type InvocationMessage, type ResolvedWorkflowInvocation, resolveInvocation } from './progress.js';
 import { findMissingWorkflowOutputs, getStepReadiness, selectAwaitedJobs } from './step-readiness.js';
 import {
   buildMissingRequirementNotification,
@@ -63,6 +59,11 @@ const RETRY_MS = 5_000;
 const DETAILS_CHARS_MAX = 8000;
 /** Maximum number of messages that the schema of `invocation.ended` allows. */
 const MESSAGES_MAX = 100;
+/**
+ * A pass reads all jobs of the steps that others wait for. If any of thousands of jobs may be a reason for one, a larger
+ * run is therefore rechecked after a pause.
+ */
+const RECHECK = { immediateJobsMax: 100, msPerJob: 1, msMax: 5_000 };
 
 interface ActiveInvocation {
   account: string;
@@ -76,6 +77,9 @@ interface ActiveInvocation {
   isPinned?: boolean;
   /** Whether the invocation is waiting for space in the job queue. */
   isCrowded: boolean;
+  /** The number of jobs that the last pass may have read or planned. */
+  jobCount: number;
+  cancelRecheck?: (() => void) | undefined;
   isBusy: boolean;
   isWanted: boolean;
 }
@@ -160,6 +164,7 @@ export class InvocationScheduler implements LifecycleService {
 
   private forget(one: ActiveInvocation): void {
     for (const { unwatch } of one.lacks.values()) unwatch();
+    one.cancelRecheck?.();
     this.table.delete(one.id);
   }
 
@@ -171,6 +176,7 @@ export class InvocationScheduler implements LifecycleService {
       jobs: new Set<string>(),
       lacks: new Map(),
       isCrowded: false,
+      jobCount: 0,
       isBusy: false,
       isWanted: false,
     };
@@ -221,20 +227,32 @@ export class InvocationScheduler implements LifecycleService {
 
   private onApplied({ account, entries, own }: AccountLogEntriesAppliedEvent): void {
     const ended = new Set<string>();
+    let hasFailure = false;
     for (const { type, payload } of entries) {
       const { id } = payload;
       if (typeof id !== 'string') continue;
       if (type === 'history.updated' && payload.deleted === true) this.wakeAll(account);
-      // Recheck after a job fails, because the failure can pause another job that a step is waiting for.
-      if (type === 'job.outcome' && payload.state !== 'ok' && payload.state !== 'skipped') this.wakeAll(account);
+      if (type === 'job.outcome' && payload.state !== 'ok' && payload.state !== 'skipped') hasFailure = true;
       if (type === 'job.outcome') ended.add(id);
       else if (WAKING_ENTRY_TYPES.has(type) && (own || !this.isTemporaryHome(account))) this.look(account, id);
     }
     if (ended.size === 0) return;
     for (const one of this.table.values()) {
       const isAwaited = one.account === account && [...ended].some((job) => one.jobs.has(job));
-      if (isAwaited || one.isCrowded) this.look(one.account, one.id);
+      if (isAwaited) this.look(one.account, one.id);
+      // A failure can pause another job that a step is waiting for.
+      else if (one.isCrowded || (hasFailure && one.account === account)) this.recheck(one);
     }
+  }
+
+  private recheck(one: ActiveInvocation): void {
+    const look = () => {
+      one.cancelRecheck = undefined;
+      this.look(one.account, one.id);
+    };
+    if (one.cancelRecheck !== undefined) return;
+    if (one.jobCount <= RECHECK.immediateJobsMax) look();
+    else one.cancelRecheck = this.deps.clock.after(Math.min(RECHECK.msMax, one.jobCount * RECHECK.msPerJob), look);
   }
 
   /**
@@ -254,8 +272,9 @@ export class InvocationScheduler implements LifecycleService {
    * Advances an invocation under its history's lock, so that the outputs of each run in a batch get consecutive hids.
    */
   private async advanceLocked(one: ActiveInvocation, signal: AbortSignal): Promise<void> {
-    const history = (await this.deps.log.view(one.account)).get('invocation', one.id)?.history ?? one.id;
-    return this.historyLocks.take(history, () => this.advance(one, signal));
+    const record = (await this.deps.log.view(one.account)).get('invocation', one.id);
+    one.jobCount = countPlannedJobs(record);
+    return this.historyLocks.take(record?.history ?? one.id, () => this.advance(one, signal));
   }
 
   /** Makes one scheduling pass over the invocation's steps, in dependency order. */
@@ -291,6 +310,7 @@ export class InvocationScheduler implements LifecycleService {
       one.lacks.delete(step);
       if (next.is === 'waiting') for (const job of selectAwaitedJobs(invocation.view, next.jobs)) one.jobs.add(job);
       if (next.is === 'ready') {
+        one.jobCount = countPlannedJobs(invocation.record);
         const isRun = await this.run(one, invocation, step, next.connected, signal);
         if (!isRun) return;
       }
@@ -300,6 +320,7 @@ export class InvocationScheduler implements LifecycleService {
       else one.done.add(step);
     }
     const after = await this.read(one);
+    one.jobCount = countPlannedJobs(after?.record);
     if (left === 0)
       return this.end(one, 'scheduled', after ? findMissingWorkflowOutputs(after).slice(0, MESSAGES_MAX) : []);
     // Wake the parent invocation, whose steps may be waiting for this subworkflow's outputs.
@@ -337,8 +358,11 @@ export class InvocationScheduler implements LifecycleService {
         await this.end(one, 'failed', [error.told]);
         return false;
       }
-      one.isCrowded = isDomainError(error, 'jobs/queue-full');
-      if (one.isCrowded) return false;
+      if (isDomainError(error, 'jobs/queue-full')) {
+        one.isCrowded = true;
+        one.jobCount += Number(error.data.wanted);
+        return false;
+      }
       if (isTransientError(error)) throw error;
       const isInternal = !isDomainError(error);
       if (isInternal) logger.error({ invocation: one.id, step, err: error }, 'failed to plan a workflow step');
@@ -435,7 +459,7 @@ export class InvocationScheduler implements LifecycleService {
 
   private async cancelJobs(invocation: ResolvedWorkflowInvocation): Promise<void> {
     // Cancel downstream jobs first, or they would be stopped as a consequence of their cancelled inputs.
-    for (const job of getUnfinishedInvocationJobs(invocation).reverse()) {
+    for (const job of [...iterateUnfinishedInvocationJobs(invocation)].reverse()) {
       await this.deps.jobs.cancel(invocation.view.account, job, 'The workflow was cancelled.');
     }
   }
@@ -455,6 +479,10 @@ export class InvocationScheduler implements LifecycleService {
     // Request another scheduling pass, for the follow-up work of the finished invocation.
     one.isWanted = true;
   }
+}
+
+function countPlannedJobs(record: InvocationRecord | undefined): number {
+  return Object.values(record?.steps ?? {}).reduce((count, { jobs = 1 }) => count + jobs, 0);
 }
 
 const WAKING_ENTRY_TYPES: ReadonlySet<string> = new Set([

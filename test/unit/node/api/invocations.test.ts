@@ -357,13 +357,13 @@ it('lists all invocations for an administrator or the master key, optionally fil
   expect((await root.get(`/api/invocations?user_id=${root.account}`)).body).toEqual([]);
 });
 
-it('listing invocations scans the workflow versions only once', async () => {
+it('listing invocations does not scan the workflow versions', async () => {
   expect((await anna.get('/api/invocations')).body.length).toBeGreaterThan(2);
   const list = vi.spyOn(MaterialisedAccountView.prototype, 'list');
   for (const query of ['', '?view=element']) {
     list.mockClear();
     await anna.get(`/api/invocations${query}`);
-    expect(list.mock.calls.filter(([kind]) => kind === 'workflowVersion')).toHaveLength(1);
+    expect(list.mock.calls.filter(([kind]) => kind === 'workflowVersion')).toEqual([]);
   }
   list.mockRestore();
 });

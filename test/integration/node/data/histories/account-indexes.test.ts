@@ -7,13 +7,10 @@ import {
   iterateCollectionDatasets,
 } from '../../../../../node/data/collections/traversal.js';
 import { UnloggedJobStateChangeTracker } from '../../../../../node/data/datasets/activity.js';
+import { getComputedCollectionState, getHistoryItems } from '../../../../../node/data/datasets/collection-state.js';
 import type { HistoryContentsQuery } from '../../../../../node/data/datasets/contents.js';
 import { compileHistoryContentsQuery } from '../../../../../node/data/datasets/contents.js';
-import {
-  getComputedCollectionState,
-  getHistoryItems,
-  type LiveJobStates,
-} from '../../../../../node/data/datasets/item-info.js';
+import type { LiveJobStates } from '../../../../../node/data/datasets/item-info.js';
 import { SummarisedDatasetRow, toHistoryIndexRow } from '../../../../../node/data/datasets/item-row.js';
 import { compareJobsNewestFirst, type JobQuery, selectJobs } from '../../../../../node/data/datasets/job-queries.js';
 import {
@@ -28,6 +25,7 @@ import {
   ACCOUNT_RECORDS_PER_REINDEX_BATCH,
   AccountRecordReindexQueue,
 } from '../../../../../node/data/histories/backlog.js';
+import { LIST_BLOCK_LENGTH } from '../../../../../node/data/histories/block-memo.js';
 import { Histories, type HistoriesDeps } from '../../../../../node/data/histories/histories.js';
 import { HistoryIndexRowsByHidBlock } from '../../../../../node/data/histories/row-blocks.js';
 import { computeHistoryStats, getHistoryUpdateTime } from '../../../../../node/data/histories/stats.js';
@@ -302,6 +300,7 @@ function expectAgreement(
     const all = [...view.list('job')].sort(compareJobsNewestFirst(orderBy));
     const select = (more: Partial<JobQuery>) => selectJobs(view, { orderBy, ...more }, state);
     expect(select({ offset: 1, limit: 1 })).toEqual(all.slice(1, 2));
+    expect(select({ history: id })).toEqual(all.filter(({ history }) => history === id));
     expect(select({ states: ['ok', 'new'] })).toEqual(all.filter((one) => ['ok', 'new'].includes(state(one))));
   }
   expect(view.openJobs()).toEqual([...view.list('job')].filter(({ outcome }) => outcome === undefined));
@@ -321,6 +320,35 @@ it('totals, pages and job lists match a full scan, whenever they are read', asyn
       for (const id of HISTORIES) expectAgreement(all, id, {});
     }),
     { seed: 50, numRuns: 150 },
+  );
+});
+
+it('the remembered blocks of a long collection give the state of a full scan, whatever changes', async () => {
+  const [long, running] = [toHexEntityId(0xf0), toHexEntityId(0xf1)];
+  // Each block has few distinct elements, so that most changes leave another block as it is.
+  const blocks = fc.array(fc.array(element, { minLength: 1, maxLength: 2 }), { minLength: 2, maxLength: 4 });
+  const fields = fc.oneof(some({ job, discovered: fc.boolean() }), fc.constant({ implicit: true }));
+  await fc.assert(
+    fc.property(blocks, fields, fc.array(step, { minLength: 30, maxLength: 70 }), (blocks, fields, steps) => {
+      const { clock, view, activity, walking, apply, move, lose } = createFixture();
+      const elements = blocks.flatMap((few) =>
+        Array.from({ length: LIST_BLOCK_LENGTH }, (_, at) => few[at % few.length]),
+      );
+      const payload = { id: long, history: HISTORY, hid: 1, name: 'x', collectionType: 'list', createdAt: 1, elements };
+      apply({ type: 'collection.created', payload: { ...payload, ...fields } } as DraftLogEntry, 0);
+      apply(jobSubmitted(running, running), 0);
+      for (const one of steps) {
+        clock.ms += STEP_MS;
+        if ('draft' in one) apply(one.draft, one.written);
+        else if ('job' in one) move(one.job, one.state);
+        else if ('lost' in one) lose(one.lost);
+        const record = view.get('collection', long) ?? expect.unreachable();
+        const state = getComputedCollectionState(view, record, activity);
+        expect(state).toEqual(getComputedCollectionState(view, record, walking));
+        expect(state.population).toEqual(getPopulatedState(view, record));
+      }
+    }),
+    { seed: 50, numRuns: 60 },
   );
 });
 

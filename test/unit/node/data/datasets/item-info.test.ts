@@ -1,11 +1,8 @@
 import { expect, it } from 'vitest';
 import { UnloggedJobStateChangeTracker } from '../../../../../node/data/datasets/activity.js';
+import { getComputedCollectionState } from '../../../../../node/data/datasets/collection-state.js';
 import { buildDatasetCopyDraft } from '../../../../../node/data/datasets/copies.js';
-import {
-  getComputedCollectionState,
-  getComputedDatasetState,
-  type LiveJobStates,
-} from '../../../../../node/data/datasets/item-info.js';
+import { getComputedDatasetState, type LiveJobStates } from '../../../../../node/data/datasets/item-info.js';
 import type { InMemoryActiveJobState, JobState } from '../../../../../node/data/datasets/job-state.js';
 import { deriveDatasetUuid } from '../../../../../node/formats/uuid.js';
 import { logEntrySchemas } from '../../../../../protocol/account/entries.js';

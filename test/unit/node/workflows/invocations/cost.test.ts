@@ -3,6 +3,8 @@ import { dirname } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import type { Toolbox } from '../../../../../node/toolbox/tool.js';
+import { ORDER_ONLY_CONNECTION } from '../../../../../node/workflows/definition.js';
+import { deriveStepJobId } from '../../../../../node/workflows/invocations/progress.js';
 import { createCollectionToolbox, removeCollectionTools } from '../../../../fixtures/node/api/collection-tools.js';
 import { countEarlierRecordsRead } from '../../../../fixtures/node/data/earlier-records.js';
 import {
@@ -18,6 +20,8 @@ import {
   buildWorkflowStep,
   startWorkflowEngine,
 } from '../../../../fixtures/node/workflows/invocations/workflows.js';
+import { jobEnded } from '../../../../fixtures/protocol/log/fixture.js';
+import { ManualClock } from '../../../../support/manual-clock.js';
 
 let toolbox: Toolbox;
 beforeAll(async () => {
@@ -102,6 +106,37 @@ it('scheduling, running and finishing a cached workflow on pairs reads nothing o
     await fixture.idle();
   };
   expect(await countEarlierRecordsRead(await fixture.view(), study)).toEqual({});
+  await engine.scheduler.stop();
+});
+
+it('a large run is checked once for a series of failed jobs', async () => {
+  const fixture = await JobManagerFixture.create();
+  fixture.deps = { toolbox };
+  await fixture.open();
+  const clock = new ManualClock();
+  const engine = await startWorkflowEngine(fixture, toolbox, { clock });
+  const [input, list] = [nextId(), nextId()];
+  const elements = Array.from({ length: 101 }, (_, at) => ({ identifier: `e${at}`, kind: 'dataset', id: input }));
+  const common = { history: JOB_HISTORY_ID, createdAt: 1, name: 'x' };
+  await fixture.log.append(ANNA_ACCOUNT_ID, () => [
+    { type: 'dataset.created', payload: { ...common, id: input, hid: 1, uuid: input, extension: 'txt' } },
+    { type: 'collection.created', payload: { ...common, id: list, hid: 2, collectionType: 'list', elements } },
+  ]);
+  const chain = buildTestWorkflow(
+    buildWorkflowStep('data_collection_input'),
+    buildToolStep('double', { one: [0, 'output'] }),
+    buildToolStep('double', { one: [0, 'output'], [ORDER_ONLY_CONNECTION]: [1, ORDER_ONLY_CONNECTION] }),
+    // This step's job shows that the scheduler has passed the waiting step.
+    buildToolStep('gather', { parts: [0, 'output'] }),
+  );
+  const id = await engine.run(chain, { inputs: { 0: { kind: 'collection', id: list } } });
+  const view = await fixture.view();
+  await fixture.until(async () => view.get('job', deriveStepJobId(id, 3, 0)));
+  for (const number of [0, 1, 2])
+    await fixture.log.append(ANNA_ACCOUNT_ID, () => [jobEnded(deriveStepJobId(id, 1, number), { state: 'error' })]);
+  expect([view.get('invocation', id)?.ended, clock.timersLeft]).toEqual([undefined, 1]);
+  clock.advance(5000);
+  expect(await engine.ended(id)).toMatchObject({ state: 'failed', messages: [{ reason: 'job_failed' }] });
   await engine.scheduler.stop();
 });
 
