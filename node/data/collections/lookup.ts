@@ -31,6 +31,8 @@ export function* searchCollectionElement(
   id: string,
 ): Generator<void, FoundCollectionElement | undefined> {
   const owner = getOwnerView(view);
+  // A job that is mapped over pairs names each as an element by the collection's own id, which no search could find.
+  if (owner.get('collection', id) !== undefined) return undefined;
   const position = yield* owner.searchElement?.(id) ?? scanForElement(owner, id);
   const parent = position && getListedCollection(view, position.collection);
   if (position === undefined || parent === undefined) return undefined;

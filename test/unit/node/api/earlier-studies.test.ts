@@ -1,7 +1,9 @@
 /** Tests that the requests of a study read no record of an earlier one. */
 
-import { afterAll, expect, it } from 'vitest';
+import { afterAll, expect, it, onTestFinished, vi } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
+import { AccountRecordIndex } from '../../../../protocol/log/record-index.js';
+import { runAtOnce } from '../../../../protocol/runtime/event-loop-yielder.js';
 import { createCollectionToolbox, removeCollectionTools } from '../../../fixtures/node/api/collection-tools.js';
 import { closeTestApis, openTestApi, type TestApiResponse } from '../../../fixtures/node/api/data-api.js';
 import {
@@ -106,6 +108,16 @@ async function openAccount() {
 it('running tools on pairs, and looking up, sharing or deleting their items, reads nothing of an earlier study', async () => {
   const { view, study } = await openAccount();
   expect(await countEarlierRecordsRead(view, study)).toEqual({});
+});
+
+it('a study searches only for elements that exist, since any other search hashes all elements of the account', async () => {
+  const { view, study } = await openAccount();
+  const searches = vi.spyOn(AccountRecordIndex.prototype, 'searchElement');
+  onTestFinished(() => searches.mockRestore());
+  await study('first');
+  const ids = searches.mock.calls.map(([id]) => id);
+  expect(ids).not.toEqual([]);
+  expect(ids.filter((id) => !runAtOnce(view.searchElement?.(id) ?? expect.unreachable()))).toEqual([]);
 });
 
 /** The routes that list or search the whole account, with the kinds of earlier records that each may read. */
