@@ -2,7 +2,9 @@
  * Builds the services that read shared items from accounts on other nodes (network/sharing/). Part of the composition
  * root.
  */
+
 import type { AccountIdOrLogin } from '../../protocol/calls/fallback-routing.js';
+import { countVectorEntries } from '../../protocol/log/segment.js';
 import { isRoleGroupQuotaLogId } from '../../protocol/trust/institution.js';
 import type { CoordinatorOutageUserRouter } from '../network/failover/fallback-router.js';
 import { searchMembersForAccount } from '../network/failover/search.js';
@@ -98,6 +100,7 @@ export function createRemoteSharingServices(
     placement,
     directory: owners,
     check: (id) => (isRoleGroupQuotaLogId(id) ? core.institutions.refresh(id).then(() => true) : copies.check(id)),
+    countEntries: async (id) => countVectorEntries(await core.log.vector(id)),
     confirmUnchanged: (accounts, confirm) =>
       confirmUnchangedLogs({ ...base, log: core.log, askHome: calls.unchanged.bind(calls) }, accounts, confirm),
     named: async (login) => (await searchMembers({ login })).words[0]?.lease.account,

@@ -34,6 +34,8 @@ export interface RemoteAccountReaderDeps {
   isTemporaryHome: (account: string) => boolean;
   /** Updates the local copy of a log and returns whether it is current. */
   check: (account: string) => Promise<boolean>;
+  /** Counts the entries in the local copy of a log. */
+  countEntries: (account: string) => Promise<number>;
   /** Reports, at little cost, the copies that need no update. */
   confirmUnchanged: (accounts: readonly string[], confirm: (account: string) => void) => Promise<void>;
   /** Queries the members for the account that has this public name. */
@@ -55,6 +57,8 @@ const REFRESH_WAIT_MS = 3000;
 const LIST_ROUNDS_MAX = 4;
 /** How long a listing waits for `confirmUnchanged` before it also checks logs singly. */
 const UNCHANGED_WAIT_MS = 1000;
+/** One check fetches only a part of a longer log. A read waits this long for further ones, while they bring entries. */
+const LONG_LOG = { entriesMin: 1000, waitMs: 240_000 };
 const CACHED_CHECKS_MAX = 100_000;
 /** Rate limit of owner lookups, so that requests for nonexistent ids cannot overload the directory. */
 const LOOKUPS_PER_MINUTE = 6000;
@@ -125,7 +129,14 @@ export class RemoteAccountReader implements OtherNodeSharedItemAccess {
 
   async confirm(account: string, { readsAll }: { readsAll?: boolean | undefined } = {}): Promise<void> {
     if (readsAll && this.isServedHere(account)) return;
-    if (await (readsAll ? this.isCurrent(account, FRESH_MS) : this.mayShow(account, FRESH_MS))) return;
+    const { clock, countEntries } = this.deps;
+    const until = clock.monotonic() + LONG_LOG.waitMs;
+    for (let entries = LONG_LOG.entriesMin; ;) {
+      if (await (readsAll ? this.isCurrent(account, FRESH_MS) : this.mayShow(account, FRESH_MS))) return;
+      const before = entries;
+      entries = await countEntries(account);
+      if (entries <= before || clock.monotonic() >= until) break;
+    }
     await this.deps.placement.require(account, this.deps.self);
     throw remoteAccountReadErrors('unconfirmed');
   }

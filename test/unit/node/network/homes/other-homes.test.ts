@@ -10,6 +10,7 @@ let pulled: string[];
 let unchanged: Set<string>;
 let queries: number;
 let compared: number;
+let entries: number;
 let sharing: string[];
 let respond: (account: string) => Promise<void>;
 let homes: RemoteAccountReader;
@@ -19,6 +20,7 @@ beforeEach(async () => {
   pulled = [];
   queries = 0;
   compared = 0;
+  entries = 0;
   unchanged = new Set();
   owners = ['00000000000000a1', '00000000000000a2'];
   sharing = [];
@@ -43,6 +45,7 @@ beforeEach(async () => {
       },
     },
     leases: { current: () => undefined },
+    countEntries: async () => entries,
     check: async (account) => {
       pulled.push(account);
       await respond(account);
@@ -123,4 +126,20 @@ it('concurrent listings share one comparison', async () => {
   unchanged = new Set(Array.from({ length: 100 }, (_, at) => `owner ${at}`));
   const lists = await Promise.all([1, 2].map(() => homes.currentAmong([...unchanged])));
   expect([lists.map(({ size }) => size), compared, pulled]).toEqual([[100, 100], 100, []]);
+});
+
+it.each([
+  ['waits for a long log that takes several checks', 3, true],
+  ['gives up on a long log once no more of it arrives', 100, false],
+])('a read %s', async (_, checksNeeded, isConfirmed) => {
+  respond = async () => {
+    clock.advance(8000);
+    if (pulled.length <= 3) entries += 50_000;
+    if (pulled.length < checksNeeded) throw new Error('the time is up');
+  };
+  const confirmed = homes.confirm('00000000000000a1').then(
+    () => true,
+    () => false,
+  );
+  expect([await confirmed, pulled.length]).toEqual([isConfirmed, isConfirmed ? 3 : 4]);
 });
