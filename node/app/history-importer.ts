@@ -10,7 +10,7 @@ import type { NodeCore } from './core.js';
 
 interface HistoryImporterParts {
   datatypes: Pick<Datatypes, 'get'>;
-  changes: BulkAccountLogWriter;
+  changes: Pick<BulkAccountLogWriter, 'write'>;
   fetchBlob: NetworkDataReplicationClient['bringBlob'];
 }
 

@@ -82,7 +82,9 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
   const exportTransfers = createExportTransfers(core);
   const reuse = createPublishedResultSource(core, (): Courses => courseServices.courses, toolbox);
   // The history services are built later, because they need the job manager.
-  const changes: BulkAccountLogWriter = { write: (...change) => historyServices.changes.write(...change) };
+  const changes: Pick<BulkAccountLogWriter, 'write'> = {
+    write: (...change) => historyServices.changes.write(...change),
+  };
   const jobs = await createJobManager(core, tools, fetchBlob, refresher, {
     exportTransfers,
     historyImporter: createHistoryImporter(core, { datatypes, changes, fetchBlob }),
@@ -118,7 +120,13 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
   lifecycle.add('libraries', createInstitutionLibraryMirror(core, sharing.libraryHost, isDeletionPaused));
   const { leases, store, runtime } = core;
   lifecycle.add('missed roles', new MissedRoleRepair({ ...sharing, leases, store, logger: runtime.logger }));
-  const invocations = new Invocations({ log, ids, clock, definition: loadWorkflowDefinition });
+  const invocations = new Invocations({
+    log,
+    changes: historyServices.changes,
+    ids,
+    clock,
+    definition: loadWorkflowDefinition,
+  });
   const exported = { ...historyServices, invocations, jobs, toolbox, datatypes, siteUrl };
   const archiveExports = createArchiveExports(core, exportTransfers, exported);
   const site = await createSiteServices(core);

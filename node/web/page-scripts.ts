@@ -34,6 +34,7 @@ const PAGE_SCRIPTS: Record<string, (page: PageFacts) => unknown> = {
   'charts.js': always,
   'uploads.js': always,
   'imports.js': always,
+  'progress.js': always,
   'upload-recovery.js': (page) => page.network,
   'signed-in.js': always,
   'landing.js': always,

@@ -13,6 +13,7 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { NOTIFICATION_LIFETIME_MS } from '../../data/notice.js';
 import type { Accounts } from '../accounts.js';
 import type { OutgoingMailQueue } from '../mail/mail.js';
 import {
@@ -38,8 +39,6 @@ type Message = { subject: string; message: string };
 export type NewNotification = NotificationBase &
   ({ category: 'message'; content: Message } | { category: 'new_shared_item'; content: JsonObject; letter: Message });
 
-/** Default lifetime of a notification, as in Galaxy. */
-export const NOTIFICATION_LIFETIME_MS = 180 * 24 * 3_600_000;
 /** A clock that was fast when such a notification was written must not hide it. */
 const UNDATED_SOURCES = [EXPIRY_NOTICE_SOURCE, EXPIRED_NOTICE_SOURCE, RESTORED_NOTICE_SOURCE];
 const PREFERENCE = 'notifications';

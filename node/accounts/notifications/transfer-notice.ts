@@ -1,9 +1,8 @@
 /** The notifications about an export or import that failed or is incomplete. Its user has usually left the page. No I/O. */
-import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { ExportOutcome, ExportRecord } from '../../../protocol/account/kinds/export.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
-import { NOTIFICATION_LIFETIME_MS } from './notifications.js';
+import { buildWorkNotice } from '../../data/notice.js';
 
 interface TransferNotice {
   kind: 'export' | 'import';
@@ -31,17 +30,11 @@ export function buildImportFailureNotification(id: string, text: string, endedAt
 }
 
 /** The notification's id is derived, so that two home nodes cannot notify twice. */
-function buildNotice({ kind, id, variant, subject, text, endedAt }: TransferNotice): DraftLogEntry {
-  // The client renders Markdown, and the text contains names that users or a remote server chose.
-  const message = text.replace(/[\\`*_[\]<>&~]/g, '\\$&');
-  return createDraftEntry('notification.received', {
+function buildNotice({ kind, id, endedAt, ...notice }: TransferNotice): DraftLogEntry {
+  return buildWorkNotice({
+    ...notice,
     id: deriveEntityId(id, `${kind}-notice`),
     source: `galaxy_${kind}`,
-    variant,
-    category: 'message',
-    content: { category: 'message', subject, message },
-    createdAt: endedAt,
     publishedAt: endedAt,
-    expiresAt: endedAt + NOTIFICATION_LIFETIME_MS,
   });
 }

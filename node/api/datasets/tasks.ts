@@ -44,6 +44,11 @@ export const asyncTaskStatusRoutes: ApiRouteRegistrar<'histories' | 'checksums' 
     return { state: job.outcome.state === 'ok' ? 'SUCCESS' : 'FAILURE', result: getJobOutcomeMessage(job) };
   };
 
+  // Galaxy has no such route: its copies and bulk changes report no progress.
+  app.get('/api/tasks/progress', reads({ historyUse: 'none' }), async (request) =>
+    histories.progress.list(requireUserOrAnonymousAccount(request).view),
+  );
+
   app.get('/api/tasks/:id/state', reads(), async (request, reply) =>
     sendTextAsQuotedJson(reply, (await taskOf(request)).state),
   );

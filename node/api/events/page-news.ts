@@ -1,13 +1,19 @@
-/** Finds what is new to one event stream: histories, notifications, broadcasts and the entry points of interactive tools. */
+/** Finds what is new to one event stream: histories, notifications, broadcasts, progress and the entry points of interactive tools. */
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { HistorySubscriptions } from '../../data/histories/subscriptions.js';
 import { HistoryUpdateQueue, listChangedIds } from '../../data/histories/update-queue.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { readNotificationStatus } from '../users/notifications.js';
 
-/** The names and the data are those of Galaxy. */
+/** The names and the data are those of Galaxy, except for `work_progress`, which progress.js shows. */
 export interface PageEvent {
-  event: 'history_update' | 'notification_update' | 'notification_status' | 'broadcast_update' | 'entry_point_update';
+  event:
+    | 'history_update'
+    | 'notification_update'
+    | 'notification_status'
+    | 'broadcast_update'
+    | 'entry_point_update'
+    | 'work_progress';
   data: object;
 }
 
@@ -42,6 +48,7 @@ export class PageNews {
   private current: string | undefined;
   private notices: Times | undefined;
   private entryPoints: { state: string; own: Times | undefined } | undefined;
+  private hadWork = false;
   private recheckAt = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -75,6 +82,11 @@ export class PageNews {
     const isTimed = now >= this.recheckAt;
     if (isTimed) this.recheckAt = now + RECHECK_MS;
     events.push(...(await this.collectNotices(view)));
+    const work = view && isTimed ? this.deps.histories.progress.list(view) : undefined;
+    if (work && (work.length > 0 || this.hadWork)) {
+      this.hadWork = work.length > 0;
+      events.push({ event: 'work_progress', data: work });
+    }
     if (view && isTimed && (await this.haveEntryPointsChanged(view, ids.length > 0)))
       events.push({ event: 'entry_point_update', data: {} });
     if (this.queue.isEmpty) this.completeUntil = at;

@@ -16,6 +16,8 @@ import {
   ARCHIVE_FORMATS,
   computeArchiveLength,
   type ExportArchive,
+  type ExportedPlace,
+  openExportProgress,
   streamExportArchive,
 } from '../histories/store-download.js';
 import type { ApiDeps } from '../http/context.js';
@@ -56,23 +58,32 @@ export async function planExport(
     ...wanted,
     mayRead: view.account === own.account ? undefined : histories.items.readableBy(reader, view),
   });
-  const planned = (view: AccountView, archive: ExportArchive): PlannedArchive => ({
-    file: {
-      path: '',
-      size: computeArchiveLength(archive),
-      open: (signal) => streamExportArchive(deps, view, archive, signal),
-    },
-    ...(omissions.warning && { message: omissions.warning }),
-  });
+  const planned = async (place: ExportedPlace, plan: () => Promise<ExportArchive>): Promise<PlannedArchive> => {
+    const preparing = openExportProgress(deps, own.account, place);
+    preparing.report('preparing');
+    const archive = await plan().finally(preparing.end);
+    async function* open(signal: AbortSignal) {
+      const { report, end } = openExportProgress(deps, own.account, place);
+      try {
+        yield* streamExportArchive(deps, place.view, archive, signal, report);
+      } finally {
+        end();
+      }
+    }
+    const file = { path: '', size: computeArchiveLength(archive), open };
+    return { file, ...(omissions.warning && { message: omissions.warning }) };
+  };
 
   if (of === 'history') {
     const { view, record: history } = await histories.readableOrNotFound(reader, id);
     requireUnpurged(view, id);
     // The digest comes first, so that a change while the archive is planned makes the export outdated.
     const digest = view.account === own.account ? await computeHistoryDigest(datasets, view, history) : undefined;
-    const archive = await planHistoryArchive(deps, view, history, forReader(view));
+    const archive = await planned({ view, history: id }, () =>
+      planHistoryArchive(deps, view, history, forReader(view)),
+    );
     const isWhole = includeFiles && !omissions.isLossy;
-    return { ...planned(view, archive), ...(digest && { digest }), ...(digest && isWhole && { isWhole }) };
+    return { ...archive, ...(digest && { digest }), ...(digest && isWhole && { isWhole }) };
   }
   if (of === 'invocation') {
     const view = (await findSharedInvocationHolder(deps, reader, id)) ?? own;
@@ -80,7 +91,9 @@ export async function planExport(
     requireUnpurged(view, invocation.record.history);
     if (!record.ignoresErrors) requireEnded(services, invocation, record);
     if (record.format !== 'bco.json') {
-      return planned(view, await planInvocationArchive(deps, invocation, forReader(view)));
+      return planned({ view, history: invocation.record.history }, () =>
+        planInvocationArchive(deps, invocation, forReader(view)),
+      );
     }
     const text = Buffer.from(JSON.stringify(buildBioComputeObject(invocation, { ...deps, site: deps.siteUrl() })));
     return { file: { path: '', size: text.length, open: () => Readable.from([text]) } };
@@ -92,7 +105,10 @@ export async function planExport(
     const reason = item.kind === 'dataset' && item.purged ? 'it was purged' : `its state is "${item.state}"`;
     throw exportErrors('no-data', { what: `The ${of} "${item.record.name}"`, reason });
   }
-  return planned(own, archive);
+  return planned(
+    { view: own, history: item.kind === 'collection' ? item.record.history : undefined },
+    async () => archive,
+  );
 }
 
 /** Throws until no job of a run can finish without the user. A paused job waits for the user. */

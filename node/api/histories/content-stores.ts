@@ -3,12 +3,15 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import type { HistoryItemRef } from '../../data/datasets/bulk.js';
 import type { ComputedHistoryItemState } from '../../data/datasets/item-info.js';
 import { type FilteredHistoryExportOptions, planArchiveMembers } from '../../data/model-store/export.js';
 import type { ArchiveExportRequest } from '../../data/model-store/exports.js';
 import { serializeExportRecords } from '../exports/export-records.js';
 import { acceptWriteStore } from '../exports/export-requests.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
+import { LazyJsonList } from '../http/long-json.js';
 import { fieldSelectionParams } from '../http/queries.js';
 import { requireSignedInUser, requireUserOrAnonymousAccount } from '../http/required-caller.js';
 import { reads } from '../http/route-rules.js';
@@ -21,7 +24,6 @@ import {
   addRoCrateMetadata,
   type ExportArchive,
   parseArchiveExportRequest,
-  reserveExportSlot,
   sendModelStore,
   toPreparedDownload,
 } from './store-download.js';
@@ -53,11 +55,15 @@ export const historyItemImportExportRoutes: ApiRouteRegistrar<Uses> = (app, deps
       node: deps.identity.peerId,
       discarded: body.discarded_data ?? undefined,
     });
-    const items = [
-      ...imported.datasets.map((id) => datasets.get(caller.view, id)).filter(({ visible }) => visible),
-      ...imported.collections.map((id) => collections.get(caller.view, id)),
-    ];
-    return items.map((item) => serializeHistoryItem(deps, caller.view, item, wanted, true));
+    const items: HistoryItemRef[] = [];
+    await new EventLoopYielder('listing items').each(imported.datasets, (id) => {
+      if (caller.view.get('dataset', id)?.visible !== false) items.push({ kind: 'dataset', id });
+    });
+    for (const id of imported.collections) items.push({ kind: 'collection', id });
+    return new LazyJsonList(items, ({ kind, id }) => {
+      const item = (kind === 'dataset' ? datasets : collections).get(caller.view, id);
+      return serializeHistoryItem(deps, caller.view, item, wanted, true);
+    });
   });
 
   app.get('/api/exports', reads(), async (request) => {
@@ -112,8 +118,8 @@ export async function sendHistoryItemArchive(
   wanted: Item & FilteredHistoryExportOptions,
 ): Promise<unknown> {
   const item = wanted.kind === 'dataset' ? deps.datasets.get(view, wanted.id) : deps.collections.get(view, wanted.id);
-  if (wanted.kind === 'collection') await reserveExportSlot(reply, view, item.record.history);
-  return sendModelStore(deps, reply, view, await planItemArchive(deps, view, item, wanted));
+  const history = wanted.kind === 'collection' ? item.record.history : undefined;
+  return sendModelStore(deps, reply, { view, history }, () => planItemArchive(deps, view, item, wanted));
 }
 
 export async function planItemArchive(

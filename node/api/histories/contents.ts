@@ -2,9 +2,9 @@
 
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import { BULK_CHANGE_HISTORY_ITEMS_MAX } from '../../data/bulk/plan.js';
 import type { HistoryItemBulkOperation, HistoryItemRef } from '../../data/datasets/bulk.js';
 import { type HistoryContentsQuery, UPDATE_TIME_FILTER_MARGIN_MS } from '../../data/datasets/contents.js';
-import { BULK_CHANGE_HISTORY_ITEMS_MAX } from '../../data/datasets/datasets.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
 import type { ComputedHistoryItemState } from '../../data/datasets/item-info.js';
 import { withLargeMetadata } from '../../data/datasets/large-metadata.js';

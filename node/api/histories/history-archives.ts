@@ -46,7 +46,6 @@ import {
   addRoCrateMetadata,
   type ExportArchive,
   parseArchiveExportRequest,
-  reserveExportSlot,
   sendModelStore,
   toExportOptions,
   toPreparedDownload,
@@ -298,9 +297,9 @@ async function send(
   if (wanted.of === 'invocation') return sendInvocationExport(deps, reply, view, { ...wanted, omissions }, mayRead);
   if (wanted.of === 'item') return sendHistoryItemArchive(deps, reply, view, { ...wanted, omissions });
   const history = deps.histories.own(view, wanted.history);
-  await reserveExportSlot(reply, view, history.id);
-  const archive = await planHistoryArchive(deps, view, history, { ...wanted, mayRead, omissions }, prepared);
-  return sendModelStore(deps, reply, view, archive);
+  return sendModelStore(deps, reply, { view, history: history.id }, () =>
+    planHistoryArchive(deps, view, history, { ...wanted, mayRead, omissions }, prepared),
+  );
 }
 
 export async function planHistoryArchive(

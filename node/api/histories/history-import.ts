@@ -41,7 +41,7 @@ const importFields = modelStoreImportRequestSchema
 export const historyImportRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps) => {
   const respond = createHistoryHttpResponder(deps.histories);
   const importNow = async (reply: FastifyReply, account: string, body: ModelStoreImportRequestBody) => {
-    const store = await loadModelStoreFromBody(deps, reply, account, body, { isNewHistory: true });
+    const store = await loadModelStoreFromBody(deps, reply, account, body);
     const job = randomHex(deps.random, 8);
     const options = { job, node: deps.identity.peerId, discarded: body.discarded_data ?? undefined };
     return { job, history: await deps.histories.imports.asHistory(account, store, options) };

@@ -3,8 +3,8 @@
 import { z } from 'zod';
 import type { JobRecord } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { BULK_CHANGE_HISTORY_ITEMS_MAX } from '../../data/bulk/plan.js';
 import type { HistoryItemBulkOperation, HistoryItemRef } from '../../data/datasets/bulk.js';
-import { BULK_CHANGE_HISTORY_ITEMS_MAX } from '../../data/datasets/datasets.js';
 import type { ComputedCollectionState } from '../../data/datasets/item-info.js';
 import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
 import { getOwnerView } from '../../data/sharing/owner-view.js';

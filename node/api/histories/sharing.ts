@@ -134,6 +134,7 @@ export const sharingRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const added = Object.keys(view.get(kind, id)?.sharedWith ?? {}).filter((one) => !Object.hasOwn(before, one));
       await shareGrants.announce({ owner: account, kind, item: id }, added);
       const status = await withAddresses(accounts, serializeSharingStatus(view, kind, id));
+      if (report?.isShortened) request.caller.markIncomplete?.('limit');
       if (kind === 'history') return { ...status, ...outcome(report, problems) };
       const closed =
         kind === 'page' && isFound ? await shareEmbeddedItems(deps, view, id, share_option ?? undefined) : [];

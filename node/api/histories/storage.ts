@@ -7,6 +7,7 @@ import { loadRecordGroup, type RecordGrouping } from '../../../protocol/account/
 import { type AccountView, getLastChangeTime, listUnpurged } from '../../../protocol/account/records.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { BULK_CHANGE_HISTORY_ITEMS_MAX } from '../../data/bulk/plan.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { requireSignedInUser } from '../http/required-caller.js';
 import { reads, rules, withRules } from '../http/route-rules.js';
@@ -21,7 +22,7 @@ const listQuery = z.object({
   limit: integerParam({ min: 1, max: 1000 }).optional(),
   order: z.enum(['name-asc', 'name-dsc', 'size-asc', 'size-dsc', 'update_time-asc', 'update_time-dsc']).optional(),
 });
-const cleanupBody = z.object({ item_ids: z.array(entityId).max(10_000) });
+const cleanupBody = z.object({ item_ids: z.array(entityId).max(BULK_CHANGE_HISTORY_ITEMS_MAX) });
 
 const LISTING_TASK = 'listing deleted and archived items';
 

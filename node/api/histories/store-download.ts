@@ -5,10 +5,13 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
-import type {
-  ArchiveExportOptions,
-  ExportArchiveFile,
-  FilteredHistoryExportOptions,
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import type { ProgressReporter } from '../../data/bulk/progress.js';
+import {
+  type ArchiveExportOptions,
+  type ExportArchiveFile,
+  type FilteredHistoryExportOptions,
+  iterateMemberText,
 } from '../../data/model-store/export.js';
 import type { ArchiveFormat } from '../../data/model-store/exports.js';
 import { RoCrateBuilder, type RoCrateDatasetDescriber, type RoCrateRoot } from '../../data/model-store/ro-crate.js';
@@ -58,14 +61,29 @@ export function toPreparedDownload(id: string): components['schemas']['AsyncFile
   return { storage_request_id: id, task: { id, ignored: true, name: null, queue: null } };
 }
 
+/** `history` is that of the exported items, and is undefined for a single dataset. */
+export interface ExportedPlace {
+  view: AccountView;
+  history: string | undefined;
+}
+
 const SMALL_HISTORY_ITEMS = 1000;
 /** The common datatypes whose files are compressed. `streamGzip` recognises the others by their content. */
 const COMPRESSED_FILE = /[._](?:gz|tgz|bz2|xz|zip|bgzip|bam|cram|bcf|bigwig|bigbed|sra|pod5|qza|rds|rdata|png|jpg)$/;
 const COMPRESSED_SHARE_MIN = 0.95;
+const STEPS_PER_MEMBER = 2;
+/** Opening a member takes about as long as sending so many bytes. */
+const BYTES_PER_MEMBER = 32 * 1024;
 
-/** Reserves an export slot for a large history, because an archive's item lists stay in memory until they are sent. */
-export async function reserveExportSlot({ request }: FastifyReply, view: AccountView, history: string): Promise<void> {
-  if (view.nextHid(history) > SMALL_HISTORY_ITEMS) await getCallerFairShare(request).reserve('export');
+/** Shows the caller that a large history is being read for an archive. A smaller one is done before she could see it. */
+export function openExportProgress(
+  { histories }: Pick<ApiDeps, 'histories'>,
+  account: string | undefined,
+  { view, history = '' }: ExportedPlace,
+) {
+  const isLarge = view.nextHid(history) > SMALL_HISTORY_ITEMS;
+  const subject = { action: 'Exporting from', histories: [history], name: view.get('history', history)?.name };
+  return { isLarge, ...histories.progress.open(account ?? '', isLarge && account ? subject : undefined) };
 }
 
 export function buildRoCrateRoot(
@@ -100,18 +118,16 @@ export type ArchivePlanDeps = Pick<ApiDeps, 'datasets' | 'datatypes' | 'fileSour
 export type ArchivePlanOptions = FilteredHistoryExportOptions & { format: ArchiveFormat };
 
 /** The zip format is an RO-Crate, so it also gets a metadata file. */
-export function addRoCrateMetadata(
+export async function addRoCrateMetadata(
   deps: ArchivePlanDeps,
   view: AccountView,
   { name, description, format, members }: ExportArchive & { description: string },
-): ExportArchive {
+): Promise<ExportArchive> {
   if (format !== 'zip') return { name, format, members };
-  const crate = new RoCrateBuilder(
-    buildRoCrateRoot(deps, view, { name, description }),
-    members,
-    createRoCrateDatasetDescriber(deps, view),
-  );
-  return { name, format, members: [crate.member(), ...members] };
+  const yielder = new EventLoopYielder('planning an archive');
+  const crate = new RoCrateBuilder(buildRoCrateRoot(deps, view, { name, description }));
+  await yielder.run(crate.addFiles(members, createRoCrateDatasetDescriber(deps, view)));
+  return { name, format, members: [await yielder.run(crate.member()), ...members] };
 }
 
 /** Whether compression could save at most 5 %. Without it the size is known, so WebDAV needs no copy on this node. */
@@ -133,18 +149,27 @@ export async function* streamExportArchive(
   view: AccountView,
   { format, members }: ExportArchive,
   signal: AbortSignal,
+  report?: ProgressReporter,
 ): AsyncGenerator<Uint8Array> {
   const reach = datasets.fetchAhead(
-    members.map((member) => ({ ...member, view })),
+    members.map((member) => ('text' in member ? { view } : { view, dataset: member.dataset, file: member.file })),
     signal,
   );
-  const opened = members.map(
+  const weigh = ({ size }: ExportArchiveFile) => size + BYTES_PER_MEMBER;
+  const total = members.reduce((sum, member) => sum + weigh(member), 0);
+  let sent = 0;
+  // Small files are read without waiting, and a fast client never makes the stream wait either.
+  const yielder = new EventLoopYielder('sending an archive');
+  const opened = members.values().map(
     (member, index): TarFileToWrite => ({
       path: member.path,
       size: member.size,
       open: async () => {
         reach(index);
-        if ('text' in member) return once(member.text);
+        report?.('sending', sent / total);
+        sent += weigh(member);
+        if (yielder.isDue(STEPS_PER_MEMBER)) await yielder.pause();
+        if ('text' in member) return streamPages(iterateMemberText(member), yielder);
         const file = member.file === undefined ? {} : { file: member.file };
         return (await datasets.open(view, member.dataset, { ...file, signal })).stream();
       },
@@ -154,12 +179,22 @@ export async function* streamExportArchive(
   yield* format === 'tar.gz' ? streamGzip(plain, { storesAll: isMostlyCompressed(members) }) : plain;
 }
 
-export function sendModelStore(
-  deps: Pick<ApiDeps, 'datasets'>,
+export async function sendModelStore(
+  deps: Pick<ApiDeps, 'datasets' | 'histories'>,
   reply: FastifyReply,
-  view: AccountView,
-  archive: ExportArchive,
-): unknown {
+  place: ExportedPlace,
+  plan: () => Promise<ExportArchive>,
+): Promise<unknown> {
+  const { isLarge, report, end } = openExportProgress(deps, reply.request.caller.account, place);
+  const signal = createDisconnectSignal(reply);
+  // The client may have left while its download was checked.
+  if (reply.raw.closed) end();
+  else signal.addEventListener('abort', end);
+  report('waiting');
+  // An archive's item lists stay in memory until they are sent.
+  if (isLarge) await getCallerFairShare(reply.request).reserve('export');
+  report('preparing');
+  const archive = await plan();
   const { name, format } = archive;
   const isZip = format === 'zip';
   reply.type(isZip ? 'application/zip' : format === 'tar' ? 'application/x-tar' : 'application/gzip');
@@ -167,10 +202,15 @@ export function sendModelStore(
   reply.header('x-content-type-options', 'nosniff').header('cache-control', 'private, no-cache');
   // Send Content-Length so that truncation is detected: Caddy 2.6 hides it otherwise, and tar readers may not notice.
   if (format === 'tar') reply.header('content-length', computeArchiveLength(archive));
-  const bytes = streamExportArchive(deps, view, archive, createDisconnectSignal(reply));
+  const bytes = streamExportArchive(deps, place.view, archive, signal, report);
   return reply.send(Readable.from(bytes, { objectMode: false }));
 }
 
-async function* once(bytes: Uint8Array): AsyncIterable<Uint8Array> {
-  if (bytes.length > 0) yield bytes;
+async function* streamPages(pages: Iterable<Buffer>, yielder: EventLoopYielder): AsyncIterable<Uint8Array> {
+  let isFirst = true;
+  for (const page of pages) {
+    if (!isFirst) await yielder.pause();
+    isFirst = false;
+    yield page;
+  }
 }

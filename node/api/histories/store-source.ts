@@ -52,7 +52,7 @@ export async function loadModelStoreFromBody(
   reply: FastifyReply,
   account: string,
   { store_content_uri: uri, store_dict: content }: ModelStoreImportRequestBody,
-  { isNewHistory } = { isNewHistory: false },
+  { isLibrary } = { isLibrary: false },
 ): Promise<ParsedModelStore> {
   if (!uri && !content) {
     throw apiErrors('bad-parameter', { parameter: 'store_content_uri', reason: 'or store_dict is required' });
@@ -67,7 +67,7 @@ export async function loadModelStoreFromBody(
     const bytesMax = deps.options['uploads.sizeMaxBytes'];
     return await loadModelStoreArchive(deps, account, file.path, {
       bytesMax,
-      isNewHistory,
+      isLibrary,
       share,
       signal,
       requireRoom,

@@ -74,7 +74,7 @@ export const libraryRoutes: ApiRouteRegistrar<'libraries' | HistoryImportDepKeys
   app.post('/api/libraries/from_store', async (request, reply) => {
     const caller = await creator(request);
     const body = parseRequestInput(modelStoreImportRequestSchema, request.body);
-    const store = await loadModelStoreFromBody(deps, reply, caller.account, body);
+    const store = await loadModelStoreFromBody(deps, reply, caller.account, body, { isLibrary: true });
     const imported = await libraries.importStore(caller.account, store, body.discarded_data ?? undefined);
     return imported.map((owned) => summary(caller, owned));
   });

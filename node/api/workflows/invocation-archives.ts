@@ -5,6 +5,7 @@
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { type FilteredHistoryExportOptions, planArchiveMembers } from '../../data/model-store/export.js';
 import type { ArchiveExportRequest, InvocationExportFormat } from '../../data/model-store/exports.js';
 import { RoCrateBuilder } from '../../data/model-store/ro-crate.js';
@@ -27,7 +28,6 @@ import {
   buildRoCrateRoot,
   createRoCrateDatasetDescriber,
   type ExportArchive,
-  reserveExportSlot,
   sendModelStore,
   toExportOptions,
   toPreparedDownload,
@@ -156,12 +156,8 @@ export async function sendInvocationExport(
   const invocation = deps.invocations.get(view, wanted.invocation);
   const { format } = wanted;
   if (format === 'bco.json') return sendBioComputeObject(deps, reply, invocation);
-  await reserveExportSlot(reply, view, invocation.record.history);
-  return sendModelStore(
-    deps,
-    reply,
-    view,
-    await planInvocationArchive(deps, invocation, { ...wanted, format, mayRead }),
+  return sendModelStore(deps, reply, { view, history: invocation.record.history }, () =>
+    planInvocationArchive(deps, invocation, { ...wanted, format, mayRead }),
   );
 }
 
@@ -177,6 +173,7 @@ export async function planInvocationArchive(
   const places = deps.fileSourceCatalog.places;
   const options = { ...wanted, places, isWanted };
   const history = histories.own(view, record.history);
+  const yielder = new EventLoopYielder('planning an archive');
   const facts = (id: string) => datasets.get(view, id);
   const dataMembers = await planArchiveMembers(
     datasets.peeks,
@@ -185,7 +182,7 @@ export async function planInvocationArchive(
     items,
     facts,
     options,
-    buildInvocationExportData(invocation),
+    await yielder.run(buildInvocationExportData(invocation)),
   );
   const marked = await markSourceInstitution(places, definition, view.account);
   const [workflow, ...otherFormats] = buildWorkflowArchiveMembers({ ...invocation, definition: marked });
@@ -198,7 +195,8 @@ export async function planInvocationArchive(
       definition.annotation || `A run of the Galaxy workflow "${definition.name}", with its inputs and outputs`,
     license: typeof license === 'string' ? license : undefined,
   });
-  const crate = new RoCrateBuilder(root, members, createRoCrateDatasetDescriber(deps, view));
-  addInvocationToRoCrate(crate, invocation, { workflow, toolbox });
-  return { name: definition.name, format, members: [crate.member(), workflow, ...members] };
+  const crate = new RoCrateBuilder(root);
+  await yielder.run(crate.addFiles(members, createRoCrateDatasetDescriber(deps, view)));
+  await yielder.run(addInvocationToRoCrate(crate, invocation, { workflow, toolbox }));
+  return { name: definition.name, format, members: [await yielder.run(crate.member()), workflow, ...members] };
 }

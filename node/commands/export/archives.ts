@@ -7,7 +7,7 @@ import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.j
 import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
 import type { ComputedDatasetState, ComputedHistoryItemState } from '../../data/datasets/item-info.js';
 import { buildOmissionNote, UNFINISHED_STATES } from '../../data/exports/omissions.js';
-import { type ExportArchiveFile, planArchiveMembers } from '../../data/model-store/export.js';
+import { type ExportArchiveFile, iterateMemberText, planArchiveMembers } from '../../data/model-store/export.js';
 import { getCopyControl } from '../../data/sharing/copy-control.js';
 import { getRequiredRoles, isExplicitAccessGrant } from '../../data/sharing/restrictions.js';
 import { withoutUrlSecrets } from '../../data/sharing/url-secrets.js';
@@ -162,7 +162,7 @@ export class HistoryExport {
     const path = `${subfolder}/${toExportFileName({ id: history.id, name }, 'tar.gz')}`;
     const hash = createHash('sha256');
     await this.yielder.each(members, (member) => {
-      if ('text' in member) hash.update(member.text);
+      if ('text' in member) for (const page of iterateMemberText(member)) hash.update(page);
       else if (member.file === undefined) {
         const { content } = this.getDataset(member.dataset);
         hash.update(JSON.stringify([getPrimaryFile(content)?.id, content?.files]));

@@ -2,40 +2,41 @@
  * This folder applies bulk changes to an account's data. This file writes a change of any size in slices, so that other
  * requests are not blocked (docs/design/decisions/051-slices.md).
  * A change that fits in one slice is a single append. A larger change is first planned and validated completely;
- * nothing is written if validation fails. The later slices are then saved in the store, the first slice's batch records
+ * nothing is written if validation fails. The later slices are saved in the store meanwhile, the first slice's batch records
  * that the change has started, and each later batch deletes the slice that it writes. After a crash or a failed write,
  * the store therefore holds exactly the remaining slices, which are written as soon as possible. They are dropped if
  * the account has had another home node since, because the user may have made newer changes there. Namespace `changes`:
  * `account/change/0` → `startedBulkChangeRowSchema`; `account/change/number` → `pendingBulkChangeBatchSchema`. Slices
- * without a header row belong to a change that never started.
+ * without a header row belong to a change that never started, or that its job repeats.
  */
 
-import { requiresHomeNode } from '../../../protocol/account/home-only.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { StoredRowSealer } from '../../../protocol/account/url-secrets.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
-import { validateDraftEntry } from '../../../protocol/log/draft-check.js';
 import { accountLogErrors } from '../../../protocol/log/errors.js';
-import { keyRangeUnder, toSortableKey } from '../../../protocol/log/namespaces.js';
+import { keyRangeUnder } from '../../../protocol/log/namespaces.js';
 import { type Clock, sleep, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { defineErrors, describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder, ITERATIONS_PER_EVENT_LOOP_YIELD } from '../../../protocol/runtime/event-loop-yielder.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
+import { SharedSlots } from '../../../protocol/runtime/waiting/shared-slots.js';
 import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
+import { HistoryTurns } from './history-turns.js';
+import { BulkChangeNotices, NOTIFIED_CHANGE_ENTRIES_MIN } from './notices.js';
 import {
   type AccountLogBulkChangePlan,
   BULK_CHANGE_BATCH_WRITE_COST_MAX,
   type BulkChangeDraftLogEntry,
-  buildDeletedFlagLogDrafts,
   convertBulkChangeToLogDrafts,
   getLogEntryWriteCost,
-  isItemCreationEntry,
-  mustBatchWithPreviousEntry,
   pendingBulkChangeBatchSchema,
+  type StartedBulkChange,
   startedBulkChangeRowSchema,
 } from './plan.js';
+import { describeWork, ProgressBoard, type ProgressReporter } from './progress.js';
+import { BulkChangeSlicer, getSliceKey } from './slices.js';
 
 const changeErrors = defineErrors('changes', {
   'cut-short': {
@@ -46,6 +47,7 @@ const changeErrors = defineErrors('changes', {
 });
 
 export interface BulkAccountLogWriter {
+  readonly progress: ProgressBoard;
   /**
    * Writes the planned change to the account log, and resolves once all entries are fsynced.
    * @throws `changes/cut-short`, and any error from the plan or from `AccountLog.append`
@@ -63,7 +65,15 @@ export function getBulkAccountLogWriter(deps: {
       now,
       [...plan.steps(now)].filter((step) => step !== undefined),
     );
-  return deps.changes ?? { write: async (account, plan) => (await deps.log.append(account, whole(plan))).view };
+  return (
+    deps.changes ?? {
+      progress: new ProgressBoard(),
+      async write(account, plan) {
+        if (plan.prepare) await plan.prepare(() => {});
+        return (await deps.log.append(account, whole(plan))).view;
+      },
+    }
+  );
 }
 
 export interface BulkAccountLogWriteServiceDeps {
@@ -83,19 +93,38 @@ export interface BulkAccountLogWriteServiceDeps {
 
 /** A partly evaluated plan of a bulk change that turned out to need more than one slice (a batch of log entries). */
 interface StartedPlan {
-  steps: Iterable<BulkChangeDraftLogEntry | undefined>;
+  steps: Iterator<BulkChangeDraftLogEntry | undefined>;
   firstHid: number;
+}
+
+/** A bulk change that a request or a job is waiting for. */
+interface RequestedChange {
+  account: string;
+  /** The change's key: `account/id`. */
+  change: string;
+  plan: AccountLogBulkChangePlan;
+  firstHid: number;
+  report: ProgressReporter;
+}
+
+/** A bulk change whose first slice is in the account log. */
+interface ChangeInWriting extends Pick<StartedBulkChange, 'shift'> {
+  account: string;
+  change: string;
+  notices: BulkChangeNotices;
 }
 
 const NS = NODE_DATABASE_NAMESPACES.changes;
 const RETRY_DELAY_MS = 5000;
-/**
- * Approximate maximum length of a bulk change's pending log entries, as JSON, saved in one commit. Other users' commits
- * wait for that commit.
- */
-const CHARS_PER_COMMIT = 512 * 1024;
+/** The cost of steps from which a change is large. A step that changes nothing costs as much as a small entry. */
+export const LARGE_CHANGE_COST_MIN = 50_000;
+/** Each large change has the ids of its items in memory, and takes one slice's time from every turn of the event loop. */
+const LARGE_CHANGE_LIMITS = { totalMax: 2, perOwnerMax: 1 };
 
 export class BulkAccountLogWriteService implements BulkAccountLogWriter, LifecycleService {
+  readonly progress = new ProgressBoard();
+  private readonly turns = new HistoryTurns();
+  private readonly largeChanges = new SharedSlots(LARGE_CHANGE_LIMITS);
   private readonly background: BackgroundTasks;
   /** Bulk changes that an earlier process left partly written, as `account/change` keys. */
   private readonly unfinished = new Set<string>();
@@ -124,6 +153,22 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
   }
 
   async write(account: string, plan: AccountLogBulkChangePlan): Promise<AccountView> {
+    const turn = this.turns.take(account, plan.subject?.histories ?? []);
+    const { report, end } = this.progress.open(account, plan.subject);
+    try {
+      if (turn.earlier) {
+        report('waiting');
+        await turn.earlier;
+      }
+      if (plan.prepare) await plan.prepare(report);
+      return await this.writeInTurn(account, plan, report);
+    } finally {
+      end();
+      turn.end();
+    }
+  }
+
+  private async writeInTurn(account: string, plan: AccountLogBulkChangePlan, report: ProgressReporter) {
     let begun: StartedPlan | undefined;
     let end = () => {};
     const appended = this.deps.log.append(account, (now) => {
@@ -136,7 +181,7 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
     });
     try {
       const { view } = await appended;
-      return begun === undefined ? view : await this.writeSlices(account, plan, begun);
+      return begun === undefined ? view : await this.writeSliced(account, plan, begun, report);
     } finally {
       end();
     }
@@ -175,136 +220,109 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
     };
   }
 
-  private async writeSlices(
+  private async writeSliced(
     account: string,
     plan: AccountLogBulkChangePlan,
     { steps, firstHid }: StartedPlan,
+    report: ProgressReporter,
   ): Promise<AccountView> {
-    const { log, leases, ids } = this.deps;
-    const slices = new EventLoopYielder(plan.name);
-    await slices.pause();
-    const { first, later } = await this.splitIntoSlices(account, plan, steps, slices);
-    if (plan.checkSlice) return this.writeCheckedSlices(account, plan, { first, later }, slices);
+    const { ids, leases } = this.deps;
     const change = `${account}/${ids.next()}`;
-    const head = keyOf(change, 0);
-    const keys = later.map((_, index) => keyOf(change, index + 1));
-    let shift = 0;
-    let view: AccountView | undefined;
+    const isTemporaryHome = leases.current(account)?.standIn !== undefined;
+    const slicer = new BulkChangeSlicer(this.deps, { change, plan, steps, isTemporaryHome });
+    const write = () => this.writeSlices({ account, change, plan, firstHid, report }, slicer);
     try {
-      const rest = await this.storeMost(later.map((value, index) => ({ ns: NS, key: keys[index] as string, value })));
-      ({ view } = await log.append(account, (now) => {
-        const epoch = leases.current(account)?.epoch ?? -1;
-        shift = nextHid(now, plan) - firstHid;
-        const begun = later.length === 0 ? [] : [{ ns: NS, key: head, value: JSON.stringify({ epoch, shift }) }];
-        return { drafts: convertBulkChangeToLogDrafts(now, first, shift), also: [...rest, ...begun] };
-      }));
-      for (const [index, key] of keys.entries()) {
-        await slices.pause();
-        const done = key === keys.at(-1) ? [key, head] : [key];
-        view = await this.writeSlice(account, done, this.openSlice(JSON.parse(later[index] as string)), shift);
+      report('preparing');
+      if (await slicer.advance(LARGE_CHANGE_COST_MIN)) return await write();
+      report('waiting');
+      return await this.largeChanges.run(account, plan.signal ?? new AbortController().signal, async () => {
+        report('preparing');
+        await slicer.advance(Number.POSITIVE_INFINITY, plan.signal);
+        return write();
+      });
+    } catch (error) {
+      this.finishLater(change, RETRY_DELAY_MS);
+      throw error;
+    }
+  }
+
+  private async writeSlices(requested: RequestedChange, slicer: BulkChangeSlicer): Promise<AccountView> {
+    const { change, plan, report } = requested;
+    const { sliceCount } = slicer;
+    const yielder = new EventLoopYielder(plan.name);
+    let { view, writing } = await this.writeFirstSlice(requested, slicer);
+    try {
+      for (let index = 1; index < sliceCount; index++) {
+        report('saving', index / sliceCount);
+        await yielder.pause();
+        const key = getSliceKey(change, index);
+        const steps = await this.readSlice(key);
+        // The account has been erased.
+        if (steps === undefined) throw accountLogErrors('not-home', { account: requested.account });
+        const check = (now: AccountView) => plan.checkSlice?.(now, index / sliceCount);
+        view = await this.writeSlice(writing, { key, steps, isLast: index === sliceCount - 1 }, check);
       }
       return view;
     } catch (error) {
-      this.finishLater(change, RETRY_DELAY_MS);
-      const isCutShort = view !== undefined && isDomainError(error) && error.kind === 'no-space';
+      const isCutShort = !plan.checkSlice && isDomainError(error) && error.kind === 'no-space';
       throw isCutShort ? changeErrors('cut-short', {}, { cause: error }) : error;
     }
   }
 
-  private async writeCheckedSlices(
-    account: string,
-    plan: AccountLogBulkChangePlan,
-    { first, later }: { first: BulkChangeDraftLogEntry[]; later: string[] },
-    slices: EventLoopYielder,
-  ): Promise<AccountView> {
-    const append = (steps: readonly BulkChangeDraftLogEntry[]) =>
-      this.deps.log.append(account, (now) => {
-        plan.checkSlice?.(now);
-        return convertBulkChangeToLogDrafts(now, steps);
-      });
-    let { view } = await append(first);
-    for (const text of later) {
-      await slices.pause();
-      ({ view } = await append(this.openSlice(JSON.parse(text))));
-    }
-    return view;
+  private async writeFirstSlice(
+    { account, change, plan, firstHid }: RequestedChange,
+    { first, unstored, sliceCount, entryCount, hidMax }: BulkChangeSlicer,
+  ): Promise<{ view: AccountView; writing: ChangeInWriting }> {
+    const { log, leases, clock } = this.deps;
+    const { subject, makes, numbersIn } = plan;
+    const isResumable = sliceCount > 1 && !plan.checkSlice;
+    let writing!: ChangeInWriting;
+    const { view } = await log.append(account, (now) => {
+      plan.checkSlice?.(now, 0);
+      const shift = nextHid(now, plan) - firstHid;
+      const notice =
+        subject && isResumable && entryCount >= NOTIFIED_CHANGE_ENTRIES_MIN
+          ? { title: describeWork(now, subject), makesHistory: makes?.kind === 'history' }
+          : undefined;
+      writing = { account, change, shift, notices: new BulkChangeNotices(change, notice) };
+      const header: StartedBulkChange = { epoch: leases.current(account)?.epoch ?? -1, shift, subject, notice };
+      const reserves = numbersIn !== undefined && makes === undefined && hidMax > 0;
+      return {
+        drafts: [
+          ...writing.notices.buildDrafts(clock.now(), { isLast: false }),
+          ...(reserves ? [{ type: 'history.updated', payload: { id: numbersIn, nextHid: hidMax + shift + 1 } }] : []),
+          ...convertBulkChangeToLogDrafts(now, first, shift),
+        ],
+        also: isResumable
+          ? [...unstored, { ns: NS, key: getSliceKey(change, 0), value: JSON.stringify(header) }]
+          : unstored,
+      };
+    });
+    return { view, writing };
   }
 
-  /**
-   * Commits the store rows in batches. The last batch is returned instead, to be committed with the bulk change's first
-   * log entries.
-   */
-  private async storeMost(rows: readonly (KeyValueWriteOp & { value: string })[]): Promise<KeyValueWriteOp[]> {
-    let some: KeyValueWriteOp[] = [];
-    let chars = 0;
-    for (const row of rows) {
-      if (chars >= CHARS_PER_COMMIT) {
-        await this.deps.store.commit(some);
-        [some, chars] = [[], 0];
-      }
-      some.push(row);
-      chars += row.value.length;
-    }
-    return some;
+  private async readSlice(key: string): Promise<BulkChangeDraftLogEntry[] | undefined> {
+    const bytes = await this.deps.store.get(NS, key);
+    const stored = bytes && parseStoredJson(bytes);
+    return bytes && pendingBulkChangeBatchSchema.parse(this.deps.secrets?.openRow(stored) ?? stored);
   }
 
-  /**
-   * Validates all steps and splits them into the first slice and the later slices (as JSON).
-   * @throws `log/invalid-entry`, `log/too-large`, `log/home-only`, and any error from the plan
-   */
-  private async splitIntoSlices(
-    account: string,
-    { makes }: AccountLogBulkChangePlan,
-    steps: Iterable<BulkChangeDraftLogEntry | undefined>,
-    slices: EventLoopYielder,
-  ) {
-    const isFailedOver = this.deps.leases.current(account)?.standIn !== undefined;
-    const texts: string[] = [];
-    let opening: BulkChangeDraftLogEntry[] = [];
-    let slice: BulkChangeDraftLogEntry[] = [];
-    let weight = 0;
-    for (const step of steps) {
-      const cost = step === undefined ? 1 : getLogEntryWriteCost(validateDraftEntry(step).bytes.byteLength);
-      if (step !== undefined && isFailedOver && requiresHomeNode(step)) throw accountLogErrors('home-only');
-      if (step !== undefined && isItemCreationEntry(makes, step))
-        opening = [step, ...buildDeletedFlagLogDrafts(makes, true)];
-      else if (step !== undefined) {
-        if (weight + cost > BULK_CHANGE_BATCH_WRITE_COST_MAX && slice.length > 0 && !mustBatchWithPreviousEntry(step)) {
-          texts.push(this.formatSlice(slice));
-          [slice, weight] = [[], 0];
-        }
-        slice.push(step);
-        weight += cost;
-      }
-      if (slices.isDue(cost)) await slices.pause();
-    }
-    const [first = '[]', ...later] = [
-      ...texts,
-      this.formatSlice([...slice, ...buildDeletedFlagLogDrafts(makes, false)]),
-    ];
-    await slices.pause();
-    return { first: [...opening, ...this.openSlice<BulkChangeDraftLogEntry[]>(JSON.parse(first))], later };
-  }
-
-  private formatSlice(slice: readonly BulkChangeDraftLogEntry[]): string {
-    return this.deps.secrets?.sealRow(slice) ?? JSON.stringify(slice);
-  }
-
-  private openSlice<T>(stored: T): T {
-    return this.deps.secrets?.openRow(stored) ?? stored;
-  }
-
-  /** Appends one slice to the account log, and deletes the store rows with the keys `done` in the same batch. */
+  /** Appends a stored slice to the account log, and deletes its row in the same batch. The last one takes the header. */
   private async writeSlice(
-    account: string,
-    done: readonly string[],
-    steps: readonly BulkChangeDraftLogEntry[],
-    shift: number,
-  ) {
-    const { view } = await this.deps.log.append(account, (now) => ({
-      drafts: convertBulkChangeToLogDrafts(now, steps, shift),
-      also: done.map(removal),
-    }));
+    { account, change, shift, notices }: ChangeInWriting,
+    { key, steps, isLast }: { key: string; steps: readonly BulkChangeDraftLogEntry[]; isLast: boolean },
+    check?: (now: AccountView) => void,
+  ): Promise<AccountView> {
+    const { view } = await this.deps.log.append(account, (now) => {
+      check?.(now);
+      return {
+        drafts: [
+          ...convertBulkChangeToLogDrafts(now, steps, shift),
+          ...notices.buildDrafts(this.deps.clock.now(), { isLast }),
+        ],
+        also: (isLast ? [key, getSliceKey(change, 0)] : [key]).map(removal),
+      };
+    });
     return view;
   }
 
@@ -329,30 +347,38 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
     const slices = new EventLoopYielder(FINISHING);
     // Commit a no-op first: the store only learns the outcome of a failed write after a later write succeeds.
     await store.commit([removal(change)]);
-    const head = keyOf(change, 0);
+    const head = getSliceKey(change, 0);
     const keys: string[] = [];
     for await (const [key] of store.iterate(NS, keyRangeUnder(change))) if (key !== head) keys.push(key);
     const begun = await store.get(NS, head);
     if (begun === undefined) return keys.length === 0 ? undefined : store.commit(keys.map(removal));
-    const { epoch, shift } = startedBulkChangeRowSchema.parse(parseStoredJson(begun));
-    for (const [index, key] of keys.entries()) {
-      const bytes = await store.get(NS, key);
-      if (bytes === undefined) continue;
-      await slices.pause();
-      signal.throwIfAborted();
-      const steps = pendingBulkChangeBatchSchema.parse(this.openSlice(parseStoredJson(bytes)));
-      try {
+    const { epoch, shift, subject, notice } = startedBulkChangeRowSchema.parse(parseStoredJson(begun));
+    const writing = { account, change, shift, notices: new BulkChangeNotices(change, notice) };
+    const { report, end } = this.progress.open(account, subject);
+    const turn = this.turns.take(account, subject?.histories ?? []);
+    let written = 0;
+    try {
+      await turn.earlier;
+      for (const key of keys) {
+        await slices.pause();
+        signal.throwIfAborted();
+        const steps = await this.readSlice(key);
         await this.deps.whenHere(account);
         if (leases.current(account)?.epoch !== epoch) throw accountLogErrors('not-home', { account });
-        await this.writeSlice(account, key === keys.at(-1) ? [key, head] : [key], steps, shift);
-      } catch (error) {
-        if (!PERMANENT_ERRORS.some((code) => isDomainError(error, code))) throw error;
-        await store.commit([head, ...keys.slice(index)].map(removal));
-        return logger.warn(
-          { account, reason: describeError(error) },
-          'dropped the remainder of an interrupted bulk change',
-        );
+        report('saving', written / keys.length);
+        if (steps) await this.writeSlice(writing, { key, steps, isLast: key === keys.at(-1) });
+        written += 1;
       }
+    } catch (error) {
+      if (!PERMANENT_ERRORS.some((code) => isDomainError(error, code))) throw error;
+      await store.commit([head, ...keys.slice(written)].map(removal));
+      return logger.warn(
+        { account, reason: describeError(error) },
+        'dropped the remainder of an interrupted bulk change',
+      );
+    } finally {
+      end();
+      turn.end();
     }
     logger.info({ account }, 'finished an interrupted bulk change');
   }
@@ -361,10 +387,6 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
 const FINISHING = 'finishing a bulk change';
 /** Error codes for which a retry would not help. */
 const PERMANENT_ERRORS = ['homes/moved', 'log/not-home', 'log/home-only', 'log/invalid-entry', 'log/too-large'];
-
-function keyOf(change: string, index: number): string {
-  return `${change}/${toSortableKey(index)}`;
-}
 
 function removal(key: string): KeyValueWriteOp {
   return { ns: NS, key, delete: true };
@@ -400,7 +422,7 @@ function takeFirstSlice(steps: Iterator<BulkChangeDraftLogEntry | undefined>): {
 function* resumed(
   taken: readonly BulkChangeDraftLogEntry[],
   rest: Iterator<BulkChangeDraftLogEntry | undefined>,
-): Iterable<BulkChangeDraftLogEntry | undefined> {
+): Generator<BulkChangeDraftLogEntry | undefined> {
   yield* taken;
   for (let next = rest.next(); !next.done; next = rest.next()) yield next.value;
 }

@@ -5,6 +5,9 @@
 import { z } from 'zod';
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
+import { UNTRUSTED_INPUT_LIMITS } from '../../../protocol/runtime/input/limits.js';
+import { clipText } from '../datasets/outcome-size.js';
+import type { ProgressReporter, WorkSubject } from './progress.js';
 
 const retag = z.object({ add: z.array(z.string()), remove: z.array(z.string()) });
 
@@ -20,33 +23,52 @@ export interface AccountLogBulkChangePlan {
   /** Constant label of the operation, for log messages. */
   name: string;
   /**
+   * What the user sees of a long change. The changes of one history are planned and written one after another, so that
+   * the later request decides about every item.
+   */
+  subject?: WorkSubject;
+  /** Reads what the steps need, once the earlier changes of the subject's histories have been written. */
+  prepare?(report: ProgressReporter): Promise<void>;
+  /**
    * Generates the steps of the change. Called once; throws to reject the whole change. Yields `undefined` for each item
    * that is inspected but not changed, because other requests can only run between two values.
    */
   steps(view: AccountView): Iterable<BulkChangeDraftLogEntry | undefined>;
   /**
-   * The history or collection that the bulk change creates. It is marked deleted while incomplete, so that it is not
-   * used.
+   * The history or collection that the bulk change creates. While it is incomplete, it is deleted, and its name says
+   * so.
    */
   makes?: { kind: 'history' | 'collection'; id: string };
   /**
-   * Id of the history in which the bulk change assigns hids to new items, starting at its `nextHid`. The item in
-   * `makes` gets the highest hid.
+   * Id of the history in which the bulk change assigns hids to new items, starting at its `nextHid`. The first slice
+   * reserves them all. The item in `makes` must get the highest.
    */
   numbersIn?: string;
   /**
-   * For the change of a job, which repeats it after a crash or a move. It is called before each slice, and throws to stop
-   * the change. The remaining slices are not stored, because nothing could check them against the job later.
+   * For the change of a job, which repeats it after a crash or a move. It is called before each slice with the share
+   * that is written, and throws to stop the change. The node does not resume the remaining slices, because nothing could
+   * check them against the job later.
    */
-  checkSlice?(view: AccountView): void;
+  checkSlice?(view: AccountView, fraction: number): void;
+  /** Stops a large change while it waits for others or is being planned. */
+  signal?: AbortSignal;
 }
+
+/** The most items that one request may copy or change. An archive's lists have the same limit, `import.items`. */
+export const BULK_CHANGE_HISTORY_ITEMS_MAX = UNTRUSTED_INPUT_LIMITS.import.max.items;
 
 /** Schema of the store row which records that a bulk change has started. */
 export const startedBulkChangeRowSchema = z.object({
   epoch: z.number(),
   /** Offset to add to the planned hids: the number of hids assigned to other items during planning. */
   shift: z.number(),
+  subject: z
+    .object({ action: z.string(), histories: z.array(z.string()).readonly(), name: z.string().optional() })
+    .optional(),
+  /** Present if the user is told how the change has ended. */
+  notice: z.object({ title: z.string(), makesHistory: z.boolean() }).optional(),
 });
+export type StartedBulkChange = z.output<typeof startedBulkChangeRowSchema>;
 
 /** Schema of a stored slice: a batch of a bulk change's entries that has not yet been written to the account log. */
 export const pendingBulkChangeBatchSchema = z.array(
@@ -71,10 +93,12 @@ export function getLogEntryWriteCost(bytes: number): number {
 
 /**
  * Whether a bulk change's entry must be written in the same batch as the previous entry. Otherwise an imported job
- * without its outcome would be run, a dataset would lack files, or a finished import would retain its archive.
+ * or invocation without its end would be run, a dataset would lack files, or a finished import would retain its archive.
  */
 export function mustBatchWithPreviousEntry({ type }: BulkChangeDraftLogEntry): boolean {
-  return type === 'job.outcome' || type === 'dataset.files' || type === 'upload.carried';
+  return (
+    type === 'job.outcome' || type === 'dataset.files' || type === 'upload.carried' || type.startsWith('invocation.')
+  );
 }
 
 export function isItemCreationEntry(
@@ -84,11 +108,18 @@ export function isItemCreationEntry(
   return created !== undefined && type === `${created.kind}.created` && payload.id === created.id;
 }
 
-export function buildDeletedFlagLogDrafts(
-  created: AccountLogBulkChangePlan['makes'],
-  deleted: boolean,
-): BulkChangeDraftLogEntry[] {
-  return created === undefined ? [] : [{ type: `${created.kind}.updated`, payload: { id: created.id, deleted } }];
+export const INCOMPLETE_NAME_PREFIX = 'Incomplete: ';
+
+/** Returns the entries that create an item as incomplete, and those that reveal it. Undeleting it keeps the name. */
+export function buildIncompleteItemDrafts(
+  { kind, id }: NonNullable<AccountLogBulkChangePlan['makes']>,
+  creation: BulkChangeDraftLogEntry,
+): Record<'opening' | 'closing', BulkChangeDraftLogEntry[]> {
+  const [type, name] = [`${kind}.updated`, String(creation.payload.name)];
+  return {
+    opening: [creation, { type, payload: { id, deleted: true, name: clipText(INCOMPLETE_NAME_PREFIX + name, 1024) } }],
+    closing: [{ type, payload: { id, deleted: false, name } }],
+  };
 }
 
 export function convertBulkChangeToLogDrafts(

@@ -139,10 +139,11 @@ export function getPopulatedState(view: AccountView, record: CollectionRecord): 
       reason: `${countMissingSheetRows(record)} of its ${record.rowCount} rows have not reached this node yet.`,
     };
   }
+  let isInProgress: boolean | undefined;
   for (const one of iterateNestedCollections(view, record)) {
     const missing = countMissingElements(view, one);
     if (missing > 0) {
-      const isInProgress = [...getProducingJobIds(view, record)].some((id) => {
+      isInProgress ??= [...getProducingJobIds(view, record)].some((id) => {
         const job = view.get('job', id);
         return job === undefined || (job.outcome === undefined && !job.cancelled);
       });

@@ -27,6 +27,20 @@ export interface HistoryItemRef {
   id: string;
 }
 
+/** How a long operation is named to its user, before the history's name. */
+export const BULK_ACTIONS: Record<HistoryItemBulkOperation['operation'], string> = {
+  hide: 'Hiding items of',
+  unhide: 'Unhiding items of',
+  delete: 'Deleting items of',
+  undelete: 'Undeleting items of',
+  purge: 'Purging items of',
+  change_datatype: 'Changing datatypes in',
+  change_dbkey: 'Changing genome builds in',
+  update: 'Changing items of',
+  add_tags: 'Adding tags in',
+  remove_tags: 'Removing tags in',
+};
+
 const PURGED_FOR_GOOD = 'The dataset was purged and cannot be undeleted.';
 
 export function buildDatasetDeletionDrafts(record: DatasetRecord, purge: boolean): DraftLogEntry[] {

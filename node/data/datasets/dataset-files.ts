@@ -5,6 +5,7 @@
 import type { DatasetPrimaryFile } from '../../../protocol/account/entries.js';
 import type { BlobStore, InFlightBlobReaderCallback } from '../../../protocol/blobs/blob.js';
 import { explainFetchFailure } from '../../../protocol/blobs/fetch-failure.js';
+import { hashSmallBlob } from '../../../protocol/blobs/manifest.js';
 import { type BlobReadRequest, ReadThroughBlobReader } from '../../../protocol/blobs/read-through.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
@@ -15,7 +16,7 @@ import type { DatasetFileOnDisk } from './inspection.js';
 
 export interface DatasetContentReaderDeps {
   clock: Clock;
-  blobs: Pick<BlobStore, 'has' | 'path' | 'read' | 'verify'>;
+  blobs: Pick<BlobStore, 'has' | 'path' | 'read' | 'readSmall' | 'verify'>;
   /**
    * Fetches an account's blob from another holder, and resolves once it is stored locally. Absent on a standalone node.
    */
@@ -120,7 +121,15 @@ export class DatasetContentReader {
   /** Streams bytes `start` to `end` (exclusive) of a file that is already on this node; see `bring`. */
   read({ id, size, linked }: DatasetPrimaryFile, name: string, range?: Range): AsyncIterable<Uint8Array> {
     if (size === 0) return emptyStream();
-    return linked ? this.linksFor(linked, name).read(linked, name, range) : this.deps.blobs.read(id, range);
+    return linked ? this.linksFor(linked, name).read(linked, name, range) : this.readBlob(id, size, range);
+  }
+
+  /** A study's archive has mostly small files, for which opening and closing a stream is most of the work. */
+  private async *readBlob(id: string, size: number, range: Range | undefined): AsyncIterable<Uint8Array> {
+    const { blobs } = this.deps;
+    const whole = range === undefined ? await blobs.readSmall?.(id) : undefined;
+    if (whole?.length === size && hashSmallBlob(whole).blob === id) yield whole;
+    else yield* blobs.read(id, range);
   }
 
   private async isIntact(blob: string): Promise<boolean> {

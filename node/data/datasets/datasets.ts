@@ -12,6 +12,8 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { type BulkAccountLogWriter, getBulkAccountLogWriter } from '../bulk/changes.js';
+import { BULK_CHANGE_HISTORY_ITEMS_MAX } from '../bulk/plan.js';
+import type { ProgressReporter } from '../bulk/progress.js';
 import { iterateCollectionDatasets } from '../collections/traversal.js';
 import { withConversionPurges } from '../histories/conversion-purge.js';
 import type { IdSource } from '../histories/histories.js';
@@ -20,6 +22,7 @@ import { getViewAsDatasetOwner } from '../libraries/library-view.js';
 import { CopiedItemToJobLinker } from '../provenance/job-links.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
 import {
+  BULK_ACTIONS,
   buildDatasetDeletionDrafts,
   buildItemUpdateDrafts,
   generateHistoryBulkEditSteps,
@@ -67,10 +70,8 @@ export interface DatasetsDeps extends DatasetReaderDeps {
 
 export type DatasetChange = Omit<LogEntryPayload<'dataset.updated'>, 'id' | 'inspected'>;
 
-/** Maximum number of items that one request may change. */
-export const BULK_CHANGE_HISTORY_ITEMS_MAX = 10_000;
 /** Time budget for inspecting content in a bulk datatype change. Remaining datasets keep their previous metadata. */
-const BULK_INSPECT_MS = 20_000;
+const BULK_INSPECT_MS = { base: 20_000, perDataset: 20 };
 
 export class Datasets {
   readonly peeks: DatasetPeeks;
@@ -252,6 +253,7 @@ export class Datasets {
       account,
       withConversionPurges({
         name: 'deleting datasets',
+        subject: { action: options.purge ? 'Purging datasets of' : 'Deleting datasets of', histories: [] },
         *steps(now) {
           for (const id of ids) {
             yield;
@@ -328,15 +330,16 @@ export class Datasets {
     if (items.length > BULK_CHANGE_HISTORY_ITEMS_MAX)
       throw datasetErrors('bulk-too-large', { max: BULK_CHANGE_HISTORY_ITEMS_MAX });
     const inspected = new Map<string, RecomputedMetadata | string>();
-    if (action.operation === 'change_datatype') {
-      this.requireKnownDatatype(action.datatype);
-      await this.inspectAll(account, items, action.datatype, inspected);
-    }
+    if (action.operation === 'change_datatype') this.requireKnownDatatype(action.datatype);
     const errors: HistoryItemBulkOperationResult['errors'] = [];
     await getBulkAccountLogWriter(this.deps).write(
       account,
       withConversionPurges({
         name: 'changing many items',
+        subject: { action: BULK_ACTIONS[action.operation], histories: [history] },
+        ...(action.operation === 'change_datatype' && {
+          prepare: (report) => this.inspectAll(account, items, action.datatype, inspected, report),
+        }),
         steps: (now) => {
           requireMutableHistory(now, history);
           return generateHistoryBulkEditSteps(now, { history, items, action }, inspected, errors);
@@ -384,15 +387,18 @@ export class Datasets {
     items: readonly HistoryItemRef[],
     extension: string,
     inspected: Map<string, RecomputedMetadata | string>,
+    report: ProgressReporter,
   ): Promise<void> {
     const view = await this.deps.log.view(account);
-    const until = this.deps.clock.monotonic() + BULK_INSPECT_MS;
     const slices = new EventLoopYielder('inspecting datasets');
+    const ids = new Set<string>();
+    await slices.each(datasetsAmong(view, items), ({ id, purged }) => purged || ids.add(id));
+    const until = this.deps.clock.monotonic() + BULK_INSPECT_MS.base + ids.size * BULK_INSPECT_MS.perDataset;
     const inUse = findDatasetsInUse(view);
-    for (const record of datasetsAmong(view, items)) {
+    for (const [index, id] of [...ids].entries()) {
       if (slices.isDue()) await slices.pause();
-      const { id } = record;
-      if (record.purged || inspected.has(id)) continue;
+      report('preparing', index / ids.size);
+      const record = requireDataset(view, id);
       const content = getDatasetContent(view, record);
       const file = await this.reader.files.here(getPrimaryFile(content), record.name);
       const wrong = inUse.has(id)

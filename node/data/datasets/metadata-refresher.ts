@@ -142,7 +142,10 @@ export class MetadataRefresher {
 
   /** Indexes the datasets that lack the index of their datatype. Indexing continues after the request's wait. */
   async indexAfterEdit(view: AccountView, ids: Iterable<string>): Promise<void> {
-    const local = this.listUnindexed(view, ids);
+    const local: MetadataSubject[] = [];
+    await new EventLoopYielder('finding datasets to index').each(ids, (id) =>
+      local.push(...this.listUnindexed(view, [id])),
+    );
     if (local.length > 0)
       await this.withinRequest(() => Promise.all(local.map((subject) => this.begin(view.account, subject, 'file'))));
   }

@@ -48,6 +48,11 @@ export const historyErrors = defineErrors('histories', {
     say: 'The history "{name}" is too large to copy: it has more than {max} datasets.',
     mend: 'Copy the datasets in smaller batches.',
   },
+  'copy-withdrawn': {
+    kind: 'conflict',
+    say: 'The history "{name}" was not copied, because its owner deleted it or changed its sharing meanwhile.',
+    mend: 'Copy it again if you can still open it.',
+  },
   'bad-slug': {
     kind: 'bad-request',
     say: 'The URL name "{slug}" is invalid.',

@@ -12,6 +12,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import { type BulkAccountLogWriter, getBulkAccountLogWriter } from '../bulk/changes.js';
+import type { ProgressBoard } from '../bulk/progress.js';
 import type { LiveJobStates } from '../datasets/item-info.js';
 import { HistoryExportJobRecorder } from '../model-store/history-exports.js';
 import { HistoryImports } from '../model-store/history-imports.js';
@@ -28,7 +29,7 @@ import { listAllHistories } from './all-histories.js';
 import { HistoryChangeTimeReader } from './change-times.js';
 import { withConversionPurges } from './conversion-purge.js';
 import { historyErrors } from './errors.js';
-import { generateHistoryItemCopySteps } from './item-copies.js';
+import { generateHistoryItemCopySteps, watchCopySource } from './item-copies.js';
 import { requireMutable, requireOwnHistory } from './mutable.js';
 import { HistoryPanelPolls } from './panel-polls.js';
 import { generateHistoryDeletion } from './purge.js';
@@ -69,6 +70,7 @@ export class Histories {
   readonly items: AccessCheckedItemLookup;
   readonly imports: HistoryImports;
   readonly exports: HistoryExportJobRecorder;
+  readonly progress: ProgressBoard;
   readonly polls: HistoryPanelPolls;
   readonly changeTimes: HistoryChangeTimeReader;
   private readonly shareables: ItemSharingService<'history'>;
@@ -77,6 +79,7 @@ export class Histories {
   constructor(private readonly deps: HistoriesDeps) {
     this.community = deps.community;
     this.items = new AccessCheckedItemLookup(new SharedItemOwnerLookup(deps), this.community);
+    this.progress = getBulkAccountLogWriter(deps).progress;
     this.polls = new HistoryPanelPolls(deps);
     this.changeTimes = new HistoryChangeTimeReader(deps);
     this.imports = new HistoryImports(deps);
@@ -162,6 +165,7 @@ export class Histories {
         account,
         withConversionPurges({
           name: 'deleting histories',
+          subject: { action: purge ? 'Purging' : 'Deleting', histories: ids },
           *steps(now) {
             for (const id of new Set(ids)) yield* generateHistoryDeletion(now, requireOwnHistory(now, id), purge);
           },
@@ -224,12 +228,15 @@ export class Histories {
       at: this.deps.clock.now(),
       nextId: () => this.deps.ids.next(),
     };
+    const assertStillOpen = watchCopySource(source, reader, this.community);
     const view = await getBulkAccountLogWriter(this.deps).write(account, {
       name: 'copying a history',
+      subject: { action: 'Copying', histories: [source.record.id, id], name: old },
       makes: { kind: 'history', id },
       *steps(now) {
         yield creation(now);
         yield* generateHistoryItemCopySteps(shown, { ...target, defaults: now.get('account', account)?.newAccess });
+        assertStillOpen();
       },
     });
     return requireOwnHistory(view, id);

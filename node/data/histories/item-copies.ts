@@ -4,7 +4,7 @@
  */
 
 import { type DatasetRecord, getHistoryItemNumber } from '../../../protocol/account/records.js';
-import type { BulkChangeDraftLogEntry } from '../bulk/plan.js';
+import { BULK_CHANGE_HISTORY_ITEMS_MAX, type BulkChangeDraftLogEntry } from '../bulk/plan.js';
 import {
   buildNewCollectionDrafts,
   generateElementTreeDrafts,
@@ -15,16 +15,20 @@ import { splitLongFileLists } from '../datasets/content-files.js';
 import { buildDatasetCopyDraft } from '../datasets/copies.js';
 import { CopiedItemToJobLinker } from '../provenance/job-links.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
-import { createReaderOf, type UserDataAccessSettings } from '../sharing/access.js';
+import {
+  createReaderOf,
+  findSharingStart,
+  mayReadShareable,
+  type UserDataAccessSettings,
+  type UserRequestingDataAccess,
+} from '../sharing/access.js';
 import { isCopyOpen } from '../sharing/copy-control.js';
+import { getOwnerView } from '../sharing/owner-view.js';
 import type { HistoryWithOwner } from '../sharing/owners.js';
 import { hasAllRequiredRoles } from '../sharing/role-checks.js';
 import { toDiscardedElement } from '../sharing/withheld.js';
 import { historyErrors } from './errors.js';
 import { iterateHistoryRecords } from './item-walk.js';
-
-/** Maximum number of datasets in one history copy. */
-const ITEMS_MAX = 10_000;
 
 export interface HistoryCopyTarget {
   account: string;
@@ -56,18 +60,25 @@ export function* generateHistoryItemCopySteps(
     // Skip restricted datasets, because a copy would give permanent access to their content.
     return sharesJob || hasAllRequiredRoles(createReaderOf(account), source.view, dataset, community);
   };
-  const wanted: DatasetRecord[] = [];
+  const toCopied = (dataset: DatasetRecord | undefined) =>
+    dataset && !dataset.purged ? (mayCopy(dataset) ? dataset : toDiscardedElement(source.view, dataset)) : undefined;
+  // The records are read again later, so that the account's cache can let go of them.
+  const wanted: { id: string; hid: number }[] = [];
   for (const dataset of datasetsToCopy(source, includeDeleted)) {
     yield;
-    if (dataset === undefined || dataset.purged) continue;
-    const copied = mayCopy(dataset) ? dataset : toDiscardedElement(source.view, dataset);
-    if (copied) wanted.push(copied);
-    if (wanted.length > ITEMS_MAX) throw historyErrors('too-large', { name: source.record.name, max: ITEMS_MAX });
+    const copied = toCopied(dataset);
+    if (copied && wanted.push({ id: copied.id, hid: getHistoryItemNumber(copied) }) > BULK_CHANGE_HISTORY_ITEMS_MAX)
+      throw historyErrors('too-large', { name: source.record.name, max: BULK_CHANGE_HISTORY_ITEMS_MAX });
   }
-  wanted.sort((a, b) => getHistoryItemNumber(a) - getHistoryItemNumber(b));
+  wanted.sort((a, b) => a.hid - b.hid);
   const copies = new Map<string, string>();
   let nextHid = source.view.nextHid(source.record.id);
-  for (const dataset of wanted) {
+  for (const { id } of wanted) {
+    const dataset = toCopied(source.view.get('dataset', id));
+    if (dataset === undefined) {
+      yield;
+      continue;
+    }
     const copy = buildDatasetCopyDraft(source.view, dataset, {
       id: nextId(),
       history,
@@ -84,6 +95,8 @@ export function* generateHistoryItemCopySteps(
   for (const collection of iterateHistoryRecords(source.view, source.record.id, 'collection')) {
     yield;
     if (collection.deleted && !includeDeleted) continue;
+    // The checks below read all elements at once, and must find them cached.
+    for (const _ of iterateCollectionDatasets(source.view, collection)) yield;
     // A copy would never receive the missing elements, and would pass for the complete collection.
     if (getPopulatedState(source.view, collection).is !== 'ok') continue;
     const level = mapCollectionDatasets(source.view, collection, (dataset) => copies.get(dataset));
@@ -106,6 +119,31 @@ export function* generateHistoryItemCopySteps(
     if (collection.deleted) yield { type: 'collection.updated', payload: { id: copy, deleted: true } };
   }
   yield* links.jobDrafts();
+}
+
+/**
+ * Returns a function that throws `histories/copy-withdrawn` if a history has been purged, or closed to the reader, since
+ * this call. Either hides the items that a copy has not reached yet, and the copy would pass for a complete one.
+ */
+export function watchCopySource(
+  { view, record: { id, name } }: HistoryWithOwner,
+  reader: UserRequestingDataAccess,
+  community: UserDataAccessSettings,
+): () => void {
+  const owner = getOwnerView(view);
+  const describeAccess = () => {
+    const record = owner.get('history', id);
+    if (record === undefined || record.purged) return 'gone';
+    if (reader.admin || reader.view?.account === owner.account) return 'open';
+    // A new reader has no memoised decisions.
+    const anew = { ...reader };
+    const isOpen = mayReadShareable(anew, owner, record, community);
+    return isOpen ? findSharingStart(anew, owner, 'history', record, community) : 'closed';
+  };
+  const before = describeAccess();
+  return () => {
+    if (describeAccess() !== before) throw historyErrors('copy-withdrawn', { name });
+  };
 }
 
 /**

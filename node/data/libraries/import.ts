@@ -22,7 +22,7 @@ export function buildLibraryImportDrafts(
   { now, nextId, discarded }: Pick<ModelStoreImportTarget, 'now' | 'nextId' | 'discarded'>,
 ): { drafts: DraftLogEntry[]; libraries: string[] } {
   if (libraries.length === 0) throw createInvalidModelStoreError('it contains no library');
-  const known = new Map(datasets.filter(isLibraryDatasetModel).map((one) => [String(one.encoded_id), one]));
+  const known = new Map([...datasets].filter(isLibraryDatasetModel).map((one) => [String(one.encoded_id), one]));
   const held = { files, folders: groupExtraFilesByFolder(files) };
   const drafts: DraftLogEntry[] = [];
   const fill = (folder: string, library: string, { folders, datasets: inside }: ModelStoreLibraryFolder) => {

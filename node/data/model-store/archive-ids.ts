@@ -37,11 +37,11 @@ export function getCollectionArchiveKeys(one: ModelStoreCollection): Key[] {
  * pause.
  */
 export function* mapArchiveKeysToIds(
-  datasets: ReadonlyMap<string, ModelStoreDataset>,
+  datasets: ReadonlyMap<string, { keys: Key[] }>,
   collections: ReadonlyMap<string, ModelStoreCollection>,
 ): Generator<undefined, Required<ImportedIdsByModelStoreKey>> {
   const ids = {
-    datasets: yield* byKey(datasets, getDatasetArchiveKeys),
+    datasets: yield* byKey(datasets, ({ keys }) => keys),
     collections: yield* byKey(collections, getCollectionArchiveKeys),
     inner: new Map<string, string>(),
     elements: new Map<string, ImportedCollectionElement>(),

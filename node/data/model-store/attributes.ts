@@ -37,7 +37,7 @@ const time = z.string().max(100).nullish();
 /** Schema of tags: a list of strings or, in older archives, an object of names and values. */
 const tags = z.union([z.array(z.string()), z.record(z.string(), z.string().nullable())]).nullish();
 
-const key = z.union([z.string(), z.number()]);
+const key = z.union([z.string().max(255), z.number()]);
 const keys = z.array(key.nullable()).max(MODEL_STORE_ITEMS_MAX).nullish();
 
 export const modelStoreHistorySchema = z.looseObject({

@@ -75,8 +75,14 @@ export class ExportArchiveJobSerializer {
       yield;
     }
     if (!record.implicit) return;
-    const parts = [...iterateJobProducedParts(this.view, record)];
-    const jobs = parts.flatMap(({ job }) => this.addJob(job ?? '') ?? []);
+    const parts: HistoryItemRecord[] = [];
+    const jobs: ExportedJob[] = [];
+    for (const part of iterateJobProducedParts(this.view, record)) {
+      const job = this.addJob(part.job ?? '');
+      parts.push(part);
+      if (job) jobs.push(job);
+      yield;
+    }
     const output = parts[0]?.output;
     if (jobs[0] === undefined || output === undefined || jobs.length < parts.length) return;
     for (const { mapped } of jobs) if (!mapped.has(output)) mapped.set(output, record.id);

@@ -1,5 +1,5 @@
 /** Selects the datasets and collections of an export archive. No I/O. */
-import type { AccountView, CollectionRecord } from '../../../protocol/account/records.js';
+import type { AccountView, CollectionRecord, DatasetRecord } from '../../../protocol/account/records.js';
 import { getPopulatedState, iterateCollectionDatasets } from '../collections/traversal.js';
 import type { ComputedDatasetState, ComputedHistoryItemState } from '../datasets/item-info.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
@@ -69,9 +69,15 @@ export function* selectItems(
   }
   for (const item of items) {
     if (item.kind !== 'collection' || (item.deleted && !isIncluded(item))) continue;
-    const inside = Array.from(iterateCollectionDatasets(view, item.record));
+    const inside: DatasetRecord[] = [];
+    let isWhole = true;
+    for (const one of iterateCollectionDatasets(view, item.record)) {
+      isWhole &&= isReadable(one.id) || toDiscardedElement(view, one) !== undefined;
+      inside.push(one);
+      yield;
+    }
     // Omit a partly readable collection, which would be mistaken for the complete one.
-    if (!inside.every((one) => isReadable(one.id) || toDiscardedElement(view, one))) {
+    if (!isWhole) {
       noteWithheld(item);
       continue;
     }

@@ -11,7 +11,6 @@ import {
 } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { sanitizeArchivePath } from '../../formats/archives/member-path.js';
-import { COLLECTION_NESTING_MAX, listPositionedCollectionElements } from '../collections/traversal.js';
 import { sanitizePathSegment } from '../datasets/archive-paths.js';
 import { getKnownChecksums } from '../datasets/checksums.js';
 import type { ComputedDatasetState, ComputedHistoryItemState } from '../datasets/item-info.js';
@@ -21,8 +20,10 @@ import { labelHistoryItem } from '../exports/omissions.js';
 import type { SourcePlaces } from '../file-sources/source-places.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
 import { MODEL_STORE_FILES, MODEL_STORE_FORMAT_VERSION } from './attributes.js';
+import { serializeCollections } from './export-collections.js';
 import { ExportArchiveJobSerializer, formatModelStoreTime } from './export-jobs.js';
 import { type ArchiveItems, selectItems, type UnlistedItemListener, withoutContent } from './export-selection.js';
+import { appendJsonList, PackedText } from './packed.js';
 
 export interface ArchiveExportOptions {
   includeFiles: boolean;
@@ -55,13 +56,13 @@ export interface ArchiveOmissionListener extends UnlistedItemListener {
 
 /** A file in an exported archive: generated text, or dataset content. `file` selects an extra file or an index. */
 export type ExportArchiveFile = { path: string; size: number } & (
-  | { text: Buffer }
+  | { text: Buffer | PackedText }
   | { dataset: string; file?: string; isIndex?: boolean }
 );
 
 /** An invocation's data in an export, apart from its datasets and collections. */
 export interface InvocationExportData {
-  jobs: readonly JobRecord[];
+  jobs: readonly string[];
   implicit: readonly JsonObject[];
   /** Serialises the invocation and those of its subworkflows. `has` returns whether an item or job is in the archive. */
   invocations(has: (id: string) => boolean): JsonObject[];
@@ -87,7 +88,7 @@ export async function planArchiveMembers(
   const selected = await yielder.run(selectItems(view, items, facts, options));
   // A repeated export must not depend on whether the node of a linked file responds.
   const wanted = [...selected.listed.values()].filter(({ id, staysAt }) => selected.wanted.has(id) && !staysAt);
-  for (const dataset of await peeks.fill(view.account, wanted, 'archive')) selected.listed.set(dataset.id, dataset);
+  await yielder.each(await peeks.fill(view.account, wanted, 'archive'), (one) => selected.listed.set(one.id, one));
   return yielder.run(serializeItems(view, history, selected, options, run));
 }
 
@@ -103,7 +104,7 @@ function* serializeItems(
   const jobs = new ExportArchiveJobSerializer(view, mayRead);
   for (const { record } of datasets) yield jobs.addDataset(record);
   for (const record of collections) yield* jobs.addCollection(record);
-  for (const { id } of run?.jobs ?? []) jobs.addJob(id);
+  for (const id of run?.jobs ?? []) yield void jobs.addJob(id);
   const files: ExportArchiveFile[] = [];
   if (!includeFiles && wanted.size > 0) omissions?.addRemark('All datasets: the export was requested without files');
   // A conversion that was hidden from the start is the node's own. One that the user hid may have outlived its source.
@@ -157,7 +158,8 @@ function* serializeItems(
     datasets.filter(({ id }) => !wanted.has(id)),
     serialize,
   );
-  const included = new Set([...datasets, ...collections].map(({ id }) => id));
+  const collectionList = yield* serializeCollections(view, collections, jobs, redact?.collection);
+  const included = new Set(collections.map(({ id }) => id));
   const member = (path: string, value: unknown): ExportArchiveFile => {
     const text = Buffer.from(JSON.stringify(value));
     return { path, size: text.length, text };
@@ -168,16 +170,14 @@ function* serializeItems(
     member(MODEL_STORE_FILES.history, serializeHistory(view, history, { includeDeleted, includeHidden })),
     datasetList,
     ...(wanted.size < listed.size ? [provenanceList] : []),
-    yield* listMember(MODEL_STORE_FILES.collections, collections, (record) =>
-      serializeCollection(view, record, jobs, redact?.collection),
-    ),
+    { path: MODEL_STORE_FILES.collections, size: collectionList.size, text: collectionList },
     yield* listMember(MODEL_STORE_FILES.jobs, jobs.lines(wanted, redact?.job), (job) => job),
     member(MODEL_STORE_FILES.implicit, jobs.implicitLines(run?.implicit ?? [])),
     ...(run
       ? [
           member(
             MODEL_STORE_FILES.invocations,
-            run.invocations((id) => included.has(id) || jobs.hasJob(id)),
+            run.invocations((id) => listed.has(id) || included.has(id) || jobs.hasJob(id)),
           ),
         ]
       : []),
@@ -191,13 +191,13 @@ function* listMember<T>(
   items: Iterable<T>,
   serialize: (item: T) => JsonObject,
 ): Generator<void, ExportArchiveFile> {
-  const lines: Buffer[] = [];
-  for (const item of items) {
-    lines.push(Buffer.from(`${lines.length > 0 ? ',' : ''}${JSON.stringify(serialize(item))}`));
-    yield;
-  }
-  const text = Buffer.concat([Buffer.from('['), ...lines, Buffer.from(']')]);
-  return { path, size: text.length, text };
+  const text = new PackedText();
+  yield* appendJsonList(text, items, serialize);
+  return { path, size: text.size, text };
+}
+
+export function iterateMemberText({ text }: { text: Buffer | PackedText }): Iterable<Buffer> {
+  return text instanceof PackedText ? text : [text].filter(({ length }) => length > 0);
 }
 
 function serializeHistory(
@@ -324,62 +324,5 @@ function knownOrigin(
               hashes: [],
             },
           ],
-  };
-}
-
-function serializeCollection(
-  view: AccountView,
-  record: CollectionRecord,
-  jobs: ExportArchiveJobSerializer,
-  redact = (one: CollectionRecord) => one,
-): JsonObject {
-  const { id, name, tags, visible, deleted, settledHid, hid } = redact(record);
-  return {
-    model_class: 'HistoryDatasetCollectionAssociation',
-    encoded_id: id,
-    hid: settledHid ?? hid,
-    display_name: name,
-    state: 'ok',
-    visible: visible ?? true,
-    deleted: deleted ?? false,
-    tags: [...(tags ?? [])],
-    history_encoded_id: record.history,
-    ...jobs.mappingOf(record),
-    copied_from_history_dataset_collection_association_id_chain: jobs.originalsOf(record),
-    collection: treeOf(view, record, 0, redact),
-  };
-}
-
-function treeOf(
-  view: AccountView,
-  stored: CollectionRecord,
-  depth: number,
-  redact: (record: CollectionRecord) => CollectionRecord,
-): JsonObject {
-  const record = redact(stored);
-  return {
-    model_class: 'DatasetCollection',
-    encoded_id: record.id,
-    type: record.collectionType,
-    column_definitions: (record.sheet?.columns ?? null) as JsonObject[] | null,
-    populated_state: 'ok',
-    populated_state_message: null,
-    elements: listPositionedCollectionElements(view, record).map((place): JsonObject => {
-      const { index, identifier, dataset, collection } = place;
-      const rows = record.sheet?.rows ?? {};
-      const columns = (Object.hasOwn(rows, identifier) && rows[identifier]) || null;
-      // Export an element under its nested collection's id: our jobs refer to that id, whereas Galaxy expects the id of
-      // the element.
-      const base = {
-        encoded_id: collection?.id ?? place.id,
-        columns,
-        element_index: index,
-        element_identifier: identifier,
-      };
-      if (dataset) return { ...base, hda: { model_class: 'HistoryDatasetAssociation', encoded_id: dataset.id } };
-      return collection && depth < COLLECTION_NESTING_MAX
-        ? { ...base, child_collection: treeOf(view, collection, depth + 1, redact) }
-        : base;
-    }),
   };
 }

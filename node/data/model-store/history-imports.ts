@@ -4,13 +4,14 @@ import type { HistoryRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { type BulkAccountLogWriter, getBulkAccountLogWriter } from '../bulk/changes.js';
+import { clipText } from '../datasets/outcome-size.js';
 import { requireMutable, requireOwnHistory } from '../histories/mutable.js';
-import { applyArchiveAccess } from '../sharing/derivation.js';
+import { withArchiveAccess } from '../sharing/derivation.js';
 import {
-  buildItemImportDrafts,
   type DiscardedDataPolicy,
   generateHistoryImport,
-  type ImportedHistoryItemLogEntries,
+  generateItemImport,
+  type ImportedHistoryItems,
 } from './import.js';
 import { buildHistoryImportJobDrafts } from './import-job.js';
 import type { ParsedModelStore } from './read.js';
@@ -36,13 +37,12 @@ export class HistoryImports {
     const now = clock.now();
     const view = await getBulkAccountLogWriter(this.deps).write(account, {
       name: 'importing a history',
+      subject: { action: 'Importing', histories: [id], name: clipText(store.history?.name ?? '', 255) },
       makes: { kind: 'history', id },
       *steps(before) {
         const access = before.get('account', account)?.newAccess;
         const target = { ...options, history: id, now, access, nextId: () => ids.next() };
-        for (const draft of generateHistoryImport(store, target)) {
-          yield draft && applyArchiveAccess(draft, access);
-        }
+        yield* withArchiveAccess(generateHistoryImport(store, target), access);
         yield* buildHistoryImportJobDrafts(job, id, now, options.node);
       },
     });
@@ -58,15 +58,20 @@ export class HistoryImports {
     history: string,
     store: ParsedModelStore,
     options: { node: string; discarded?: DiscardedDataPolicy | undefined },
-  ): Promise<Pick<ImportedHistoryItemLogEntries, 'datasets' | 'collections'>> {
-    const { ids, clock, log } = this.deps;
+  ): Promise<Pick<ImportedHistoryItems, 'datasets' | 'collections'>> {
+    const { ids, clock } = this.deps;
     const target = { ...options, history, now: clock.now(), nextId: () => ids.next() };
-    let imported: ImportedHistoryItemLogEntries | undefined;
-    await log.append(account, (before) => {
-      requireMutable(requireOwnHistory(before, history));
-      const access = requireOwnHistory(before, history).newAccess;
-      imported = buildItemImportDrafts(store, { ...target, access, firstHid: before.nextHid(history) });
-      return imported.drafts.map((draft) => applyArchiveAccess(draft, access));
+    let imported: ImportedHistoryItems | undefined;
+    await getBulkAccountLogWriter(this.deps).write(account, {
+      name: 'importing items',
+      subject: { action: 'Importing items into', histories: [history] },
+      numbersIn: history,
+      *steps(before) {
+        requireMutable(requireOwnHistory(before, history));
+        const access = requireOwnHistory(before, history).newAccess;
+        const drafts = generateItemImport(store, { ...target, access, firstHid: before.nextHid(history) });
+        imported = yield* withArchiveAccess(drafts, access);
+      },
     });
     return imported ?? { datasets: [], collections: [] };
   }

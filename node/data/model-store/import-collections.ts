@@ -23,13 +23,19 @@ export function* findImportedImplicitCollections(
   const mapped = new Set<string>();
   if (collections.size === 0) return mapped;
   const mappedJobs = new Set(store.implicit.flatMap(({ jobs }) => jobs ?? []));
-  const hidden = new Set(store.datasets.filter(({ visible }) => visible === false).map((one) => one.encoded_id));
+  const hidden = new Set<unknown>();
+  for (const { visible, encoded_id: key } of store.datasets) {
+    if (visible === false) hidden.add(key);
+    yield;
+  }
+  const known = new Set<unknown>(collections.values().flatMap(getCollectionArchiveKeys));
   const filled = new Set<unknown>();
   const steps = new Map<unknown, string>();
   for (const job of store.jobs) {
     yield;
     if (job.encoded_id != null && mappedJobs.has(job.encoded_id)) {
-      for (const key of Object.values(job.output_dataset_collection_mapping ?? {}).flat()) filled.add(key);
+      for (const key of Object.values(job.output_dataset_collection_mapping ?? {}).flat())
+        if (known.has(key)) filled.add(key);
     }
     // Version 0.2.0 did not mark mapped runs. Detect them by jobs that received a named element and produced a hidden
     // dataset.
@@ -38,7 +44,8 @@ export function* findImportedImplicitCollections(
     );
     if (job.galaxy_version != null || !gotElement || isUploadJob({ tool: job.tool_id ?? '' })) continue;
     for (const [output, keys] of Object.entries(job.output_dataset_mapping ?? {})) {
-      if (hidden.has(keys?.[0]) && !output.includes('|__part__|')) steps.set(keys?.[0], `${job.tool_id} ${output}`);
+      if (hidden.has(keys?.[0]) && !output.includes('|__part__|'))
+        steps.set(keys?.[0], `${job.tool_id} ${output.slice(0, 255)}`);
     }
   }
   for (const [id, one] of collections) {

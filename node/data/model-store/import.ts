@@ -24,6 +24,7 @@ import {
   type JobsImportedFromArchive,
   upgradeLegacyJobMappings,
 } from './imported-jobs.js';
+import { mapLazily } from './packed.js';
 import { createInvalidModelStoreError, type ParsedModelStore } from './read.js';
 
 /**
@@ -50,9 +51,8 @@ export interface ModelStoreImportTarget {
   decided?: { jobs: ReadonlyMap<string, string>; collections: ReadonlyMap<string, string> };
 }
 
-/** The log entries for imported history items, and the items' new ids in archive order. */
-export interface ImportedHistoryItemLogEntries {
-  drafts: DraftLogEntry[];
+/** The new ids of imported history items, in archive order. */
+export interface ImportedHistoryItems {
   datasets: string[];
   collections: string[];
   /** New ids of the imported items, by archive key. */
@@ -86,36 +86,34 @@ export function* generateHistoryImport(
   const noted = clipped.withNote('annotation', clipped.fitBeside('annotation', annotation ?? '', others), 65_535);
   if (noted) payload.annotation = noted;
   yield { type: 'history.created', payload };
-  yield* lazyItemDrafts(store, target);
+  yield* generateItemImport(store, target);
 }
 
-/** Builds the entries that import a model store's items into an existing history. */
-export function buildItemImportDrafts(
+/** Lazily generates the entries that import a model store's items into a history. */
+export function* generateItemImport(
   store: ParsedModelStore,
   target: ModelStoreImportTarget,
-): ImportedHistoryItemLogEntries {
-  const drafts: DraftLogEntry[] = [];
-  const lazy = lazyItemDrafts(store, target);
-  for (let next = lazy.next(); ; next = lazy.next()) {
-    if (next.done) return { drafts, ...next.value };
-    if (next.value) drafts.push(next.value);
-  }
-}
-
-function* lazyItemDrafts(
-  store: ParsedModelStore,
-  target: ModelStoreImportTarget,
-): Generator<DraftLogEntry | undefined, Omit<ImportedHistoryItemLogEntries, 'drafts'>> {
+): Generator<DraftLogEntry | undefined, ImportedHistoryItems> {
   const { now, nextId, decided } = target;
   const { collections: lists, jobs, files } = store;
-  const own = store.datasets.filter((one) => !isLibraryDatasetModel(one));
-  const numbered = createHidAllocator(target, [...own, ...lists]);
+  /** What the jobs need to know about the datasets, by their new ids. */
+  const datasets = new Map<
+    string,
+    { keys: ReturnType<typeof getDatasetArchiveKeys>; designation: string | undefined }
+  >();
+  let hidMax = lists.reduce((max, { hid }) => Math.max(max, hid ?? 0), 0);
+  for (const one of store.datasets) {
+    yield;
+    if (isLibraryDatasetModel(one)) continue;
+    datasets.set(nextId(), { keys: getDatasetArchiveKeys(one), designation: one.designation?.slice(0, 255) });
+    hidMax = Math.max(hidMax, one.hid ?? 0);
+  }
+  const numbered = createHidAllocator(target, hidMax);
   // An element from another history must not take the hid of an item in this history.
   const hidOf = ({ hid, history_encoded_id: from }: Pick<ModelStoreDataset, 'hid' | 'history_encoded_id'>) =>
     numbered(from == null || from === (store.history?.encoded_id ?? from) ? hid : undefined);
-  const datasetIds = own.map(() => nextId());
+  const datasetIds = [...datasets.keys()];
   const collectionIds = lists.map(({ encoded_id: known }) => decided?.collections.get(String(known)) ?? nextId());
-  const datasets = new Map(own.map((one, index) => [datasetIds[index] as string, one]));
   const collections = new Map(lists.map((one, index) => [collectionIds[index] as string, one]));
   const ids = yield* mapArchiveKeysToIds(datasets, collections);
   const mapped = yield* findImportedImplicitCollections(store, collections);
@@ -132,13 +130,19 @@ function* lazyItemDrafts(
   for (const job of jobs) {
     const { drafts } = buildImportedJobs([upgradeLegacyJobMappings(job, outputName)], importing, producers);
     if (job.state === 'error') failed.add(drafts[0]?.payload.id);
-    yield* drafts;
+    yield* drafts.length > 0 ? drafts : [undefined];
   }
   // For a copied item, use the job that produced the nearest item in the chain from which it was copied.
   const findProducer = (keys: unknown[], known: ReadonlyMap<string, string>) =>
     keys.map((key) => producers.get(known.get(String(key)) ?? '')).find((producer) => producer !== undefined);
   const folders = groupExtraFilesByFolder(files);
-  for (const [id, one] of datasets) {
+  const unusedIds = datasetIds.values();
+  for (const one of store.datasets) {
+    if (isLibraryDatasetModel(one)) {
+      yield;
+      continue;
+    }
+    const id = unusedIds.next().value as string;
     const producer =
       one.encoded_id == null ? producers.get(id) : findProducer(getDatasetArchiveKeys(one), ids.datasets);
     // Older archives record a failure only with the job.
@@ -156,7 +160,13 @@ function* lazyItemDrafts(
       ...(one.visible === false ? { visible: false } : {}),
       ...(mapped.has(id) ? { implicit: true } : findProducer(getCollectionArchiveKeys(one), ids.collections)),
     };
-    yield* generateCollectionImport(one.collection, fields, ids.datasets, producers);
+    // A collection does not appear without its creation, so an interrupted import leaves none that lacks elements.
+    let creation: DraftLogEntry | undefined;
+    for (const draft of generateCollectionImport(one.collection, fields, ids.datasets, producers)) {
+      if (creation === undefined) creation = draft;
+      else yield draft;
+    }
+    yield creation;
     if (one.deleted) yield { type: 'collection.updated', payload: { id, deleted: true } };
   }
   return { datasets: datasetIds, collections: collectionIds.filter((_, index) => lists[index]?.collection), ids };
@@ -171,7 +181,7 @@ export function replaceUnknownDatatypes(
   store: ParsedModelStore,
   isKnown: (extension: string) => boolean,
 ): ParsedModelStore {
-  const datasets = store.datasets.map((one) => {
+  const datasets = mapLazily(store.datasets, (one) => {
     // A deferred dataset's datatype can be left to be detected.
     if (!one.extension || one.extension === 'auto' || isKnown(one.extension)) return one;
     const note = `Its datatype in the archive was "${one.extension.slice(0, 255)}", which this server does not know.`;
@@ -187,9 +197,9 @@ export function isLibraryDatasetModel({ model_class: model }: Pick<ModelStoreDat
 /** Creates a hid allocator. In a new history, items keep their hids and duplicates are numbered after the highest. */
 function createHidAllocator(
   { firstHid }: Pick<ModelStoreImportTarget, 'firstHid'>,
-  items: readonly { hid?: number | null | undefined }[],
+  hidMax: number,
 ): (hid: number | null | undefined) => number {
-  let last = firstHid === undefined ? items.reduce((max, { hid }) => Math.max(max, hid ?? 0), 0) : firstHid - 1;
+  let last = firstHid === undefined ? hidMax : firstHid - 1;
   const numbered = new Set<number>();
   return (hid) => {
     const free = firstHid === undefined && hid && !numbered.has(hid) ? hid : ++last;

@@ -1,11 +1,13 @@
 /** Builds BAM indexes on import. Galaxy's archives contain none, and tools expect every BAM dataset to have one. */
 import { Readable } from 'node:stream';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import {
   type ApiCallerCpuAndMemoryShare,
   UNLIMITED_CPU_AND_MEMORY_SHARE,
 } from '../../../protocol/runtime/input/shares.js';
 import { buildBamIndex } from '../../formats/datatypes/bam-index.js';
+import { mapLazily } from './packed.js';
 import type { ParsedModelStore } from './read.js';
 
 const SPARE_BYTES = 512 * 1024 ** 2;
@@ -29,10 +31,13 @@ export async function addMissingBamIndexes(
     }
   }
   const files = new Map(store.files);
-  const datasets = [...store.datasets];
+  /** The path of each missing index, by the dataset's position. */
+  const paths = new Map<number, string>();
+  const yielder = new EventLoopYielder('reading an archive');
   const tried = new Set<string>();
   let bytesLeft = SPARE_BYTES;
-  for (const [position, one] of datasets.entries()) {
+  for (const [position, one] of mapLazily(store.datasets, (one, index) => [index, one] as const)) {
+    if (yielder.isDue()) await yielder.pause();
     const file = one.extension === 'bam' ? files.get(one.file_name ?? '') : undefined;
     if (!file?.size || files.has(one.metadata_files?.bam_index ?? '')) continue;
     const path = `indexes/${file.blob}`;
@@ -42,9 +47,14 @@ export async function addMissingBamIndexes(
     // size.
     if (index) bytesLeft += file.size - index.length;
     if (index && bytesLeft >= 0) files.set(path, await blobs.put(Readable.from([index]), { signal }));
-    datasets[position] = files.has(path)
+    paths.set(position, path);
+  }
+  const datasets = mapLazily(store.datasets, (one, position) => {
+    const path = paths.get(position);
+    if (path === undefined) return one;
+    return files.has(path)
       ? { ...one, metadata_files: { bam_index: path } }
       : { ...one, info: `${NO_INDEX}\n${one.info ?? ''}`.trim() };
-  }
+  });
   return { ...store, files, datasets };
 }

@@ -6,6 +6,7 @@ import { qualifyUri } from '../file-sources/institution-uris.js';
 import { historyErrors } from '../histories/errors.js';
 import { replaceUnknownDatatypes } from './import.js';
 import { addMissingBamIndexes } from './indexes.js';
+import { mapLazily } from './packed.js';
 import { type ParsedModelStore, type ReadModelStoreOptions, readModelStoreArchive } from './read.js';
 
 export interface ModelStoreLoadDeps {
@@ -43,11 +44,16 @@ export async function adaptModelStore(
   store: ParsedModelStore,
 ): Promise<ParsedModelStore> {
   const institution = await fileSourceCatalog.places?.findImporterInstitution(account);
-  for (const source of store.datasets.flatMap((dataset) => dataset.file_metadata?.sources ?? [])) {
-    const { source_uri: uri, source_institution: recorded } = source;
-    if (uri && recorded && recorded !== institution) source.source_uri = qualifyUri(uri, recorded);
-  }
-  return replaceUnknownDatatypes(store, (extension) => datatypes.get(extension) !== undefined);
+  const datasets = mapLazily(store.datasets, (dataset) => {
+    const sources = dataset.file_metadata?.sources?.map((source) => {
+      const { source_uri: uri, source_institution: recorded } = source;
+      return uri && recorded && recorded !== institution
+        ? { ...source, source_uri: qualifyUri(uri, recorded) }
+        : source;
+    });
+    return sources?.length ? { ...dataset, file_metadata: { ...dataset.file_metadata, sources } } : dataset;
+  });
+  return replaceUnknownDatatypes({ ...store, datasets }, (extension) => datatypes.get(extension) !== undefined);
 }
 
 function sizeOf({ files }: ParsedModelStore): number {

@@ -18,6 +18,8 @@ import { readArchiveFiles } from '../../formats/archives/archive.js';
 import { UnreadableArchiveError } from '../../formats/archives/unreadable-archive-error.js';
 import { uploadErrors } from '../datasets/errors.js';
 import { historyErrors } from '../histories/errors.js';
+import { ArchiveFileStorer } from './archive-files.js';
+import { getDatasetArchiveKeys } from './archive-ids.js';
 import {
   MODEL_STORE_FILES,
   MODEL_STORE_ITEMS_MAX,
@@ -36,13 +38,15 @@ import {
   modelStoreJobSchema,
   modelStoreLibrarySchema,
 } from './attributes.js';
+import { concatLazily, PackedList } from './packed.js';
 
 export interface ParsedModelStore {
   /** The history's attributes; undefined if the model store has only items to add to a history. */
   history: ModelStoreHistory | undefined;
-  datasets: ModelStoreDataset[];
+  /** The datasets and the jobs are unpacked anew in each iteration, which should therefore yield. */
+  datasets: Iterable<ModelStoreDataset>;
+  jobs: Iterable<ModelStoreJob>;
   collections: ModelStoreCollection[];
-  jobs: ModelStoreJob[];
   implicit: ModelStoreImplicitJobs[];
   libraries: ModelStoreLibrary[];
   invocations: ModelStoreInvocation[];
@@ -55,21 +59,21 @@ export interface ParsedModelStore {
 export interface ReadModelStoreOptions {
   /** Maximum total size of the datasets, after decompression. */
   bytesMax: number;
-  /**
-   * Whether the import creates a history. Such imports are written in slices, so they may have more items than others.
-   */
-  isNewHistory: boolean;
+  /** Whether libraries are imported. They are not written in slices, so they may have fewer items than a history. */
+  isLibrary: boolean;
   share: ApiCallerCpuAndMemoryShare;
   signal: AbortSignal;
   /** Called with the size of each part of a dataset's file that has been read. */
   onBytes(bytes: number): void;
 }
 
-const FILES_MAX = 200_000;
 const WORKFLOW_FILE = /(?:^|\/)workflows\/([^/]+\.(?:ga|gxwf\.yml))$/;
 const DATASET_FILE = /(?:^|\/)(datasets\/.*)/s;
 /** Number of JSON characters whose parsing and validation count as one step of `EventLoopYielder`. */
 const CHARS_PER_STEP = 1024;
+
+/** The approximate memory that a key takes in the import's maps, relative to its length. */
+const KEY_BYTES_PER_CHAR = 4;
 
 const LISTS = {
   datasets: modelStoreDatasetSchema,
@@ -95,14 +99,16 @@ export async function readModelStoreArchive(
 ): Promise<ParsedModelStore> {
   const { bytesMax } = options;
   const workflows = new Map<string, string>();
-  const files = new Map<string, { blob: string; size: number }>();
+  const storer = new ArchiveFileStorer(blobs, bytesMax);
   const found: Partial<ParsedModelStore> = {};
   const budget = new UntrustedInputLimitTracker('import', 'The archive, apart from its datasets,');
-  const workflowBudget = new UntrustedInputLimitTracker('workflow', 'The text of the workflows in the archive', budget);
+  const unpackedBudget = new UntrustedInputLimitTracker(
+    'importLists',
+    "The archive's description of its datasets and jobs",
+  );
   // The archive's dataset list and its provenance dataset list count against the same import limits.
   const datasetBudget = new UntrustedInputLimitTracker('import', MODEL_STORE_FILES.datasets);
-  let withoutFiles: ModelStoreDataset[] = [];
-  let bytesLeft = bytesMax;
+  let withoutFiles: Iterable<ModelStoreDataset> = [];
   try {
     for await (const { path, content } of await readArchiveFiles(file)) {
       options.signal.throwIfAborted();
@@ -113,26 +119,26 @@ export async function readModelStoreArchive(
       const workflow = WORKFLOW_FILE.exec(path)?.[1];
       if (list !== undefined) {
         const listBudget = list === 'datasets' ? datasetBudget : new UntrustedInputLimitTracker('import', name);
-        const items = await readList(list, counted(content, budget), { budget, listBudget }, options);
-        if (name === MODEL_STORE_FILES.provenance) withoutFiles = items as ModelStoreDataset[];
+        const items = await readList(list, content, { budget, unpackedBudget, listBudget }, options);
+        if (name === MODEL_STORE_FILES.provenance) withoutFiles = items as Iterable<ModelStoreDataset>;
         else Object.assign(found, { [list]: items });
       } else if (name === MODEL_STORE_FILES.history) {
         const own = new UntrustedInputLimitTracker('importItem', name, budget);
         const history = parsed(name, await textOf(counted(content, own)), own);
         found.history = history === null ? undefined : read(name, modelStoreHistorySchema, history);
       } else if (dataset !== undefined) {
-        if (files.size >= FILES_MAX) throw createInvalidModelStoreError(`it has more than ${FILES_MAX} files`);
-        const stored = await blobs.put(reported(content, options), { sizeMax: bytesLeft });
-        bytesLeft -= stored.size;
-        files.set(dataset, stored);
+        await storer.add(dataset, reported(content, options));
       } else if (workflow !== undefined) {
-        workflows.set(workflow, await textOf(counted(content, workflowBudget)));
+        // A run's archive has each workflow in two formats, and inner ones again. Only a file that is used is limited further.
+        workflows.set(workflow, await textOf(counted(content, budget)));
       } else {
         // A tar member has to be unpacked in order to be skipped, so unused members count too.
-        for await (const _ of counted(content, budget));
+        for await (const _ of counted(content, unpackedBudget));
       }
     }
+    await storer.finish();
   } catch (error) {
+    await storer.abandon();
     if (error instanceof UnreadableArchiveError)
       throw createInvalidModelStoreError(error.message.replace(/\.$/, ''), error);
     throw isDomainError(error, 'blobs/too-large')
@@ -140,33 +146,53 @@ export async function readModelStoreArchive(
       : error;
   }
   if (found.datasets === undefined) throw createInvalidModelStoreError(`it has no ${MODEL_STORE_FILES.datasets}`);
-  return { ...parseModelStoreObject({}), ...found, datasets: found.datasets.concat(withoutFiles), files, workflows };
+  const datasets = concatLazily(found.datasets, withoutFiles);
+  return { ...parseModelStoreObject({}), ...found, datasets, files: storer.files, workflows };
 }
 
-/** Parses and validates a JSON list one item at a time, letting other requests run in between. */
+/**
+ * Parses and validates a JSON list one item at a time, letting other requests run in between. `budget` limits what stays
+ * in memory, and `unpackedBudget` the full size of the lists that are packed.
+ */
 async function readList(
   list: ListName,
   content: AsyncIterable<Buffer>,
-  { budget, listBudget }: { budget: UntrustedInputLimitTracker; listBudget: UntrustedInputLimitTracker },
-  { isNewHistory, share }: ReadModelStoreOptions,
-): Promise<unknown[]> {
+  {
+    budget,
+    unpackedBudget,
+    listBudget,
+  }: Record<'budget' | 'unpackedBudget' | 'listBudget', UntrustedInputLimitTracker>,
+  { isLibrary, share, signal }: ReadModelStoreOptions,
+): Promise<Iterable<unknown>> {
   const name = MODEL_STORE_FILES[list];
-  const itemBudget = () => new UntrustedInputLimitTracker('importItem', `An item of ${name}`, budget);
+  const packed = !isLibrary && (list === 'datasets' || list === 'jobs') ? new PackedList<unknown>() : undefined;
+  const textBudget = packed ? unpackedBudget : budget;
+  const itemBudget = () => new UntrustedInputLimitTracker('importItem', `An item of ${name}`, textBudget);
   const slices = new EventLoopYielder('reading an archive');
   const items: unknown[] = [];
+  let count = 0;
   try {
-    for await (const text of streamJsonArrayItems(content, itemBudget())) {
-      listBudget.spend(isNewHistory ? 'items' : 'addedItems');
+    for await (const text of streamJsonArrayItems(counted(content, textBudget), itemBudget())) {
+      listBudget.spend(isLibrary ? 'addedItems' : 'items');
       if (slices.isDue(0.1 + text.length / CHARS_PER_STEP)) {
         await slices.pause();
         await share.turn();
+        signal.throwIfAborted();
       }
-      items.push(read(name, LISTS[list], parsed(name, text, itemBudget()), [items.length]));
+      const item = read(name, LISTS[list], parsed(name, text, itemBudget()), [count++]);
+      if (packed === undefined) items.push(item);
+      else budget.spend('bytes', packed.push(item));
+      // The import looks up each key of each dataset.
+      if (packed && list === 'datasets')
+        budget.spend(
+          'bytes',
+          JSON.stringify(getDatasetArchiveKeys(item as ModelStoreDataset)).length * KEY_BYTES_PER_CHAR,
+        );
     }
   } catch (error) {
     throw error instanceof SyntaxError ? createInvalidModelStoreError(`${name} is not a JSON list`, error) : error;
   }
-  return items;
+  return packed ?? items;
 }
 
 /**

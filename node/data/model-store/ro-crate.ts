@@ -1,8 +1,9 @@
 /** Builds the metadata file that turns an archive into a Research Object Crate: https://w3id.org/ro/crate/1.1 */
-import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import type { JsonValue } from '../../../protocol/account/entry.js';
 import { NOTE_PATH } from '../exports/omissions.js';
 import { MODEL_STORE_FILES } from './attributes.js';
 import type { ExportArchiveFile } from './export.js';
+import { appendJsonList, PackedText } from './packed.js';
 
 export type RoCrateEntityRef = { '@id': string };
 
@@ -25,14 +26,17 @@ const ROOT = './';
 const WITHOUT_LICENSE = 'No license has been stated.';
 const LISTS: ReadonlySet<string> = new Set(Object.values(MODEL_STORE_FILES));
 
-/** Builds the JSON-LD graph of an RO-Crate. Each entity is defined once, and referenced by its id. */
+/**
+ * Builds the JSON-LD graph of an RO-Crate. Each entity is defined once, and referenced by its id. The generators yield
+ * after each entity.
+ */
 export class RoCrateBuilder {
   readonly owner: RoCrateEntityRef;
   private readonly entities = new Map<string, Record<string, JsonValue | undefined>>();
   private readonly links = new Map<string, Map<string, Set<string>>>();
   private readonly files = new Map<string, string>();
 
-  constructor(root: RoCrateRoot, members: readonly ExportArchiveFile[], describe: RoCrateDatasetDescriber) {
+  constructor(root: RoCrateRoot) {
     this.add(DESCRIPTOR, 'CreativeWork', { about: { '@id': ROOT } });
     this.link(DESCRIPTOR, 'conformsTo', { '@id': 'https://w3id.org/ro/crate/1.1' });
     this.add(ROOT, 'Dataset', {
@@ -43,7 +47,10 @@ export class RoCrateBuilder {
     });
     this.owner = this.add('#owner', 'Person', { name: root.owner });
     this.link(ROOT, 'author', this.owner);
-    for (const member of members) this.link(ROOT, 'hasPart', this.file(member, describe));
+  }
+
+  *addFiles(members: readonly ExportArchiveFile[], describe: RoCrateDatasetDescriber): Generator<void> {
+    for (const member of members) yield this.link(ROOT, 'hasPart', this.file(member, describe));
   }
 
   /** Adds an entity and returns a reference to it. An existing entity with this id is left unchanged. */
@@ -95,17 +102,15 @@ export class RoCrateBuilder {
     return this.add(`https://spdx.org/licenses/${license}`, 'CreativeWork', { name: license, identifier: license });
   }
 
-  member(): ExportArchiveFile {
-    const graph = Array.from(this.entities, ([id, fields]) => {
-      const links = Array.from(this.links.get(id) ?? [], ([property, ids]) => {
-        const references = Array.from(ids, (one) => ({ '@id': one }));
-        return [property, references.length === 1 ? references[0] : references];
-      });
-      return { '@id': id, ...fields, ...Object.fromEntries(links) } as JsonObject;
+  *member(): Generator<void, ExportArchiveFile> {
+    const text = new PackedText();
+    text.append('{"@context":"https://w3id.org/ro/crate/1.1/context","@graph":');
+    yield* appendJsonList(text, this.entities, ([id, fields]) => {
+      const links = Array.from(this.links.get(id) ?? [], ([property, ids]) => [property, toRoCrateReferences(ids)]);
+      return { '@id': id, ...fields, ...Object.fromEntries(links) };
     });
-    const crate = { '@context': 'https://w3id.org/ro/crate/1.1/context', '@graph': graph };
-    const text = Buffer.from(JSON.stringify(crate));
-    return { path: DESCRIPTOR, size: text.length, text };
+    text.append('}');
+    return { path: DESCRIPTOR, size: text.size, text };
   }
 
   private file(member: ExportArchiveFile, describe: RoCrateDatasetDescriber): RoCrateEntityRef {
@@ -128,6 +133,12 @@ export class RoCrateBuilder {
     this.files.set(member.dataset, id);
     return this.add(id, 'File', { name, encodingFormat: mimetype, ...common });
   }
+}
+
+/** Returns the value of a property that refers to these entities. A single reference is not put into a list. */
+export function toRoCrateReferences(ids: ReadonlySet<string>): JsonValue {
+  const references = Array.from(ids, (id) => ({ '@id': id }));
+  return references.length === 1 ? (references[0] as RoCrateEntityRef) : references;
 }
 
 /** Percent-encodes a file path for use as an RO-Crate entity id, which must be a URI. */

@@ -108,19 +108,20 @@ export class DatasetCopyAccessPropagator {
 }
 
 /**
- * Generates the steps that apply `access` to the owner's other copies of `datasets`. Returns the changes for
+ * Generates the steps that apply `access` to the owner's other copies of the datasets with these ids. Returns the changes for
  * `inLibraries`.
  */
 export function* generateStepsToRestrictCopies(
   view: AccountView,
-  datasets: readonly DatasetRecord[],
+  datasets: readonly string[],
   access: string[],
 ): Generator<BulkChangeDraftLogEntry | undefined, DatasetAccessRolesChange[]> {
   yield* indexCopies(view, ['history', 'libraryFolder']);
-  const chosen = new Set(datasets.map(({ id }) => id));
+  const chosen = new Set(datasets);
   const changes = new Map<string, DatasetAccessRolesChange>();
-  for (const dataset of datasets) {
-    if (changes.has(dataset.id)) continue;
+  for (const id of datasets) {
+    const dataset = changes.has(id) ? undefined : view.get('dataset', id);
+    if (dataset === undefined) continue;
     const original = originalOf(view, dataset);
     for (const copy of [original, ...descendants(view, original.id, () => true)]) {
       const change = { dataset: copy.id, access };

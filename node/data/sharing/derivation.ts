@@ -110,3 +110,14 @@ export function applyArchiveAccess(draft: DraftLogEntry, defaults: readonly stri
   const derivation = { kind: 'archive-import', user: '', defaults } as const;
   return applyDefaultAccess(draft, deriveDatasetAccess(derivation, [], ''));
 }
+
+/** Applies `applyArchiveAccess` to each entry that a generator yields, and returns its result. */
+export function* withArchiveAccess<T>(
+  drafts: Generator<DraftLogEntry | undefined, T>,
+  defaults: readonly string[] | undefined,
+): Generator<DraftLogEntry | undefined, T> {
+  for (let next = drafts.next(); ; next = drafts.next()) {
+    if (next.done) return next.value;
+    yield next.value && applyArchiveAccess(next.value, defaults);
+  }
+}

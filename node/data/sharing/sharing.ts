@@ -5,12 +5,17 @@
  */
 
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
-import type { AccountView, DatasetRecord, HistoryRecord } from '../../../protocol/account/records.js';
+import {
+  type AccountView,
+  type DatasetRecord,
+  type HistoryRecord,
+  listUnpurged,
+} from '../../../protocol/account/records.js';
 import type { DatasetAccessRolesChange } from '../../../protocol/calls/account.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { getBulkAccountLogWriter } from '../bulk/changes.js';
-import type { BulkChangeDraftLogEntry } from '../bulk/plan.js';
+import { BULK_CHANGE_HISTORY_ITEMS_MAX, type BulkChangeDraftLogEntry } from '../bulk/plan.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { historyErrors } from '../histories/errors.js';
 import { iterateHistoryRecords } from '../histories/item-walk.js';
@@ -44,6 +49,8 @@ export interface HistoryShareResult {
   closed: { id: string; name: string }[];
   /** Controlled copies that stay closed to one of them, whatever the owner chooses. */
   controlled?: { id: string; name: string }[];
+  /** Whether the two lists name only the first of their datasets. */
+  isShortened?: boolean;
   accessible: number;
   problems: string[];
 }
@@ -53,8 +60,8 @@ export interface DatasetPermissions {
   manage: string[];
 }
 
-/** Maximum number of datasets whose permissions one request may change. */
-const DATASETS_MAX = 50_000;
+/** The sharing dialog renders every dataset that a report names. */
+const REPORTED_DATASETS_MAX = 1000;
 
 export class HistorySharingService {
   readonly copies: DatasetCopyAccessPropagator;
@@ -82,30 +89,32 @@ export class HistorySharingService {
     function* steps(now: AccountView): Iterable<BulkChangeDraftLogEntry | undefined> {
       const record = requireHistory(now, id);
       const added = people.filter((person) => !Object.hasOwn(record.sharedWith, person.account));
-      const datasets: DatasetRecord[] = [];
-      const restricted: DatasetRecord[] = [];
-      const controlled: DatasetRecord[] = [];
+      let count = 0;
+      const restricted: (Pick<DatasetRecord, 'id' | 'name' | 'access'> & { isControlled: boolean })[] = [];
+      const controlled: Pick<DatasetRecord, 'id' | 'name'>[] = [];
       for (const one of iterateHistoryRecords(now, id, 'dataset')) {
         yield;
         if (one.purged) continue;
-        datasets.push(one);
-        if (added.some((person) => getCopyAccess(now, one, person.account) === 'closed')) controlled.push(one);
+        count += 1;
+        const named = { id: one.id, name: one.name };
+        if (added.some((person) => getCopyAccess(now, one, person.account) === 'closed')) controlled.push(named);
         else if (added.some((person) => !hasAllRequiredRoles(createReaderOf(person.account), now, one, community)))
-          restricted.push(one);
+          restricted.push({ ...named, access: one.access, isControlled: Boolean(getCopyControl(now, one)) });
       }
-      const problems = added.length > 0 && datasets.length === 0 ? ['You cannot share an empty history.'] : [];
+      const problems = added.length > 0 && count === 0 ? ['You cannot share an empty history.'] : [];
       const isShared = problems.length === 0 && (restricted.length + controlled.length === 0 || option !== undefined);
       report = {
         isShared,
-        closed: isShared ? [] : restricted.map((dataset) => ({ id: dataset.id, name: dataset.name })),
-        controlled: isShared ? [] : controlled.map((dataset) => ({ id: dataset.id, name: dataset.name })),
-        accessible: datasets.length - restricted.length - controlled.length,
+        closed: isShared ? [] : restricted.slice(0, REPORTED_DATASETS_MAX).map(({ id, name }) => ({ id, name })),
+        controlled: isShared ? [] : controlled.slice(0, REPORTED_DATASETS_MAX),
+        isShortened: !isShared && Math.max(restricted.length, controlled.length) > REPORTED_DATASETS_MAX,
+        accessible: count - restricted.length - controlled.length,
         problems,
       };
       if (!isShared) return;
       const readers = people.map((one) => one.account);
       // A controlled copy never becomes public, but its holder may show it to recipients who have the original's roles.
-      const copies = new Set(option === 'make_public' ? restricted.filter((one) => getCopyControl(now, one)) : []);
+      const copies = new Set(option === 'make_public' ? restricted.filter((one) => one.isControlled) : []);
       yield* opened(now, [...copies], readers, 'make_accessible_to_shared');
       yield* opened(
         now,
@@ -115,7 +124,11 @@ export class HistorySharingService {
       );
       yield* shown.sharing(requireHistory(now, id), people);
     }
-    await getBulkAccountLogWriter(this.deps).write(account, { name: 'sharing a history', steps });
+    await getBulkAccountLogWriter(this.deps).write(account, {
+      name: 'sharing a history',
+      subject: { action: 'Sharing', histories: [id] },
+      steps,
+    });
     return report;
   }
 
@@ -142,6 +155,7 @@ export class HistorySharingService {
   async openDatasets(account: string, id: string): Promise<void> {
     await getBulkAccountLogWriter(this.deps).write(account, {
       name: 'making the datasets of a history public',
+      subject: { action: 'Removing the restrictions in', histories: [id] },
       *steps(now) {
         requireHistory(now, id);
         for (const one of iterateHistoryRecords(now, id, 'dataset')) {
@@ -176,17 +190,20 @@ export class HistorySharingService {
         };
         yield { type: 'history.updated', payload };
       }
-      const datasets: DatasetRecord[] = [];
+      const datasets: string[] = [];
       for (const history of histories) {
         for (const one of iterateHistoryRecords(now, history.id, 'dataset')) {
-          if (!one.purged && datasets.push(one) > DATASETS_MAX)
-            throw historyErrors('too-many-datasets', { max: DATASETS_MAX });
+          if (!one.purged && datasets.push(one.id) > BULK_CHANGE_HISTORY_ITEMS_MAX)
+            throw historyErrors('too-many-datasets', { max: BULK_CHANGE_HISTORY_ITEMS_MAX });
           yield one.purged ? undefined : withAccess([one], [account])[0];
         }
       }
       changes = yield* generateStepsToRestrictCopies(now, datasets, [account]);
     }
-    const write = () => getBulkAccountLogWriter(this.deps).write(account, { name: 'making histories private', steps });
+    const ids = id === undefined ? listUnpurged(await this.deps.log.view(account), 'history') : [{ id }];
+    const subject = { action: 'Restricting access to', histories: Array.from(ids, (one) => one.id) };
+    const write = () =>
+      getBulkAccountLogWriter(this.deps).write(account, { name: 'making histories private', subject, steps });
     await write();
     // Restrict access a second time, because a dataset may have been created while the first write was being planned.
     await write();
@@ -239,7 +256,7 @@ export class HistorySharingService {
         if (control && change.access?.length === 0) yield* buildCopyReleaseDrafts(record);
         // The right to manage one dataset does not extend to its copies.
         const managesCopies = manager.admin || reader.view?.account === now.account;
-        if (access.length > 0 && managesCopies) changes = yield* generateStepsToRestrictCopies(now, [record], access);
+        if (access.length > 0 && managesCopies) changes = yield* generateStepsToRestrictCopies(now, [id], access);
         const grants = isPublic || access.length > 0;
         yield { type: 'dataset.updated', payload: { id, ...change, ...(change.access ? { grants } : {}) } };
       },
@@ -250,7 +267,7 @@ export class HistorySharingService {
 
   private opened(
     now: AccountView,
-    restricted: readonly DatasetRecord[],
+    restricted: readonly Pick<DatasetRecord, 'id' | 'access'>[],
     accounts: readonly string[],
     option: SharedDatasetAccessOption | undefined,
   ): DraftLogEntry[] {
@@ -280,7 +297,7 @@ function requireHistory(view: AccountView, id: string): HistoryRecord {
   return record;
 }
 
-function withAccess(datasets: readonly DatasetRecord[], access: string[]): DraftLogEntry[] {
+function withAccess(datasets: readonly Pick<DatasetRecord, 'id' | 'access'>[], access: string[]): DraftLogEntry[] {
   return datasets
     .filter((one) => one.access?.join() !== access.join())
     .map(({ id }) => buildAccessRestrictionDraft(id, access));

@@ -96,11 +96,8 @@ function createCopyFinder({ context: { idOf }, parts: { outline, origins } }: Hi
     const copies = [...outline.elementCopies.values()].filter(({ table }) => table === HDA);
     const datasets = [...outline.datasets, ...copies].filter(isHere).map((place) => {
       const { id } = place.row;
-      const attributes = {
-        encoded_id: id,
-        copied_from_history_dataset_association_id_chain: keysOf(origins.datasetChain(id)),
-      };
-      return ['id' in place ? String(place.id) : idOf(HDA, id), attributes] as const;
+      const keys = [id, ...keysOf(origins.datasetChain(id))];
+      return ['id' in place ? String(place.id) : idOf(HDA, id), { keys }] as const;
     });
     const collections = outline.collections.filter(isHere).map(({ row: { id } }) => {
       const chain = keysOf(origins.collectionChain(id));

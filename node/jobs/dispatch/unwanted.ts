@@ -15,7 +15,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { getProducingJobIds } from '../../data/collections/traversal.js';
+import { iterateJobProducedParts } from '../../data/collections/traversal.js';
 import type { DeletedHistoryItemRef } from '../../data/datasets/deletion-listener.js';
 import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
 import type { JobService } from '../job.js';
@@ -63,9 +63,7 @@ export class DeletedOutputsJobCanceller implements LifecycleService {
         const view = await this.deps.log.view(account);
         const slices = new EventLoopYielder(TASK_NAME);
         const jobs = new Set<string>();
-        await slices.each(items, (item) => {
-          for (const job of affectedJobs(view, item)) jobs.add(job);
-        });
+        for (const item of items) await slices.each(iterateAffectedJobs(view, item), (job) => job && jobs.add(job));
         const abandoning = items.filter(({ keepsElements }) => !keepsElements);
         const abandoned = await findAbandonedElements(view, abandoning, slices);
         for (const id of abandoned.jobs) jobs.add(id);
@@ -87,23 +85,14 @@ function deletedItemsIn({ type, payload }: AccountLogEntriesAppliedEvent['entrie
   return type === 'account.updated' && payload.deleted === true ? [{ kind: 'account', id }] : [];
 }
 
-/** Returns the jobs affected by the deletion of an item. */
-function affectedJobs(view: AccountView, { kind, id }: DeletedHistoryItemRef): string[] {
-  switch (kind) {
-    case 'dataset': {
-      const job = view.get('dataset', id)?.job;
-      return job === undefined ? [] : [job];
-    }
-    case 'collection': {
-      const collection = view.get('collection', id);
-      return collection === undefined ? [] : [...getProducingJobIds(view, collection)];
-    }
-    case 'history':
-      return [...iterateHistoryRecords(view, id, 'collection')].flatMap((collection) => [
-        ...getProducingJobIds(view, collection),
-      ]);
-    case 'account':
-      return view.openJobs().map(({ id: job }) => job);
+/** Yields the jobs affected by the deletion of an item, and undefined for a part of it that has none. */
+function* iterateAffectedJobs(view: AccountView, { kind, id }: DeletedHistoryItemRef): Iterable<string | undefined> {
+  if (kind === 'account') return yield* view.openJobs().map((job) => job.id);
+  if (kind === 'dataset') return yield view.get('dataset', id)?.job;
+  const collections = kind === 'history' ? iterateHistoryRecords(view, id, 'collection') : [view.get(kind, id)];
+  for (const collection of collections) {
+    yield undefined;
+    if (collection) for (const { job } of iterateJobProducedParts(view, collection)) yield job;
   }
 }
 

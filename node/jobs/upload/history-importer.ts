@@ -16,7 +16,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError, getErrorMessage, isDomainError } from '../../../protocol/runtime/errors.js';
 import { ApiCallerFairShareScheduler } from '../../../protocol/runtime/input/shares.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
+import { formatGalaxySize, pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { SharedSlots } from '../../../protocol/runtime/waiting/shared-slots.js';
 import { buildImportFailureNotification } from '../../accounts/notifications/transfer-notice.js';
 import type { BulkAccountLogWriter } from '../../data/bulk/changes.js';
@@ -48,7 +48,7 @@ import { RemoteFileDownloader } from './remote-files.js';
 export interface HistoryImporterDeps extends ModelStoreLoadDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
   leases: AccountLogWriteLeaseSource;
-  changes: BulkAccountLogWriter;
+  changes: Pick<BulkAccountLogWriter, 'write'>;
   blobs: ModelStoreLoadDeps['blobs'] & Pick<BlobStore, 'has' | 'path' | 'verify'>;
   bringBlob(blob: BlobRef, signal: AbortSignal): Promise<void>;
   fileSourceCatalog: Pick<FileSourceCatalog, 'places' | 'sourcesFor'>;
@@ -233,12 +233,12 @@ export class HistoryImporter {
   private async unpack(attempt: Attempt, path: string): Promise<ParsedModelStore> {
     const { view, signal, onStatus, onStored } = attempt;
     const { blobs, clock } = this.deps;
-    let [unpacked, reportedAt] = [0, clock.monotonic()];
+    let [unpacked, files, reportedAt] = [0, 0, clock.monotonic()];
     const onBytes = (bytes: number) => {
       unpacked += bytes;
       if (clock.monotonic() - reportedAt < PROGRESS_INTERVAL_MS) return;
       reportedAt = clock.monotonic();
-      onStatus('running', `unpacking the archive (${formatGalaxySize(unpacked)})`);
+      onStatus('running', `unpacking the archive (${formatGalaxySize(unpacked)}, ${pluralise(files, 'file')})`);
     };
     const reporting: ModelStoreLoadDeps['blobs'] = {
       read: (...range) => blobs.read(...range),
@@ -246,6 +246,7 @@ export class HistoryImporter {
       put: async (...file) => {
         const stored = await blobs.put(...file);
         onStored(stored.blob);
+        files += 1;
         return stored;
       },
     };
@@ -254,7 +255,7 @@ export class HistoryImporter {
     try {
       await share.reserve('archive');
       return await loadModelStoreArchive({ ...this.deps, blobs: reporting }, view.account, path, {
-        ...{ bytesMax: this.options.bytesMax, isNewHistory: true, share, signal, onBytes },
+        ...{ bytesMax: this.options.bytesMax, isLibrary: false, share, signal, onBytes },
         requireRoom: (bytes) => this.requireRoom(attempt, bytes),
       });
     } finally {
@@ -268,7 +269,12 @@ export class HistoryImporter {
     if (store.history && !request.keepsName)
       store.history.name = `imported from archive: ${store.history.name || 'Unnamed history'}`;
     const digest = await computeStoreDigest(store);
-    const checkSlice = (now: AccountView) => {
+    let reportedAt = clock.monotonic();
+    const checkSlice = (now: AccountView, fraction = 0) => {
+      if (clock.monotonic() - reportedAt >= PROGRESS_INTERVAL_MS && !signal.aborted) {
+        reportedAt = clock.monotonic();
+        onStatus('ending', `creating the history (${Math.floor(100 * fraction)}%)`);
+      }
       const { outcome, cancelled } = now.get('job', job.id) ?? job;
       // A former home has finished too. This attempt may have marked the history as incomplete, so it must go on.
       if (outcome?.state === 'ok') return;
@@ -280,7 +286,9 @@ export class HistoryImporter {
     onStatus('ending', 'creating the history');
     await changes.write(view.account, {
       name: 'importing a history',
+      subject: { action: 'Importing', histories: [job.history], name: clipText(store.history?.name ?? '', 255) },
       checkSlice,
+      signal,
       *steps(now) {
         checkSlice(now);
         yield* generateJobImport(now, job, { store, digest }, options);

@@ -6,7 +6,7 @@
 import { LONG_ACCOUNT_LOG_ENTRIES_MIN } from '../../../protocol/calls/handover.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import { countVectorEntries } from '../../../protocol/log/segment.js';
-import type { Clock } from '../../../protocol/runtime/clock.js';
+import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import {
@@ -26,6 +26,7 @@ import {
   type NodeDrainStepResult,
 } from './step.js';
 import type { DrainTransferControl } from './transfers.js';
+import { DRAIN_STEP_POLL_MS } from './uploads.js';
 
 export interface AccountsDrainStepDeps {
   log: Pick<AccountLog, 'accounts' | 'vector'>;
@@ -62,7 +63,7 @@ export class AccountsDrainStep implements NodeDrainStep {
 
   constructor(
     private readonly deps: AccountsDrainStepDeps,
-    /** `logCopiesMs` is how long after the step's start handovers still wait for long logs to be copied. */
+    /** `logCopiesMs` is how long after the step's start handovers still wait for bulk changes and for copies of long logs. */
     private readonly options = { logCopiesMs: 0 },
   ) {}
 
@@ -146,23 +147,36 @@ export class AccountsDrainStep implements NodeDrainStep {
 
   /**
    * Yields each account when it may move. One with a long log is served here until its next home has a copy, but only
-   * while it has no queued job, because this node starts no more jobs.
+   * while it has no queued job, because this node starts no more jobs. A bulk change is finished first in any case.
    */
   private async *inHandOverOrder(accounts: readonly string[], context: NodeDrainStepContext): AsyncGenerator<string> {
-    const { log } = this.deps;
+    const { log, homes } = this.deps;
     const long = new Set<string>();
     for (const account of accounts) {
       // An unreadable log must not stop the other accounts. Its own handover reports the error.
       const vector = await log.vector(account).catch(() => ({}));
-      if (countVectorEntries(vector) < LONG_ACCOUNT_LOG_ENTRIES_MIN) yield account;
+      if (countVectorEntries(vector) < LONG_ACCOUNT_LOG_ENTRIES_MIN && !homes.isChanging(account)) yield account;
       else long.add(account);
     }
     for (const account of long) {
       do {
-        for (const busy of this.deps.jobs.accountsWithQueuedJobs()) if (long.delete(busy)) yield busy;
-      } while (long.has(account) && (await this.isLogBeingCopied(account, context)));
+        for (const busy of this.deps.jobs.accountsWithQueuedJobs())
+          if (!homes.isChanging(busy) && long.delete(busy)) yield busy;
+      } while (
+        long.has(account) &&
+        ((await this.isBeingChanged(account, context)) || (await this.isLogBeingCopied(account, context)))
+      );
       if (long.delete(account)) yield account;
     }
+  }
+
+  /** Waits briefly for a bulk change of the account. Returns whether to wait again. */
+  private async isBeingChanged(account: string, { signal, since, now }: NodeDrainStepContext): Promise<boolean> {
+    const { clock, homes } = this.deps;
+    if (now || !homes.isChanging(account)) return false;
+    this.copiesEndMs ??= getDrainStepDeadline(clock, since, this.options.logCopiesMs);
+    await sleep(clock, DRAIN_STEP_POLL_MS, signal);
+    return clock.monotonic() < this.copiesEndMs;
   }
 
   /** Has the account's next home copy its log, and waits briefly. Returns whether to wait again. */

@@ -179,7 +179,7 @@ export class AccountFailback implements LifecycleService {
   }
 
   private isIdle(account: string, activity: HostedActivity): boolean {
-    if (this.deps.isAsking(account)) return false;
+    if (this.deps.isAsking(account) || this.deps.homes.isChanging(account)) return false;
     if (this.isHurried(activity)) return true;
     const { askedAt, workedAt } = activity;
     const now = this.deps.clock.monotonic();

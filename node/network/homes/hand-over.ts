@@ -17,6 +17,8 @@ export interface AssignedHomeNode {
 export interface AccountLogSealControl {
   /** Stops writes to the account on this node. Resolves when the responding log partners have its last entries. */
   seal(account: string, signal: AbortSignal): Promise<void>;
+  /** Whether a bulk change is being written. `seal` waits for it only briefly, and a move drops its remainder. */
+  isChanging(account: string): boolean;
   /** Makes the account writable again after a handover that did not happen. */
   unseal(account: string): void;
   leave(account: string, epoch: number, home: string): Promise<void>;

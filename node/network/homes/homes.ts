@@ -201,6 +201,10 @@ export class AccountHomeManager implements LifecycleService {
     await this.flush(account, SEAL_FLUSH_MS, signal);
   }
 
+  isChanging(account: string): boolean {
+    return this.deps.changes.whenWritten(account) !== undefined;
+  }
+
   /** Resumes serving a sealed account after a handover that did not happen. */
   unseal(account: string): void {
     if (this.deps.leases.current(account) !== undefined) this.deps.log.unseal(account);

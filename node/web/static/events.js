@@ -57,6 +57,7 @@
     if (type === 'error' || (type === 'open' && data !== (node ?? data))) void checkNode();
     if (type === 'error') shareRoute();
     if (type === 'open') node = data;
+    if (type === 'work_progress') window.dispatchEvent(new CustomEvent('galaxyprogress', { detail: JSON.parse(data) }));
     if (type !== 'history_update') return emit(type, data);
     for (const id of JSON.parse(data).history_ids) changed.add(id);
     emitChanged();

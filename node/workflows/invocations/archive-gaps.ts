@@ -8,6 +8,7 @@ import {
   type ModelStoreDataset,
   type ModelStoreInvocationWithSteps,
 } from '../../data/model-store/attributes.js';
+import { concatLazily } from '../../data/model-store/packed.js';
 import { createInvalidModelStoreError, type ParsedModelStore } from '../../data/model-store/read.js';
 
 const PLACEHOLDER: ModelStoreDataset = {
@@ -21,13 +22,16 @@ const PLACEHOLDER: ModelStoreDataset = {
  * Adds a discarded dataset for each that is missing, which says so.
  * @throws `histories/bad-archive`
  */
-export function withMissingRunDatasets(store: ParsedModelStore): ParsedModelStore {
-  const present = new Set(store.datasets.flatMap(getDatasetArchiveKeys).map(String));
-  const missing = new Set(store.invocations.flatMap(listNamedDatasets)).difference(present);
+export function* withMissingRunDatasets(store: ParsedModelStore): Generator<undefined, ParsedModelStore> {
+  const missing = new Set(store.invocations.flatMap(listNamedDatasets));
+  for (const one of store.datasets) {
+    for (const key of getDatasetArchiveKeys(one)) missing.delete(String(key));
+    yield;
+  }
   if (missing.size > MODEL_STORE_ITEMS_MAX)
     throw createInvalidModelStoreError(`it lacks more than ${MODEL_STORE_ITEMS_MAX} datasets of its workflow runs`);
   const added = Array.from(missing, (key) => ({ ...PLACEHOLDER, encoded_id: key }));
-  return { ...store, datasets: [...store.datasets, ...added] };
+  return { ...store, datasets: concatLazily(store.datasets, added) };
 }
 
 function listNamedDatasets({ input_datasets: inputs, steps }: ModelStoreInvocationWithSteps): string[] {

@@ -6,10 +6,10 @@ import type { ReorderedWorkflow } from '../order.js';
 import {
   deriveInvocationStepId,
   flattenInvocations,
-  getExistingStepJobs,
   getProducedOutputs,
   getStepProgress,
   getSubworkflowInvocation,
+  iterateStepJobs,
   OMITTED_WORKFLOW_INPUT,
   type ResolvedWorkflowInvocation,
   resolveStepOutput,
@@ -80,8 +80,8 @@ function serializeStep(run: ArchivedRun, index: number, has: IsArchived, times: 
   const { record } = invocation;
   const outputs = listStepOutputs(run, index);
   if (outputs === undefined) return undefined;
-  const [job] = getExistingStepJobs(invocation, index);
   const isImplicit = getStepProgress(record, index)?.implicit !== undefined;
+  const [job] = isImplicit ? [] : iterateStepJobs(invocation, index);
   return {
     model_class: 'WorkflowInvocationStep',
     encoded_id: deriveInvocationStepId(record.id, index),
@@ -90,7 +90,7 @@ function serializeStep(run: ArchivedRun, index: number, has: IsArchived, times: 
     action: record.reviews[index] ?? null,
     state: 'scheduled',
     ...(isImplicit ? { implicit_collection_jobs: { encoded_id: deriveInvocationStepId(record.id, index) } } : {}),
-    ...(!isImplicit && job !== undefined && has(job) ? { job: { model_class: 'Job', encoded_id: job } } : {}),
+    ...(job !== undefined && has(job.id) ? { job: { model_class: 'Job', encoded_id: job.id } } : {}),
     outputs: listLinks(outputs, 'dataset', has),
     output_collections: listLinks(outputs, 'collection', has),
   };
@@ -137,21 +137,18 @@ function listValues(values: readonly PlacedValue[], field: string): JsonObject[]
 }
 
 /** Serialises the job list of each mapped step as an `ImplicitCollectionJobs` record, including in subworkflows. */
-export function toModelStoreImplicitJobs(invocation: ResolvedWorkflowInvocation): JsonObject[] {
-  return flattenInvocations(invocation).flatMap((one) =>
-    Object.entries({ ...one.record.steps, ...one.record.forks }).flatMap(([index, { implicit }]) =>
-      implicit === undefined
-        ? []
-        : [
-            {
-              model_class: 'ImplicitCollectionJobs',
-              encoded_id: deriveInvocationStepId(one.record.id, Number(index)),
-              populated_state: 'ok',
-              jobs: getExistingStepJobs(one, Number(index)),
-            },
-          ],
-    ),
-  );
+export function* toModelStoreImplicitJobs(invocation: ResolvedWorkflowInvocation): Generator<void, JsonObject[]> {
+  const records: JsonObject[] = [];
+  for (const one of flattenInvocations(invocation)) {
+    for (const [index, { implicit }] of Object.entries({ ...one.record.steps, ...one.record.forks })) {
+      if (implicit === undefined) continue;
+      const jobs: string[] = [];
+      for (const { id } of iterateStepJobs(one, Number(index))) yield void jobs.push(id);
+      const id = deriveInvocationStepId(one.record.id, Number(index));
+      records.push({ model_class: 'ImplicitCollectionJobs', encoded_id: id, populated_state: 'ok', jobs });
+    }
+  }
+  return records;
 }
 
 function runTime(milliseconds: number): string {

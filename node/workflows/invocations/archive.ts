@@ -1,5 +1,6 @@
 /** Determines the contents of an invocation's archive: its workflow, inputs and outputs. No I/O. */
 import type { InvocationInput } from '../../../protocol/account/records.js';
+import { UNTRUSTED_INPUT_LIMITS } from '../../../protocol/runtime/input/limits.js';
 import { sanitizePathSegment } from '../../data/datasets/archive-paths.js';
 import type { ArchiveExportOptions, ExportArchiveFile, InvocationExportData } from '../../data/model-store/export.js';
 import { isInputStepType } from '../check.js';
@@ -13,9 +14,9 @@ import { markOwnOrder } from './archive-order.js';
 import { type ArchivedRun, toModelStoreImplicitJobs, toModelStoreInvocation } from './archive-records.js';
 import {
   flattenInvocations,
-  getAllInvocationJobs,
   getProducedOutputs,
   getSubworkflowInvocation,
+  iterateAllInvocationJobs,
   type ResolvedWorkflowInvocation,
   resolveStepOutput,
 } from './progress.js';
@@ -72,7 +73,7 @@ export function buildWorkflowArchiveMembers(
     const original = findUnreadableOriginal(order.definition);
     const completed = mapWorkflowSteps(order.definition, (step) => ({ ...step, state: addConnectedRepeats(step) }));
     return [
-      member(`${workflow}.ga`, JSON.stringify(serializeGaWorkflow(markOwnOrder(order)), null, 2)),
+      member(`${workflow}.ga`, formatGaFile(serializeGaWorkflow(markOwnOrder(order)))),
       member(`${workflow}.gxwf.yml`, toFormat2Yaml(completed)),
       ...(original ? [member(`${workflow}.original.ga`, JSON.stringify(original, null, 2))] : []),
     ];
@@ -80,10 +81,21 @@ export function buildWorkflowArchiveMembers(
   return [main as ExportArchiveFile, ...others];
 }
 
-export function buildInvocationExportData(invocation: ResolvedWorkflowInvocation): InvocationExportData {
+/** Indents the file, unless that would make it too long to be imported. */
+function formatGaFile(workflow: object): string {
+  const indented = JSON.stringify(workflow, null, 2);
+  return Buffer.byteLength(indented) <= UNTRUSTED_INPUT_LIMITS.workflow.max.bytes ? indented : JSON.stringify(workflow);
+}
+
+/** Yields after each job. */
+export function* buildInvocationExportData(
+  invocation: ResolvedWorkflowInvocation,
+): Generator<void, InvocationExportData> {
+  const jobs: string[] = [];
+  for (const { id } of iterateAllInvocationJobs(invocation)) yield void jobs.push(id);
   return {
-    jobs: getAllInvocationJobs(invocation).flatMap((id) => invocation.view.get('job', id) ?? []),
-    implicit: toModelStoreImplicitJobs(invocation),
+    jobs,
+    implicit: yield* toModelStoreImplicitJobs(invocation),
     invocations: (has) => listArchivedRuns(invocation).map((run) => toModelStoreInvocation(run, has)),
   };
 }

@@ -8,7 +8,12 @@ import type { AccountView, InvocationInput, JobRecord } from '../../../protocol/
 import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
 import { redactNodePaths } from '../../data/datasets/command-line.js';
 import type { ExportArchiveFile } from '../../data/model-store/export.js';
-import { pathToRoCrateId, type RoCrateBuilder, type RoCrateEntityRef } from '../../data/model-store/ro-crate.js';
+import {
+  pathToRoCrateId,
+  type RoCrateBuilder,
+  type RoCrateEntityRef,
+  toRoCrateReferences,
+} from '../../data/model-store/ro-crate.js';
 import { getDescribedJob } from '../../data/sharing/reader-view.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import type { Toolbox } from '../../toolbox/tool.js';
@@ -23,15 +28,12 @@ import {
 } from '../definition.js';
 import { getInputConstraints } from './input-rules.js';
 import {
-  getAllInvocationJobs,
-  getExistingStepJobs,
   getSubworkflowInvocation,
+  iterateAllInvocationJobs,
+  iterateStepJobs,
   type ResolvedWorkflowInvocation,
   resolveStepOutput,
 } from './progress.js';
-
-/** Maximum number of jobs described in the crate. Any others appear only in the archive's job list. */
-const JOBS_MAX = 10_000;
 
 const PROFILES = [
   ['https://w3id.org/ro/wfrun/process/0.5', 'Process Run Crate'],
@@ -56,11 +58,12 @@ export interface WorkflowRunRoCrateOptions {
   toolbox: Pick<Toolbox, 'tool'>;
 }
 
-export function addInvocationToRoCrate(
+/** Yields after each job and each element of a collection. */
+export function* addInvocationToRoCrate(
   crate: RoCrateBuilder,
   invocation: ResolvedWorkflowInvocation,
   run: WorkflowRunRoCrateOptions,
-): void {
+): Generator<void> {
   for (const [id, name] of PROFILES) crate.conformsTo(id, name, '0.5');
   crate.conformsTo('https://w3id.org/workflowhub/workflow-ro-crate/1.0', 'Workflow RO-Crate', '1.0', { isBase: true });
   const writer = new RunWriter(crate, invocation.view, run.toolbox);
@@ -69,7 +72,7 @@ export function addInvocationToRoCrate(
   const workflow = writer.workflow(invocation.definition, main, ['File', ...WORKFLOW], file);
   crate.say('hasPart', workflow);
   crate.say('mainEntity', workflow);
-  const action = writer.run(invocation, main);
+  const action = yield* writer.run(invocation, main);
   // As in Galaxy, the root mentions only the main run and its collections.
   crate.say('mentions', action, ...writer.collectionsOf(action));
   if (writer.hasFullProvenance()) crate.conformsTo(PROVENANCE_PROFILE, 'Provenance Run Crate', '0.5');
@@ -99,7 +102,6 @@ class RunWriter {
   /** Ids of the tools and workflows that are the instrument of an action. */
   private readonly executed = new Set<string>();
   private readonly workflows = new Set<string>();
-  private jobsLeft = JOBS_MAX;
 
   constructor(
     private readonly crate: RoCrateBuilder,
@@ -150,14 +152,18 @@ class RunWriter {
     return reference;
   }
 
-  run(invocation: ResolvedWorkflowInvocation, workflow: string): RoCrateEntityRef {
+  *run(invocation: ResolvedWorkflowInvocation, workflow: string): Generator<void, RoCrateEntityRef> {
     const { crate } = this;
     const { record, definition } = invocation;
-    const jobs = getAllInvocationJobs(invocation).flatMap((id) => this.view.get('job', id) ?? []);
-    const isOver = record.ended !== undefined && jobs.every(({ outcome, cancelled }) => outcome || cancelled);
-    const isFailed = (record.ended && record.ended.state !== 'scheduled') || jobs.some((job) => isFailure(job));
-    const ends = jobs.map(({ outcome }) => outcome?.endedAt ?? 0);
-    const ended = ends.reduce((last, end) => Math.max(last, end), record.ended?.endedAt ?? 0);
+    let isOver = record.ended !== undefined;
+    let isFailed = isOver && record.ended?.state !== 'scheduled';
+    let ended = record.ended?.endedAt ?? 0;
+    for (const job of iterateAllInvocationJobs(invocation)) {
+      isOver &&= Boolean(job.outcome || job.cancelled);
+      isFailed ||= isFailure(job);
+      ended = Math.max(ended, job.outcome?.endedAt ?? 0);
+      yield;
+    }
     const action = crate.add(`#run-${record.id}`, 'CreateAction', {
       name: `Run of ${definition.name}`,
       instrument: { '@id': workflow },
@@ -172,15 +178,17 @@ class RunWriter {
       if (isInputStepType(step.type)) {
         const given = resolveStepOutput(invocation, index, 'output');
         if (given.is === 'known')
-          this.linkValue(id, 'object', given.value, inputId(workflow, index), nameOf(step, index));
+          yield* this.linkValue(id, 'object', given.value, inputId(workflow, index), nameOf(step, index));
       }
       for (const { output, label } of step.outputs) {
         const produced = resolveStepOutput(invocation, index, output);
         if (produced.is !== 'known') continue;
-        this.linkValue(id, 'result', produced.value, outputId(workflow, index, output), label ?? output);
+        yield* this.linkValue(id, 'result', produced.value, outputId(workflow, index, output), label ?? output);
       }
       const inner = step.type === 'subworkflow' ? getSubworkflowInvocation(invocation, index) : undefined;
-      const runs = inner ? [this.run(inner, innerWorkflowId(workflow, index))] : this.jobs(invocation, index, step);
+      const runs = inner
+        ? [yield* this.run(inner, innerWorkflowId(workflow, index))]
+        : yield* this.jobs(invocation, index, step);
       if (runs.length === 0) continue;
       const control = crate.add(`#step-${record.id}-${index}`, 'ControlAction', {
         name: `Step ${index + 1}${step.label ? `: ${step.label}` : ''}`,
@@ -206,20 +214,30 @@ class RunWriter {
     return values.filter((value) => this.described.has(value['@id']));
   }
 
-  private jobs(invocation: ResolvedWorkflowInvocation, index: number, step: WorkflowStep): RoCrateEntityRef[] {
-    const ids = getExistingStepJobs(invocation, index).slice(0, this.jobsLeft);
-    this.jobsLeft -= ids.length;
-    return ids.flatMap((id) => {
+  private *jobs(
+    invocation: ResolvedWorkflowInvocation,
+    index: number,
+    step: WorkflowStep,
+  ): Generator<void, RoCrateEntityRef[]> {
+    const actions: RoCrateEntityRef[] = [];
+    for (const { id } of iterateStepJobs(invocation, index)) {
       const job = getDescribedJob(this.view, id);
-      return job ? [this.job(job, this.tool(step.tool ?? { id: job.tool, version: job.toolVersion }))] : [];
-    });
+      if (job) actions.push(yield* this.job(job, this.tool(step.tool ?? { id: job.tool, version: job.toolVersion })));
+      yield;
+    }
+    return actions;
   }
 
-  private job(job: JobRecord, instrument: RoCrateEntityRef): RoCrateEntityRef {
+  private *job(job: JobRecord, instrument: RoCrateEntityRef): Generator<void, RoCrateEntityRef> {
     const { crate } = this;
     const { outcome } = job;
     this.executed.add(instrument['@id']);
-    const action = crate.add(`#job-${job.id}`, 'CreateAction', {
+    const objects = yield* this.items(Object.values(job.inputs).flat());
+    const results = yield* this.items([
+      ...Object.values(job.outputs).map((id) => ({ kind: 'dataset' as const, id })),
+      ...Object.values(job.outputCollections ?? {}).map((id) => ({ kind: 'collection' as const, id })),
+    ]);
+    return crate.add(`#job-${job.id}`, 'CreateAction', {
       name: `Run of ${job.tool} ${job.toolVersion}`,
       description: redactNodePaths(outcome?.commandLine ?? '') || undefined,
       instrument,
@@ -228,13 +246,20 @@ class RunWriter {
       endTime: outcome && timeOf(outcome.endedAt),
       actionStatus: `${STATUS}/${isFailure(job) ? 'Failed' : outcome ? 'Completed' : 'Active'}ActionStatus`,
       error: isFailure(job) ? outcome?.message || undefined : undefined,
+      object: objects,
+      result: results,
     });
-    const id = action['@id'];
-    for (const input of Object.values(job.inputs).flat()) crate.link(id, 'object', this[input.kind](input.id));
-    for (const dataset of Object.values(job.outputs)) crate.link(id, 'result', this.dataset(dataset));
-    for (const produced of Object.values(job.outputCollections ?? {}))
-      crate.link(id, 'result', this.collection(produced));
-    return action;
+  }
+
+  private *items(
+    items: readonly { kind: 'dataset' | 'collection'; id: string }[],
+  ): Generator<void, JsonValue | undefined> {
+    const ids = new Set<string>();
+    for (const { kind, id } of items) {
+      ids.add((kind === 'dataset' ? this.dataset(id) : yield* this.collection(id))['@id']);
+      yield;
+    }
+    return ids.size > 0 ? toRoCrateReferences(ids) : undefined;
   }
 
   private tool(reference: WorkflowStepToolRef): RoCrateEntityRef {
@@ -289,19 +314,25 @@ class RunWriter {
   }
 
   /** Links a run's actual input or output to the action and to its formal parameter. */
-  private linkValue(action: string, property: string, given: InvocationInput, parameter: string, name: string): void {
+  private *linkValue(
+    action: string,
+    property: string,
+    given: InvocationInput,
+    parameter: string,
+    name: string,
+  ): Generator<void> {
     const { crate } = this;
     if (given.kind === 'value' && given.value === null) return;
-    const reference = this.entity(given, `${action}-${parameter.split('#').at(-1)}`, name);
+    const reference = yield* this.entity(given, `${action}-${parameter.split('#').at(-1)}`, name);
     crate.link(reference['@id'], 'exampleOfWork', { '@id': parameter });
     crate.link(action, property, reference);
     // Only the run shows whether a step was mapped over a collection.
     if (given.kind === 'collection') crate.set(parameter, 'additionalType', 'Collection');
   }
 
-  private entity(given: InvocationInput, id: string, name: string): RoCrateEntityRef {
+  private *entity(given: InvocationInput, id: string, name: string): Generator<void, RoCrateEntityRef> {
     if (given.kind === 'value') return this.crate.add(id, 'PropertyValue', { name, value: toText(given.value) });
-    return given.kind === 'dataset' ? this.dataset(given.id) : this.collection(given.id);
+    return given.kind === 'dataset' ? this.dataset(given.id) : yield* this.collection(given.id);
   }
 
   /** Returns a reference to a dataset's file, or to a placeholder entity if its content is not in the archive. */
@@ -310,14 +341,14 @@ class RunWriter {
     return this.crate.fileOf(id) ?? this.crate.add(`#dataset-${id}`, 'CreativeWork', { name });
   }
 
-  private collection(id: string): RoCrateEntityRef {
+  private *collection(id: string): Generator<void, RoCrateEntityRef> {
     const { crate, view } = this;
     const record = view.isListed?.('collection', id) === false ? undefined : view.get('collection', id);
     const reference = crate.add(`#collection-${id}`, 'Collection', { name: record?.name ?? id });
     if (this.described.has(reference['@id'])) return reference;
     this.described.add(reference['@id']);
     for (const one of record ? iterateCollectionDatasets(view, record) : [])
-      crate.link(reference['@id'], 'hasPart', this.dataset(one.id));
+      yield crate.link(reference['@id'], 'hasPart', this.dataset(one.id));
     return reference;
   }
 }

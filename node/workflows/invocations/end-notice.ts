@@ -3,7 +3,8 @@ import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import { withoutControlCharacters } from '../../../protocol/runtime/text/text.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
-import { getNotificationPreferences, NOTIFICATION_LIFETIME_MS } from '../../accounts/notifications/notifications.js';
+import { getNotificationPreferences } from '../../accounts/notifications/notifications.js';
+import { NOTIFICATION_LIFETIME_MS } from '../../data/notice.js';
 import { getAllInvocationJobs, type ResolvedWorkflowInvocation } from './progress.js';
 
 /**

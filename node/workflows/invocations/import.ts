@@ -8,7 +8,8 @@ import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { InvocationInput, InvocationRecord } from '../../../protocol/account/records.js';
 import type { ModelStoreInvocationStep, ModelStoreInvocationWithSteps } from '../../data/model-store/attributes.js';
 import {
-  buildItemImportDrafts,
+  generateItemImport,
+  type ImportedHistoryItems,
   type ModelStoreImportTarget,
   parseTimeOrDefault,
 } from '../../data/model-store/import.js';
@@ -39,18 +40,19 @@ interface Run {
 }
 
 /**
- * Builds the log entries that import a model store's invocations, with their workflows, jobs and data. Each
- * invocation's id is followed by those of its subworkflows.
+ * Generates the log entries that import a model store's invocations, with their workflows, jobs and data. It returns
+ * their ids, each followed by those of its subworkflows.
  * @throws `histories/bad-archive`, and the errors of `readWorkflow`
  */
-export function buildInvocationImportDrafts(
+export function* generateInvocationImport(
   store: ParsedModelStore,
   target: Omit<ModelStoreImportTarget, 'decided'>,
   keep: (definition: WorkflowDefinition) => WorkflowVersionRefWithDrafts,
-): { drafts: DraftLogEntry[]; invocations: string[] } {
+): Generator<DraftLogEntry | undefined, string[]> {
   if (store.invocations.length === 0) throw createInvalidModelStoreError('it contains no workflow invocation');
   const decided = { jobs: new Map<string, string>(), collections: new Map<string, string>() };
-  const jobs = new Set(store.jobs.map((one) => String(one.encoded_id)));
+  const jobs = new Set<string>();
+  for (const one of store.jobs) yield void jobs.add(String(one.encoded_id));
   const collections = new Set(store.collections.map((one) => String(one.encoded_id)));
   const implicit = new Map(store.implicit.map((one) => [String(one.encoded_id), one.jobs ?? []]));
   const runs: Run[] = [];
@@ -115,11 +117,12 @@ export function buildInvocationImportDrafts(
     const { order, stored } = workflowOf(attributes.workflow);
     plan({ id: target.nextId(), attributes, stored }, order.definition, order);
   }
-  const items = buildItemImportDrafts(withMissingRunDatasets(store), { ...target, decided });
-  const drafts = runs.flatMap((run) => draftsOf(run, target, items.ids));
+  yield* before;
+  const items = yield* generateItemImport(yield* withMissingRunDatasets(store), { ...target, decided });
   // Invocation entries come last, so that a node with only part of the log never sees an invocation without its
   // results.
-  return { drafts: [...before, ...items.drafts, ...drafts], invocations: runs.map(({ id }) => id) };
+  for (const run of runs) yield* draftsOf(run, target, items.ids);
+  return runs.map(({ id }) => id);
 }
 
 /** Returns the runs of an invocation's subworkflow steps, by the steps' numbers in the archive. */
@@ -180,7 +183,7 @@ function addPassedInputs(
 function draftsOf(
   { id, attributes, stored, steps, picks, parent }: Run,
   { history, now }: Pick<ModelStoreImportTarget, 'history' | 'now'>,
-  ids: ReturnType<typeof buildItemImportDrafts>['ids'],
+  ids: ImportedHistoryItems['ids'],
 ): DraftLogEntry[] {
   const { reviews, ...request } = readInvocationChoices(attributes, (kind, key) => ids[`${kind}s`].get(String(key)));
   const createdAt = parseTimeOrDefault(attributes.create_time, now);

@@ -10,13 +10,15 @@ import type { AccountView, InvocationInput, InvocationRecord } from '../../../pr
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import type { BulkAccountLogWriter } from '../../data/bulk/changes.js';
+import { requireMutableHistory } from '../../data/histories/mutable.js';
 import type { ModelStoreImportTarget } from '../../data/model-store/import.js';
 import type { ParsedModelStore } from '../../data/model-store/read.js';
-import { applyArchiveAccess } from '../../data/sharing/derivation.js';
+import { withArchiveAccess } from '../../data/sharing/derivation.js';
 import { buildRunSharingDrafts, findShareableRun } from '../../data/sharing/invocation-links.js';
 import type { WorkflowDefinition } from '../definition.js';
 import { invocationErrors } from './errors.js';
-import { buildInvocationImportDrafts, type WorkflowVersionRefWithDrafts } from './import.js';
+import { generateInvocationImport, type WorkflowVersionRefWithDrafts } from './import.js';
 import {
   flattenInvocations,
   getInvocationStepId,
@@ -40,6 +42,7 @@ const BY_STEP: RecordGrouping<'invocation'> = {
 
 export interface InvocationsDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
+  changes: Pick<BulkAccountLogWriter, 'write'>;
   definition: (view: AccountView, version: string) => WorkflowDefinition;
   ids: { next(): string };
   clock: Pick<Clock, 'now'>;
@@ -126,16 +129,21 @@ export class Invocations {
       keep(view: AccountView, definition: WorkflowDefinition): WorkflowVersionRefWithDrafts;
     },
   ): Promise<InvocationRecord[]> {
-    const { ids, clock, log } = this.deps;
+    const { ids, clock } = this.deps;
     let imported: string[] = [];
-    const { view } = await log.append(account, (before) => {
-      const target = { history, now: clock.now(), nextId: () => ids.next(), firstHid: before.nextHid(history) };
-      const access = before.get('history', history)?.newAccess;
-      const planned = buildInvocationImportDrafts(store, { ...options, ...target, access }, (definition) =>
-        keep(before, definition),
-      );
-      imported = planned.invocations;
-      return planned.drafts.map((draft) => applyArchiveAccess(draft, access));
+    const view = await this.deps.changes.write(account, {
+      name: 'importing a workflow run',
+      subject: { action: 'Importing a workflow run into', histories: [history] },
+      numbersIn: history,
+      *steps(before) {
+        requireMutableHistory(before, history);
+        const target = { history, now: clock.now(), nextId: () => ids.next(), firstHid: before.nextHid(history) };
+        const access = before.get('history', history)?.newAccess;
+        const drafts = generateInvocationImport(store, { ...options, ...target, access }, (definition) =>
+          keep(before, definition),
+        );
+        imported = yield* withArchiveAccess(drafts, access);
+      },
     });
     return imported.flatMap((id) => view.get('invocation', id) ?? []);
   }

@@ -5,7 +5,7 @@
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { type InvocationStepProgress, STEP_JOB_IDS_PER_PART } from '../../../protocol/account/kinds/invocation.js';
-import type { AccountView, InvocationInput, InvocationRecord } from '../../../protocol/account/records.js';
+import type { AccountView, InvocationInput, InvocationRecord, JobRecord } from '../../../protocol/account/records.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { getSubworkflowOutputs } from '../check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
@@ -274,22 +274,31 @@ export function flattenInvocations(invocation: ResolvedWorkflowInvocation): Reso
 
 /** Returns the ids of a step's existing jobs, even if the step is only partly submitted. */
 export function getExistingStepJobs(
-  { view, record, definition }: ResolvedWorkflowInvocation,
+  invocation: ResolvedWorkflowInvocation,
   step: number,
   limit = Number.POSITIVE_INFINITY,
 ): string[] {
+  return Array.from(iterateStepJobs(invocation, step).take(limit), ({ id }) => id);
+}
+
+/** Reads a step's existing jobs one at a time, so that the caller can pause in between. */
+export function* iterateStepJobs(
+  { view, record, definition }: ResolvedWorkflowInvocation,
+  step: number,
+): Generator<JobRecord> {
   const count = definition.steps[step]?.type === 'tool' ? (getStepProgress(record, step)?.jobs ?? 1) : 0;
-  const jobs: string[] = [];
-  for (let number = 0; number < count && jobs.length < limit; number++) {
-    const job = getStepJobId(record, step, number);
-    if (view.get('job', job) !== undefined) jobs.push(job);
+  for (let number = 0; number < count; number++) {
+    const job = view.get('job', getStepJobId(record, step, number));
+    if (job !== undefined) yield job;
   }
-  return jobs;
 }
 
 /** Returns the ids of all jobs of an invocation, including those of its subworkflows. */
 export function getAllInvocationJobs(invocation: ResolvedWorkflowInvocation): string[] {
-  return flattenInvocations(invocation).flatMap((one) =>
-    one.definition.steps.flatMap((_, step) => getExistingStepJobs(one, step)),
-  );
+  return Array.from(iterateAllInvocationJobs(invocation), ({ id }) => id);
+}
+
+export function* iterateAllInvocationJobs(invocation: ResolvedWorkflowInvocation): Iterable<JobRecord> {
+  for (const one of flattenInvocations(invocation))
+    for (const step of one.definition.steps.keys()) yield* iterateStepJobs(one, step);
 }

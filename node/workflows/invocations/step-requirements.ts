@@ -11,7 +11,8 @@ import {
   type ToolOrDataRequirement,
 } from '../../../protocol/account/needs.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
-import { getNotificationPreferences, NOTIFICATION_LIFETIME_MS } from '../../accounts/notifications/notifications.js';
+import { getNotificationPreferences } from '../../accounts/notifications/notifications.js';
+import { NOTIFICATION_LIFETIME_MS } from '../../data/notice.js';
 import { type DataTableLookup, findDataTable, groupRowsByKey } from '../../toolbox/data-tables/line-files.js';
 import { getRowsForSelectValue } from '../../toolbox/data-tables/used-lines.js';
 import type { LoadedToolParameter } from '../../toolbox/loaded.js';

@@ -38,8 +38,8 @@ const UNITS = {
   steps: 'steps, including those of subworkflows',
   entries: 'entries',
   headerBytes: 'bytes of extended headers and special entries',
-  items: 'items in one list of a new history',
-  addedItems: 'items in one list of any other import',
+  items: 'items in one list',
+  addedItems: "items in one list of a library's archive",
   cells: 'cells',
   cellLength: 'characters in one cell',
   operations: 'row operations',
@@ -87,7 +87,11 @@ export const UNTRUSTED_INPUT_LIMITS = {
     remedy: 'Pack fewer files, with shorter paths, into each archive.',
   },
   import: {
-    max: { bytes: 256 * MiB, values: 12_000_000, containers: 2_500_000, items: 100_000, addedItems: 10_000 },
+    max: { bytes: 256 * MiB, values: 12_000_000, containers: 2_500_000, items: 250_000, addedItems: 10_000 },
+    remedy: 'Export and import the data in several parts.',
+  },
+  importLists: {
+    max: { bytes: 1024 * MiB, values: 60_000_000, containers: 15_000_000 },
     remedy: 'Export and import the data in several parts.',
   },
   importItem: {

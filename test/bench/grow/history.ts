@@ -3,7 +3,6 @@
  * items.
  */
 import { z } from 'zod';
-import { BULK_CHANGE_HISTORY_ITEMS_MAX } from '../../../node/data/datasets/datasets.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { SimulatedBrowser } from './browser.js';
 import type { GeneratedUser } from './folder.js';
@@ -22,6 +21,7 @@ const CALLS_MS_MAX = 1000;
 const PAUSE_MS = 5;
 /** How long to keep measuring after a response, because a request's background work also delays other users. */
 const AFTERWARDS_MS = 100;
+const TAGGED_ITEMS_MAX = 10_000;
 const paged = z.object({ stats: z.object({ total_matches: z.number() }) });
 const tagged = z.object({ success_count: z.number() });
 
@@ -106,9 +106,7 @@ async function largeRequests(
   note: MetricRecorder,
 ): Promise<void> {
   const path = `/api/histories/${browser.owner.history}`;
-  const items = browser.owner.datasets
-    .slice(-BULK_CHANGE_HISTORY_ITEMS_MAX)
-    .map((id) => ({ id, history_content_type: 'dataset' }));
+  const items = browser.owner.datasets.slice(-TAGGED_ITEMS_MAX).map((id) => ({ id, history_content_type: 'dataset' }));
   const requests = {
     detailed: () => browser.ask(`${path}/contents?v=dev&view=detailed`),
     tags: async () => {

@@ -240,7 +240,7 @@ describe('archives', () => {
       { put },
       {
         bytesMax: 1000,
-        isNewHistory: true,
+        isLibrary: false,
         share: UNLIMITED_CPU_AND_MEMORY_SHARE,
         signal: new AbortController().signal,
         onBytes() {},

@@ -38,6 +38,7 @@ export const NODE_E2E_FILES = [
   'client-expiry',
   'client-pages',
   'client-previews',
+  'client-progress',
   'client-results',
   'client',
   'completion',

@@ -36,6 +36,7 @@ export const SLOW_INTEGRATION_FILES = [
   'protocol/ops/backup/targets',
   'protocol/ops/monitor/event-loop-blocking',
   'node/import/first-day',
+  'node/api/large-study',
   // HTCondor takes seconds to start each job, and only the full run unpacks it.
   'node/jobs/htcondor',
   // Each case waits until Slurm has failed a job.

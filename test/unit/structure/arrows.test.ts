@@ -265,12 +265,12 @@ const UNBOUNDED_CALLS: [use: string, call: RegExp, places: string[]][] = [
     /\bJSON\.parse\(/,
     [
       'node/api/users/favorites.ts',
-      'node/data/bulk/changes.ts',
       'node/data/file-sources/configured/name-registry.ts',
       // These parse rclone's output and the node's own records.
       'node/data/file-sources/rclone/rclone-process.ts',
       'node/data/file-sources/rclone/rclone-session.ts',
       'node/data/file-sources/transfer-record.ts',
+      'node/data/model-store/packed.ts',
       'node/formats/admin-files.ts',
       'node/formats/datatypes/sniffing/sample.ts',
       'node/formats/datatypes/upload-warnings.ts',
@@ -297,6 +297,7 @@ const UNBOUNDED_CALLS: [use: string, call: RegExp, places: string[]][] = [
     'decompressFile',
     /\b(?:(?:gunzip|inflate|inflateRaw|unzip)Sync|create(?:Gunzip|Inflate|InflateRaw|Unzip))\(/,
     [
+      'node/data/model-store/packed.ts',
       'node/formats/archives/decompress.ts',
       'node/formats/comparison/unpack.ts',
       'node/jobs/submit/transfer-plan.ts',

@@ -13,7 +13,7 @@ const sources = new Map(
 
 /** Matches the entry type anywhere but in a comparison, a type argument or a comment. */
 const CREATION = /(?<![=!]== |<|`)'dataset\.created'/;
-const DERIVATION = /\b(deriveDatasetAccess|addInheritedDatasetPermissions|applyArchiveAccess)\(/;
+const DERIVATION = /\b(deriveDatasetAccess|addInheritedDatasetPermissions|applyArchiveAccess|withArchiveAccess)\(/;
 
 /** The files that build datasets without roles, with the functions whose callers must derive them. */
 const UNFINISHED_BUILDERS: Record<string, string[]> = {
@@ -23,11 +23,11 @@ const UNFINISHED_BUILDERS: Record<string, string[]> = {
   'jobs/outputs/discovered-list.ts': ['buildDiscoveredOutputEntries'],
   'data/model-store/import.ts': [
     'generateHistoryImport',
-    'buildItemImportDrafts',
+    'generateItemImport',
     'buildDatasetImportDrafts',
     'buildImportedDatasetPayload',
   ],
-  'workflows/invocations/import.ts': ['buildInvocationImportDrafts'],
+  'workflows/invocations/import.ts': ['generateInvocationImport'],
 };
 
 const EXEMPTIONS: Record<string, string> = {

@@ -326,6 +326,23 @@ describe('the accounts step', () => {
     await node.stop();
   });
 
+  it('hands over an account only after its bulk change, and the others meanwhile', async () => {
+    const fixture = await createSmallDrainFixture();
+    const [changing, other] = ['00000000000000a1', '00000000000000a2'];
+    for (const account of [changing, other]) fixture.addAccount(account);
+    const homed = () =>
+      [changing, other].filter((one) => fixture.coordinator.homes.get(one)?.home === DRAINING_NODE_ID);
+    const homedDuringChange: string[][] = [];
+    vi.spyOn(fixture, 'isChanging').mockImplementation(
+      (account) => account === changing && homedDuringChange.length < 200 && homedDuringChange.push(homed()) > 0,
+    );
+    const node = await fixture.start();
+    await node.drain.begin();
+    await advanceUntilSettled(fixture.clock, node.drain.done);
+    expect([homedDuringChange[199], homed()]).toEqual([[changing], []]);
+    await node.stop();
+  });
+
   it('hands over the accounts that follow one with an unreadable log', async () => {
     const fixture = await createSmallDrainFixture();
     const [damaged, healthy] = ['00000000000000a1', '00000000000000a2'];

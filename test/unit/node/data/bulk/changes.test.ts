@@ -5,7 +5,9 @@ import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import {
   BulkAccountLogWriteService,
   type BulkAccountLogWriteServiceDeps,
+  LARGE_CHANGE_COST_MIN,
 } from '../../../../../node/data/bulk/changes.js';
+import { INTERRUPTION_NOTICE_DELAY_MS, NOTIFIED_CHANGE_ENTRIES_MIN } from '../../../../../node/data/bulk/notices.js';
 import {
   type AccountLogBulkChangePlan,
   BULK_CHANGE_BATCH_WRITE_COST_MAX,
@@ -233,6 +235,124 @@ describe('a bulk change', () => {
     const wanted = { history: HISTORY, name: 'all', type: 'list', elements, copyElements: true, hideSource: true };
     expect(await collections.create(ACCOUNT, wanted)).toMatchObject({ deleted: false, states: { ok: IDS.length } });
     expect([...shown, ...(await test.log.view(ACCOUNT)).historiesWithCollisions()]).toEqual([]);
+  });
+});
+
+describe('a long bulk change', () => {
+  const subject = { action: 'Hiding items of', histories: [HISTORY] };
+  const show = (visible: boolean, ids = IDS): AccountLogBulkChangePlan => ({
+    name: 'showing',
+    subject,
+    steps: () => ids.map((id) => ({ type: 'dataset.updated', payload: { id, visible } })),
+  });
+  const LONG = show(
+    false,
+    Array.from({ length: NOTIFIED_CHANGE_ENTRIES_MIN }, (_, at) => IDS[at % IDS.length] ?? ''),
+  );
+  const listNotices = async ({ log }: TestLog) =>
+    [...(await log.view(ACCOUNT)).list('notification')].filter(({ deleted }) => !deleted);
+
+  it('reports its progress, and a later change of its history waits and prevails', async () => {
+    const test = await openFilledLog();
+    const view = await test.log.view(ACCOUNT);
+    const seen: string[] = [];
+    const { changes } = createChanges(test, () =>
+      seen.push(
+        changes.progress
+          .list(view)
+          .map(({ phase, percent }) => `${phase} ${percent}`)
+          .join(),
+      ),
+    );
+    await Promise.all([changes.write(ACCOUNT, show(false)), changes.write(ACCOUNT, show(true, IDS.slice(-1)))]);
+    expect(seen.slice(2, 5)).toEqual([25, 50, 75].map((percent) => `waiting null,saving ${percent}`));
+    expect([IDS.at(-2), IDS.at(-1)].map((id) => view.get('dataset', id ?? '')?.visible)).toEqual([false, true]);
+    expect(changes.progress.list(view)).toEqual([]);
+  });
+
+  it('leaves a warning that is published only once it has stopped, and that its end replaces', async () => {
+    const test = await openFilledLog();
+    let now = 1_000_000;
+    const due: boolean[] = [];
+    const advance = async (append: number) => {
+      now += INTERRUPTION_NOTICE_DELAY_MS / 10;
+      due.push((await listNotices(test)).some(({ publishedAt }) => publishedAt <= now));
+      failsAt(40)(append);
+    };
+    const { changes } = createChanges(test, advance, { clock: { ...systemClock, now: () => now } });
+    await expect(changes.write(ACCOUNT, LONG)).rejects.toThrow('no more');
+    await changes.stop();
+    const [warning] = await listNotices(test);
+    expect(due).not.toContain(true);
+    expect(warning).toMatchObject({
+      variant: 'urgent',
+      content: { message: expect.stringMatching(/^Hiding items of ".*" was interrupted/) },
+    });
+    expect(warning?.publishedAt).toBeLessThanOrEqual(now + INTERRUPTION_NOTICE_DELAY_MS);
+
+    const restarted = createChanges(test).changes;
+    await restarted.start();
+    restarted.open();
+    await finished(test);
+    expect(await listNotices(test)).toMatchObject([
+      { variant: 'info', content: { message: expect.stringMatching(/is done/) } },
+    ]);
+  });
+
+  it('leaves a history that is deleted and named as incomplete if it stops half-way', async () => {
+    const test = await openTestLog();
+    const plan: AccountLogBulkChangePlan = {
+      name: 'copying',
+      makes: { kind: 'history', id: HISTORY },
+      steps: () => [historyCreated(), ...IDS.map((id, index) => datasetCreated(id, index + 1))],
+    };
+    const { changes } = createChanges(test, failsAt(4));
+    await expect(changes.write(ACCOUNT, plan)).rejects.toThrow('no more');
+    const name = `Incomplete: ${historyCreated().payload.name}`;
+    expect((await test.log.view(ACCOUNT)).get('history', HISTORY)).toMatchObject({ deleted: true, name });
+  });
+
+  it('has most of its slices in the store before its last step is planned', async () => {
+    const test = await openFilledLog();
+    const commit = vi.spyOn(test.store, 'commit');
+    let storedChars = 0;
+    const annotation = 'words '.repeat(2000);
+    await createChanges(test).changes.write(ACCOUNT, {
+      name: 'notes',
+      *steps() {
+        for (const id of IDS) yield { type: 'dataset.updated', payload: { id, annotation } };
+        storedChars = JSON.stringify(commit.mock.calls).length;
+      },
+    });
+    expect(storedChars).toBeGreaterThan(0.75 * IDS.length * annotation.length);
+    expect((await test.log.view(ACCOUNT)).get('dataset', IDS.at(-1) ?? '')).toMatchObject({ annotation });
+    expect(await countStoredSlices(test)).toBe(0);
+  });
+
+  it('waits for another large change of its account, while a small one does not', async () => {
+    const test = await openFilledLog();
+    const { changes } = createChanges(test);
+    const events: string[] = [];
+    const write = (name: string, count: number) =>
+      changes
+        .write(ACCOUNT, {
+          name,
+          *steps(view) {
+            for (let step = 0; step < count; step++) yield;
+            events.push(`${name} planned`);
+            yield* show(false).steps(view);
+          },
+        })
+        .then(() => events.push(`${name} written`));
+    const large = LARGE_CHANGE_COST_MIN + 1000;
+    await Promise.all([write('first', large), write('second', large), write('small', 0)]);
+    expect(events.filter((event) => !event.startsWith('small'))).toEqual([
+      'first planned',
+      'first written',
+      'second planned',
+      'second written',
+    ]);
+    expect(events[0]).toBe('small planned');
   });
 });
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { buildItemImportDrafts, replaceUnknownDatatypes } from '../../../../../node/data/model-store/import.js';
+import { generateItemImport, replaceUnknownDatatypes } from '../../../../../node/data/model-store/import.js';
 import { parseModelStoreObject } from '../../../../../node/data/model-store/read.js';
 
 const SOURCE = { sources: [{ source_uri: 'https://example.org/reads.txt', extra_files_path: null }] };
@@ -14,7 +14,9 @@ function importLists(type: string, lists: Record<string, unknown>) {
     node: 'here',
     nextId: () => (last++).toString(16).padStart(16, '0'),
   };
-  const { drafts } = buildItemImportDrafts({ ...parseModelStoreObject(lists), files }, target);
+  const drafts = [...generateItemImport({ ...parseModelStoreObject(lists), files }, target)].filter(
+    (one) => one !== undefined,
+  );
   return drafts.filter((draft) => draft.type === type).map(({ payload }) => payload);
 }
 
@@ -48,13 +50,16 @@ it.each([
   [{ elements: [{ element_identifier: 'liver', hda: { encoded_id: 'gone' } }] }, expect.stringContaining('"liver"')],
 ])('a collection is complete only if each of its levels is: %j', (fields, failure) => {
   const elements = [{ element_identifier: 'inner', child_collection: { type: 'list', ...fields } }];
-  const [outer] = importLists('collection.created', { collections: [{ collection: { type: 'list:list', elements } }] });
+  const created = importLists('collection.created', { collections: [{ collection: { type: 'list:list', elements } }] });
+  // The outer collection comes last, so that it never appears without its elements.
+  const outer = created.at(-1);
+  expect(outer).not.toHaveProperty('parent');
   expect(outer?.failure).toEqual(failure);
 });
 
 it('an unknown datatype becomes "data", and the Info names it', () => {
   const store = parseModelStoreObject({ datasets: ['txt', 'auto', 'novel'].map((extension) => ({ extension })) });
-  expect(replaceUnknownDatatypes(store, (one) => one === 'txt').datasets).toEqual([
+  expect([...replaceUnknownDatatypes(store, (one) => one === 'txt').datasets]).toEqual([
     { extension: 'txt' },
     { extension: 'auto' },
     { extension: 'data', info: expect.stringContaining('"novel"') },

@@ -59,6 +59,7 @@ describe('a temporary shutdown', () => {
       guests: { current: (account) => deps.leases.current(account === 'guest' ? 'local' : account) },
       homes: {
         seal: async (account) => void calls.push(`seal ${account}`),
+        isChanging: () => false,
         unseal: (account) => void calls.push(`unseal ${account}`),
         leave: async (account) => void epochs.delete(account),
       },

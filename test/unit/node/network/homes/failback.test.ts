@@ -44,6 +44,7 @@ describe('the failback of an account to its preferred node', () => {
         leases: { current: (account) => (hosted.has(account) ? { account, epoch: 1, token: '' } : undefined) },
         homes: {
           seal: async (account) => void calls.push(`seal ${account}`),
+          isChanging: () => false,
           unseal: (account) => void calls.push(`unseal ${account}`),
           leave: async (account, _epoch, home) => {
             calls.push(`leave ${account} to ${home}`);
