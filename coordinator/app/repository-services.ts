@@ -133,7 +133,7 @@ export function createCoordinatorUsageStatistics(
         logger: log,
         runner: base.runDuckDb,
         self: undefined,
-        store: { ...lineage.uncounted, iterate: store.iterate },
+        store: { ...lineage.uncounted, getSync: (ns, key) => store.getSync(ns, key), iterate: store.iterate },
         log: () => repository.accounts,
         threadedReader: () => repository.threadedUsageReader,
         key: () => deriveUsagePseudonymKey(networkKey.hex),

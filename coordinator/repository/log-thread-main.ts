@@ -40,6 +40,7 @@ async function open(
       random: systemRandom,
       leases: { current: () => undefined },
       secrets: undefined,
+      releaseGate: undefined,
       isErased: (account) => erased.has(account),
       trust: createLogSegmentAuthenticator({
         signer: { peerId: coordinator, sign },

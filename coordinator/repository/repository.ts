@@ -113,6 +113,7 @@ export class CoordinatorDataRepository implements LifecycleService {
         // The repository holds no leases, because it never writes entries itself.
         leases: { current: () => undefined },
         secrets: undefined,
+        releaseGate: undefined,
         // Also drop standalone logs: no other node needs one.
         isErased: (account) => isStandaloneRoleGroupQuotaLogId(account) || this.deps.isErased(account),
         trust: createLogSegmentAuthenticator({ signer, coordinator: () => signer.peerId, origin: undefined }),

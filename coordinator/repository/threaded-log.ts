@@ -2,11 +2,14 @@
  * The repository's account log as the main thread sees it when a worker thread (log-thread-main.ts) verifies and
  * applies the entries. Queries read the store as usual. Whatever needs an account in memory is passed to the worker.
  */
+
 import { fileURLToPath } from 'node:url';
 import { type AccountLogSegmentKey, formatSegmentKey } from '../../protocol/account/entry.js';
 import { ACCOUNT_RECORD_KIND_DEFINITIONS, type AccountRecordKind } from '../../protocol/account/kinds.js';
 import type { AccountView } from '../../protocol/account/records.js';
 import type { AccountLogEntriesAppliedEvent, AccountViewOptions } from '../../protocol/log/account-log.js';
+import { createStoredEntryReader } from '../../protocol/log/entry-walk.js';
+import { joinLongEntries } from '../../protocol/log/long-entries.js';
 import { ACCOUNT_LOG_DB_NAMESPACES } from '../../protocol/log/namespaces.js';
 import { CrossAccountWriteOrderJournal } from '../../protocol/log/own-journal.js';
 import {
@@ -117,16 +120,18 @@ export class ThreadedAccountLog extends StoreAccountLog {
 
   private createAppliedEvent(key: AccountLogSegmentKey, ops: KeyValueWriteOp[]): AccountLogEntriesAppliedEvent {
     const { rows } = this;
+    const { store } = this.writable;
     return {
       account: key.account,
       own: false,
       // The entries are decoded on demand, because the coordinator's listeners need only the account.
       get entries() {
-        return ops.flatMap((op) =>
+        const stored = ops.flatMap((op) =>
           op.ns === ACCOUNT_LOG_DB_NAMESPACES.entry && op.key.startsWith(formatSegmentKey(key)) && 'value' in op
             ? decodeAccountLogEntry(key, rows.entry(op.key, op.value as Uint8Array).bytes)
             : [],
         );
+        return joinLongEntries(stored, createStoredEntryReader({ store, rows }, key));
       },
     };
   }

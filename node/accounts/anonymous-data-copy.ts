@@ -9,6 +9,7 @@ import { getWriteStamp } from '../../protocol/account/entry.js';
 import { ACCOUNT_RECORD_KIND_DEFINITIONS, type AccountRecordKind } from '../../protocol/account/kinds.js';
 import { type AccountView, isAnonymousAccount } from '../../protocol/account/records.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
+import { LOG_JOINED_TYPE, LOG_PART_TYPE } from '../../protocol/log/long-entries.js';
 import { parseSegmentKey } from '../../protocol/log/namespaces.js';
 import { deriveEntityId } from '../../protocol/wire/ids.js';
 import { isUploadJob } from '../data/datasets/job-state.js';
@@ -32,9 +33,12 @@ const EXCLUDED_KINDS: readonly AccountRecordKind[] = [
 const COPIED_KINDS = (Object.keys(ACCOUNT_RECORD_KIND_DEFINITIONS) as AccountRecordKind[]).filter(
   (kind) => !EXCLUDED_KINDS.includes(kind),
 );
-const EXCLUDED_ENTRY_TYPES = new Set(
-  EXCLUDED_KINDS.flatMap((kind) => Object.keys(ACCOUNT_RECORD_KIND_DEFINITIONS[kind].entries)),
-);
+const EXCLUDED_ENTRY_TYPES = new Set([
+  ...EXCLUDED_KINDS.flatMap((kind) => Object.keys(ACCOUNT_RECORD_KIND_DEFINITIONS[kind].entries)),
+  // A long entry is read whole, and split again when it is appended.
+  LOG_PART_TYPE,
+  LOG_JOINED_TYPE,
+]);
 const ENTITY_ID = /\b[0-9a-f]{16}\b/g;
 
 export function hasUploadInProgress(view: AccountView): boolean {

@@ -270,7 +270,7 @@ export async function openNodeCore(
       persist: (gate) => raiseToGatedFormat({ folder, clock, logger }, gate),
       isStandalone: () => ownership.membership.record === undefined,
     });
-    const data = await openData(base, storage, { ...ownership, unclaimed });
+    const data = await openData(base, storage, { ...ownership, unclaimed }, releaseGate);
     const isOwn = (account: string) =>
       isOwnInstitutionUser(account, {
         self: ownership.membership.record,
@@ -396,6 +396,7 @@ async function openData(
   { options, live, runtime, folder, key, lifecycle }: CoreBase,
   { store, info, storeFolder, sharedFolder, blobFolder }: Storage,
   { membership, leases, guests, tombstones, unclaimed, secrets, neighbours }: Ownership,
+  releaseGate: ReleaseGate,
 ) {
   const { clock, random, logger } = runtime;
   const coordinator = () => membership.record?.coordinator;
@@ -425,6 +426,7 @@ async function openData(
         leases: { current: (account) => (isRoleGroupQuotaLogId(account) ? lease : guests).current(account) },
         trust,
         secrets,
+        releaseGate,
         isErased: (account) => tombstones.has(account) || lease.isRetired(account) || evicted.has(account),
         withReceived: (segment, _node, entries) => unmerged.note(segment, entries),
       },

@@ -29,7 +29,7 @@ export function createNodeUsageStatisticsService({
       self: key.peerId,
       // The log read position is never sent to peers, so saving it must not advance the counter that detects a restore
       // from backup.
-      store: { ...lineage.uncounted, iterate: store.iterate },
+      store: { ...lineage.uncounted, getSync: (ns, key) => store.getSync(ns, key), iterate: store.iterate },
       log: () => log,
       key: () => keyRing.keyFor(PSEUDONYM_KEY_LABEL),
       storeId: () => info.storeId,

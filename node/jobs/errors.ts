@@ -50,7 +50,12 @@ export const jobErrors = defineErrors('jobs', {
   'too-large': {
     kind: 'too-large',
     say: 'The parameters of job {index} in this request are too large: {bytes} bytes, and the limit is {max}.',
-    mend: 'Upload long text as a dataset and use that dataset as an input.',
+    mend: 'Choose fewer datasets for one job, or upload long text as a dataset and use that as an input.',
+  },
+  'request-too-large': {
+    kind: 'too-large',
+    say: 'The first {count} jobs of this request read or write so many datasets that their records exceed {max} bytes.',
+    mend: 'Run the tool on fewer collection elements at a time.',
   },
   'too-many-references': {
     kind: 'too-large',

@@ -168,6 +168,8 @@ export function isConfinedAsUntrusted(place: SandboxOrContainer | undefined): bo
 interface ReadOnlyMounts {
   /** Files and folders that are mounted read-only at their host paths, in addition to the run's folder. */
   reads: string[];
+  /** The blobs among `reads`, if there are so many that they share one mount (isolation/staged-inputs.ts). */
+  stagedBlobs?: string[] | undefined;
   /** The PATH on which bubblewrap or the engine is found. Defaults to the tool's, which its wrapper can set. */
   searchPath?: string | undefined;
 }

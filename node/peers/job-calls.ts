@@ -30,25 +30,30 @@ export class JobHandoverRpcEndpoint implements HomeNodeJobReportClient {
   /** Serves the job calls, together with the `others` of the same protocol. */
   async serve(others: readonly RpcHandler[] = []): Promise<void> {
     const { across } = this.deps;
-    await serveCalls(this.deps, 'handover', [
-      ...others,
-      defineRpcHandler(reportJobOutcomeCall, async ({ account, outcome }, { peer, signal }) => {
-        await across.acceptOutcome(account, outcome, peer, signal);
-        return {};
-      }),
-      defineRpcHandler(jobAbandonedCall, async ({ account, job, reason }, { peer }) => {
-        await across.acceptGaveUp(account, job, peer, withoutControlCharacters(reason));
-        return {};
-      }),
-      defineRpcHandler(jobStatusCall, async ({ jobs }) => {
-        const words = new Map<string, ReadonlyMap<string, RemoteJobStatus>>();
-        for (const account of new Set(jobs.map((item) => item.account))) {
-          const ids = jobs.filter((item) => item.account === account).map(({ job }) => job);
-          words.set(account, await across.wordsOn(account, ids));
-        }
-        return { words: jobs.map(({ account, job }) => words.get(account)?.get(job) ?? 'unknown') };
-      }),
-    ]);
+    await serveCalls(
+      this.deps,
+      'handover',
+      [
+        ...others,
+        defineRpcHandler(reportJobOutcomeCall, async ({ account, outcome }, { peer, signal }) => {
+          await across.acceptOutcome(account, outcome, peer, signal);
+          return {};
+        }),
+        defineRpcHandler(jobAbandonedCall, async ({ account, job, reason }, { peer }) => {
+          await across.acceptGaveUp(account, job, peer, withoutControlCharacters(reason));
+          return {};
+        }),
+        defineRpcHandler(jobStatusCall, async ({ jobs }) => {
+          const words = new Map<string, ReadonlyMap<string, RemoteJobStatus>>();
+          for (const account of new Set(jobs.map((item) => item.account))) {
+            const ids = jobs.filter((item) => item.account === account).map(({ job }) => job);
+            words.set(account, await across.wordsOn(account, ids));
+          }
+          return { words: jobs.map(({ account, job }) => words.get(account)?.get(job) ?? 'unknown') };
+        }),
+      ],
+      () => true,
+    );
   }
 
   async deliver(account: string, outcome: JobOutcome, signal: AbortSignal): Promise<void> {

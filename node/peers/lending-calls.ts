@@ -39,28 +39,33 @@ export class JobLendingRpcEndpoint implements JobSlotLenderClient {
   async serve(
     lender: Pick<JobSlotLender, 'slot' | 'offer' | 'recall' | 'isOver'> & Partial<Pick<JobSlotLender, 'reviewConsent'>>,
   ): Promise<void> {
-    await serveCalls(this.deps, 'lending', [
-      defineRpcHandler(queryJobSlotAvailabilityCall, async (request, { peer }) => {
-        const response = lender.slot(peer, request);
-        return 'refusal' in response ? response : { ...response, ...PREVIOUS_RELEASE_SLOT_FIELDS };
-      }),
-      defineRpcHandler(offerJobCall, async (offer, { peer }) => {
-        const refusal = await lender.offer(peer, offer);
-        return refusal === undefined ? {} : { refusal };
-      }),
-      defineRpcHandler(cancelLentJobCall, async (attempt, { peer }) => {
-        await lender.recall(peer, attempt);
-        return {};
-      }),
-      defineRpcHandler(askHomeIfJobStillWantedCall, async ({ isForVolunteer, ...attempt }, { peer }) =>
-        isForVolunteer && lender.reviewConsent
-          ? lender.reviewConsent(peer, attempt)
-          : { isOver: await lender.isOver(attempt) },
-      ),
-      defineRpcHandler(readLentJobConsoleCall, async (request, { peer }) => ({
-        text: await this.deps.readConsole(peer, request),
-      })),
-    ]);
+    await serveCalls(
+      this.deps,
+      'lending',
+      [
+        defineRpcHandler(queryJobSlotAvailabilityCall, async (request, { peer }) => {
+          const response = lender.slot(peer, request);
+          return 'refusal' in response ? response : { ...response, ...PREVIOUS_RELEASE_SLOT_FIELDS };
+        }),
+        defineRpcHandler(offerJobCall, async (offer, { peer }) => {
+          const refusal = await lender.offer(peer, offer);
+          return refusal === undefined ? {} : { refusal };
+        }),
+        defineRpcHandler(cancelLentJobCall, async (attempt, { peer }) => {
+          await lender.recall(peer, attempt);
+          return {};
+        }),
+        defineRpcHandler(askHomeIfJobStillWantedCall, async ({ isForVolunteer, ...attempt }, { peer }) =>
+          isForVolunteer && lender.reviewConsent
+            ? lender.reviewConsent(peer, attempt)
+            : { isOver: await lender.isOver(attempt) },
+        ),
+        defineRpcHandler(readLentJobConsoleCall, async (request, { peer }) => ({
+          text: await this.deps.readConsole(peer, request),
+        })),
+      ],
+      () => true,
+    );
   }
 
   async slot(

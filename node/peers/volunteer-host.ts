@@ -194,25 +194,30 @@ export class VolunteerHost implements LifecycleService, VolunteerClient {
     );
     host.onPeer(({ peer, connected }) => this.onPeer(host, peer, connected));
     const onlyConnection: P2pConnection = { openStream: host.openStream.bind(host), isOpen: () => true, close() {} };
-    await serveCalls({ host, clock, log }, 'volunteer', [
-      defineRpcHandler(reportVolunteerCall, async (report, { peer, connection = onlyConnection }) =>
-        this.report(peer, report, connection),
-      ),
-      defineRpcHandler(enrolVolunteerCall, async (request, { peer, signal, connection = onlyConnection }) => {
-        const probe = (kind: VolunteerJobKind) => callPeer(connection, peer, probeVolunteerCall, kind, signal, clock);
-        const release = request.release ?? (await recognisePreviousVolunteer(probe));
-        return {
-          name: await sponsor.enrol(peer, request.secret, request.name, release && withoutControlCharacters(release)),
-        };
-      }),
-      // The two calls above state the release. A stream carries many calls, so each of the others is checked.
-      ...[...createHandlers(sponsor), ...createSupplyHandlers(sponsor, supplier)].map(
-        ({ def, handle }): RpcHandler => ({
-          def,
-          handle: (request, context) => this.admit(context.peer, context.signal).then(() => handle(request, context)),
+    await serveCalls(
+      { host, clock, log },
+      'volunteer',
+      [
+        defineRpcHandler(reportVolunteerCall, async (report, { peer, connection = onlyConnection }) =>
+          this.report(peer, report, connection),
+        ),
+        defineRpcHandler(enrolVolunteerCall, async (request, { peer, signal, connection = onlyConnection }) => {
+          const probe = (kind: VolunteerJobKind) => callPeer(connection, peer, probeVolunteerCall, kind, signal, clock);
+          const release = request.release ?? (await recognisePreviousVolunteer(probe));
+          return {
+            name: await sponsor.enrol(peer, request.secret, request.name, release && withoutControlCharacters(release)),
+          };
         }),
-      ),
-    ]);
+        // The two calls above state the release. A stream carries many calls, so each of the others is checked.
+        ...[...createHandlers(sponsor), ...createSupplyHandlers(sponsor, supplier)].map(
+          ({ def, handle }): RpcHandler => ({
+            def,
+            handle: (request, context) => this.admit(context.peer, context.signal).then(() => handle(request, context)),
+          }),
+        ),
+      ],
+      (peer) => sponsor.isActiveVolunteer(peer),
+    );
     const checkedHost: BlobServerDeps['host'] = {
       handle: (protocol, limits, handler) =>
         host.handle(protocol, limits, async (stream, ended, connection) => {

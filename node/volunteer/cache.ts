@@ -47,6 +47,8 @@ export function selectFilesToDrop(
 export interface RunFileNeeds {
   /** The sizes of the inputs and undelivered outputs of all runs, also of inputs that have not arrived. */
   files(): Map<string, number>;
+  /** Whether `files` has the blob, without listing thousands of them. */
+  needsFile(blob: string): boolean;
   /** Whether a run is storing outputs that `files` does not list yet. */
   isStoring(): boolean;
   /** The size of the running jobs' folders. */
@@ -139,7 +141,7 @@ export class VolunteerFileCache implements LifecycleService {
   sweep(): Promise<boolean> {
     return this.sweeps.run(async () => {
       const { blobs, needs, clock, store } = this.deps;
-      const isUnneeded = (blob: string) => !needs.isStoring() && !needs.files().has(blob);
+      const isUnneeded = (blob: string) => !needs.isStoring() && !needs.needsFile(blob);
       const selected = selectFilesToDrop(this.files, needs.files(), { bytesMax: this.bytesMax, now: clock.now() });
       for (const blob of selected) await blobs.remove(blob, async () => isUnneeded(blob));
       const dropped = selected.filter((blob) => !blobs.has(blob));

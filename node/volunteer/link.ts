@@ -49,7 +49,7 @@ export class SponsorLink implements LifecycleService {
   }
 
   serve(calls: readonly RpcHandler[]): Promise<void> {
-    return serveCalls(this.deps, 'volunteer', calls);
+    return serveCalls(this.deps, 'volunteer', calls, (peer) => peer === this.options.sponsor);
   }
 
   get isConnected(): boolean {

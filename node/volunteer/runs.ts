@@ -85,6 +85,7 @@ interface Run extends VolunteerRunRef {
   resources: GrantedResources & RunResources;
   memory: RunMemory;
   inputs: { blob: string; size: number }[];
+  inputBlobs: ReadonlySet<string>;
   acceptedAt: number;
   isAccepting: boolean;
   workBytes: number;
@@ -158,6 +159,7 @@ export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
       resources: { ...resources, memoryMb: limitMb, announcedMemoryMb },
       memory: { usedMb: 0, reservedMb: resources.memoryMb, limitMb },
       inputs,
+      inputBlobs: new Set(inputs.map(({ blob }) => blob)),
       acceptedAt,
       isAccepting: true,
       workBytes: 0,
@@ -268,6 +270,10 @@ export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
     });
   }
 
+  needsFile(blob: string): boolean {
+    return this.list().some(({ inputBlobs, outputs }) => inputBlobs.has(blob) || outputs?.has(blob));
+  }
+
   files(): Map<string, number> {
     const files = new Map<string, number>();
     for (const { inputs, outputs = [] } of this.list()) {
@@ -290,7 +296,7 @@ export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
   async fetchInput(blob: string, size: number | undefined, signal: AbortSignal): Promise<void> {
     const unwanted = new AbortController();
     const check = () => {
-      if (signal.aborted || !this.files().has(blob)) unwanted.abort(new Error('the input is no longer needed'));
+      if (signal.aborted || !this.needsFile(blob)) unwanted.abort(new Error('the input is no longer needed'));
     };
     const release = this.ends.add(check);
     signal.addEventListener('abort', check);

@@ -35,7 +35,7 @@ export interface AccountLogEntry extends AccountLogSegmentKey {
   type: string;
   /** Version of the payload's schema. */
   version: number;
-  /** The entry's data, at most 64 KiB as JSON. Larger data is stored in a blob. */
+  /** The entry's data, at most 64 KiB as JSON unless it was joined from parts (log/long-entries.ts). */
   payload: JsonObject;
 }
 

@@ -61,6 +61,8 @@ export interface AccountLogEntryDefinition<S extends z.ZodObject = z.ZodObject> 
   /** A description of the entry type, for docs/design/protocol/log.md. */
   said: string;
   schema: S;
+  /** Set if the payload has lists that grow with a study, and so may need several entries (log/long-entries.ts). */
+  mayBeLong?: true;
   /** Returns the patches that the entry applies to records. */
   patches(payload: z.output<S>): AccountRecordPatch[];
   /**

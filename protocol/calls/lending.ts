@@ -14,9 +14,11 @@ import { defineCall } from '../wire/rpc.js';
 import { entityId, shortTextSchema, signedTokenSchema } from './shapes.js';
 
 /** Maximum number of datasets, collections or files of a job sent to a lender. Larger jobs run on their home node. */
-export const DATA_ITEMS_PER_LENT_JOB_MAX = 1000;
+export const DATA_ITEMS_PER_LENT_JOB_MAX = 100_000;
 /** Maximum JSON size of the records of a job sent to a lender. */
-export const LENT_JOB_ACCOUNT_DATA_BYTES_MAX = 512 * 1024;
+export const LENT_JOB_ACCOUNT_DATA_BYTES_MAX = 32 * 2 ** 20;
+/** Maximum number of files in a query for a slot. It names the largest of a job that has more. */
+export const SLOT_REQUEST_FILES_MAX = 1000;
 
 const datasetFields = logEntrySchemas['dataset.created'].pick({
   id: true,
@@ -70,7 +72,7 @@ export const lentJobAccountDataSchema = z.object({
     )
     .max(DATA_ITEMS_PER_LENT_JOB_MAX),
   collections: z
-    .array(collectionFields.extend({ elements: z.array(collectionElementSchema).max(10_000) }))
+    .array(collectionFields.extend({ elements: z.array(collectionElementSchema).max(DATA_ITEMS_PER_LENT_JOB_MAX) }))
     .max(DATA_ITEMS_PER_LENT_JOB_MAX),
   /** The sites' own datatypes that the job may use. */
   datatypes: z.array(siteDatatypeSchema).max(SITE_DATATYPES_MAX).optional(),
@@ -125,7 +127,7 @@ export const slotRequestSchema = z.object({
   needsDatatypes: z.boolean().optional(),
   files: z
     .array(z.object({ blob: z.string().max(128), size: z.number().int().nonnegative() }))
-    .max(DATA_ITEMS_PER_LENT_JOB_MAX),
+    .max(SLOT_REQUEST_FILES_MAX),
 });
 export type JobSlotAvailabilityRequest = z.output<typeof slotRequestSchema>;
 

@@ -101,10 +101,13 @@ export interface AccountLog extends InterruptibleService {
    * unsaved changes. Scans over many accounts set `inPassing`, so that active accounts are not evicted.
    */
   view(account: string, options?: AccountViewOptions): Promise<AccountView>;
+  /** Whether `append` accepts a payload that needs several entries. The first opens a standalone node's release gate. */
+  readonly acceptsLongEntries: boolean;
   /**
    * Atomically reads and appends: `build` receives the current view and returns the draft entries, with no other
    * operation on the account in between. Resolves when the entries, records and `also` are fsynced in one batch.
-   * @throws `log/not-home`, `log/invalid-entry`, `log/too-large`, `log/sealed`, `log/read-only`, or store errors
+   * @throws `log/not-home`, `log/invalid-entry`, `log/too-large`, `log/sealed`, `log/read-only`,
+   * `release/needs-gate`, or store errors
    */
   append(
     account: string,
@@ -142,7 +145,7 @@ export interface AccountLog extends InterruptibleService {
    * position)
    */
   receive(run: LogSegmentEntryBatch): Promise<AccountLogSegmentPosition>;
-  /** Reads and decodes one entry. */
+  /** Reads and decodes one entry. The last of a long entry's is returned as the whole, like in events. */
   entry(key: AccountLogSegmentKey, seq: number): Promise<AccountLogEntry | undefined>;
   /** Returns the chain hash at one entry, in hex, or undefined if the entry is not stored. */
   hashAt?(key: AccountLogSegmentKey, seq: number): Promise<string | undefined>;

@@ -1,10 +1,10 @@
 /** Validates draft entries before they are appended, since entries are replicated and permanent. */
-import { getCompiledEntrySchema, isLogEntryType } from '../account/entries.js';
+import { getCompiledEntrySchema, getLogEntryDefinition, isLogEntryType } from '../account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../account/entry.js';
 import { isAccountReadOnly } from '../account/read-only.js';
 import type { AccountView } from '../account/records.js';
 import { sanitiseForDisplay } from '../runtime/errors.js';
-import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX } from '../wire/limits.js';
+import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX, LONG_LOG_ENTRY_PAYLOAD_BYTES_MAX } from '../wire/limits.js';
 import { accountLogErrors } from './errors.js';
 import { encodeLogEntryPayload, isWithinDepthLimit, LOG_ENTRY_PAYLOAD_DEPTH_MAX } from './segment.js';
 
@@ -41,14 +41,15 @@ export function validateDraftEntry({ type, payload }: DraftLogEntry): ValidatedD
   if (unknown !== undefined)
     throw accountLogErrors('invalid-entry', { type, reason: `the field "${unknown}" is unknown` });
   const bytes = encodeLogEntryPayload(data);
-  if (bytes.byteLength > ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX) {
-    throw accountLogErrors('too-large', {
-      type,
-      bytes: bytes.byteLength,
-      bytesMax: ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX,
-    });
-  }
+  const bytesMax = getLogEntryDefinition(type)?.mayBeLong
+    ? LONG_LOG_ENTRY_PAYLOAD_BYTES_MAX
+    : ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX;
+  if (bytes.byteLength > bytesMax) throw accountLogErrors('too-large', { type, bytes: bytes.byteLength, bytesMax });
   return { type, bytes };
+}
+
+export function isLongEntry({ bytes }: ValidatedDraftLogEntry): boolean {
+  return bytes.byteLength > ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX;
 }
 
 /**

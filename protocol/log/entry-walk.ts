@@ -1,11 +1,10 @@
 /** Reads an account's stored entries, and verifies their hash chains. */
-import type { AccountLogEntry } from '../account/entry.js';
-import { sanitiseForDisplay } from '../runtime/errors.js';
+import { type AccountLogEntry, type AccountLogSegmentKey, formatSegmentKey } from '../account/entry.js';
 import type { KeyValueStore } from '../runtime/store/store.js';
 import type { AccountLogSegmentState } from './account-state.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, getAccountLogEntryDbKey, keyRangeUnder } from './namespaces.js';
 import type { AccountLogRowParser } from './rows.js';
-import { decodeAccountLogEntry, extendChainHash, hashSegmentHeader } from './segment.js';
+import { extendChainHash, hashSegmentHeader } from './segment.js';
 
 export interface WalkOptions {
   /** Called with each verified entry, which it may decode. The walk waits for a returned promise. */
@@ -48,14 +47,7 @@ export async function walkEntries(
     at.seq++;
     at.hash = hash;
     if (visit === undefined) continue;
-    const decode = () => {
-      try {
-        return decodeAccountLogEntry(segment.key, bytes);
-      } catch (error) {
-        throw rows.corrupt(ns, key, sanitiseForDisplay((error as Error).message), error);
-      }
-    };
-    await visit(decode, bytes.byteLength);
+    await visit(() => rows.decodedEntry(segment.key, key, row).entry, bytes.byteLength);
   }
   for (const segment of segments.values()) {
     const at = reached.get(segment.text) as { seq: number; hash: Uint8Array };
@@ -65,4 +57,16 @@ export async function walkEntries(
       throw rows.corrupt(ACCOUNT_LOG_DB_NAMESPACES.position, segment.text, 'its hash does not match the entries');
     }
   }
+}
+
+/** Returns a function that reads the entries of a segment as they are stored, for joining a long entry. It throws `log/corrupt`. */
+export function createStoredEntryReader(
+  { store, rows }: { store: Pick<KeyValueStore, 'getSync'>; rows: AccountLogRowParser },
+  key: AccountLogSegmentKey,
+): (seq: number) => AccountLogEntry | undefined {
+  return (seq) => {
+    const name = getAccountLogEntryDbKey(formatSegmentKey(key), seq);
+    const row = store.getSync(ACCOUNT_LOG_DB_NAMESPACES.entry, name);
+    return row && rows.decodedEntry(key, name, row).entry;
+  };
 }

@@ -9,10 +9,11 @@ import {
   type AccountLogWriterProcessId,
   formatSegmentKey,
 } from '../account/entry.js';
-import { sanitiseForDisplay } from '../runtime/errors.js';
 import type { KeyValueStore, StoreKeyRange } from '../runtime/store/store.js';
 import type { AccountLogJournalItem } from './account-log.js';
+import { createStoredEntryReader } from './entry-walk.js';
 import type { JournalTailCache } from './journal-tail.js';
+import { joinLongEntry } from './long-entries.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, getAccountLogEntryDbKey, keyRangeUnder, toSortableKey } from './namespaces.js';
 import {
   type AccountLogRowParser,
@@ -25,7 +26,6 @@ import {
 import {
   ACCOUNT_LOG_BATCH_BYTES_MAX,
   type AccountLogSegmentHead,
-  decodeAccountLogEntry,
   extendChainHash,
   hashSegmentHeader,
   type LogSegmentEntryBatch,
@@ -43,7 +43,7 @@ interface JournalEnd {
 }
 
 export interface AccountLogReplicationReaderDeps {
-  store: Pick<KeyValueStore, 'get' | 'iterate'>;
+  store: Pick<KeyValueStore, 'get' | 'getSync' | 'iterate'>;
   rows: AccountLogRowParser;
   trust: Pick<AccountLogSegmentAuthenticator, 'self' | 'signHead'>;
   /** Returns the cache of this process's latest entries, unless the disk may have entries that it lacks. */
@@ -87,7 +87,10 @@ export class AccountLogReplicationReader {
   }
 
   async entry(key: AccountLogSegmentKey, seq: number): Promise<AccountLogEntry | undefined> {
-    return this.deps.tail()?.entry(key, seq) ?? (await this.chained(key, seq))?.entry;
+    const cached = this.deps.tail()?.entry(key, seq);
+    if (cached !== undefined) return cached;
+    const entry = (await this.chained(key, seq))?.entry;
+    return entry && joinLongEntry(entry, createStoredEntryReader(this.deps, key));
   }
 
   /**
@@ -111,18 +114,7 @@ export class AccountLogReplicationReader {
   ): Promise<{ hash: Uint8Array; entry: AccountLogEntry } | undefined> {
     const name = getAccountLogEntryDbKey(formatSegmentKey(key), seq);
     const row = await this.deps.store.get(ACCOUNT_LOG_DB_NAMESPACES.entry, name);
-    if (row === undefined) return undefined;
-    const { hash, bytes } = this.deps.rows.entry(name, row);
-    try {
-      return { hash, entry: decodeAccountLogEntry(key, bytes) };
-    } catch (error) {
-      throw this.deps.rows.corrupt(
-        ACCOUNT_LOG_DB_NAMESPACES.entry,
-        name,
-        sanitiseForDisplay((error as Error).message),
-        error,
-      );
-    }
+    return row && this.deps.rows.decodedEntry(key, name, row);
   }
 
   /** Reads a signed batch of a segment's entries. See `AccountLog.read`. */

@@ -2,7 +2,9 @@
  * Schemas and readers for the account log's store rows. An unreadable row is reported with its folder and key, and is
  * never overwritten, since it may be the only remaining copy of a user's work.
  */
+
 import { z } from 'zod';
+import type { AccountLogEntry, AccountLogSegmentKey } from '../account/entry.js';
 import type { StampedAccountRecord } from '../account/patch.js';
 import { BLAKE3_BYTES } from '../runtime/blake3.js';
 import { type DomainError, sanitiseForDisplay } from '../runtime/errors.js';
@@ -11,7 +13,7 @@ import { accountTotalsSchema } from './account-totals.js';
 import { accountLogErrors } from './errors.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, getAccountRecordDbKey } from './namespaces.js';
 import type { AccountRecordIndexEntry } from './record-index-entry.js';
-import { versionVectorSchema } from './segment.js';
+import { decodeAccountLogEntry, versionVectorSchema } from './segment.js';
 
 const count = z.number().int().nonnegative();
 const hex16 = z.string().regex(/^[0-9a-f]{16}$/);
@@ -120,6 +122,19 @@ export class AccountLogRowParser {
   entry(key: string, row: Uint8Array): { hash: Uint8Array; bytes: Uint8Array } {
     if (row.byteLength <= BLAKE3_BYTES) throw this.corrupt(ACCOUNT_LOG_DB_NAMESPACES.entry, key, 'it is too short');
     return { hash: row.subarray(0, BLAKE3_BYTES), bytes: row.subarray(BLAKE3_BYTES) };
+  }
+
+  decodedEntry(
+    segment: AccountLogSegmentKey,
+    key: string,
+    row: Uint8Array,
+  ): { hash: Uint8Array; entry: AccountLogEntry } {
+    const { hash, bytes } = this.entry(key, row);
+    try {
+      return { hash, entry: decodeAccountLogEntry(segment, bytes) };
+    } catch (error) {
+      throw this.corrupt(ACCOUNT_LOG_DB_NAMESPACES.entry, key, sanitiseForDisplay((error as Error).message), error);
+    }
   }
 
   private parse(ns: string, key: string, bytes: Uint8Array): unknown {

@@ -26,6 +26,7 @@ import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
 import { createDeferred } from '../runtime/waiting/deferred.js';
 import { KeyedMutex } from '../runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
+import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX } from '../wire/limits.js';
 import type {
   AccountAppendOptions,
   AccountLog,
@@ -47,11 +48,13 @@ import {
 import { AccountSummaryReader } from './account-summaries.js';
 import { BlobReferenceIndex } from './blob-needs.js';
 import { UPDATE_TIME_CLOCK_LEAD_MS_MAX } from './change-times.js';
-import { type ValidatedDraftLogEntry, validateDraftEntry } from './draft-check.js';
+import { isLongEntry, type ValidatedDraftLogEntry, validateDraftEntry } from './draft-check.js';
+import { createStoredEntryReader } from './entry-walk.js';
 import { accountLogErrors } from './errors.js';
 import { FutureTimestampWarner } from './future-dates.js';
 import { JournalTailCache } from './journal-tail.js';
 import { AccountLogReplicationReader } from './log-reader.js';
+import { joinLongEntries, needsEarlierParts, splitLongEntry } from './long-entries.js';
 import { ACCOUNT_CACHE_BYTES_DEFAULT, bytesToCachedRecordCount } from './memory-bound.js';
 import { ACCOUNT_LOG_DB_NAMESPACE_SET } from './namespaces.js';
 import { CrossAccountWriteOrderJournal } from './own-journal.js';
@@ -75,6 +78,13 @@ import { OwnerAndSharingIndex, type UserSharedItemRef } from './shareable.js';
 import type { AccountLogSegmentAuthenticator } from './trust.js';
 import { CachedAccountOperationRunner } from './working-memory.js';
 
+/** The part of the release gate (releases/gate.ts) that the log uses. */
+export interface LongEntryGate {
+  readonly isOpen: boolean;
+  readonly isAvailable: boolean;
+  require(feature: string): Promise<void>;
+}
+
 export interface AccountLogDeps {
   store: KeyValueStore;
   clock: Clock;
@@ -86,6 +96,8 @@ export interface AccountLogDeps {
   isErased: (account: string) => boolean;
   /** Seals and opens the secrets of URLs. The coordinator has none, because it writes no entries. */
   secrets: AccountSecretSealer | undefined;
+  /** Guards long entries, which release 0.6.0 would ignore. A log without a gate writes none. */
+  releaseGate: LongEntryGate | undefined;
   /** Returns extra operations to commit together with received entries that `node` wrote. */
   withReceived?: (key: AccountLogSegmentKey, node: string, entries: readonly AccountLogEntry[]) => KeyValueWriteOp[];
 }
@@ -125,6 +137,8 @@ export class StoreAccountLog implements AccountLog {
   private readonly segmentLocks = new KeyedMutex();
   private readonly listeners = new Listeners<AccountLogEntriesAppliedEvent>();
   private copyGuard: CopyGuard | undefined;
+  /** By account, the append that is opening the release gate. Others wait, so that the view stays as it has read it. */
+  private readonly gateOpenings = new Map<string, Promise<void>>();
 
   constructor(
     private readonly deps: AccountLogDeps,
@@ -174,6 +188,10 @@ export class StoreAccountLog implements AccountLog {
     this.copyGuard = guard;
   }
 
+  get acceptsLongEntries(): boolean {
+    return this.deps.releaseGate?.isAvailable === true;
+  }
+
   view(account: string, options?: AccountViewOptions): Promise<AccountView> {
     if (options?.inPassing && options.kinds) return this.memory.excerpt(account, options.kinds);
     return this.memory.work(account, async (state) => state.view, options?.inPassing ? 'pass' : 'read');
@@ -197,7 +215,11 @@ export class StoreAccountLog implements AccountLog {
     options?: AccountAppendOptions,
   ): Promise<{ entries: AccountLogEntry[]; view: AccountView }> {
     const write = async (state: InMemoryAccountLogState) => {
-      const lease = this.leaseFor(account);
+      while (this.gateOpenings.has(account)) {
+        await this.gateOpenings.get(account);
+        this.memory.assertCurrent(state);
+      }
+      let lease = this.leaseFor(account);
       const { drafts, also } = runBuild(build, state.view);
       for (const op of also) {
         if (ACCOUNT_LOG_DB_NAMESPACE_SET.has(op.ns))
@@ -210,6 +232,19 @@ export class StoreAccountLog implements AccountLog {
       const sealed = this.deps.secrets?.sealDrafts(state.view, bare) ?? bare;
       const isControlled = (id: string) => Boolean(state.view.storedOf('dataset', id)?.last.control?.[1]);
       const payloads = hideControlledContent(sealed, isControlled).map(validateDraftEntry);
+      const long = payloads.find(isLongEntry);
+      if (long && !this.deps.releaseGate?.isOpen) {
+        const { ended, end } = createDeferred();
+        this.gateOpenings.set(account, ended);
+        try {
+          await this.requireLongEntries(long);
+        } finally {
+          this.gateOpenings.delete(account);
+          end();
+        }
+        this.memory.assertCurrent(state);
+        lease = this.leaseFor(account);
+      }
       if (payloads.length === 0) {
         await this.deps.store.commit(also);
         return { entries: [], view: state.view };
@@ -223,6 +258,16 @@ export class StoreAccountLog implements AccountLog {
       return { entries, view: state.view };
     };
     return this.memory.work(account, write, options?.inPassing ? 'pass-write' : 'write');
+  }
+
+  private async requireLongEntries({ type, bytes }: ValidatedDraftLogEntry): Promise<void> {
+    const { releaseGate } = this.deps;
+    if (releaseGate) return releaseGate.require('Saving a job or workflow run with so many datasets or values');
+    throw accountLogErrors('too-large', {
+      type,
+      bytes: bytes.byteLength,
+      bytesMax: ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX,
+    });
   }
 
   /**
@@ -369,24 +414,37 @@ export class StoreAccountLog implements AccountLog {
   private stageOwn(state: InMemoryAccountLogState, lease: AccountLogWriteLease, payloads: ValidatedDraftLogEntry[]) {
     const key: AccountLogSegmentKey = { account: state.account, epoch: lease.epoch, writer: this.writer };
     const segment = state.segments.get(formatSegmentKey(key)) ?? this.openSegment(state, key, lease);
-    const chained: HashChainedLogEntry[] = [];
+    const stored: HashChainedLogEntry[] = [];
     let { seq, hash } = segment.chain;
-    for (const draft of payloads) {
+    for (const draft of payloads.flatMap((one) => (isLongEntry(one) ? splitLongEntry(one) : one))) {
       const envelope = { seq: ++seq, time: state.clock.tick(), type: draft.type, version: LOG_ENTRY_SCHEMA_VERSION };
       const bytes = encodeAccountLogEntry(envelope, draft.bytes);
       hash = extendChainHash(hash, bytes);
       // Decode the payload from its bytes, so that this node applies exactly what other nodes will.
-      chained.push({
+      stored.push({
         entry: assembleLogEntry(key, envelope, decodeLogEntryPayload(draft.bytes) as JsonObject),
         bytes,
         hash,
       });
     }
+    const chained = this.joinParts(key, stored);
     const entries = chained.map(({ entry }) => entry);
     const applied = this.memory.nextApplied(state);
     const journal = this.ownJournal.add(entries, applied);
     const { ops, needed } = applyAccountLogEntriesInMemory(state, segment, chained, applied);
     return { segment, entries, chained, ops: ops.concat(journal), needed };
+  }
+
+  /** Replaces the last entry of each long entry with the whole one. Its bytes and hash stay as they are stored. */
+  private joinParts(key: AccountLogSegmentKey, stored: HashChainedLogEntry[]): HashChainedLogEntry[] {
+    const readEarlier = createStoredEntryReader({ store: this.deps.store, rows: this.rows }, key);
+    const entries = joinLongEntries(
+      stored.map(({ entry }) => entry),
+      readEarlier,
+    );
+    return stored.map((one, at) =>
+      entries[at] === one.entry ? one : { ...one, entry: entries[at] as AccountLogEntry },
+    );
   }
 
   private openSegment(
@@ -431,11 +489,13 @@ export class StoreAccountLog implements AccountLog {
       }
       throw decision.refused;
     }
+    // The earlier parts of a long entry are read from the disk.
+    if (needsEarlierParts(decision.fresh.map(({ entry }) => entry))) await segment?.committed;
     this.memory.assertCurrent(state);
     segment =
       state.segments.get(run.text) ??
       createAccountLogSegmentState(run.key, { lease: run.lease, node: run.node, base: run.base });
-    const fresh = this.deps.isErased(account) ? [] : decision.fresh;
+    const fresh = this.deps.isErased(account) ? [] : this.joinParts(run.key, decision.fresh);
     if (fresh.length > 0) {
       const target = segment;
       const ahead = Math.max(...fresh.map(({ entry }) => state.clock.observe(entry.time)));

@@ -11,6 +11,7 @@
  * - `index`: writes the record index, the change times and the totals.
  * - `tidy`: deletes the rebuild's rows. Only its last commit marks the account as current.
  */
+
 import { hash } from 'node:crypto';
 import { interpretLogEntry } from '../account/entries.js';
 import { type AccountLogEntry, getWriteStamp, type JsonValue } from '../account/entry.js';
@@ -20,8 +21,9 @@ import type { KeyValueWriteOp } from '../runtime/store/store.js';
 import type { AccountLogSegmentState } from './account-state.js';
 import { createUnreadBlobRow, findBlobsInUnknownFields, rebuildRecordBlobRows } from './blob-needs.js';
 import { canonicalJson } from './canonical.js';
-import { walkEntries } from './entry-walk.js';
+import { createStoredEntryReader, walkEntries } from './entry-walk.js';
 import { HYBRID_TIME_ZERO } from './hybrid-clock.js';
+import { joinLongEntry } from './long-entries.js';
 import { mergeAccountRecordPatch } from './merge.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder } from './namespaces.js';
 import { type RebuildStore, RebuildWriteBuffer } from './rebuild-buffer.js';
@@ -141,7 +143,8 @@ class ViewRebuild {
     for (const { chain } of segments.values()) total += chain.seq;
     const batch = new Map<string, StampedAccountRecord>();
     let added: string[] = [];
-    const replay = (entry: AccountLogEntry) => {
+    const replay = (stored: AccountLogEntry) => {
+      const entry = joinLongEntry(stored, createStoredEntryReader(this.deps, stored));
       const { known, patches } = interpretLogEntry(entry.type, entry.payload);
       this.addLookupRows(findBlobsInUnknownFields(entry, known).map((blob) => createUnreadBlobRow(account, blob)));
       if (entry.time > state.clock) state.clock = entry.time;

@@ -43,6 +43,11 @@ export class ReleaseGate {
     return this.state === 'open';
   }
 
+  /** Whether `require` succeeds. */
+  get isAvailable(): boolean {
+    return this.state !== 'shut' || this.deps.isStandalone();
+  }
+
   /** The oldest version that a peer may run. */
   get oldest(): string {
     return this.state === 'shut' ? OLDEST_SUPPORTED_PEER_VERSION : GATED_RELEASE;
@@ -58,7 +63,7 @@ export class ReleaseGate {
    * @throws `release/needs-gate`
    */
   async require(feature: string): Promise<void> {
-    if (this.state === 'shut' && !this.deps.isStandalone()) {
+    if (!this.isAvailable) {
       throw releaseErrors('needs-gate', { feature, needed: GATED_RELEASE });
     }
     if (!this.isOpen) await this.open({ release: GATED_RELEASE });

@@ -88,10 +88,11 @@ export class FrameReader {
   }
 
   /**
-   * Reads the next frame. Returns undefined if the stream ends cleanly between frames.
+   * Reads the next frame. Returns undefined if the stream ends cleanly between frames. A function as the limit is asked
+   * when the frame begins.
    * @throws `wire/too-large` (before reading the body), `wire/truncated`, `wire/malformed`
    */
-  async readFrame(bytesMax: number): Promise<Uint8Array | undefined> {
+  async readFrame(limit: number | (() => number)): Promise<Uint8Array | undefined> {
     let length = 0;
     let scale = 1;
     for (let read = 0; ; read++) {
@@ -103,6 +104,7 @@ export class FrameReader {
       const byte = head[0] as number;
       this.from.giveBack?.(head);
       length += (byte % 0x80) * scale;
+      const bytesMax = typeof limit === 'number' ? limit : limit();
       if (length > bytesMax) {
         throw wireErrors('too-large', { protocol: this.protocol, bytes: length, limit: bytesMax });
       }

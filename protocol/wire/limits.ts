@@ -34,6 +34,8 @@ export type ProtocolName = keyof typeof LIBP2P_PROTOCOLS;
 export interface Libp2pProtocolLimits {
   /** Maximum size of one framed message. */
   messageBytesMax: number;
+  /** Maximum size of a request with a job's records or outcome, from a peer that `serveCalls` allows to send one. */
+  longRequestBytesMax?: number;
   inboundStreamsMax: number;
   outboundStreamsMax: number;
   /** Timeout for one call, or for one step of a longer exchange. */
@@ -44,6 +46,8 @@ export interface Libp2pProtocolLimits {
 
 const KiB = 1024;
 const MiB = 1024 * KiB;
+/** Holds a long log entry or the records of a lent job, and the rest of its request. */
+const LONG_REQUEST_BYTES_MAX = 33 * MiB;
 
 export const LIBP2P_PROTOCOL_LIMITS: Record<ProtocolName, Libp2pProtocolLimits> = {
   join: {
@@ -120,6 +124,7 @@ export const LIBP2P_PROTOCOL_LIMITS: Record<ProtocolName, Libp2pProtocolLimits> 
   },
   handover: {
     messageBytesMax: 1 * MiB,
+    longRequestBytesMax: LONG_REQUEST_BYTES_MAX,
     inboundStreamsMax: 8,
     outboundStreamsMax: 8,
     deadlineMs: 60_000,
@@ -190,6 +195,7 @@ export const LIBP2P_PROTOCOL_LIMITS: Record<ProtocolName, Libp2pProtocolLimits> 
   },
   lending: {
     messageBytesMax: 1 * MiB,
+    longRequestBytesMax: LONG_REQUEST_BYTES_MAX,
     inboundStreamsMax: 8,
     outboundStreamsMax: 8,
     deadlineMs: 10_000,
@@ -197,6 +203,7 @@ export const LIBP2P_PROTOCOL_LIMITS: Record<ProtocolName, Libp2pProtocolLimits> 
   },
   volunteer: {
     messageBytesMax: 1 * MiB,
+    longRequestBytesMax: LONG_REQUEST_BYTES_MAX,
     inboundStreamsMax: 16,
     outboundStreamsMax: 8,
     deadlineMs: 10_000,
@@ -215,10 +222,16 @@ export const LIBP2P_PROTOCOL_LIMITS: Record<ProtocolName, Libp2pProtocolLimits> 
 export const BLOB_CHUNK_BYTES = 1 * MiB;
 /** Maximum size of a log entry's JSON payload. */
 export const ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX = 64 * KiB;
+/** Maximum size of a payload that is stored in several entries (log/long-entries.ts). */
+export const LONG_LOG_ENTRY_PAYLOAD_BYTES_MAX = 32 * MiB;
 /** Maximum nesting depth of a message: that of a log entry plus its envelope. */
 export const PEER_MESSAGE_NESTING_DEPTH_MAX = 128;
 /** Maximum number of fields per object in a message. It exceeds the largest version vector that fits in one. */
 export const PEER_MESSAGE_OBJECT_FIELDS_MAX = 32_768;
+/** The same for a request that exceeds `messageBytesMax`, whose objects have a field for each of a job's datasets. */
+export const LONG_REQUEST_OBJECT_FIELDS_MAX = 500_000;
+/** The transfer rate that the deadline of such a request allows for. */
+export const LONG_REQUEST_BYTES_PER_MS_MIN = 256;
 /** Maximum size of a JSON request body in the HTTP API. */
 export const API_BODY_BYTES_MAX = 16 * MiB;
 /** Maximum clock difference at which a node can still register with the coordinator. */

@@ -23,6 +23,8 @@ import { wireErrors } from './errors.js';
 import {
   LIBP2P_PROTOCOL_LIMITS,
   LIBP2P_PROTOCOLS,
+  LONG_REQUEST_BYTES_PER_MS_MIN,
+  LONG_REQUEST_OBJECT_FIELDS_MAX,
   PEER_MESSAGE_NESTING_DEPTH_MAX,
   PEER_MESSAGE_OBJECT_FIELDS_MAX,
   type ProtocolName,
@@ -90,13 +92,18 @@ const responseFrame = z.union([
   }),
 ]);
 
-/** Serves the RPC methods of one protocol. Errors other than `DomainError` are logged and not exposed to the caller. */
+/**
+ * Serves the RPC methods of one protocol. Errors other than `DomainError` are logged and not exposed to the caller.
+ * `maySendLong` selects the peers whose requests may have the protocol's `longRequestBytesMax`.
+ */
 export async function serveCalls(
   deps: { host: Pick<P2pHost, 'handle'>; clock: Clock; log: Logger },
   protocol: ProtocolName,
   calls: readonly RpcHandler[],
+  maySendLong: (peer: string) => boolean = () => false,
 ): Promise<void> {
   const limits = LIBP2P_PROTOCOL_LIMITS[protocol];
+  const { messageBytesMax, longRequestBytesMax = messageBytesMax } = limits;
   const byName = new Map(calls.map((call) => [call.def.name, call]));
   if (byName.size !== calls.length) throw new Error(`duplicate RPC handler for protocol ${protocol}`);
   for (const { def } of calls)
@@ -116,11 +123,12 @@ export async function serveCalls(
       const work = `call ${protocol}/${call.def.name}`;
       markTaskForEventLoopMonitor(work, 'runs');
       const body = validateWireMessage(protocol, call.def.request, request.body);
+      const deadlineMs = getCallDeadlineMs(protocol, frame);
       const gone = () =>
         ended.aborted
           ? wireErrors('closed', { protocol, peer })
-          : wireErrors('timeout', { protocol, method, ms: limits.deadlineMs });
-      const limit = startDeadline(withPatience(deps.clock), limits.deadlineMs, ended);
+          : wireErrors('timeout', { protocol, method, ms: deadlineMs });
+      const limit = startDeadline(withPatience(deps.clock), deadlineMs, ended);
       let result: unknown;
       try {
         result = await raceWithAbortSignal(
@@ -153,7 +161,7 @@ export async function serveCalls(
       const cancelIdle = deps.clock.after(2 * RPC_STREAM_IDLE_TIMEOUT_MS, () => stream.abort(new Error('idle')));
       let frame: Uint8Array | undefined;
       try {
-        frame = await reader.readFrame(limits.messageBytesMax);
+        frame = await reader.readFrame(() => (maySendLong(stream.remotePeer) ? longRequestBytesMax : messageBytesMax));
       } catch (error) {
         // Report the framing error to the caller, then stop, since the next frame boundary is unknown.
         if (!(error instanceof DomainError) || stream.closed) throw error;
@@ -197,12 +205,13 @@ export async function callPeer<Req extends z.ZodType, Res extends z.ZodType>(
   const { protocol, name: method } = def;
   const limits = LIBP2P_PROTOCOL_LIMITS[protocol];
   const frame = encodeJsonMessage({ call: method, body: validateWireMessage(protocol, def.request, request) });
-  if (frame.byteLength > limits.messageBytesMax) {
-    throw wireErrors('too-large', { protocol, bytes: frame.byteLength, limit: limits.messageBytesMax });
-  }
-  const limit = startDeadline(clock, limits.deadlineMs, signal);
+  const bytesMax = limits.longRequestBytesMax ?? limits.messageBytesMax;
+  if (frame.byteLength > bytesMax)
+    throw wireErrors('too-large', { protocol, bytes: frame.byteLength, limit: bytesMax });
+  const deadlineMs = getCallDeadlineMs(protocol, frame);
+  const limit = startDeadline(clock, deadlineMs, signal);
   const ended = (cause?: unknown) =>
-    signal?.aborted ? signal.reason : wireErrors('timeout', { protocol, method, ms: limits.deadlineMs }, { cause });
+    signal?.aborted ? signal.reason : wireErrors('timeout', { protocol, method, ms: deadlineMs }, { cause });
   let bytes: Uint8Array | undefined;
   try {
     const pool = getPool(host, peer, protocol, clock);
@@ -224,6 +233,11 @@ export async function callPeer<Req extends z.ZodType, Res extends z.ZodType>(
   const reply = validateWireMessage(protocol, responseFrame, decodeJsonMessage(protocol, bytes));
   if ('error' in reply) throw errorFromCode(reply.error.code, reply.error.data as ErrorData, reply.error.message);
   return validateWireMessage(protocol, def.response, reply.ok);
+}
+
+function getCallDeadlineMs(protocol: ProtocolName, request: Uint8Array): number {
+  const { deadlineMs, messageBytesMax } = LIBP2P_PROTOCOL_LIMITS[protocol];
+  return deadlineMs + Math.ceil(Math.max(0, request.byteLength - messageBytesMax) / LONG_REQUEST_BYTES_PER_MS_MIN);
 }
 
 interface PooledStream {
@@ -326,10 +340,9 @@ export function decodeJsonMessage(protocol: ProtocolName, bytes: Uint8Array): un
   } catch (cause) {
     throw wireErrors('malformed', { protocol, reason: 'it is not JSON' }, { cause });
   }
-  if (
-    isWithinJsonLimits(value, { depthMax: PEER_MESSAGE_NESTING_DEPTH_MAX, fieldsMax: PEER_MESSAGE_OBJECT_FIELDS_MAX })
-  )
-    return value;
+  const isLong = bytes.byteLength > LIBP2P_PROTOCOL_LIMITS[protocol].messageBytesMax;
+  const fieldsMax = isLong ? LONG_REQUEST_OBJECT_FIELDS_MAX : PEER_MESSAGE_OBJECT_FIELDS_MAX;
+  if (isWithinJsonLimits(value, { depthMax: PEER_MESSAGE_NESTING_DEPTH_MAX, fieldsMax })) return value;
   throw wireErrors('malformed', { protocol, reason: 'it is nested too deeply, or has too many fields' });
 }
 

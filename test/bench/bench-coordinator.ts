@@ -142,6 +142,7 @@ async function measureCacheBytes(data: string, expectedJobs: number): Promise<nu
       store,
       trust,
       secrets: undefined,
+      releaseGate: undefined,
       isErased: isNeverErased,
       leases,
       clock: systemClock,

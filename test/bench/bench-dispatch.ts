@@ -253,7 +253,7 @@ async function withJobs<T>(
   const store = await openStore(storeFolder);
   const trust = createLogSegmentAuthenticator({ signer: key, coordinator: () => undefined, origin: undefined });
   const accountLog = await openAccountLog(
-    { store, clock, random, log, leases, trust, secrets: undefined, isErased: isNeverErased },
+    { store, clock, random, log, leases, trust, secrets: undefined, releaseGate: undefined, isErased: isNeverErased },
     { folder: storeFolder },
   );
   const blobs = await openBlobStore(

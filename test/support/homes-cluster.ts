@@ -166,7 +166,17 @@ export class TestNode implements ReplicaHolderList {
       origin: undefined,
     });
     const log = await openAccountLog(
-      { store, clock, random, log: logger, leases: this.leases, trust, secrets: undefined, isErased: isNeverErased },
+      {
+        store,
+        clock,
+        random,
+        log: logger,
+        leases: this.leases,
+        trust,
+        secrets: undefined,
+        releaseGate: undefined,
+        isErased: isNeverErased,
+      },
       { folder: '' },
     );
     this.log = log;

@@ -243,7 +243,8 @@ class Planner {
         reason: `its empty lists take more than ${UPLOAD_EMPTY_LISTS_BYTES_MAX} bytes; build such a collection with POST /api/dataset_collections`,
       });
     }
-    collection.emptyLists = [...(collection.emptyLists ?? []), list];
+    collection.emptyLists ??= [];
+    collection.emptyLists.push(list);
   }
 
   private add(one: Element, above: UploadOptions, place: PlannedUploadTarget | undefined): void {

@@ -386,7 +386,14 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
 
 const FINISHING = 'finishing a bulk change';
 /** Error codes for which a retry would not help. */
-const PERMANENT_ERRORS = ['homes/moved', 'log/not-home', 'log/home-only', 'log/invalid-entry', 'log/too-large'];
+const PERMANENT_ERRORS = [
+  'homes/moved',
+  'log/not-home',
+  'log/home-only',
+  'log/invalid-entry',
+  'log/too-large',
+  'release/needs-gate',
+];
 
 function removal(key: string): KeyValueWriteOp {
   return { ns: NS, key, delete: true };

@@ -1,9 +1,28 @@
-/** Shrinks the outcome of a local or imported job until it fits into one log entry. */
+/** Shrinks the outcome of a local or imported job until it fits into the account log. */
+
 import type { DatasetContent, JobOutcome } from '../../../protocol/account/entries.js';
-import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
+import { withoutPeek } from '../../../protocol/account/peeks.js';
+import {
+  ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX,
+  LONG_LOG_ENTRY_PAYLOAD_BYTES_MAX,
+} from '../../../protocol/wire/limits.js';
 
 /** Maximum JSON size of a job outcome, leaving space for the overhead that the log adds to a payload. */
 export const JOB_OUTCOME_BYTES_MAX = ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX - 2 * 1024;
+/** The same for a job with many inputs or outputs, whose outcome may be a long entry. */
+export const LONG_JOB_OUTCOME_BYTES_MAX = LONG_LOG_ENTRY_PAYLOAD_BYTES_MAX - 2 ** 20;
+/** The number of inputs or outputs above which their lists, and not its texts, make an outcome large. */
+const SHORT_OUTCOME_DATASETS_MAX = 100;
+
+function getOutcomeBytesMax({ outputs, inputBlobs = {} }: JobOutcome): number {
+  const count = Math.max(Object.keys(outputs).length, Object.keys(inputBlobs).length);
+  return count > SHORT_OUTCOME_DATASETS_MAX ? LONG_JOB_OUTCOME_BYTES_MAX : JOB_OUTCOME_BYTES_MAX;
+}
+
+/** While a network's release gate is shut, an outcome must fit into one entry. Its job's outputs are few enough then. */
+export function fitOutcomeToLog(log: { acceptsLongEntries: boolean }, outcome: JobOutcome): JobOutcome {
+  return log.acceptsLongEntries ? outcome : shrinkOutcomeToFit(outcome, JOB_OUTCOME_BYTES_MAX);
+}
 
 /**
  * Drops the least useful data until the outcome fits: first logs and command line beyond a few KiB (JSON escapes can
@@ -11,8 +30,10 @@ export const JOB_OUTCOME_BYTES_MAX = ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX - 2 * 1
  * set it; a run's is moved to files before it gets here. Outputs are never dropped; their number is limited at
  * submission (`computeSmallestJobOutcomeBytes`).
  */
-export function shrinkOutcomeToFit(outcome: JobOutcome, bytesMax = JOB_OUTCOME_BYTES_MAX): JobOutcome {
+export function shrinkOutcomeToFit(outcome: JobOutcome, bytesMax = getOutcomeBytesMax(outcome)): JobOutcome {
   const steps: ((outcome: JobOutcome) => JobOutcome)[] = [
+    // The log stores no peeks, and those of thousands of outputs must not displace the logs.
+    (o) => (bytesMax > JOB_OUTCOME_BYTES_MAX ? mapOutputs(o, withoutPeek) : o),
     ({ matchedRules: _, ...o }) => ({
       ...o,
       stdout: clipText(o.stdout, 2048),

@@ -6,16 +6,18 @@
 import { createDraftEntry, type JobOutcome, type LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import { parseEmbeddedJsonString } from '../../../protocol/runtime/input/json.js';
-import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
+import {
+  ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX,
+  LONG_LOG_ENTRY_PAYLOAD_BYTES_MAX,
+} from '../../../protocol/wire/limits.js';
 import { clipText, getJsonByteLength, shrinkOutcomeToFit } from '../datasets/outcome-size.js';
 import { mapDataReferences, UNAVAILABLE_INPUT_REF } from '../provenance/job-references.js';
 import type { ImportedCollectionElement, ImportedIdsByModelStoreKey } from './archive-ids.js';
 import { DISCOVERED_OUTPUT_PREFIX, type ModelStoreJob } from './attributes.js';
 import { ClippedFields } from './clipped-fields.js';
 
-/** Size budget for a job's inputs, parameters and outputs, leaving space in the entry for ids and the tool id. */
-const JOB_BYTES_MAX = ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX - 4 * 1024;
-const OUTPUTS_BYTES_MAX = JOB_BYTES_MAX / 2;
+/** The space in a job's entry for ids and the tool id. */
+const JOB_FIELDS_BYTES = 4 * 1024;
 const IDENTIFIER = '|__identifier__';
 const KEPT_STATES = ['ok', 'deleted', 'skipped'] as const;
 
@@ -62,7 +64,7 @@ export function buildImportedJobs(
   for (const one of jobs) {
     if (!one.tool_id) continue;
     const id = context.decided?.jobs.get(String(one.encoded_id)) ?? context.nextId();
-    const job = buildImportedJob(one, id, context, producers);
+    const job = buildImportedJob(one, id, context, producers, LONG_LOG_ENTRY_PAYLOAD_BYTES_MAX);
     imported.drafts.push(
       createDraftEntry('job.submitted', job.submitted),
       createDraftEntry('job.outcome', noteOmissions(one, job)),
@@ -98,15 +100,17 @@ export function buildImportedJob(
   id: string,
   context: Pick<ArchiveJobImportContext, 'history' | 'node' | 'mapped' | 'timeOf'> & { ids: ImportedIdLookup },
   producers: JobsImportedFromArchive['makers'] = new Map(),
+  entryBytesMax = ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX,
 ): ImportedJob {
   const omitted: ImportedJob['omitted'] = new Set();
   const outputs: Record<string, string> = {};
-  let left = JOB_BYTES_MAX;
+  let left = entryBytesMax - JOB_FIELDS_BYTES;
+  const reservedBytes = left / 2;
   for (const [output, [dataset]] of renamed(one.output_dataset_mapping, context.ids.datasets)) {
     if (dataset === undefined || producers.has(dataset)) continue;
     const bytes = getJsonByteLength({ [output]: dataset });
     const isDiscovered = output.startsWith(DISCOVERED_OUTPUT_PREFIX);
-    if (isDiscovered || left - bytes < OUTPUTS_BYTES_MAX) {
+    if (isDiscovered || left - bytes < reservedBytes) {
       if (!isDiscovered) omitted.add('outputs');
       producers.set(dataset, { job: id });
       continue;

@@ -82,7 +82,7 @@ export class InputFetcher {
       pass: async (signal) => {
         if (!waiters.isAwaited('blob', blob) || blobs.has(blob)) {
           waiters.finish(blob);
-          keeper.wake(waiters.of('blob', blob));
+          keeper.wake(waiters.settle('blob', blob));
           return 'done';
         }
         try {

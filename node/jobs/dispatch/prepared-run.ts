@@ -22,7 +22,7 @@ import { adaptSpecForInteractiveTool } from '../interactive/interactive-run.js';
 import { redirectInputs } from '../isolation/input-copies.js';
 import type { JobIsolation } from '../isolation/job-isolation.js';
 import type { DataTableRowList } from '../isolation/reference-files.js';
-import { pickStorageProbes } from '../isolation/staged-inputs.js';
+import { pickStorageProbes, withStagedBlobs } from '../isolation/staged-inputs.js';
 import type { SpooledUploadItem } from '../job.js';
 import { extraFilesFolder } from '../outputs/collect.js';
 import { listJobInputDatasets } from '../rules/job-inputs.js';
@@ -208,6 +208,7 @@ export async function prepareJobRun(
   const recordedOutputs = new Set([...recordedNames.keys(), ...Object.keys(job.outputCollections ?? {})]);
   const plan = toolbox.outputPlan(tool, expanded, { ...context, recordedOutputs });
   const planned = new Map(plan.outputs.map((output) => [output.name, output]));
+  const linkTargets = new Map(links.map(({ path, target }) => [path, target]));
   const files: Parameters<Toolbox['prepare']>[3] = {
     inputPath: (dataset) => {
       const blob = inputBlobs[dataset];
@@ -216,7 +217,7 @@ export async function prepareJobRun(
     },
     outputPath: (name) => outputFile(recordedNames.get(name) ?? name),
     now: job.createdAt,
-    linkTarget: (path) => links.find((link) => link.path === path)?.target,
+    linkTarget: (path) => linkTargets.get(path),
     plan,
     workFolder: getJobRunFolderPaths(run.folder).working,
     // Templates see a metadata file as a path, for example `$input.metadata.bam_index`.
@@ -322,7 +323,7 @@ export async function prepareJobRun(
     ...(links.length > 0 ? { links } : {}),
     ...(storageProbes.length > 0 ? { storageProbes } : {}),
     ...(command.home === 'shared' && !isIsolated ? { sharedHome } : {}),
-    ...(place ? { place: addEngineArguments(place, destination?.engineArguments) } : {}),
+    ...(place ? { place: addEngineArguments(withStagedBlobs(place, reads), destination?.engineArguments) } : {}),
     ...(isolation ? { isolation } : {}),
     ...(batchIsolation ? { batchIsolation } : {}),
     ...(credentials ? { credentials } : {}),

@@ -7,7 +7,12 @@ import type { DatasetContentFile, JobOutcome } from '../../../protocol/account/e
 import type { BlobStore, StampedManifest } from '../../../protocol/blobs/blob.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { formatLargeMetadata, isLargeMetadataFile, LARGE_METADATA_FILE } from '../../data/datasets/large-metadata.js';
-import { clipText, getJsonByteLength, JOB_OUTCOME_BYTES_MAX } from '../../data/datasets/outcome-size.js';
+import {
+  clipText,
+  getJsonByteLength,
+  JOB_OUTCOME_BYTES_MAX,
+  LONG_JOB_OUTCOME_BYTES_MAX,
+} from '../../data/datasets/outcome-size.js';
 import { splitMetadata } from '../../formats/datatypes/metadata/large-values.js';
 import { extraFilesFolder } from '../outputs/collect.js';
 import {
@@ -18,7 +23,12 @@ import {
   isDiscoveredOutputListEmpty,
 } from '../outputs/discovered-list.js';
 import { trimDiscoveredOutputList } from '../outputs/fitted-list.js';
-import { computeSmallestJobOutcomeBytes, type StoredJobOutputContent, toContentFiles } from '../outputs/outcome.js';
+import {
+  computeSmallestJobOutcomeBytes,
+  needsLongOutcome,
+  type StoredJobOutputContent,
+  toContentFiles,
+} from '../outputs/outcome.js';
 import {
   type DiscoveredJobOutputFile,
   getJobRunFolderPaths,
@@ -57,11 +67,18 @@ export async function storeJobOutputsAsBlobs(
   const list: DiscoveredOutputList = { version: 1, datasets: [], collections: {}, files: {}, said: {} };
   const adopted = new Map<string, StoredJobOutputContent>();
   const inline: DatasetContentFile[] = [];
-  let freeBytes = JOB_OUTCOME_BYTES_MAX - computeSmallestJobOutcomeBytes(result.outputs);
-  for (const output of result.outputs) {
-    const { name, file } = output;
-    if (!importer.isLinked(output) && (file === undefined || allowed.get(name) !== file)) continue;
-    const stored = await importer.take(output, freeBytes);
+  const isLong = needsLongOutcome(result.outputs);
+  const smallestBytes = computeSmallestJobOutcomeBytes(result.outputs);
+  // Half of a long outcome's free space is left for the outputs' texts and the inputs' blobs.
+  let freeBytes = isLong ? (LONG_JOB_OUTCOME_BYTES_MAX - smallestBytes) / 2 : JOB_OUTCOME_BYTES_MAX - smallestBytes;
+  const declared = result.outputs.filter(
+    (output) => importer.isLinked(output) || (output.file !== undefined && allowed.get(output.name) === output.file),
+  );
+  // With an equal share of the space for each, the outputs need not be stored one after another.
+  const taken = isLong ? await mapInGroups(declared, (one) => importer.take(one, freeBytes / declared.length)) : [];
+  for (const [index, output] of declared.entries()) {
+    const { name } = output;
+    const stored = taken[index] ?? (await importer.take(output, freeBytes));
     const { more = [] } = stored;
     const isMany =
       getJsonByteLength([more, stored.metadata ?? output.metadata]) > freeBytes ||
@@ -84,13 +101,7 @@ export async function storeJobOutputsAsBlobs(
   }
   const found = result.found ?? [];
   const metadataBytesMax = DISCOVERED_OUTPUT_LIST_BYTES_MAX / 2 / found.length;
-  for (let first = 0; first < found.length; first += CONCURRENCY) {
-    list.datasets.push(
-      ...(await Promise.all(
-        found.slice(first, first + CONCURRENCY).map((one) => importer.dataset(one, metadataBytesMax)),
-      )),
-    );
-  }
+  list.datasets = await mapInGroups(found, (one) => importer.dataset(one, metadataBytesMax));
   list.collections = result.elements ?? {};
   if (isDiscoveredOutputListEmpty(list)) return { adopted, found: undefined };
   const { data, problem } = validateWithSchema(discoveredOutputListSchema, trimDiscoveredOutputList(list));
@@ -98,6 +109,13 @@ export async function storeJobOutputsAsBlobs(
   const bytes = Buffer.from(JSON.stringify(data));
   const { blob, size } = await deps.blobs.put(once(bytes));
   return { adopted, found: { blob, size } };
+}
+
+async function mapInGroups<T, R>(items: readonly T[], map: (item: T) => Promise<R>): Promise<R[]> {
+  const results: R[] = [];
+  for (let first = 0; first < items.length; first += CONCURRENCY)
+    results.push(...(await Promise.all(items.slice(first, first + CONCURRENCY).map(map))));
+  return results;
 }
 
 /** Maps an upload's output files to its source files, which stay until the outcome is durable and may be hard links. */

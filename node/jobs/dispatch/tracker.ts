@@ -293,8 +293,13 @@ export class JobTracker {
       if (decision.awaitsRoles && !item.isDelayed) this.delay(item, ROLES_RETRY_MS);
       if (decision.convert) this.conversions.submitFor(item);
       if (decision.refresh) this.refreshInputs(item, decision.refresh);
-      this.waiters.wait(item.job, 'job', decision.jobs);
-      this.waiters.wait(item.job, 'blob', decision.blobs);
+      this.waiters.wait(
+        item.job,
+        'job',
+        decision.jobs,
+        (id) => this.table.get(id) !== undefined && !view.get('job', id)?.outcome,
+      );
+      this.waiters.wait(item.job, 'blob', decision.blobs, () => true);
       this.waiters.wait(item.job, 'dataset', decision.missingInputs ?? []);
       this.move(item, decision.in, decision.reason);
       this.inputFetcher.fetchFor(item, view, decision);
@@ -467,7 +472,8 @@ export class JobTracker {
       if (typeof job !== 'string') continue;
       if (type === 'job.outcome') {
         this.restedLenders.ended(job, payload.state === 'ok');
-        for (const waiter of this.waiters.of('job', job)) woken.add(waiter);
+        const waiters = payload.state === 'ok' ? this.waiters.settle('job', job) : this.waiters.of('job', job);
+        for (const waiter of waiters) woken.add(waiter);
         if (this.dispatcher.holds(job) && !wasJobUnableToRun(payload)) this.yieldTo(job, payload.executor);
         else woken.add(job);
         if (this.isHome(account)) this.announce(account, job);

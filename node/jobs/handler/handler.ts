@@ -266,6 +266,7 @@ export class JobRunSupervisor {
       writeFileWithoutFollowingLink(getJobRunFolderPaths(spec.folder).byteLocale, '');
     const isolation = work.isolation ?? work.batchIsolation;
     if (isolation) await stageInputs(spec.folder, isolation.blobs, active.signal, isolation.copied);
+    else if (work.place?.stagedBlobs) await stageInputs(spec.folder, work.place.stagedBlobs, active.signal);
     else if (work.copiesInputs) await copyLinkedInputs(spec.folder, work.links ?? [], active.signal);
     if (work.place) await this.network.pullImage(spec, work, start, active.signal);
     const run: PersistedJobRunState = { spec, machineBoot: getMachineBootId(), givenAt: this.deps.clock.now() };

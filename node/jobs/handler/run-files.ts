@@ -37,10 +37,10 @@ export async function collectRunFiles(
   Pick<JobRunResult, 'outputs' | 'found' | 'elements' | 'message'> & Partial<Pick<JobRunResult, 'state' | 'failure'>>
 > {
   const { outputs, collections = [], command } = work;
-  const byPath = (named: string) =>
-    outputs.find(
-      ({ file, name }) => file === named || name === named || [named, `dataset_${named}.dat`].includes(basename(file)),
-    )?.name;
+  const byName = new Map(
+    outputs.toReversed().flatMap(({ file, name }) => [file, name, basename(file)].map((key) => [key, name] as const)),
+  );
+  const byPath = (named: string) => byName.get(named) ?? byName.get(`dataset_${named}.dat`);
   const { providedMetadataFile = 'galaxy.json' } = command;
   const unreadable: string[] = [];
   const provided = await readToolProvidedMetadata(spec.folder, providedMetadataFile, byPath, (reason) =>

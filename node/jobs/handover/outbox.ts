@@ -26,7 +26,7 @@ import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.
 import { createDeferred } from '../../../protocol/runtime/waiting/deferred.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
-import { mapOutputs } from '../../data/datasets/outcome-size.js';
+import { fitOutcomeToLog, mapOutputs } from '../../data/datasets/outcome-size.js';
 import { jobErrors } from '../errors.js';
 import { JOB_DB_NAMESPACES } from '../namespaces.js';
 import { listDiscoveredFiles, readDiscoveredOutputList } from '../outputs/discovered-list.js';
@@ -190,7 +190,8 @@ export class JobOutcomeOutbox implements LifecycleService {
    * and replaces one that the log permanently rejects with an error outcome. Retries failed writes, for example on a
    * full disk, and rejects only when the node stops.
    */
-  async post(account: string, made: JobOutcome, also: readonly KeyValueWriteOp[], isLoan = false): Promise<void> {
+  async post(account: string, whole: JobOutcome, also: readonly KeyValueWriteOp[], isLoan = false): Promise<void> {
+    const made = fitOutcomeToLog(this.deps.log, whole);
     let outcome = made;
     const write = async (): Promise<void> => {
       try {

@@ -1,10 +1,12 @@
 /** Writes a job's outcome and its discovered datasets to the account's log at its home. */
+
 import { createDraftEntry, type JobOutcome } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { KeyValueWriteOp } from '../../../protocol/runtime/store/store.js';
+import { fitOutcomeToLog } from '../../data/datasets/outcome-size.js';
 import { storeText } from '../../data/datasets/value-content.js';
 import { buildArchiveReleaseDrafts } from '../../data/model-store/import-job.js';
 import { buildDiscoveredOutputEntries, type DiscoveredOutputList } from '../outputs/discovered-list.js';
@@ -49,7 +51,7 @@ export async function appendOutcome(
     drafts:
       mayBeLoan && isLentJobOutcomeStale(view.get('job', outcome.id), outcome)
         ? []
-        : buildOutcomeEntries(view, outcome, found),
+        : buildOutcomeEntries(view, fitOutcomeToLog(log, outcome), found),
     also: [...also],
   }));
 }

@@ -4,10 +4,12 @@
  *
  * The job's command names links in the run's folder instead, and these become copies unless a sandbox is started.
  */
+
 import { constants } from 'node:fs';
 import { chmod, copyFile, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { isInside } from '../../../protocol/runtime/paths.js';
+import { createTextReplacer } from '../../../protocol/runtime/text/replace-texts.js';
 import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
 import type { RenderedJobCommand } from '../../toolbox/tool.js';
 import { getJobRunFolderPaths, type JobInputFileLink } from '../run-spec.js';
@@ -34,13 +36,11 @@ export function redirectInputs(
   // One search for each blob folder, because a job can have thousands of inputs.
   const folders = new Set(Array.from(blobs, (blob) => dirname(dirname(blob))));
   const patterns = Array.from(folders, (folder) => new RegExp(`${RegExp.escape(folder)}/[\\w-]+/[a-zA-Z0-9]+`, 'g'));
-  // A template can resolve the link to a linked file. A longer path goes first, since a shorter one may be its start.
-  const linked = links.filter(({ stays }) => stays).sort((a, b) => b.target.length - a.target.length);
+  // A template can resolve the link to a linked file.
+  const linked = links.filter(({ stays }) => stays).toReversed();
+  const redirectLinked = createTextReplacer(new Map(linked.map(({ path, target }) => [target, path])));
   const redirect = (text: string) =>
-    linked.reduce(
-      (rest, { path, target }) => rest.replaceAll(target, () => path),
-      patterns.reduce((rest, pattern) => rest.replace(pattern, redirectBlob), text),
-    );
+    redirectLinked(patterns.reduce((rest, pattern) => rest.replace(pattern, redirectBlob), text));
   const redirected = {
     ...command,
     script: redirect(command.script),

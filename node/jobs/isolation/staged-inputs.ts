@@ -1,5 +1,5 @@
 /**
- * Stages the inputs of an isolated job. Many inputs share a single mount: a folder of hard links that replaces the blob
+ * Stages the inputs of a job in isolation, a sandbox or a container. Many inputs share a single mount: a folder of hard links that replaces the blob
  * folder. It is created inside the blob folder, because hard links cannot cross file systems. Each storage folder
  * therefore has its own.
  */
@@ -9,6 +9,7 @@ import { basename, dirname, join, relative } from 'node:path';
 import { STORAGE_SUBFOLDER_PREFIX } from '../../../protocol/blobs/location-file.js';
 import { DIRECT_FILE_BYTES_MAX } from '../../formats/datatypes/prefix.js';
 import { getJobRunStateFilePath, getStagedInputsFolderName, getStagedInputsLinkName } from '../run-folder/run-state.js';
+import type { SandboxOrContainer } from '../run-spec.js';
 
 /** Maximum number of inputs that are mounted individually, which is cheaper than staging up to this number. */
 const MOUNTED_MAX = 32;
@@ -38,6 +39,11 @@ function statIfPossible(path: string): Stats | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** Lets a sandbox or container mount its blobs together, if they are many. */
+export function withStagedBlobs(place: SandboxOrContainer, blobs: ReadonlySet<string>): SandboxOrContainer {
+  return blobs.size > MOUNTED_MAX ? { ...place, stagedBlobs: [...blobs] } : place;
 }
 
 export function getStagedJobInputPath(run: string, blob: string): string {

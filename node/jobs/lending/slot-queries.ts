@@ -1,12 +1,14 @@
 /** Selects the peers that may take a job, and asks them for a free slot. */
 
 import type { JobRecord } from '../../../protocol/account/records.js';
-import type {
-  JobResources,
-  JobSlotAvailabilityRequest,
-  JobSlotAvailabilityResponse,
+import {
+  type JobResources,
+  type JobSlotAvailabilityRequest,
+  type JobSlotAvailabilityResponse,
+  SLOT_REQUEST_FILES_MAX,
 } from '../../../protocol/calls/lending.js';
 import type { TrackedJob } from '../queue/tracked.js';
+import { sumFileSizes } from '../rules/loan.js';
 import { checkLenderEligibility, type JobOffloadDecisionInput, type JobSlotLenderCandidate } from './choice.js';
 import type { JobPoolSide } from './job-side.js';
 import { getLocalToolDigest, LENDER_TOOL_MISMATCH_MESSAGE } from './lendable.js';
@@ -30,6 +32,14 @@ export const QUERIED_PEERS_MAX = 4;
 /** Maximum number of ineligible peers listed when explaining why a job was not offloaded. */
 const LISTED_PEERS_MAX = 8;
 
+/** Lists the largest files. The last of them stands for all the others too, so that the total stays right. */
+function summariseFiles(files: JobSlotAvailabilityRequest['files']): JobSlotAvailabilityRequest['files'] {
+  if (files.length <= SLOT_REQUEST_FILES_MAX) return files;
+  const listed = files.toSorted((a, b) => b.size - a.size);
+  const rest = listed.splice(SLOT_REQUEST_FILES_MAX - 1);
+  return [...listed, { blob: rest[0]?.blob ?? '', size: sumFileSizes(rest) }];
+}
+
 export class LenderSlotQueries {
   constructor(
     private readonly deps: LenderSlotQueriesDeps,
@@ -52,7 +62,7 @@ export class LenderSlotQueries {
       toolCode,
       references,
       resources,
-      files,
+      files: summariseFiles(files),
     };
   }
 

@@ -6,8 +6,7 @@
  * Ids are derived from the job and the item's key, never from the attempt. A repeated outcome or a second run therefore
  * creates no duplicates, and the winning run decides the content.
  *
- * A 64 KiB outcome would hold only about 200 datasets inline. The executing node cannot create the datasets itself,
- * because it may not be the home node.
+ * The executing node cannot create the datasets itself, because it may not be the home node.
  */
 
 import { createDraftEntry, type JobOutcome } from '../../../protocol/account/entries.js';

@@ -1,8 +1,13 @@
-/** Builds `job.outcome`, the log entry that finishes a job, and trims it to the entry size limit. */
+/** Builds `job.outcome`, the log entry that finishes a job, and trims it to the log's size limit. */
 import type { DatasetContent, DatasetContentFile, JobOutcome, LinkedFile } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import { clipText, getJsonByteLength, shrinkOutcomeToFit } from '../../data/datasets/outcome-size.js';
+import {
+  clipText,
+  getJsonByteLength,
+  JOB_OUTCOME_BYTES_MAX,
+  shrinkOutcomeToFit,
+} from '../../data/datasets/outcome-size.js';
 import type { JobRunResult } from '../run-spec.js';
 import { isAutoDetectExtension } from './collect.js';
 
@@ -64,6 +69,7 @@ export function buildOutcomeWithoutRun(
   message: string,
 ): JobOutcome {
   const outputs: Record<string, DatasetContent> = {};
+  const info = clipText(message, getInfoCharsMax(Object.keys(job.outputs).length));
   for (const [name, id] of Object.entries(job.outputs)) {
     const declared = view.get('dataset', id)?.extension ?? 'data';
     outputs[name] = {
@@ -73,7 +79,7 @@ export function buildOutcomeWithoutRun(
       size: 0,
       peek: '',
       blurb: '',
-      info: clipText(message, 4096),
+      info,
       metadata: {},
     };
   }
@@ -114,7 +120,7 @@ export function buildOutcomeFromRun(
       ...(output.deferred ? { deferred: output.deferred } : {}),
       peek: clipText(output.peek, 8192),
       blurb: clipText(output.blurb, 1024),
-      info: clipText(infoOf(output, result, details), 4096),
+      info: clipText(infoOf(output, result, details), getInfoCharsMax(result.outputs.length)),
       metadata: adopted?.metadata ?? output.metadata,
       ...(createdFrom === undefined ? {} : { createdFrom: clipText(createdFrom, 1024) }),
     };
@@ -187,6 +193,11 @@ export function computeSmallestJobOutcomeBytes(outputs: readonly { name: string;
   );
 }
 
+/** Whether no outcome of these outputs fits into one entry. Such a job is accepted only behind the release gate. */
+export function needsLongOutcome(outputs: readonly { name: string; extension: string }[]): boolean {
+  return computeSmallestJobOutcomeBytes(outputs) > JOB_OUTCOME_BYTES_MAX;
+}
+
 const LEAST_OUTPUT_BYTES =
   getJsonByteLength({
     ...toContentFiles({ blob: '0'.repeat(64), size: 10 ** 12 }),
@@ -199,6 +210,11 @@ const LEAST_OUTPUT_BYTES =
   }) -
   getJsonByteLength('') -
   1;
+
+/** Each output repeats the job's error, so thousands of them get only its beginning. */
+function getInfoCharsMax(outputCount: number): number {
+  return Math.max(255, Math.min(4096, Math.floor(2 ** 20 / outputCount)));
+}
 
 /** Returns an output's info text. An uploaded file does not inherit the errors of other files in the upload. */
 function infoOf(

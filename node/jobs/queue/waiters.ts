@@ -1,14 +1,24 @@
-/** An index of the jobs that wait for other jobs, for blobs or for deleted datasets. It makes no decisions. */
+/** An index of the jobs that wait for other jobs, for blobs or for deleted datasets. */
 
 type Kind = 'job' | 'blob' | 'dataset';
+
+/** A job that waits for no more than this is looked at again whenever one of them is ready. */
+const FEW_TARGETS_MAX = 32;
 
 export class WaitingJobIndex {
   private readonly byTarget = new Map<string, Set<string>>();
   private readonly targets = new Map<string, string[]>();
+  /** For a job that waits for many: those that are not ready, and how many must remain for it to be looked at again. */
+  private readonly countdowns = new Map<string, { pending: Set<string>; wakeAt: number }>();
   private readonly fetching = new Set<string>();
 
-  wait(job: string, kind: Kind, ids: Iterable<string>): void {
-    const keys = Array.from(ids, (id) => `${kind}/${id}`);
+  /** `isPending` tells the targets for which `settle` is still to be called. */
+  wait(job: string, kind: Kind, ids: readonly string[], isPending?: (id: string) => boolean): void {
+    const keys = ids.map((id) => `${kind}/${id}`);
+    const pending = new Set(
+      isPending && keys.length > FEW_TARGETS_MAX ? keys.filter((_, at) => isPending(ids[at] as string)) : [],
+    );
+    if (pending.size > FEW_TARGETS_MAX) this.countdowns.set(job, { pending, wakeAt: Math.floor(pending.size / 2) });
     this.targets.set(job, [...(this.targets.get(job) ?? []), ...keys]);
     for (const key of keys) {
       const waiting = this.byTarget.get(key);
@@ -25,6 +35,18 @@ export class WaitingJobIndex {
       if (waiting?.size === 0) this.byTarget.delete(key);
     }
     this.targets.delete(job);
+    this.countdowns.delete(job);
+  }
+
+  /**
+   * Notes that a job has succeeded or a blob has arrived, and returns the jobs to look at again. That reads all of a job's
+   * inputs, so one that waits for many is returned only when half of them are ready, which keeps the total linear.
+   */
+  settle(kind: Kind, id: string): string[] {
+    return this.of(kind, id).filter((job) => {
+      const countdown = this.countdowns.get(job);
+      return !countdown?.pending.delete(`${kind}/${id}`) || countdown.pending.size <= countdown.wakeAt;
+    });
   }
 
   /** Returns the jobs that are waiting for the given job, blob or dataset. */

@@ -15,7 +15,7 @@ import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
-import { clipText, shrinkOutcomeToFit } from '../../data/datasets/outcome-size.js';
+import { clipText, fitOutcomeToLog, shrinkOutcomeToFit } from '../../data/datasets/outcome-size.js';
 import { hasIdenticalInputs } from '../../data/datasets/same-inputs.js';
 import { hasControlledCopies, refreshCopyControls } from '../../data/sharing/copy-control.js';
 import { withoutUrlSecrets } from '../../data/sharing/url-secrets.js';
@@ -312,7 +312,7 @@ export class ResultReuser implements ResultSearches {
     const { commandLine, inputBlobs, programs, digests } = prepared;
     const epoch = getEpochForRankingJobOutcomes(leases.current(account)) ?? note.epoch;
     const base = { id: job, epoch, attempt: 1, executor: this.options.executor, endedAt: clock.now() };
-    return shrinkOutcomeToFit({
+    const whole = shrinkOutcomeToFit({
       ...outcome,
       ...base,
       commandLine: clipText(commandLine, 16_384),
@@ -320,6 +320,7 @@ export class ResultReuser implements ResultSearches {
       programs,
       digests,
     });
+    return fitOutcomeToLog(this.deps.log, whole);
   }
 }
 

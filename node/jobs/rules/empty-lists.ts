@@ -5,8 +5,8 @@ import type { JobRecord } from '../../../protocol/account/records.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
 import type { MapOverEmptyListPosition } from '../../toolbox/tool.js';
 
-/** Leaves space for the rest of the job's log entry. */
-export const UPLOAD_EMPTY_LISTS_BYTES_MAX = 24 * 1024;
+/** Holds as many empty lists as a collection can have. */
+export const UPLOAD_EMPTY_LISTS_BYTES_MAX = 4 * 2 ** 20;
 
 const storedLists = z.record(z.string(), z.array(z.object({ identifiers: z.array(z.string()), before: z.number() })));
 

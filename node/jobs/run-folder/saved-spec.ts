@@ -116,12 +116,14 @@ const place: z.ZodType<SandboxOrContainer> = z.discriminatedUnion('kind', [
   z.looseObject({
     kind: z.literal('sandbox'),
     reads: texts,
+    stagedBlobs: texts.optional(),
     searchPath: z.string().optional(),
     substitutes: textsByName.optional(),
   }),
   z.looseObject({
     kind: z.literal('container'),
     reads: texts,
+    stagedBlobs: texts.optional(),
     searchPath: z.string().optional(),
     engine: z.enum(CONTAINER_ENGINES),
     image: z.string(),

@@ -7,6 +7,7 @@
 
 import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
 import type { PrivateFolder } from '../isolation/private-folders.js';
+import { planInputStaging } from '../isolation/staged-inputs.js';
 import {
   getJobRunFolderPaths,
   isConfinedAsUntrusted,
@@ -78,9 +79,12 @@ export function listSandboxMounts(
 ): { path: string; at: string; writable: boolean }[] {
   const { folder } = run.spec;
   const paths = getJobRunFolderPaths(folder);
-  if (place.reads.length > READS_MAX) {
+  const { groups } = planInputStaging(folder, place.stagedBlobs ?? []);
+  const staged = new Set(groups.flatMap(({ blobs }) => blobs));
+  const single = [...new Set(place.reads)].filter((path) => !staged.has(path));
+  if (single.length > READS_MAX) {
     throw new Error(
-      `The job reads ${place.reads.length} files, but the limit in a container or sandbox is ${READS_MAX}.`,
+      `The job reads ${single.length} linked or reference files, but the limit in a container or sandbox is ${READS_MAX}. Import copies of linked files.`,
     );
   }
   // Keep the run's folder read-only for confined tools, which could otherwise replace the node's files with links.
@@ -90,9 +94,12 @@ export function listSandboxMounts(
         ...[paths.working, paths.outputs, paths.temporary, paths.home].map((path) => ({ path, writable: true })),
       ]
     : [{ path: folder, writable: true }];
-  const reads = [...new Set(place.reads)].map((path) => ({ path, writable: false }));
+  const reads = single.map((path) => ({ path, writable: false }));
   const writes = run.writes.map((path) => ({ path, writable: true }));
   const all = [...reads, ...writes, ...own].map((one) => ({ ...one, at: one.path }));
+  // Only the tool itself reads the inputs, and the version command may run before they are staged.
+  for (const { folder: path, blobFolder: at } of run.purpose === 'tool' ? groups : [])
+    all.push({ path, at, writable: false });
   all.sort((a, b) => depth(a.at) - depth(b.at));
   const privatePaths = new Map([['/tmp', paths.temporary]]);
   for (const { at, path } of run.privateFolders ?? []) privatePaths.set(at, path);

@@ -4,7 +4,10 @@
 
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
+import {
+  ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX,
+  LONG_LOG_ENTRY_PAYLOAD_BYTES_MAX,
+} from '../../../protocol/wire/limits.js';
 import {
   buildElementTree,
   buildElementTreeDrafts,
@@ -14,7 +17,11 @@ import {
   deriveNestedCollectionId,
 } from '../../data/collections/collection-drafts.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
-import { getJsonByteLength, JOB_OUTCOME_BYTES_MAX } from '../../data/datasets/outcome-size.js';
+import {
+  getJsonByteLength,
+  JOB_OUTCOME_BYTES_MAX,
+  LONG_JOB_OUTCOME_BYTES_MAX,
+} from '../../data/datasets/outcome-size.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
 import { DISCOVERED_DATASETS_MAX } from '../../toolbox/outputs/discovery-limit.js';
 import { GALAXY_VERSION } from '../../version.js';
@@ -43,8 +50,10 @@ export const UPLOAD_ITEMS_MAX = DISCOVERED_DATASETS_MAX;
 const FETCH_OUTPUTS_MAX = 100;
 /** Reduced maximum number of files in the outcome entry, for uploads that also record a URL, link or checksums. */
 const OUTPUTS_WITH_ORIGIN_MAX = 25;
-/** Maximum size of a job's parameters, leaving space in the log entry for ids and names. */
-const PARAMS_BYTES_MAX = ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX - 4 * 1024;
+/** The space in a job's log entry for ids and names. */
+const JOB_FIELDS_BYTES = 4 * 1024;
+/** Maximum size of a request's jobs that need long entries, with their outcomes. */
+const LONG_JOBS_BYTES_MAX = 2 * LONG_LOG_ENTRY_PAYLOAD_BYTES_MAX;
 
 export interface JobAndOutputIds {
   job: string;
@@ -63,20 +72,27 @@ export interface JobSubmissionLogDrafts {
 export type ImplicitCollectionsByOutput = ReadonlyMap<string, { id: string; hid: number }>;
 
 /**
- * Checks that each job and its future outcome fit in a log entry.
- * @throws `jobs/too-large`, `jobs/too-many-outputs`
+ * Checks that each job and its future outcome fit into the account log. `longBytes` is the size of the request's earlier
+ * jobs that need long entries. Returns that size with these jobs.
+ * @throws `jobs/too-large`, `jobs/too-many-outputs`, `jobs/request-too-large`
  */
-export function assertJobsFitInLogEntries(submissions: readonly JobSubmission[], first = 0): void {
+export function assertJobsFitInLog(submissions: readonly JobSubmission[], first = 0, longBytes = 0): number {
+  let total = longBytes;
   for (const [at, submission] of submissions.entries()) {
     const { state, inputs, outputs, collections, outputChanges, references, valuesFrom } = submission;
-    const index = first + at;
+    const index = first + at + 1;
     const names = [...outputs, ...(collections ?? [])].map(({ name }) => [name, '0123456789abcdef']);
-    const bytes = getJsonByteLength({ state, inputs, names, outputChanges, references, valuesFrom });
-    if (bytes > PARAMS_BYTES_MAX) throw jobErrors('too-large', { index: index + 1, bytes, max: PARAMS_BYTES_MAX });
-    if (computeSmallestJobOutcomeBytes(outputs) > JOB_OUTCOME_BYTES_MAX) {
-      throw jobErrors('too-many-outputs', { index: index + 1, count: outputs.length, max: JOB_OUTCOME_BYTES_MAX });
-    }
+    const bytes = getJsonByteLength({ state, inputs, names, outputChanges, references, valuesFrom }) + JOB_FIELDS_BYTES;
+    const outcomeBytes = computeSmallestJobOutcomeBytes(outputs);
+    if (outcomeBytes > LONG_JOB_OUTCOME_BYTES_MAX)
+      throw jobErrors('too-many-outputs', { index, count: outputs.length, max: LONG_JOB_OUTCOME_BYTES_MAX });
+    if (bytes > LONG_LOG_ENTRY_PAYLOAD_BYTES_MAX)
+      throw jobErrors('too-large', { index, bytes, max: LONG_LOG_ENTRY_PAYLOAD_BYTES_MAX });
+    if (bytes > ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX || outcomeBytes > JOB_OUTCOME_BYTES_MAX)
+      total += bytes + outcomeBytes;
+    if (total > LONG_JOBS_BYTES_MAX) throw jobErrors('request-too-large', { count: index, max: LONG_JOBS_BYTES_MAX });
   }
+  return total;
 }
 
 export function planSubmission(

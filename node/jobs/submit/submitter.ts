@@ -46,7 +46,7 @@ import { assertSubmissionsRunnable } from './refusals.js';
 import { planFailedJobReplacement } from './replacement.js';
 import type { PastedTextSpool } from './spool.js';
 import {
-  assertJobsFitInLogEntries,
+  assertJobsFitInLog,
   dropExistingItemDrafts,
   JOBS_PER_SUBMIT_BATCH,
   type JobAndOutputIds,
@@ -154,13 +154,18 @@ export class JobSubmitter {
       before,
       pinToolCodeIdentity(this.deps, this.withCredentials(before, admitted, credentials)),
     );
-    await checkInBatches(submissions, (some, first) => assertJobsFitInLogEntries(some, first));
+    let longBytes = 0;
+    await checkInBatches(submissions, (some, first) => {
+      longBytes = assertJobsFitInLog(some, first, longBytes);
+    });
     if (replaces !== undefined && submissions.length > 1) {
       throw jobErrors('not-replaceable', {
         job: replaces,
         reason: `this request would create ${submissions.length} jobs instead of one.`,
       });
     }
+    // The log would reject only the batch that has such a job, or even only its outcome.
+    if (longBytes > 0) await this.deps.releaseGate.require('A job with so many datasets or values');
     // Release 0.6.0 would run such a job as if it had no input, or without the level that the tool expects.
     if (submissions.some(({ state }) => hasUnpairedDataset(state)))
       await this.deps.releaseGate.require('Giving single datasets to a "paired or unpaired" input');

@@ -8,20 +8,24 @@ import { listRecordGroup, type RecordGrouping } from '../../../protocol/account/
 import type { AccountView, ToolRequestRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import {
+  ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX,
+  LONG_LOG_ENTRY_PAYLOAD_BYTES_MAX,
+} from '../../../protocol/wire/limits.js';
 import { jobErrors } from '../errors.js';
 import type { SubmittedJob } from '../job.js';
 
 const BY_HISTORY: RecordGrouping<'toolRequest'> = { kind: 'toolRequest', keyOf: ({ history }) => history };
 
 export interface ToolRunRequestServiceDeps {
-  log: Pick<AccountLog, 'append'>;
+  log: Pick<AccountLog, 'append' | 'acceptsLongEntries'>;
   ids: { next(): string };
   clock: Pick<Clock, 'now'>;
 }
 
 const JOBS_PER_PART = 1000;
-/** Maximum size of a tool run request stored in the account log, leaving space for the rest of the entry. */
-const REQUEST_BYTES_MAX = 48 * 1024;
+/** The space for the rest of a request's entry. */
+const OTHER_FIELDS_BYTES = 16 * 1024;
 
 export class ToolRunRequestService {
   constructor(private readonly deps: ToolRunRequestServiceDeps) {}
@@ -34,13 +38,16 @@ export class ToolRunRequestService {
   ): Promise<string> {
     const id = this.deps.ids.next();
     const jobs = submitted.map(({ job }) => job);
-    const isShort = Buffer.byteLength(JSON.stringify(request)) <= REQUEST_BYTES_MAX;
+    const bytesMax = this.deps.log.acceptsLongEntries
+      ? LONG_LOG_ENTRY_PAYLOAD_BYTES_MAX
+      : ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX;
+    const fits = Buffer.byteLength(JSON.stringify(request)) <= bytesMax - OTHER_FIELDS_BYTES;
     const { inputs: _left, ...rest } = request;
     const payload = {
       id,
       history,
       createdAt: this.deps.clock.now(),
-      request: isShort ? request : rest,
+      request: fits ? request : rest,
       ...(implicit ? { implicit } : {}),
     };
     const parts = Array.from({ length: Math.ceil(jobs.length / JOBS_PER_PART) }, (_, part) => ({

@@ -28,6 +28,8 @@ const REVISIONS = {
   discovery: 2,
   sniffing: 2,
   'site-datatypes': 1,
+  /** Assignments and outcomes with thousands of datasets. */
+  'long-lists': 1,
   /** The metadata that only compressed datatypes have. */
   compressed: 1,
   'datatype-table': digestOfJson(DATATYPE_TABLE.map(({ extension, parent }) => [extension, parent])).slice(0, 12),
@@ -58,6 +60,7 @@ export interface JobFeatureNeeds {
   /** Whether the job discovers datasets, or describes its own outputs. */
   hasDiscovery: boolean;
   hasSiteDatatypes?: boolean;
+  hasLongLists?: boolean;
   /** Whether the command could succeed although one of its programs is missing or crashes. */
   canHideFault?: boolean;
   /** The outputs' datatypes with their ancestors, or `any` if the run decides on one. */
@@ -101,12 +104,20 @@ export function checkJobFeatures(report: VolunteerProgram, job: JobFeatureNeeds)
 
 function isNeeded(
   feature: string,
-  { isBundled, hasDiscovery, hasSiteDatatypes = false, canHideFault = false, datatypes }: JobFeatureNeeds,
+  {
+    isBundled,
+    hasDiscovery,
+    hasSiteDatatypes = false,
+    hasLongLists = false,
+    canHideFault = false,
+    datatypes,
+  }: JobFeatureNeeds,
 ): boolean {
   const [name, datatype = ''] = feature.split(':');
   if (name === 'wrappers') return !isBundled;
   if (name === 'program-checks') return canHideFault;
   if (name === 'site-datatypes') return hasSiteDatatypes;
+  if (name === 'long-lists') return hasLongLists;
   if (name === 'discovery') return hasDiscovery;
   if (name === 'sniffing' || name === 'datatype-table') return datatypes === 'any';
   if (name === 'compressed') return datatypes === 'any' || datatypes.some((one) => stripCompressionSuffix(one) !== one);

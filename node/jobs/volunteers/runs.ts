@@ -196,7 +196,7 @@ export class VolunteerRuns implements LifecycleService {
 
   /** Whether the blob is an input of one of the volunteer's jobs. */
   mayRead(peer: string, blob: string): boolean {
-    return this.list(peer).some(({ run, hasEnded }) => !hasEnded && run.files.some((file) => file.blob === blob));
+    return this.list(peer).some(({ run, hasEnded }) => !hasEnded && getInputBlobs(run).has(blob));
   }
 
   /** Tells the volunteer, without retrying, to drop a run. Otherwise the response to its next report does. */
@@ -397,4 +397,13 @@ function isTrial(claim: SupervisedRun): claim is VolunteerTrial {
 /** Tells the job's owner what happens. `doing` is followed by the volunteer's name. */
 function report(claim: SupervisedRun, doing: string): void {
   if (!isTrial(claim)) claim.report(`${doing} the volunteer ${claim.run.name}`);
+}
+
+/** A volunteer asks for each of a run's files, which can be thousands. */
+const inputBlobsByFiles = new WeakMap<object, ReadonlySet<string>>();
+
+function getInputBlobs({ files }: { files: readonly { blob: string }[] }): ReadonlySet<string> {
+  const blobs = inputBlobsByFiles.get(files) ?? new Set(files.map(({ blob }) => blob));
+  inputBlobsByFiles.set(files, blobs);
+  return blobs;
 }

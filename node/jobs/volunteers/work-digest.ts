@@ -10,6 +10,7 @@ import type { LendingRejection } from '../../../protocol/calls/lending.js';
 import type { VolunteerAssignment, VolunteerReport } from '../../../protocol/calls/volunteer.js';
 import { canonicalJson } from '../../../protocol/log/canonical.js';
 import { packageVersion } from '../../../protocol/runtime/package.js';
+import { createTextReplacer } from '../../../protocol/runtime/text/replace-texts.js';
 import { getBaseExtension } from '../../formats/datatypes/datatypes.js';
 import { DATATYPE_TABLE } from '../../formats/datatypes/datatypes-table.js';
 import { stripCompressionSuffix } from '../../formats/datatypes/inspect.js';
@@ -28,6 +29,8 @@ type AssignedJob = Pick<VolunteerAssignment, 'account' | 'records' | 'workDigest
 
 /** A command reads its resources from the environment, so any will do. */
 const RUN = { cores: 1, memoryMb: 0, limits: { walltimeMs: null, logBytesMax: 0, killGraceMs: 0, fetchBytesMax: 0 } };
+/** A volunteer of 0.6.0 trims the outcome of a job with more datasets, or rejects the job. */
+const SHORT_LIST_DATASETS_MAX = 200;
 const PARENTS = new Map(DATATYPE_TABLE.map(({ extension, parent }) => [extension, parent]));
 
 /** At the sponsor: returns why the volunteer's program cannot run the job, or else the assignment's `workDigest`. */
@@ -95,6 +98,7 @@ async function describeWork(
   return {
     digest: digestOfJson([canonicalJson(JSON.parse(portable)), datatypes]),
     needs: {
+      hasLongLists: records.datasets.length > SHORT_LIST_DATASETS_MAX,
       hasSiteDatatypes: records.datatypes !== undefined,
       canHideFault: canHideProgramFault(work.command),
       isBundled: Boolean(tool.bundled),
@@ -106,10 +110,7 @@ async function describeWork(
 
 /** Returns a function that replaces each of this machine's paths by its index. No command contains a NUL. */
 function createMask(paths: readonly string[]): (text: string) => string {
-  const indexes = new Map(paths.map((path, index) => [path, index]));
-  const longestFirst = [...indexes.keys()].sort((a, b) => b.length - a.length);
-  const pattern = new RegExp(longestFirst.map((path) => path.replace(/[^\w/]/g, '\\$&')).join('|'), 'g');
-  return (text) => text.replace(pattern, (path) => `\0${indexes.get(path)}\0`);
+  return createTextReplacer(new Map(paths.map((path, index) => [path, `\0${index}\0`])));
 }
 
 /** A compressed file gets the metadata of its content's datatype. An unknown datatype has no ancestors. */

@@ -183,6 +183,8 @@ export function evaluatePythonInOperator(container: PyValue, item: PyValue, mete
     const index = (number - target.start) / target.step;
     return Number.isInteger(index) && index >= 0 && index < target.length;
   }
+  const texts = typeof item === 'string' && Array.isArray(target) ? indexTexts(target, meter) : undefined;
+  if (texts) return texts.has(unmarkText(item as string));
   if (target !== null && typeof target === 'object') {
     const next = createPythonIterator(target);
     for (let one = next(); one !== undefined; one = next()) {
@@ -192,6 +194,33 @@ export function evaluatePythonInOperator(container: PyValue, item: PyValue, mete
     return false;
   }
   throw typeError(`argument of type '${getPythonTypeName(container)}' is not iterable`);
+}
+
+const INDEXED_TEXTS_MIN = 64;
+const textIndexes = new WeakMap<readonly PyValue[], { indexed: string[]; texts: Set<string> }>();
+
+/**
+ * Returns the items of a long list of strings as a set. Wrappers look each input's name up among the earlier ones, and
+ * checking that a list has only grown is far cheaper than comparing the texts.
+ */
+function indexTexts(list: readonly PyValue[], meter: TemplateEvaluationMeter): ReadonlySet<string> | undefined {
+  if (list.length < INDEXED_TEXTS_MIN) return undefined;
+  meter.step(Math.ceil(list.length / 100));
+  let index = textIndexes.get(list);
+  let same = 0;
+  while (index && same < index.indexed.length && index.indexed[same] === list[same]) same++;
+  if (index === undefined || same < index.indexed.length) {
+    index = { indexed: [], texts: new Set() };
+    textIndexes.set(list, index);
+  }
+  for (const text of list.slice(index.indexed.length)) {
+    if (typeof text !== 'string') return undefined;
+    meter.step();
+    chargeStringSteps(text.length, meter);
+    index.indexed.push(text);
+    index.texts.add(unmarkText(text));
+  }
+  return index.texts;
 }
 
 export function evaluateComparison(

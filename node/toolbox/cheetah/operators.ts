@@ -134,7 +134,8 @@ export function applyAugmentedAssignment(
 ): PyValue {
   if (operator === '+' && Array.isArray(before)) {
     const more = [...all()];
-    meter.size(before.length + more.length);
+    meter.fits(before.length + more.length);
+    meter.size(more.length);
     for (const item of more) before.push(item);
     return before;
   }

@@ -47,8 +47,6 @@ export interface ToolOutputPlanDeps {
 
 const LABEL_CHARS_MAX = 1024;
 const PAIR = ['forward', 'reverse'];
-/** Maximum number of elements in a `structured_like` output collection. */
-const ELEMENTS_MAX = 10_000;
 
 /**
  * Step limits for one label, filter or action (tens of milliseconds) and for all of a job's. They are rendered during a
@@ -187,7 +185,7 @@ class Planner {
       if (this.keeps(element, getElementOutputName(output.name, [element.name])))
         plan.outputs.push(part([element.name], this.data(element)));
     }
-    const leaves = (like?.leaves ?? []).slice(0, ELEMENTS_MAX);
+    const leaves = like?.leaves ?? [];
     const isPair = output.elements.length === 0 && output.discover.length === 0 && output.collectionType === 'paired';
     if (leaves.length === 0 && !isPair) return;
     const { own, inheriting } = this.resolveAttributes(output);

@@ -40,7 +40,8 @@ import {
   ToolParameterScope,
 } from './scope.js';
 
-const REPEATS_MAX = 1000;
+/** A repeat can have an entry for each element of a collection. */
+const REPEATS_MAX = 10_000;
 /**
  * Maximum number of parameter values across the jobs that are expanded at once. It allows that many jobs of a tool with
  * 250 parameters (more than any wrapper has), which takes a few hundred milliseconds.

@@ -90,6 +90,8 @@ export interface CheetahDatasetCollectionMetadata {
 
 export class TemplateInputCollection extends TemplateHostObject {
   readonly typeName = 'DatasetCollectionWrapper';
+  private byIdentifier: Map<string, TemplateCollectionElement> | undefined;
+  private bySanitizedIdentifier: Map<string, TemplateCollectionElement> | undefined;
   constructor(
     private readonly info: CheetahDatasetCollectionMetadata,
     private readonly elements: readonly TemplateCollectionElement[],
@@ -182,8 +184,13 @@ export class TemplateInputCollection extends TemplateHostObject {
   }
 
   private element(key: string): TemplateCollectionElement | undefined {
-    const exact = this.elements.find(({ identifier }) => identifier === key);
-    return exact ?? this.elements.find(({ identifier }) => this.clean(identifier) === key);
+    // Templates look up every element of a long list, and the first of equal identifiers wins.
+    const index = (toKey: (identifier: string) => string) =>
+      new Map(this.elements.toReversed().map((one) => [toKey(one.identifier), one]));
+    this.byIdentifier ??= index((identifier) => identifier);
+    if (this.byIdentifier.has(key)) return this.byIdentifier.get(key);
+    this.bySanitizedIdentifier ??= index((identifier) => this.clean(identifier));
+    return this.bySanitizedIdentifier.get(key);
   }
 
   private first(): TemplateInputDataset | undefined {

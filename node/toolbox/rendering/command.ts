@@ -25,6 +25,7 @@ import { dataManagerJson } from './data-manager-json.js';
 import { findUnsafeFileText, type RenderedTexts } from './file-text-check.js';
 import { createInputFileAccess, withInMemoryFiles } from './input-files.js';
 import { renderInputsJson } from './inputs-json.js';
+import { buildStackEnlargement, getJobTemplateLimits } from './long-commands.js';
 import { buildTemplateVariables } from './names.js';
 import { TemplateOutputCollection, type TemplateOutputElement } from './output-values.js';
 import { WRAPPER_SCRIPT_HEADER } from './script-header.js';
@@ -41,6 +42,7 @@ export interface JobCommandPaths {
 }
 
 const CONFIG_FOLDER = '.configs';
+const FEW_COPIES_MAX = 100;
 
 /** @throws `toolbox/template`, also if text from a file could run as code; `toolbox/unsafe-text` if a parameter's could */
 export function renderJobCommand(
@@ -122,7 +124,12 @@ function renderTemplates(
   const scratch = new CheetahTemplateScratchSpace(files.workFolder, temporary, files.workFolder, files.now, tracer);
   const inputFiles = createInputFileAccess(job, deps.context, files, metadataFiles);
   const readable = withInMemoryFiles(inputFiles, scratch.files);
-  const renderOptions: TemplateRenderOptions = { scratch, includes: Object.values(tool.templates), files: readable };
+  const renderOptions: TemplateRenderOptions = {
+    ...getJobTemplateLimits(job, plan, deps.context),
+    scratch,
+    includes: Object.values(tool.templates),
+    files: readable,
+  };
   const configs = tool.configFiles.map((file) => {
     const { name, filename } = file;
     const path = safePath(filename ? join(files.workFolder, filename) : join(files.workFolder, CONFIG_FOLDER, name));
@@ -158,9 +165,10 @@ function renderTemplates(
   const full = command.interpreter ? interpreted(line, command.interpreter, dirname(tool.file)) : line;
   const folders = [...scratch.folders].map((folder) => `mkdir -p '${safePath(folder)}'\n`).join('');
   const outputFolders = plan.outputs.map(({ name }) => dirname(files.outputPath(name)));
-  const copying = /\bcp\s/.test(full) ? writableCopies([files.workFolder, ...outputFolders]) : '';
+  const copies = full.match(/\bcp\s/g)?.length ?? 0;
+  const copying = copies > 0 ? writableCopies([files.workFolder, ...outputFolders], copies > FEW_COPIES_MAX) : '';
   const rendered: RenderedJobCommand = {
-    script: `${WRAPPER_SCRIPT_HEADER}${folders}${copying}${command.strict ? 'set -e\n' : ''}${full}\n`,
+    script: `${WRAPPER_SCRIPT_HEADER}${buildStackEnlargement(full)}${folders}${copying}${command.strict ? 'set -e\n' : ''}${full}\n`,
     commandLine: full,
     configFiles: [...Array.from(scratch.files, ([path, text]) => ({ path, text })), ...managerFiles],
     environment,
@@ -179,13 +187,21 @@ function renderTemplates(
 /**
  * Returns a `cp` shell function that makes the job's copies writable. Unlike Galaxy's, stored files are read-only and
  * `cp` copies that mode, but wrappers expect to modify their copies. Links are skipped, since they may point to stored
- * files.
+ * files. With `isFrequent`, a copy of one file changes only that file, because searching the folders each time is quadratic.
  */
-function writableCopies(folders: readonly string[]): string {
+function writableCopies(folders: readonly string[], isFrequent: boolean): string {
   const places = [...new Set(folders)].map((folder) => `'${safePath(folder)}'`).join(' ');
+  const change = '-type f -links 1 ! -perm -200 -exec chmod u+w {} + 2>/dev/null || :';
+  const single = `  while case $1 in -[afprvLR] | --) true ;; *) false ;; esac; do shift; done
+  if [ $# = 2 ] && [ -f "$1" ] && [ "\${1#-}" = "$1" ] && [ "\${2#-}" = "$2" ]; then
+    [ ! -d "$2" ] || set -- "$1" "$2/\${1##*/}"
+    find "$2" -prune ${change}
+    return
+  fi
+`;
   return `cp() {
   command cp "$@" || return
-  find ${places} -type f -links 1 ! -perm -200 -exec chmod u+w {} + 2>/dev/null || :
+${isFrequent ? single : ''}  find ${places} ${change}
 }
 `;
 }

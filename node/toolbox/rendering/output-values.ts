@@ -7,6 +7,8 @@ export type TemplateOutputElement = TemplateOutputDataset | TemplateOutputCollec
 
 export class TemplateOutputCollection extends TemplateHostObject {
   readonly typeName = 'DatasetCollectionWrapper';
+  /** The elements by position. They are complete before a template runs. */
+  private ordered: TemplateOutputElement[] | undefined;
 
   constructor(
     private readonly collection: { name: string; label: string; collectionType: string },
@@ -29,7 +31,8 @@ export class TemplateOutputCollection extends TemplateHostObject {
 
   override item(key: PyValue): PyValue | undefined {
     if (typeof key === 'string') return this.elements.get(key);
-    return typeof key === 'number' ? [...this.elements.values()].at(key) : undefined;
+    this.ordered ??= [...this.elements.values()];
+    return typeof key === 'number' ? this.ordered.at(key) : undefined;
   }
 
   attribute(name: string): PyValue | undefined {

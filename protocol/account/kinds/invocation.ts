@@ -153,6 +153,7 @@ export const invocationKind = defineRecordKind<InvocationRecord, Created>()({
     'invocation.created': defineLogEntryType({
       said: 'invokes a workflow version with the given history and inputs',
       schema: created,
+      mayBeLong: true,
       patches: (payload) => [createUpsertPatch('invocation', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',

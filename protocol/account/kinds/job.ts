@@ -54,10 +54,7 @@ const submitted = z.object({
   /** The tool's parameter state, nested as Galaxy nests it; datasets as {src: "hda", id}. */
   params: jsonObject,
   /** Parameter name (`queries_0|input2`) → datasets, in order. */
-  inputs: z.record(
-    z.string(),
-    z.array(z.object({ kind: z.enum(['dataset', 'collection']), id: entityId })).max(10_000),
-  ),
+  inputs: z.record(z.string(), z.array(z.object({ kind: z.enum(['dataset', 'collection']), id: entityId }))),
   /** Output name → dataset. */
   outputs: z.record(z.string(), entityId),
   outputCollections: z.record(z.string(), entityId).optional(),
@@ -262,6 +259,7 @@ export const jobRecordKind = defineRecordKind<JobRecord, Submitted>()({
     'job.submitted': defineLogEntryType({
       said: 'submits a job with its tool, parameters, inputs and outputs',
       schema: submitted,
+      mayBeLong: true,
       patches: (payload) => [createUpsertPatch('job', payload, { creates: true })],
       // In the count of a user's changed objects, include a job only if it has no outputs. Otherwise its output
       // datasets are counted instead.
@@ -341,6 +339,7 @@ export const jobRecordKind = defineRecordKind<JobRecord, Submitted>()({
     'job.outcome': defineLogEntryType({
       said: 'records the result of a run: state, exit code, start of the logs, declared outputs and discovered datasets (`found`)',
       schema: outcome,
+      mayBeLong: true,
       patches: ({ id, ...outcome }) => [
         {
           kind: 'job',
@@ -369,6 +368,7 @@ export const jobRecordKind = defineRecordKind<JobRecord, Submitted>()({
       schema: submitted
         .pick({ id: true, inputs: true, params: true })
         .extend({ submittedInputs: z.record(entityId, entityId) }),
+      mayBeLong: true,
       patches: (payload) => [createUpsertPatch('job', payload)],
       thing: 'nothing',
       blobs: 'none',

@@ -15,7 +15,7 @@ const created = z.object({
   id: entityId,
   history: entityId,
   createdAt: timestampSchema,
-  /** The request body. Its inputs are omitted if they do not fit in an entry. */
+  /** The request body. Its inputs are omitted if they are long and the release gate is shut. */
   request: jsonObject,
   /** Implicit output collections by output name, if the tool was mapped over collections. */
   implicit: z.record(z.string().max(255), entityId).optional(),
@@ -32,6 +32,7 @@ export const toolRequestRecordKind = defineRecordKind<ToolRequestRecord, Created
     'tool_request.created': defineLogEntryType({
       said: 'creates a tool request whose status the client can poll',
       schema: created,
+      mayBeLong: true,
       patches: (payload) => [createUpsertPatch('toolRequest', payload, { creates: true })],
       thing: 'nothing',
       blobs: 'none',

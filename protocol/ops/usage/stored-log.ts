@@ -7,7 +7,9 @@ import { type AccountLogEntry, getStampTime } from '../../account/entry.js';
 import type { StampedAccountRecord } from '../../account/patch.js';
 import type { AccountRecordKind, AccountRecordsByKind } from '../../account/records.js';
 import type { AccountLog } from '../../log/account-log.js';
+import { createStoredEntryReader } from '../../log/entry-walk.js';
 import { parseHybridTime } from '../../log/hybrid-clock.js';
+import { joinLongEntries } from '../../log/long-entries.js';
 import { toPlainRecord } from '../../log/merge.js';
 import {
   ACCOUNT_LOG_DB_NAMESPACES,
@@ -47,7 +49,7 @@ export class StoredAccountLogReader {
 
   constructor(
     private readonly deps: {
-      store: Pick<KeyValueStore, 'get' | 'iterate'>;
+      store: Pick<KeyValueStore, 'get' | 'getSync' | 'iterate'>;
       log: () => Pick<AccountLog, 'vector' | 'view' | 'ownerOf'>;
     },
     options: { folder: string },
@@ -128,7 +130,7 @@ export class StoredAccountLogReader {
       entries.push(decodeAccountLogEntry(key, this.rows.entry(name, row).bytes));
     }
     if (entries.length <= through - from) throw this.rows.corrupt(ns, segment, 'an entry is missing');
-    return entries;
+    return joinLongEntries(entries, createStoredEntryReader({ store: this.deps.store, rows: this.rows }, key));
   }
 
   /** Reads a record. Returns undefined if the entry that creates it has not arrived. */

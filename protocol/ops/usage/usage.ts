@@ -59,7 +59,7 @@ export interface UsageStatisticsDeps extends Omit<UsageStatisticsCollectorDeps, 
   runner?: DuckDbRunner;
   /** Returns the account log. Not called before startup. */
   log(): Pick<AccountLog, 'vector' | 'view' | 'ownerOf' | 'onApplied'>;
-  store: Pick<KeyValueStore, 'get' | 'iterate' | 'commit'>;
+  store: Pick<KeyValueStore, 'get' | 'getSync' | 'iterate' | 'commit'>;
 }
 
 export interface UsageStatisticsOptions {

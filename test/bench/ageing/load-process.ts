@@ -43,7 +43,15 @@ if (mode === 'rebuild') {
 }
 const log = await openAccountLog(
   {
-    ...{ store, clock, random: systemRandom, log: silentLogger, secrets: undefined, isErased: () => false },
+    ...{
+      store,
+      clock,
+      random: systemRandom,
+      log: silentLogger,
+      secrets: undefined,
+      releaseGate: undefined,
+      isErased: () => false,
+    },
     leases: { current: () => undefined },
     // Loading an account neither signs nor verifies a signature.
     trust: {} as AccountLogSegmentAuthenticator,

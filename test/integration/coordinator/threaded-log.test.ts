@@ -79,7 +79,15 @@ async function openRepository() {
   const homeStore = await openStore(join(root, 'home'));
   const leases = { current: (account: string) => ({ account, epoch: 1, token }) };
   const home = await openAccountLog(
-    { ...common, store: homeStore, leases, trust: trustOf(node), secrets: undefined, isErased: isNeverErased },
+    {
+      ...common,
+      store: homeStore,
+      leases,
+      trust: trustOf(node),
+      secrets: undefined,
+      releaseGate: undefined,
+      isErased: isNeverErased,
+    },
     { folder },
   );
   const disk = { write: vi.fn((save: () => Promise<void>) => save()), probe: vi.fn(async () => {}) };
@@ -99,6 +107,7 @@ async function openRepository() {
     leases: { current: () => undefined },
     trust: trustOf(coordinator),
     secrets: undefined,
+    releaseGate: undefined,
     isErased: vi.fn(() => false),
     withReceived: vi.fn((_key: unknown, writer: string) => [{ ns: 'mark', key: writer, value: '' }]),
   };

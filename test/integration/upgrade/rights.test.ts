@@ -143,7 +143,7 @@ it("the upgrade deletes an outsider's segment that the older version had stored"
   await node.inFormat2(async (store) => {
     const leases = { current: () => ({ account: UPPSALA, epoch: 0, token: leaseOf(outsider) }) };
     const stored = await openAccountLog(
-      { store, clock, random, log, leases, trust, secrets: undefined, isErased: isNeverErased },
+      { store, clock, random, log, leases, trust, secrets: undefined, releaseGate: undefined, isErased: isNeverErased },
       { folder: '' },
     );
     await stored.append(UPPSALA, () => [{ type: 'institution_role.saved', payload: { id, users: { [BEN]: 1 } } }]);

@@ -53,7 +53,7 @@ async function writer(name: string): Promise<{ peer: TestPeer; push: () => Promi
     origin: undefined,
   });
   const log = await openAccountLog(
-    { ...shared, leases, trust, secrets: undefined, isErased: isNeverErased },
+    { ...shared, leases, trust, secrets: undefined, releaseGate: undefined, isErased: isNeverErased },
     { folder },
   );
   await log.append(ACCOUNT, () => [historyCreated()]);

@@ -150,10 +150,13 @@ describe('submitting', () => {
     await fixture.jobs.submit(ANNA_ACCOUNT_ID, [buildShellSubmission('true')]);
   });
 
-  it("rejects the whole request if a job's parameters do not fit in a log entry", async () => {
-    const huge = buildShellSubmission('x'.repeat(70_000));
+  it.each([
+    ['do not fit into the log', 2 ** 25, 'jobs/too-large'],
+    ['need several entries while the release gate is shut', 70_000, 'release/needs-gate'],
+  ])("rejects the whole request if a job's parameters %s", async (_name, length, code) => {
+    const huge = buildShellSubmission('x'.repeat(length));
     await expect(fixture.jobs.submit(ANNA_ACCOUNT_ID, [buildShellSubmission('true'), huge])).rejects.toMatchObject({
-      code: 'jobs/too-large',
+      code,
     });
     expect([...(await fixture.view()).list('job')]).toHaveLength(0);
     expect(fixture.jobs.counts().queued).toBe(0);

@@ -1,6 +1,11 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { clipText, getJsonByteLength, shrinkOutcomeToFit } from '../../../../node/data/datasets/outcome-size.js';
+import {
+  clipText,
+  fitOutcomeToLog,
+  getJsonByteLength,
+  shrinkOutcomeToFit,
+} from '../../../../node/data/datasets/outcome-size.js';
 import { buildOutcomeFromRun, type JobExecutionDetails } from '../../../../node/jobs/outputs/outcome.js';
 import type { JobRunResult } from '../../../../node/jobs/run-spec.js';
 import { type JobOutcome, logEntrySchemas } from '../../../../protocol/account/entries.js';
@@ -61,6 +66,14 @@ describe('an outcome', () => {
       }),
       { numRuns: 40 },
     );
+  });
+
+  it('with thousands of inputs keeps them and its logs, unless the log accepts no long entries', () => {
+    const inputBlobs = Object.fromEntries(Array.from({ length: 5000 }, (_, i) => [`input ${i}`, 'b'.repeat(60)]));
+    const outcome = buildOutcomeFromRun(base, buildResult(1, 'short'), { ...buildDetails(1, 'short'), inputBlobs });
+    expect(fitOutcomeToLog({ acceptsLongEntries: true }, outcome)).toMatchObject({ stdout: 'short', inputBlobs });
+    const short = fitOutcomeToLog({ acceptsLongEntries: false }, outcome);
+    expect(getJsonByteLength(short)).toBeLessThanOrEqual(ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX);
   });
 
   it('that fits is left as it is', () => {

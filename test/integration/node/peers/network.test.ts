@@ -66,7 +66,17 @@ async function startMember(
   const { peerId: coordinator } = issuer.coordinator;
   const trust = createLogSegmentAuthenticator({ signer: key, coordinator: () => coordinator, origin: undefined });
   const log = await openAccountLog(
-    { store, clock, random, log: silentLogger, leases, trust, secrets: undefined, isErased: isNeverErased },
+    {
+      store,
+      clock,
+      random,
+      log: silentLogger,
+      leases,
+      trust,
+      secrets: undefined,
+      releaseGate: undefined,
+      isErased: isNeverErased,
+    },
     { folder: '' },
   );
   const blobs = await openBlobStore(

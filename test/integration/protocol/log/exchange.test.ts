@@ -343,6 +343,7 @@ function bigDataset(index: number) {
 function asPlainObject(log: AccountLog): AccountLog {
   return {
     writer: log.writer,
+    acceptsLongEntries: log.acceptsLongEntries,
     needs: log.needs,
     times: log.times,
     census: log.census,

@@ -131,7 +131,7 @@ it('an import keeps the metadata that fits, and names what does not', async () =
     metadata: { columns: 5000 },
   });
   const imported = [...view.list('job')].find(({ tool }) => tool === 'wide');
-  expect(imported?.outcome?.message).toBe('Too large to import in full: parameters.');
+  expect([imported?.params, imported?.outcome?.message]).toEqual([store_dict.jobs[0]?.params, undefined]);
 });
 
 it('an import keeps an annotation whole that only just fits', async () => {

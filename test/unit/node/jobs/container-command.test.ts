@@ -46,6 +46,19 @@ function container(options: Partial<ContainerSpec> = {}): ContainerSpec {
 }
 
 describe('the command line of a container', () => {
+  it("has one mount for 10,000 stored inputs, and none for them when it asks for the tool's version", () => {
+    const stagedBlobs = Array.from({ length: 10_000 }, (_, index) => `/data/blobs/ab/${index}`);
+    const place = container({ reads: stagedBlobs, stagedBlobs });
+    const listMounts = (purpose: 'tool' | 'version') =>
+      buildContainerCommand(run({ purpose }), place, ANNA).argv.filter((word) => word.includes('/data/blobs'));
+    expect(listMounts('tool')).toEqual([
+      expect.stringMatching(
+        /^--mount=type=bind,source=\/data\/blobs\/[^/,]*inputs-[^/,]+,target=\/data\/blobs,readonly$/,
+      ),
+    ]);
+    expect(listMounts('version')).toEqual([]);
+  });
+
   it('for rootless podman keeps the user id, drops all capabilities and mounts everything at its host path', () => {
     expect(buildContainerCommand(run(), container(), ANNA)).toEqual({
       argv: [
@@ -203,7 +216,9 @@ describe('the command line of a container', () => {
 
   it('rejects a job with more input files than fit on a command line', () => {
     const reads = Array.from({ length: 4001 }, (_, index) => `/data/blobs/${index}`);
-    expect(() => buildContainerCommand(run(), container({ reads }), ANNA)).toThrow('The job reads 4001 files');
+    expect(() => buildContainerCommand(run(), container({ reads }), ANNA)).toThrow(
+      'The job reads 4001 linked or reference files',
+    );
   });
 });
 

@@ -24,7 +24,12 @@ async function createCache({ diskBytes = 100, freeBytes = 1e9 } = {}) {
       clock,
       store,
       installed,
-      needs: { files: () => runs.files, isStoring: () => runs.isStoring, workBytes: () => runs.workBytes },
+      needs: {
+        files: () => runs.files,
+        needsFile: (blob) => runs.files.has(blob),
+        isStoring: () => runs.isStoring,
+        workBytes: () => runs.workBytes,
+      },
       blobs: {
         has: (blob) => stored.has(blob),
         size: (blob) => stored.get(blob),

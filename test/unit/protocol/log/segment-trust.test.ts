@@ -50,7 +50,10 @@ describe('the account log with real signatures', () => {
     const deps = { store, clock, random: systemRandom, log: silentLogger, leases, trust: trustOf(signer) };
     return {
       store,
-      log: await openAccountLog({ ...deps, secrets: undefined, isErased: isNeverErased }, { folder: path }),
+      log: await openAccountLog(
+        { ...deps, secrets: undefined, releaseGate: undefined, isErased: isNeverErased },
+        { folder: path },
+      ),
     };
   }
 

@@ -56,7 +56,14 @@ class WatchedStore extends MemoryStore {
 }
 
 function openLog(store: MemoryStore, more: Partial<AccountLogDeps> = {}): Promise<AccountLog> {
-  const deps = { store, clock: manualClock(UPGRADE_MS), random: systemRandom, log: silentLogger, secrets: undefined };
+  const deps = {
+    store,
+    clock: manualClock(UPGRADE_MS),
+    random: systemRandom,
+    log: silentLogger,
+    secrets: undefined,
+    releaseGate: undefined,
+  };
   const trust = createFakeAuthenticator('node');
   return openAccountLog(
     { ...deps, trust, leases: new TestLeases('node'), isErased: () => false, ...more },

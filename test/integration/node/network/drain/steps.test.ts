@@ -765,6 +765,7 @@ describe('an account sealed for handover', () => {
         leases,
         trust: createFakeAuthenticator('node'),
         secrets: undefined,
+        releaseGate: undefined,
         isErased: isNeverErased,
       },
       { folder: '' },

@@ -121,6 +121,7 @@ describe('the files of the usage tables', () => {
     }
     const store = {
       get: node.store.get.bind(node.store),
+      getSync: node.store.getSync.bind(node.store),
       iterate: node.store.iterate.bind(node.store),
       commit: () => Promise.reject(new Error('killed')),
     };

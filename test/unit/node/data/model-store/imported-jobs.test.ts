@@ -55,9 +55,14 @@ it('an imported job fits in log entries, however large it is in the archive', ()
     ...{ params: { long }, command_line: long, stdout: long, stderr: long },
     ...{ input_dataset_mapping: many, output_dataset_mapping: { out: ['old table'] } },
   });
-  for (const draft of drafts) {
-    validateDraftEntry(draft);
-    expect(JSON.stringify(draft.payload).length).toBeLessThan(ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX);
-  }
-  expect(drafts[0]?.payload).toMatchObject({ outputs: { out: TABLE } });
+  for (const draft of drafts) validateDraftEntry(draft);
+  expect(JSON.stringify(drafts[1]?.payload).length).toBeLessThan(ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX);
+  expect(drafts[0]?.payload).toMatchObject({ outputs: { out: TABLE }, params: { long } });
+  expect(Object.keys(drafts[0]?.payload.inputs ?? {})).toHaveLength(1000);
+});
+
+it('an imported job names the parameters that even a long entry cannot hold', () => {
+  const { drafts } = importJob({ params: { long: 'x'.repeat(2 ** 25) } });
+  for (const draft of drafts) validateDraftEntry(draft);
+  expect(drafts[1]?.payload.message).toBe('Too large to import in full: parameters.');
 });

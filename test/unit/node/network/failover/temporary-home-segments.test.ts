@@ -48,6 +48,7 @@ function openLog(signer: NodeKey, token = '') {
       leases,
       trust,
       secrets: undefined,
+      releaseGate: undefined,
       isErased: isNeverErased,
     },
     { folder: '' },
