@@ -142,7 +142,8 @@ export class CopiedItemToJobLinker {
    * Whether the copy can be linked to the job. An unfinished job is not copied, because the other account would run it.
    */
   private canLink(job: string): boolean {
-    if (this.isSameAccount) return true;
+    // A mapped collection asks about all of its jobs at once, which must not read them again.
+    if (this.isSameAccount || this.jobs.has(job)) return true;
     return this.source.get('job', job)?.outcome !== undefined && (this.target.mayRead?.('job', job) ?? false);
   }
 
