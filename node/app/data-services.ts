@@ -16,7 +16,7 @@ import { DatasetCollectionService } from '../data/collections/collections.js';
 import type { UnloggedJobStateChangeTracker } from '../data/datasets/activity.js';
 import { DatasetChecksumService } from '../data/datasets/checksums.js';
 import { Datasets } from '../data/datasets/datasets.js';
-import { MetadataRefresher } from '../data/datasets/metadata-refresher.js';
+import { MetadataRefresher, type MetadataRefresherDeps } from '../data/datasets/metadata-refresher.js';
 import { DatasetPeeks } from '../data/datasets/peeks.js';
 import { LinkedDatasetFileReader } from '../data/file-sources/linked-files.js';
 import { Histories } from '../data/histories/histories.js';
@@ -216,7 +216,10 @@ export function createLinkedFileReader({ live, key, fileSourceCatalog }: NodeCor
   );
 }
 
-export function createMetadataRefresher(core: NodeCore, deps: Pick<HistoryServicesDeps, 'datatypes' | 'bringBlob'>) {
+export function createMetadataRefresher(
+  core: NodeCore,
+  deps: Pick<HistoryServicesDeps, 'datatypes' | 'bringBlob'> & Pick<MetadataRefresherDeps, 'indexPrograms'>,
+) {
   const { log, blobs, lifecycle } = core;
   const { clock, logger } = core.runtime;
   const datatypes = createThreadedFileInspector({ datatypes: deps.datatypes, clock });

@@ -1,5 +1,6 @@
 /** Builds the services that run jobs and workflows. Called by services.ts. */
 
+import { resolve } from 'node:path';
 import { deriveEntityId } from '../../protocol/wire/ids.js';
 import { UnloggedJobStateChangeTracker } from '../data/datasets/activity.js';
 import type { LiveJobStates } from '../data/datasets/item-info.js';
@@ -13,6 +14,7 @@ import { JobIsolation } from '../jobs/isolation/job-isolation.js';
 import type { JobManagerDeps } from '../jobs/manager/deps.js';
 import { JOB_MANAGER_DEFAULT_OPTIONS, JobManager } from '../jobs/manager.js';
 import type { JobEmailNotifier } from '../jobs/notices.js';
+import { StoredFileIndexer } from '../jobs/outputs/stored-file-indexer.js';
 import { forgetForeignRuns } from '../jobs/run-folder/foreign-runs.js';
 import { getSharedJobsFolder } from '../jobs/run-folder/shared-run.js';
 import type { NetworkDataReplicationClient } from '../network/network-client.js';
@@ -122,6 +124,18 @@ export async function createJobManager(
         startsClosed: true,
       })),
     ),
+  );
+}
+
+/** `jobs` is a function, because the job manager needs the service that uses this one. */
+export function createStoredFileIndexer({ folder, runtime }: NodeCore, tools: ToolServices, jobs: () => JobManager) {
+  return new StoredFileIndexer(
+    {
+      clock: runtime.clock,
+      findProgram: (name) => tools.anyPrograms.find(name),
+      getSandbox: () => jobs().getIndexingSandbox(),
+    },
+    { jobsFolder: resolve(folder.file('jobs')), path: tools.path },
   );
 }
 

@@ -18,6 +18,7 @@ import { MissedRoleRepair } from '../data/sharing/role-repair.js';
 import { Tours } from '../data/tours/tours.js';
 import { SavedVisualizations } from '../data/visualizations/saved.js';
 import { getVisualizationFolders, VisualizationPlugins } from '../data/visualizations/visualizations.js';
+import type { JobManager } from '../jobs/manager.js';
 import type { JobEmailNotifier } from '../jobs/notices.js';
 import { ToolRunRequestService } from '../jobs/submit/tool-requests.js';
 import type { ReplicationLedger } from '../network/replication/ledger.js';
@@ -41,7 +42,7 @@ import {
 import { createArchiveExports, createExportTransfers } from './export-services.js';
 import { createHistoryImporter } from './history-importer.js';
 import { createGalaxyImportCommands } from './import.js';
-import { createJobManager, createJobServices } from './job-services.js';
+import { createJobManager, createJobServices, createStoredFileIndexer } from './job-services.js';
 import { registerOptionChangeHandlers } from './live-options.js';
 import { createExplainedFetch, createMissingFileTracker } from './missing-files.js';
 import { createReclaimServices } from './reclaim-services.js';
@@ -78,7 +79,8 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
   const tools = await createToolServices(core);
   await followSiteDatatypes(core, tools.datatypes.site);
   const { datatypes, toolbox, userTools, dynamicTools, tables, sheds } = tools;
-  const refresher = createMetadataRefresher(core, { datatypes, bringBlob });
+  const indexPrograms = createStoredFileIndexer(core, tools, (): JobManager => jobs);
+  const refresher = createMetadataRefresher(core, { datatypes, bringBlob, indexPrograms });
   const exportTransfers = createExportTransfers(core);
   const reuse = createPublishedResultSource(core, (): Courses => courseServices.courses, toolbox);
   // The history services are built later, because they need the job manager.

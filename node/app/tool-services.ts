@@ -7,6 +7,7 @@ import type { NodeToolboxAndDataTables } from '../network/bundles/local-tools.js
 import { ToolAndDataRequirementChecker } from '../toolbox/capabilities.js';
 import { PrefetchedTables } from '../toolbox/data-tables/prefetched-tables.js';
 import { ReferenceDataDigests } from '../toolbox/data-tables/reference-data.js';
+import { AnyProgramFinder } from '../toolbox/requirements/any-program.js';
 import { getJobSearchPath } from '../toolbox/requirements/job-path.js';
 import { createProgramInstaller, type ProgramRequest } from '../toolbox/requirements/program-installer.js';
 import { createRequirementResolver } from '../toolbox/requirements/programs.js';
@@ -133,6 +134,7 @@ export async function createToolServices(core: NodeCore, { isVolunteer = false }
     programs,
     dataManagers,
     path: machine.path,
+    anyPrograms: new AnyProgramFinder({ clock, listEnvironments: () => stock.listEnvironmentFolders() }, machine),
     refreshPrograms,
   };
 }

@@ -50,7 +50,7 @@ import type { JobPhase, TrackedJob } from './queue/tracked.js';
 import { StartupJobRecovery } from './recovery.js';
 import { ResultReuser } from './reuse/reuser.js';
 import type { JobRoutingResult } from './routing/routing.js';
-import { getJobRunFolderPaths, type JobExecutor, type ResourceLimitBackend } from './run-spec.js';
+import { getJobRunFolderPaths, type IndexingSandbox, type JobExecutor, type ResourceLimitBackend } from './run-spec.js';
 import { findRequestedDownloads } from './submit/conversions.js';
 import { PastedTextSpool } from './submit/spool.js';
 import { JobSubmitter } from './submit/submitter.js';
@@ -304,6 +304,10 @@ export class JobManager implements JobService, LifecycleService {
 
   get isolationProblem(): JobIsolation['problem'] {
     return this.deps.isolation?.problem;
+  }
+
+  async getIndexingSandbox(): Promise<IndexingSandbox> {
+    return (await this.deps.isolation?.ofIndexing()) ?? 'unisolated';
   }
 
   lock(active: boolean): void {

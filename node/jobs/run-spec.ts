@@ -204,6 +204,9 @@ export interface JobIsolationSpec extends JobIsolationPaths {
   bubblewrap: BubblewrapInfo;
 }
 
+/** Where a program may read a user's file to index it. With `refused`, the node's own indexers do the work. */
+export type IndexingSandbox = JobIsolationSpec | 'unisolated' | 'refused';
+
 export interface BatchJobIsolationSpec extends JobIsolationPaths {
   /** Whether the tool must not start on a machine where bubblewrap does not work. */
   isRequired: boolean;
@@ -272,6 +275,8 @@ export interface JobRunSpec {
     arguments: string[];
     isBorrowed?: boolean | undefined;
   };
+  /** Set for a run that has no sandbox of its own on this machine, such as an upload. */
+  indexSandbox?: IndexingSandbox | undefined;
   /** How memory, core and process limits are enforced. If omitted, they are not enforced. */
   bounds?: ResourceLimitBackend;
   /** Whether a volunteer measures the run's memory and may pause it. Such a run ends when its handler does. */

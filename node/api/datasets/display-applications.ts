@@ -12,12 +12,14 @@ import { UNCOMPRESSED } from '../../../protocol/runtime/http/response-compressio
 import { formatViewerLinkPath, VIEWER_LINK_ROUTE } from '../../../protocol/wire/viewer-links.js';
 import type { ViewerGrant } from '../../accounts/auth/viewer-links.js';
 import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
+import { findMetadataField, getIndexProblem } from '../../data/datasets/stored-index.js';
 import { getSharingLinkKey } from '../../data/sharing/access.js';
 import {
   DISPLAY_APPLICATIONS,
   type DisplayedFile,
   findDisplayApplications,
   formatViewerUrl,
+  getDisplayedSuffix,
 } from '../../formats/datatypes/display-applications.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { type InterstitialPage, renderInterstitialPage } from '../http/entry-page.js';
@@ -39,7 +41,7 @@ const reloadRequest = z.object({ ids: z.array(z.string().max(100)).max(1000).nul
 const POLL_SECONDS = 2;
 /** How long a failed conversion is reported instead of repeated, so that polling does not start job after job. */
 const FAILURE_REPORTED_MS = 5 * 60_000;
-const PREPARING = 'The dataset is being converted to a format that the viewer reads.';
+const PREPARING = 'The dataset is being converted or indexed for the viewer.';
 
 export const displayApplicationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { datasets, histories } = deps;
@@ -143,7 +145,7 @@ export const displayApplicationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => 
   });
 };
 
-/** Returns the URL that opens the viewer, or undefined while the dataset is being converted. */
+/** Returns the URL that opens the viewer, or undefined while the dataset is being converted or indexed. */
 async function createLink(
   deps: Pick<ApiDeps, Uses>,
   request: FastifyRequest,
@@ -169,7 +171,7 @@ async function createLink(
   for (const file of application.files) {
     const source = await prepareFile(deps, request, view, facts, file);
     if (source === undefined) return undefined;
-    files[file.suffix] = { id: source, index: file.index };
+    files[getDisplayedSuffix(file, source.index)] = source;
   }
   const link = getSharingLinkKey(view.get('history', facts.record.history) ?? {});
   const token = deps.accounts.viewerLinks.issue(caller.view, {
@@ -179,17 +181,22 @@ async function createLink(
   });
   const path = formatViewerLinkPath(caller.account, token, formatFileName(id, application.files[0]?.suffix ?? ''));
   const url = getRequestBaseUrl(request, deps.options.publicUrl) + path;
-  return formatViewerUrl(application, url, { name: facts.record.name, genomeBuild: facts.genomeBuild });
+  return formatViewerUrl(
+    application,
+    url,
+    { name: facts.record.name, genomeBuild: facts.genomeBuild },
+    Object.keys(files),
+  );
 }
 
-/** Returns the id of the dataset that holds the file, or undefined while it is being created. */
+/** Returns the dataset that holds the file, with the name of its index, or undefined while it is being created. */
 async function prepareFile(
   deps: Pick<ApiDeps, Uses>,
   request: FastifyRequest,
   view: AccountView,
   facts: ComputedDatasetState,
   { datatype = facts.extension, index }: DisplayedFile,
-): Promise<string | undefined> {
+): Promise<ViewerGrant['files'][string] | undefined> {
   const failedSince = deps.clock.now() - FAILURE_REPORTED_MS;
   const source =
     datatype === facts.extension
@@ -201,16 +208,18 @@ async function prepareFile(
   if (['new', 'queued', 'running'].includes(source.state)) return undefined;
   if (source.state !== 'ok')
     throw notDisplayable(`its conversion to ${datatype} has the state "${source.state}"`, source.info);
-  if (index === undefined) return source.id;
-  if (request.caller?.account === view.account) await deps.datasets.ensureIndex(view, source.id);
-  await deps.datasets.assertIndexFit(view, source.id);
-  const { content } = deps.datasets.get(view, source.id);
-  if (!content?.files.some(({ role, path }) => role === 'metadata' && path === index))
+  const { id } = source;
+  if (index === undefined) return { id };
+  if (request.caller?.account === view.account && !(await deps.datasets.ensureIndex(view, id))) return undefined;
+  await deps.datasets.assertIndexFit(view, id);
+  const indexed = deps.datasets.get(view, id);
+  const stored = findMetadataField(indexed.content, index);
+  if (stored === undefined)
     throw notDisplayable(
       'it has no index',
-      'Sort it by position, and display the result. A large sorted file is still being indexed, so try again later.',
+      getIndexProblem(indexed) ?? 'Copy it into your history, and display the copy.',
     );
-  return source.id;
+  return { id, index: stored.path };
 }
 
 /** The name is unique, because some viewers cache index files by name. */

@@ -12,6 +12,8 @@ import { getHistoryItemNumber } from '../../../protocol/account/records.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { getMetadataFileSuffix, sanitizePathSegment } from '../../data/datasets/archive-paths.js';
 import type { OpenedDatasetContent } from '../../data/datasets/dataset-reader.js';
+import { datasetErrors } from '../../data/datasets/errors.js';
+import { findMetadataField } from '../../data/datasets/stored-index.js';
 import { coalesceChunks } from '../../formats/archives/coalesce.js';
 import { streamZipArchive } from '../../formats/archives/zip-writer.js';
 import { readBamAsText } from '../../formats/datatypes/bam-text.js';
@@ -233,15 +235,17 @@ export function sendFileOrRange(
 }
 
 async function metadataFile(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
-  const { metadata_file: file } = parseRequestInput(
+  const { metadata_file: field } = parseRequestInput(
     z.object({ metadata_file: z.string().min(1).max(255) }),
     request.query,
   );
   const id = entityIdParam(request.params);
   const view = deps.datasets.held(await deps.histories.holderOf(request.caller, id), id);
   if ('history' in (request.params as object)) entityIdParam(request.params, 'history');
-  if (request.caller?.account === view.account) await deps.datasets.ensureIndex(view, id);
+  if (request.caller?.account === view.account && !(await deps.datasets.ensureIndex(view, id)))
+    throw datasetErrors('still-indexing', { name: deps.datasets.get(view, id).record.name });
   await deps.datasets.assertIndexFit(view, id);
+  const file = findMetadataField(deps.datasets.get(view, id).content, field)?.path ?? field;
   const open = await deps.datasets.open(view, id, { file, signal: createDisconnectSignal(reply) });
   setSandboxHeaders(reply);
   reply.header('content-disposition', getDatasetContentDisposition(open, 'attachment', undefined));

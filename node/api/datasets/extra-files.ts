@@ -1,5 +1,7 @@
 /** Adds a dataset's extra files and BAM index to a zip download. */
 import type { AccountView } from '../../../protocol/account/records.js';
+import { getPathBesideDataset } from '../../data/datasets/archive-paths.js';
+import { findMetadataField } from '../../data/datasets/stored-index.js';
 import type { ZipEntryToWrite } from '../../formats/archives/zip-writer.js';
 import type { ApiDeps } from '../http/context.js';
 
@@ -11,11 +13,10 @@ export function listIndexZipEntries(
   path: string,
   signal: AbortSignal,
 ): ZipEntryToWrite[] {
-  const files = datasets.get(view, id).content?.files ?? [];
-  const index = files.find((file) => file.role === 'metadata' && file.path === 'bam_index');
+  const index = findMetadataField(datasets.get(view, id).content, 'bam_index');
   if (index === undefined) return [];
   const open = async () => (await datasets.open(view, id, { file: index.path, signal })).stream();
-  return [{ path: `${path}.bai`, size: index.size, open }];
+  return [{ path: getPathBesideDataset(path, index.path), size: index.size, open }];
 }
 
 export function listExtraZipEntries(

@@ -27,6 +27,11 @@ export function getMetadataFileSuffix(name: string): string {
   return INDEX_SUFFIXES.get(name) ?? name;
 }
 
+/** Returns the path of an index beside its dataset's file, whose own name already ends in `.bam`. */
+export function getPathBesideDataset(path: string, name: string): string {
+  return `${path}.${getMetadataFileSuffix(name).replace(/^bam\./, '')}`;
+}
+
 /** Makes a name safe as a path segment: replaces slashes, control characters and characters that Windows forbids. */
 export function sanitizePathSegment(name: string): string {
   const plain = Array.from(name, (one) => (one < ' ' || '/\\:*?"<>|\u007f'.includes(one) ? '_' : one));

@@ -63,7 +63,9 @@ export interface DatasetsDeps extends DatasetReaderDeps {
   activity: LiveJobStates;
   unwanted: HistoryItemDeletionListener;
   datatypes: Pick<Datatypes, 'get' | 'inspect' | 'sniff'>;
-  refresher: Pick<MetadataRefresher, 'indexAfterEdit' | 'refreshSelected' | 'hasUnfitIndex'> | undefined;
+  refresher:
+    | Pick<MetadataRefresher, 'indexAfterEdit' | 'ensureIndex' | 'refreshSelected' | 'hasUnfitIndex'>
+    | undefined;
   /** Without it, peeks are computed only from this node's files. */
   peeks: DatasetPeeks | undefined;
 }
@@ -175,9 +177,9 @@ export class Datasets {
     return this.write(account, id, {}, await inspectDatasetFile(this.deps, file, facts.extension, validates));
   }
 
-  /** Builds a dataset's index if it has none, and waits for that briefly. */
-  async ensureIndex(view: AccountView, id: string): Promise<void> {
-    await this.deps.refresher?.indexAfterEdit(view, [id]);
+  /** Builds a dataset's index if it has none, and waits for that briefly. Returns false if the work goes on. */
+  async ensureIndex(view: AccountView, id: string): Promise<boolean> {
+    return (await this.deps.refresher?.ensureIndex(view, id)) ?? true;
   }
 
   /** @throws `datasets/unfit-index` if the stored index would make a viewer or program miss records */

@@ -100,6 +100,11 @@ export const datasetErrors = defineErrors('datasets', {
     say: 'The dataset "{name}" has no file "{file}".',
     mend: 'List the available files with GET /api/datasets/ID/extra_files.',
   },
+  'still-indexing': {
+    kind: 'unavailable',
+    say: 'The index of "{name}" is still being built.',
+    mend: 'Try again in a few minutes.',
+  },
   'unfit-index': {
     kind: 'bad-request',
     say: 'The stored index of "{name}" could miss records, and has not been built again.',

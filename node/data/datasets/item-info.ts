@@ -24,6 +24,7 @@ import { getCopyAccess, toClosedCopy } from '../sharing/copy-control.js';
 import { withoutForeignSecrets } from '../sharing/foreign-copies.js';
 import { getJobState, type InMemoryActiveJobState, isUploadJob, type JobState } from './job-state.js';
 import type { LostSuffixes } from './lost-content.js';
+import { getIndexProblem } from './stored-index.js';
 
 export const DATASET_STATES = [
   'new',
@@ -204,6 +205,9 @@ export function getComputedDatasetState(
   const linked = content?.linked;
   const isLocal = linked === undefined || activity.node === undefined || linked.node === activity.node;
   const staysAt = isLocal ? undefined : linked.nodeName;
+  const extension = resolveDatasetExtension(record.extension, content);
+  const info =
+    record.info ?? (withLink(content, staysAt, infoOf(content, reporting)) || getWaitReason(reporting, activity));
   return {
     kind: 'dataset',
     record,
@@ -212,10 +216,10 @@ export function getComputedDatasetState(
     sharedId: record.isWithheld ? record.id : (record.firstOriginal ?? record.copiedFrom ?? record.id),
     state: getDatasetState(view, record, activity),
     content,
-    extension: resolveDatasetExtension(record.extension, content),
+    extension,
     genomeBuild: record.genomeBuild ?? '?',
     size: content?.size ?? 0,
-    info: record.info ?? (withLink(content, staysAt, infoOf(content, reporting)) || getWaitReason(reporting, activity)),
+    info: withNote(getIndexProblem({ record, content, extension }), info),
     staysAt,
     isClosed: access === 'open' ? undefined : true,
     isLost: !record.purged && content?.files.some(({ blob, size }) => size > 0 && activity.isLost?.(blob)),
@@ -228,6 +232,11 @@ export function getComputedDatasetState(
     tags: record.tags ?? [],
     updatedAt: Math.max(record.applied, job?.applied ?? 0, job ? activity.touchedAt(job.id) : 0),
   };
+}
+
+/** The edit form saves whatever its field showed, so the Info may have the note already. */
+function withNote(note: string | undefined, info: string): string {
+  return note === undefined || info.includes(note) ? info : `${note}\n${info}`.trimEnd();
 }
 
 function withLink(content: DatasetContent | undefined, staysAt: string | undefined, info: string): string {

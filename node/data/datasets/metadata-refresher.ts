@@ -24,31 +24,47 @@ import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.j
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
-import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { getBaseExtension } from '../../formats/datatypes/datatypes.js';
 import { detectExtraFileMetadata } from '../../formats/datatypes/metadata/extra-file-metadata.js';
 import { findMetadataFile } from '../../formats/datatypes/metadata/metadata-files.js';
-import { findCollectionElementById } from '../collections/lookup.js';
-import { iterateCollectionDatasets } from '../collections/traversal.js';
+import { UnindexableFileError } from '../../formats/datatypes/unindexable.js';
 import { buildFileListDrafts } from './content-files.js';
 import { DatasetContentReader, type DatasetContentReaderDeps } from './dataset-files.js';
-import type { DatasetFileOnDisk, DatasetInspectionDeps } from './inspection.js';
+import { getIndexingMsMax, type IndexProgramRunner, MetadataFileBuilder } from './index-builder.js';
+import type { DatasetInspectionDeps } from './inspection.js';
+import { resolveDatasetExtension } from './item-info.js';
 import {
   formatLargeMetadata,
   isLargeMetadataFile,
   LARGE_METADATA_FILE,
   LargeMetadataReader,
 } from './large-metadata.js';
-import { checkStoredFile, findStoredFile, type MetadataSubject, mayLackFile, subjectOf } from './metadata-subject.js';
+import {
+  checkStoredFile,
+  findStoredFile,
+  iterateSelectedDatasets,
+  type MetadataSubject,
+  mayLackFile,
+  subjectOf,
+} from './metadata-subject.js';
 import { applyPeekCorrections, needsInspection, repairSplitMetadata } from './outdated-metadata.js';
+import { buildIndexProblemDrafts } from './stored-index.js';
 
 export interface MetadataRefresherDeps extends DatasetContentReaderDeps, DatasetInspectionDeps {
   log: Pick<AccountLog, 'append' | 'view' | 'onApplied'>;
   blobs: DatasetContentReaderDeps['blobs'] & Pick<BlobStore, 'put'>;
+  indexPrograms: IndexProgramRunner | undefined;
   logger: Logger;
 }
 
 type Repair = 'metadata' | 'file';
+
+interface RepairResult {
+  toDrafts(current: MetadataSubject, view: AccountView): DraftLogEntry[];
+  /** Whether the repair has failed for a reason that may pass. */
+  mayRetry?: boolean;
+}
 
 /** How long a request waits. It then continues with the stored metadata, and its jobs wait instead. */
 const REQUEST_WAIT_MS = 15_000;
@@ -56,9 +72,6 @@ const REQUEST_WAIT_MS = 15_000;
 const FETCH_BYTES_MAX = 64 * 1024 ** 2;
 /** Lists of names are read as far as a job's own inspection reads them. */
 const INSPECTION_LIMITS = { countedBytesMax: 256 * 1024 ** 2, decompressedBytesMax: 1024 ** 3 };
-const INDEXING_MS_MAX = 60 * 60 * 1000;
-/** A small crafted BAM file can need a large index, so an index may exceed its file only by this much. */
-const INDEX_SPARE_BYTES = 16 * 1024 ** 2;
 /** Reading a file can fail for a passing reason, such as a busy machine. */
 const ATTEMPTS_MAX = 3;
 const ATTEMPTS_REMEMBERED_MAX = 100_000;
@@ -69,8 +82,8 @@ export class MetadataRefresher {
   private readonly files: DatasetContentReader;
   private readonly largeMetadata: LargeMetadataReader;
   private readonly stopping = new AbortController();
-  /** One lock for each kind of repair, so that a long indexing delays no inspection. */
-  private readonly locks = new KeyedMutex();
+  private readonly builder: MetadataFileBuilder;
+  private readonly inspecting = new Semaphore(1);
   private readonly running = new Map<string, Promise<void>>();
   /** How often each repair has not helped, for example on a malformed file. A restart resets the counts. */
   private readonly attempts = new LruCache<string, number>(ATTEMPTS_REMEMBERED_MAX);
@@ -78,6 +91,7 @@ export class MetadataRefresher {
 
   constructor(private readonly deps: MetadataRefresherDeps) {
     this.files = new DatasetContentReader(deps);
+    this.builder = new MetadataFileBuilder(deps);
     this.largeMetadata = new LargeMetadataReader(deps.blobs);
   }
 
@@ -150,6 +164,19 @@ export class MetadataRefresher {
       await this.withinRequest(() => Promise.all(local.map((subject) => this.begin(view.account, subject, 'file'))));
   }
 
+  /** Like `indexAfterEdit`, but also fetches a file that has no index. Returns false if the work goes on. */
+  async ensureIndex(view: AccountView, id: string): Promise<boolean> {
+    const [subject] = this.listUnindexed(view, [id], () => true);
+    if (subject === undefined) return true;
+    let isOver = false;
+    await this.withinRequest(() =>
+      this.fetchAndIndex(view.account, subject).finally(() => {
+        isOver = true;
+      }),
+    );
+    return isOver;
+  }
+
   /** Whether the dataset's files are on this node, and show that its stored index would miss records. */
   async hasUnfitIndex(view: AccountView, id: string): Promise<boolean> {
     const subject = subjectOf(this.deps, view, view.get('dataset', id));
@@ -159,16 +186,35 @@ export class MetadataRefresher {
 
   /** Indexes what a machine without the indexing program has made, so that viewers and downloads find an index too. */
   private async indexNewDatasets({ account, entries, own }: AccountLogEntriesAppliedEvent): Promise<void> {
-    const relevant = own ? entries.filter((entry) => listNewContents(entry).some((one) => this.mayLackIndex(one))) : [];
+    const relevant = own ? entries.filter((entry) => this.mayBringUnindexed(entry)) : [];
     if (relevant.length === 0) return;
     const view = await this.deps.log.view(account);
     const ids = relevant.flatMap(({ type, payload }) =>
       type === 'job.outcome' ? Object.values(view.get('job', String(payload.id))?.outputs ?? {}) : String(payload.id),
     );
-    for (const subject of this.listUnindexed(view, ids)) await this.begin(account, subject, 'file');
+    // A lender's output is fetched for this. A copy's file is not, because one request can copy thousands.
+    const subjects = this.listUnindexed(view, ids, ({ job, copiedFrom }) => Boolean(job && !copiedFrom));
+    for (const subject of subjects.sort((one, other) => one.content.size - other.content.size))
+      await this.fetchAndIndex(account, subject);
   }
 
-  private mayLackIndex({ extension, metadata, files }: DatasetContent): boolean {
+  private mayBringUnindexed({ type, payload }: AccountLogEntry): boolean {
+    if (type === 'job.outcome')
+      return Object.values((payload as Partial<JobOutcome>).outputs ?? {}).some((one) => this.mayLackIndex(one));
+    if (type !== 'dataset.created' && type !== 'dataset.updated') return false;
+    // A workflow's action can change the datatype, also that of a copy.
+    const content = payload.content as DatasetContent | undefined;
+    const extension = resolveDatasetExtension(String(payload.extension ?? ''), content);
+    if (type === 'dataset.updated')
+      return extension !== '' && this.mayLackIndex({ extension, metadata: {}, files: [] });
+    return content !== undefined && this.mayLackIndex({ ...content, extension });
+  }
+
+  private mayLackIndex({
+    extension,
+    metadata,
+    files,
+  }: Pick<DatasetContent, 'extension' | 'metadata' | 'files'>): boolean {
     const wanted = findMetadataFile(getBaseExtension(this.deps.datatypes, extension), () => metadata);
     return (
       wanted?.use === 'index' &&
@@ -176,15 +222,30 @@ export class MetadataRefresher {
     );
   }
 
-  /** Lists the datasets whose files are here and may lack their index. */
-  private listUnindexed(view: AccountView, ids: Iterable<string>): MetadataSubject[] {
+  /** Lists the datasets that may lack their index. One whose file is elsewhere must have none, and pass `mayFetch`. */
+  private listUnindexed(
+    view: AccountView,
+    ids: Iterable<string>,
+    mayFetch: (record: DatasetRecord) => boolean = () => false,
+  ): MetadataSubject[] {
     if (isAccountReadOnly(view)) return [];
     return [...ids].flatMap((id) => {
       const subject = subjectOf(this.deps, view, view.get('dataset', id));
-      const file = getPrimaryFile(subject?.content);
-      const isLocal = file && (file.linked || this.deps.blobs.has(file.id));
-      return isLocal && subject?.wanted?.use === 'index' && this.listRepairs(subject).includes('file') ? [subject] : [];
+      if (subject?.wanted?.use !== 'index') return [];
+      const isAtHand = !this.findRemoteFile(subject) || (!findStoredFile(subject) && mayFetch(subject.record));
+      return isAtHand && this.listRepairs(subject).includes('file') ? [subject] : [];
     });
+  }
+
+  private findRemoteFile({ content }: MetadataSubject): DatasetPrimaryFile | undefined {
+    const file = getPrimaryFile(content);
+    return file && !file.linked && !this.deps.blobs.has(file.id) ? file : undefined;
+  }
+
+  private async fetchAndIndex(account: string, subject: MetadataSubject): Promise<void> {
+    const file = this.findRemoteFile(subject);
+    if (file && !(await this.fetch(account, subject, file, this.stopping.signal, getIndexingMsMax(file)))) return;
+    await this.begin(account, subject, 'file');
   }
 
   private listRepairs(subject: MetadataSubject | undefined): Repair[] {
@@ -222,8 +283,14 @@ export class MetadataRefresher {
     return this.fetch(account, subject, file, signal);
   }
 
-  private async fetch(account: string, { record }: MetadataSubject, file: DatasetPrimaryFile, signal: AbortSignal) {
-    const fetching = this.files.bring(file, { account, name: record.name, ms: REQUEST_WAIT_MS, signal });
+  private async fetch(
+    account: string,
+    { record }: MetadataSubject,
+    file: DatasetPrimaryFile,
+    signal: AbortSignal,
+    ms = REQUEST_WAIT_MS,
+  ) {
+    const fetching = this.files.bring(file, { account, name: record.name, ms, signal });
     return (await fetching.catch(() => undefined)) !== undefined;
   }
 
@@ -236,35 +303,35 @@ export class MetadataRefresher {
     return work;
   }
 
-  /** Checks a stored file without the lock, so that the check does not wait for another dataset's indexing. */
   private async repairIfNeeded(account: string, subject: MetadataSubject, repair: Repair): Promise<void> {
-    if (repair === 'metadata') return this.locks.take(repair, () => this.repair(account, subject, repair));
+    if (repair === 'metadata') return this.inspecting.run(() => this.repair(account, subject, repair));
     if (await checkStoredFile(subject, this.deps)) return this.attempts.set(keyOf(subject, repair), ATTEMPTS_MAX);
-    return this.locks.take(`${subject.wanted?.name}`, () => this.repair(account, subject, repair));
+    return this.repair(account, subject, repair);
   }
 
   private async repair(account: string, subject: MetadataSubject, repair: Repair): Promise<void> {
     this.stopping.signal.throwIfAborted();
-    const { id, name } = subject.record;
+    const { id } = subject.record;
     const key = keyOf(subject, repair);
-    const file = await this.files.here(getPrimaryFile(subject.content), name);
-    const toDrafts = file && (await (repair === 'file' ? this.buildFile(subject, file) : this.inspect(subject, file)));
+    const result = await (repair === 'file' ? this.buildFile(account, subject) : this.inspect(subject));
     this.stopping.signal.throwIfAborted();
-    if (toDrafts) {
+    if (result) {
       const { view } = await this.deps.log.append(account, (now) => {
         // The dataset may have been edited or purged while its file was read.
         const current = subjectOf(this.deps, now, now.get('dataset', id));
-        return current && keyOf(current, repair) === key ? toDrafts(current, now) : [];
+        return current && keyOf(current, repair) === key ? result.toDrafts(current, now) : [];
       });
       const after = subjectOf(this.deps, view, view.get('dataset', id));
       if (!after || keyOf(after, repair) !== key || !this.listRepairs(after).includes(repair)) return;
     }
-    this.attempts.set(key, toDrafts ? ATTEMPTS_MAX : (this.attempts.get(key) ?? 0) + 1);
+    this.attempts.set(key, result && !result.mayRetry ? ATTEMPTS_MAX : (this.attempts.get(key) ?? 0) + 1);
   }
 
-  private async inspect(subject: MetadataSubject, file: DatasetFileOnDisk) {
+  private async inspect(subject: MetadataSubject): Promise<RepairResult | undefined> {
     const { blobs, datatypes } = this.deps;
-    const { extension, base, content } = subject;
+    const { extension, base, content, record } = subject;
+    const file = await this.files.here(getPrimaryFile(content), record.name);
+    if (file === undefined) return undefined;
     const found = await datatypes.inspect(file.path, extension, INSPECTION_LIMITS).catch(this.warnAbout(subject));
     const stored = this.largeMetadata.read(content, extension);
     if (found === undefined || stored === undefined) return undefined;
@@ -276,7 +343,7 @@ export class MetadataRefresher {
     const isNew = Object.keys(large).length > 0 && !isDeepStrictEqual(large, stored);
     const added =
       isNew && (await this.storeFile(LARGE_METADATA_FILE, Buffer.from(formatLargeMetadata(extension, large))));
-    return (current: MetadataSubject, view: AccountView): DraftLogEntry[] => {
+    const toDrafts = (current: MetadataSubject, view: AccountView): DraftLogEntry[] => {
       const drafts = added ? added(current, view) : [];
       if (isDeepStrictEqual(metadata, current.content.metadata)) return drafts;
       const { id, extension: recorded } = current.record;
@@ -285,18 +352,27 @@ export class MetadataRefresher {
       const inspected = { extension: recorded, blob: file.id, peek, blurb, metadata, validation };
       return [...drafts, createDraftEntry('dataset.updated', { id, inspected })];
     };
+    return { toDrafts };
   }
 
-  private async buildFile(subject: MetadataSubject, { path }: DatasetFileOnDisk) {
-    const { clock } = this.deps;
+  private async buildFile(account: string, subject: MetadataSubject): Promise<RepairResult | undefined> {
     const { wanted, content, record } = subject;
     const file = getPrimaryFile(content);
     if (file === undefined || wanted === undefined) return undefined;
-    const bytes = await runWithTimeout(clock, INDEXING_MS_MAX, this.stopping.signal, (signal) =>
-      wanted.build({ path, signal, read: () => untilAborted(this.files.read(file, record.name), signal) }),
-    ).catch(this.warnAbout(subject));
-    if (bytes === undefined || bytes.length > file.size + INDEX_SPARE_BYTES) return undefined;
-    return this.storeFile(wanted.name, bytes);
+    const locate = async () => (await this.files.here(file, record.name))?.path;
+    const read = () => this.files.read(file, record.name);
+    let bytes: Buffer | undefined;
+    try {
+      bytes = await this.builder.build({ account, wanted, file, locate, read }, this.stopping.signal);
+    } catch (error) {
+      if (!(error instanceof UnindexableFileError)) this.warnAbout(subject)(error);
+      if (wanted.use !== 'index') return undefined;
+      const { message, reason } = error instanceof UnindexableFileError ? error : new UnindexableFileError('unread');
+      return { toDrafts: (current) => buildIndexProblemDrafts(current, message), mayRetry: reason === 'unread' };
+    }
+    if (bytes === undefined) return undefined;
+    const added = await this.storeFile(wanted.nameOf?.(bytes) ?? wanted.name, bytes);
+    return { toDrafts: (current, view) => [...added(current, view), ...buildIndexProblemDrafts(current, undefined)] };
   }
 
   /** Stores a metadata file, and returns a function that adds it to a dataset. */
@@ -321,37 +397,8 @@ export class MetadataRefresher {
   }
 }
 
-function listNewContents({ type, payload }: AccountLogEntry): DatasetContent[] {
-  if (type === 'job.outcome') return Object.values((payload as Partial<JobOutcome>).outputs ?? {});
-  return type === 'dataset.created' && payload.content ? [payload.content as DatasetContent] : [];
-}
-
 /** Identifies a repair by everything that its result depends on. */
 function keyOf(subject: MetadataSubject, repair: Repair): string {
   const file = repair === 'file' ? [subject.wanted?.columns, findStoredFile(subject)?.blob] : [];
   return [repair, subject.key, ...file].join(' ');
-}
-
-/** Yields the datasets to which `{src, id}` objects refer. A form's `options` are offered, not selected. */
-function* iterateSelectedDatasets(view: AccountView, value: JsonValue | undefined): Generator<DatasetRecord> {
-  if (typeof value !== 'object' || value === null) return;
-  if (Array.isArray(value) || typeof value.id !== 'string' || typeof value.src !== 'string') {
-    for (const [key, inner] of Object.entries(value))
-      if (key !== 'options' || !('model_class' in value)) yield* iterateSelectedDatasets(view, inner);
-    return;
-  }
-  const { id, src } = value;
-  const { dataset, collection } =
-    src === 'dce'
-      ? (findCollectionElementById(view, id)?.place ?? {})
-      : { dataset: view.get('dataset', id), collection: view.get('collection', id) };
-  if (dataset) yield dataset;
-  else if (collection) yield* iterateCollectionDatasets(view, collection);
-}
-
-async function* untilAborted(source: AsyncIterable<Uint8Array>, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-  for await (const chunk of source) {
-    signal.throwIfAborted();
-    yield chunk;
-  }
 }

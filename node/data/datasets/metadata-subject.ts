@@ -1,5 +1,6 @@
 /** Describes a dataset whose metadata can be refreshed, and checks the metadata file that it has stored. */
 import { type DatasetContent, getPrimaryFile } from '../../../protocol/account/entries.js';
+import type { JsonValue } from '../../../protocol/account/entry.js';
 import {
   type AccountView,
   type DatasetRecord,
@@ -9,7 +10,10 @@ import {
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { type DatatypeFinder, getBaseExtension } from '../../formats/datatypes/datatypes.js';
 import { findMetadataFile, type MetadataFile } from '../../formats/datatypes/metadata/metadata-files.js';
+import { findCollectionElementById } from '../collections/lookup.js';
+import { iterateCollectionDatasets } from '../collections/traversal.js';
 import type { LinkedDatasetFileReader } from '../file-sources/linked-files.js';
+import { findMetadataField } from './stored-index.js';
 
 export interface MetadataSubject {
   record: DatasetRecord;
@@ -82,11 +86,27 @@ export function subjectOf(
 }
 
 export function findStoredFile({ content, wanted }: MetadataSubject) {
-  const names = wanted?.name === 'bam_index' ? ['bam_index', 'bam_csi_index'] : [wanted?.name];
-  return content.files.find(({ role, path }) => role === 'metadata' && names.includes(path));
+  return wanted && findMetadataField(content, wanted.name);
 }
 
 /** Whether the metadata file is missing, or may not be right for the dataset. */
 export function mayLackFile(subject: MetadataSubject): boolean {
   return subject.wanted !== undefined && (subject.wanted.fits !== undefined || findStoredFile(subject) === undefined);
+}
+
+/** Yields the datasets to which `{src, id}` objects refer. A form's `options` are offered, not selected. */
+export function* iterateSelectedDatasets(view: AccountView, value: JsonValue | undefined): Generator<DatasetRecord> {
+  if (typeof value !== 'object' || value === null) return;
+  if (Array.isArray(value) || typeof value.id !== 'string' || typeof value.src !== 'string') {
+    for (const [key, inner] of Object.entries(value))
+      if (key !== 'options' || !('model_class' in value)) yield* iterateSelectedDatasets(view, inner);
+    return;
+  }
+  const { id, src } = value;
+  const { dataset, collection } =
+    src === 'dce'
+      ? (findCollectionElementById(view, id)?.place ?? {})
+      : { dataset: view.get('dataset', id), collection: view.get('collection', id) };
+  if (dataset) yield dataset;
+  else if (collection) yield* iterateCollectionDatasets(view, collection);
 }

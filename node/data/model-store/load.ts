@@ -5,12 +5,11 @@ import type { FileSourceCatalog } from '../file-sources/catalog.js';
 import { qualifyUri } from '../file-sources/institution-uris.js';
 import { historyErrors } from '../histories/errors.js';
 import { replaceUnknownDatatypes } from './import.js';
-import { addMissingBamIndexes } from './indexes.js';
 import { mapLazily } from './packed.js';
 import { type ParsedModelStore, type ReadModelStoreOptions, readModelStoreArchive } from './read.js';
 
 export interface ModelStoreLoadDeps {
-  blobs: Pick<BlobStore, 'put' | 'read' | 'keep'>;
+  blobs: Pick<BlobStore, 'put' | 'keep'>;
   datatypes: Pick<Datatypes, 'get'>;
   fileSourceCatalog: Pick<FileSourceCatalog, 'places'>;
 }
@@ -29,12 +28,10 @@ export async function loadModelStoreArchive(
 ): Promise<ParsedModelStore> {
   const store = await readModelStoreArchive(path, deps.blobs, options);
   await options.requireRoom(sizeOf(store));
-  const indexed = await addMissingBamIndexes(store, deps.blobs, options.signal, options.share);
-  await options.requireRoom(sizeOf(indexed));
   // Reading can take hours, in which a dataset with the same content may be purged and its file reclaimed.
-  const stored = [...new Set(Array.from(indexed.files.values(), ({ blob }) => blob))];
+  const stored = [...new Set(Array.from(store.files.values(), ({ blob }) => blob))];
   if ((await deps.blobs.keep(stored)).size < stored.length) throw historyErrors('import-file-gone');
-  return adaptModelStore(deps, account, indexed);
+  return adaptModelStore(deps, account, store);
 }
 
 /** Replaces unknown datatypes, and makes source URIs name their institution, unless that is the importer's. */

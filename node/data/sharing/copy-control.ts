@@ -89,7 +89,7 @@ export function isClosingChange(
 
 /** Returns a copy with only the state, datatype and size of its content, which the history's totals have anyway. */
 export function toClosedCopy(view: AccountView, record: DatasetRecord, access: keyof typeof NOTICES): DatasetRecord {
-  const { moreFiles: _files, inspected: _inspected, hashes: _hashes, ...rest } = record;
+  const { moreFiles: _files, inspected: _inspected, hashes: _hashes, unindexed: _unindexed, ...rest } = record;
   const stored = getDatasetContent(view, record);
   const content = stored && {
     ...{ state: stored.state, extension: stored.extension, size: stored.size, deferred: stored.deferred },

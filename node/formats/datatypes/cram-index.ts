@@ -1,52 +1,90 @@
-/** Builds the CRAI index of a CRAM file from the headers of its slices (CRAM 3 specification, sections 7, 8 and 12). */
+/**
+ * Builds the CRAI index of a CRAM file (CRAM 3 specification, sections 7, 8 and 12). The header of a slice gives its
+ * interval. Only a slice with reads of several references is decoded, in a worker thread (cram-main.ts).
+ */
+import { type FileHandle, open } from 'node:fs/promises';
+import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
-import { BgzfReader, type Block, UnreadableBamError } from './bgzf-reader.js';
-import { INDEX_ENTRIES_MAX, undefinedIfUnreadable } from './binning-index.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { WorkerThreadQueue } from '../../../protocol/runtime/thread.js';
+import { INDEX_ENTRIES_MAX } from './binning-index.js';
+import { UnindexableFileError, type UnindexableReason } from './unindexable.js';
+
+export type CramInterval = [reference: number, start: number, span: number];
+
+/** Where a slice is: the offset of its container in the file, its own offset after the container's header, its size. */
+export type CramSlicePlace = [container: number, landmark: number, size: number];
+
+export interface CramSliceRequest {
+  path: string;
+  place: CramSlicePlace;
+}
+
+export type CramSliceResponse = { intervals: CramInterval[] } | { reason: UnindexableReason };
+
+interface CramSource {
+  path: string;
+  clock: Pick<Clock, 'after'>;
+  signal?: AbortSignal | undefined;
+}
 
 const FILE_DEFINITION_BYTES = 26;
 const SLICE_HEADER_BLOCK = 2;
-const UNMAPPED = -1;
-const SLICES_MAX = INDEX_ENTRIES_MAX / 4;
+const SEVERAL_REFERENCES = -2;
+const WINDOW_BYTES = 4096;
+/** For each slice. A usual one has 10,000 reads, and takes a tenth of a second. */
+const SLICE_LIMITS = { cpuMs: 60_000, wallMs: 10 * 60_000, resourceLimits: { maxOldGenerationSizeMb: 1024 } };
 
-/**
- * Returns undefined if the file is corrupt or unsorted, or if a slice has reads of several references, whose positions
- * only a decoder of all CRAM's compression methods could find.
- */
-export function buildCramIndex(file: AsyncIterable<Uint8Array>): Promise<Buffer | undefined> {
-  return undefinedIfUnreadable(asBlocks(file), (blocks) => indexOf(new CramReader(new BgzfReader(blocks))));
+/** @throws `UnindexableFileError` */
+export async function buildCramIndex({ path, clock, signal }: CramSource): Promise<Buffer> {
+  const handle = await open(path);
+  const reading = handle.stat().then(({ size }) => listSlices(new CramReader(handle, size), signal));
+  const slices = await reading.finally(() => handle.close());
+  const entry = fileURLToPath(new URL('./cram-main.js', import.meta.url));
+  const thread = new WorkerThreadQueue<CramSliceRequest, CramSliceResponse>({ clock }, { entry, ...SLICE_LIMITS });
+  const lines: string[] = [];
+  let last: CramInterval | undefined;
+  for (const { interval, place } of slices) {
+    signal?.throwIfAborted();
+    const found = interval[0] === SEVERAL_REFERENCES ? await thread.ask({ path, place }) : { intervals: [interval] };
+    if (typeof found === 'string') throw new UnindexableFileError('too-large');
+    if ('reason' in found) throw new UnindexableFileError(found.reason);
+    for (const one of found.intervals) {
+      if (one[0] >= 0 && one[0] === last?.[0] && one[1] < last[1]) throw new UnindexableFileError('unsorted');
+      lines.push(`${[...one, ...place].join('\t')}\n`);
+      last = one;
+    }
+    if (lines.length > INDEX_ENTRIES_MAX) throw new UnindexableFileError('too-large');
+  }
+  return promisify(gzip)(lines.join(''));
 }
 
-async function* asBlocks(file: AsyncIterable<Uint8Array>): AsyncGenerator<Block, void> {
-  for await (const chunk of file) yield { data: Buffer.from(chunk), start: 0, end: 0 };
-}
-
-async function indexOf(reader: CramReader): Promise<Buffer> {
+async function listSlices(reader: CramReader, signal: AbortSignal | undefined) {
   const definition = await reader.read(FILE_DEFINITION_BYTES);
   const version = definition.readUInt8(4);
   if (definition.toString('latin1', 0, 4) !== 'CRAM' || (version !== 2 && version !== 3))
-    throw new UnreadableBamError();
-  const lines: string[] = [];
-  let last = { reference: 0, start: 0 };
-  while (await reader.source.hasMore()) {
+    throw new UnindexableFileError('damaged');
+  const slices: { interval: CramInterval; place: CramSlicePlace }[] = [];
+  while (reader.position < reader.size) {
+    signal?.throwIfAborted();
     const container = reader.position;
     const { length, landmarks } = await readContainerHeader(reader, version);
     const content = reader.position;
     // The first container holds the SAM header.
     for (const [index, landmark] of container === FILE_DEFINITION_BYTES ? [] : landmarks.entries()) {
-      await reader.skipTo(content + landmark);
+      reader.skipTo(content + landmark);
       const [method, type] = await reader.read(2);
-      const [, , , reference = 0, start = 0, span] = await reader.integers(6);
-      const isSorted = reference !== last.reference || reference === UNMAPPED || start >= last.start;
-      if (method !== 0 || type !== SLICE_HEADER_BLOCK || reference < UNMAPPED || !isSorted || lines.length > SLICES_MAX)
-        throw new UnreadableBamError();
-      last = { reference, start };
+      const [, , , reference = 0, start = 0, span = 0] = await reader.integers(6);
+      if (method !== 0 || type !== SLICE_HEADER_BLOCK || reference < SEVERAL_REFERENCES)
+        throw new UnindexableFileError('damaged');
+      if (slices.length > INDEX_ENTRIES_MAX / 4) throw new UnindexableFileError('too-large');
       const size = (landmarks[index + 1] ?? length) - landmark;
-      lines.push(`${[reference, start, span, container, landmark, size].join('\t')}\n`);
+      slices.push({ interval: [reference, start, span], place: [container, landmark, size] });
     }
-    await reader.skipTo(content + length);
+    reader.skipTo(content + length);
   }
-  return promisify(gzip)(lines.join(''));
+  return slices;
 }
 
 async function readContainerHeader(reader: CramReader, version: number) {
@@ -56,7 +94,7 @@ async function readContainerHeader(reader: CramReader, version: number) {
   else await reader.skipLong();
   await reader.skipLong();
   const [, count = 0] = await reader.integers(2);
-  if (count > SLICES_MAX) throw new UnreadableBamError();
+  if (count > Math.min(length, INDEX_ENTRIES_MAX)) throw new UnindexableFileError('damaged');
   const landmarks = await reader.integers(count);
   // CRAM 3 adds a checksum.
   if (version === 3) await reader.read(4);
@@ -66,18 +104,29 @@ async function readContainerHeader(reader: CramReader, version: number) {
 /** The number of leading one bits, which is the number of further bytes of a variable-length integer. */
 const countLeadingOnes = (byte: number) => Math.clz32(~(byte << 24));
 
+/** Reads forwards through a file, and only the parts that it does not skip. */
 class CramReader {
   position = 0;
+  private window = { start: 0, bytes: Buffer.alloc(0) };
 
-  constructor(readonly source: BgzfReader) {}
+  constructor(
+    private readonly handle: FileHandle,
+    readonly size: number,
+  ) {}
 
-  read(length: number): Promise<Buffer> {
-    this.position += length;
-    return this.source.read(length);
+  async read(length: number): Promise<Buffer> {
+    const start = this.position;
+    this.skipTo(start + length);
+    if (this.position > this.window.start + this.window.bytes.length) {
+      const { buffer, bytesRead } = await this.handle.read(Buffer.alloc(WINDOW_BYTES), 0, WINDOW_BYTES, start);
+      if (bytesRead < length) throw new UnindexableFileError('damaged');
+      this.window = { start, bytes: buffer.subarray(0, bytesRead) };
+    }
+    return this.window.bytes.subarray(start - this.window.start, this.position - this.window.start);
   }
 
-  async skipTo(position: number): Promise<void> {
-    await this.source.skip(position - this.position);
+  skipTo(position: number): void {
+    if (position < this.position || position > this.size) throw new UnindexableFileError('damaged');
     this.position = position;
   }
 

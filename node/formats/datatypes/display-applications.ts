@@ -27,6 +27,7 @@ const VIEWERS = {
   igv: { label: 'display with IGV', link: 'local_default', text: 'local', isRemote: false },
 };
 
+const CSI_SUFFIX = 'bam.csi';
 const BAM = [{ suffix: 'bam' }, { suffix: 'bam.bai', index: 'bam_index' }];
 const VCF = [
   { suffix: 'vcf.gz', datatype: 'vcf_bgzip' },
@@ -81,24 +82,43 @@ export function formatDisplayPath(dataset: string, { id, viewer }: DisplayApplic
   return `/display_application/${dataset}/${id}/${viewer.link}`;
 }
 
-/** Returns the URL that makes the viewer load the data file at `url`. */
+/** Returns the end of the name under which a viewer gets the stored index `name`. */
+export function getDisplayedSuffix({ suffix }: DisplayedFile, name: string | undefined): string {
+  return name === 'bam_csi_index' ? CSI_SUFFIX : suffix;
+}
+
+/**
+ * Returns the URL that makes the viewer load the data file at `url`.
+ * @param suffixes Those of the files that the viewer gets
+ */
 export function formatViewerUrl(
   { viewer, files }: DisplayApplication,
   url: string,
   { name, genomeBuild }: { name: string; genomeBuild: string },
+  suffixes: readonly string[] = [],
 ): string {
   const suffix = files[0]?.suffix ?? '';
   // Quotes and line breaks would end UCSC's track line, and IGV splits its decoded parameters at punctuation.
   const title = name.slice(0, 100).replace(/[^\p{L}\p{N} .:()-]/gu, '_');
+  // Viewers look for a BAI index unless they are told of another.
+  const index = suffixes.includes(CSI_SUFFIX) ? `${url}.csi` : undefined;
   if (viewer === VIEWERS.ucsc) {
     const type = UCSC_TRACK_TYPES[suffix];
     const track = type
-      ? { hgct_customText: `track type=${type} name="${title}" bigDataUrl=${url}` }
+      ? {
+          hgct_customText: `track type=${type} name="${title}" bigDataUrl=${url}${index ? ` bigDataIndex=${index}` : ''}`,
+        }
       : { 'hgt.customText': url };
     return withQuery('https://genome.ucsc.edu/cgi-bin/hgTracks', { db: genomeBuild, ...track });
   }
   const genome = genomeBuild === 'hg_g1k_v37' ? 'b37' : genomeBuild;
-  const track = { file: url, ...(/^[\w.-]+$/.test(genome) ? { genome } : {}), merge: 'true', name: title };
+  const track = {
+    file: url,
+    ...(index && { index }),
+    ...(/^[\w.-]+$/.test(genome) ? { genome } : {}),
+    merge: 'true',
+    name: title,
+  };
   return withQuery('http://localhost:60151/load', suffix === 'fasta' ? { genome: url } : track);
 }
 

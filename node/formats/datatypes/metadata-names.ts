@@ -206,3 +206,8 @@ export function isMetadataSet(field: MetadataField | undefined, value: JsonValue
 export function listMetadataNames(datatype: { extension: string; parents: readonly string[] } | undefined): string[] {
   return datatype ? Object.keys(mergeFields([datatype.extension, ...datatype.parents])) : [];
 }
+
+/** Lists the stored files that can serve as a field. As in Galaxy, `bam_index` is the CSI index where BAI cannot be used. */
+export function listMetadataFileNames(field: string): string[] {
+  return field === 'bam_index' ? [field, 'bam_csi_index'] : [field];
+}

@@ -1,23 +1,10 @@
 /** Builds the tabix index of a block-compressed table, and the CSI index of a BCF file, after their specifications. */
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import {
-  BGZF_BLOCK_BYTES,
-  BGZF_BLOCK_INPUT_BYTES,
-  BgzfReader,
-  compressBgzfBlock,
-  readBgzfBlocks,
-  UnreadableBamError,
-} from './bgzf-reader.js';
-import {
-  BinningIndex,
-  encodeIntegers,
-  INDEX_DEPTHS,
-  INDEX_ENTRIES_MAX,
-  INDEX_WINDOW_BITS,
-  undefinedIfUnreadable,
-} from './binning-index.js';
+import { BGZF_BLOCK_BYTES, BgzfReader, compressBgzfFile, type RecordLayout } from './bgzf-reader.js';
+import { BinningIndex, encodeIntegers, INDEX_ENTRIES_MAX } from './binning-index.js';
 import { LineStartSplitter } from './line-starts.js';
 import { readGzipPrefix, readLeadingFileBytes } from './prefix.js';
+import { UnindexableFileError, withIndexableBlocks } from './unindexable.js';
 import { getVcfRecordEnd, mayHaveImpliedEnds } from './vcf-extent.js';
 
 /** The format and the one-based columns, as the header of a tabix index has them. */
@@ -26,11 +13,15 @@ export type TabixColumns = readonly [format: number, sequence: number, start: nu
 export const TABIX_GENERIC_FORMAT = 0;
 export const TABIX_VCF_COLUMNS: TabixColumns = [2, 1, 2, 0];
 
-/** The genotypes of many samples compress far better than reads. */
-const INFLATION_MAX = 500;
 const LINE_BYTES_MAX = 16 * 1024 ** 2;
 const NAMES_BYTES_MAX = 32 * 1024 ** 2;
 const HEADER_BYTES_MAX = 64 * 1024 ** 2;
+/** A BCF record starts with the lengths of its two parts, its contig, its position and its length on the contig. */
+const BCF_RECORDS: RecordLayout = {
+  headBytes: 20,
+  readBytesMax: 20,
+  measure: (data, at) => 8 + data.readUInt32LE(at) + data.readUInt32LE(at + 4),
+};
 
 /** The end of a BCF record whose length is invalid, which readers work out from its fields. */
 const POSITION_MAX = 2 ** 31 - 1;
@@ -58,10 +49,10 @@ function isVcfFormat([format]: TabixColumns): boolean {
   return format === TABIX_VCF_COLUMNS[0];
 }
 
-/** Returns undefined if the file is corrupt or unsorted, or exceeds a limit. */
-export function buildTabixIndex(file: AsyncIterable<Uint8Array>, columns: TabixColumns): Promise<Buffer | undefined> {
-  return undefinedIfUnreadable(readBgzfBlocks(file, INFLATION_MAX), async (blocks) => {
-    const index = new BinningIndex('linear');
+/** @throws `UnindexableFileError` */
+export function buildTabixIndex(file: AsyncIterable<Uint8Array>, columns: TabixColumns): Promise<Buffer> {
+  return withIndexableBlocks(file, async (blocks) => {
+    const index = new BinningIndex('linear', 'beyond-tabix');
     const splitter = new LineStartSplitter(LINE_BYTES_MAX);
     const references = new Map<string, number>();
     let [from, fileEnd, namesBytes] = [0, 0, 0];
@@ -73,12 +64,15 @@ export function buildTabixIndex(file: AsyncIterable<Uint8Array>, columns: TabixC
           references.set(Buffer.from(name, 'latin1').toString('latin1'), references.size);
           namesBytes += name.length + 1;
         }
-        if (namesBytes > NAMES_BYTES_MAX || references.size > INDEX_ENTRIES_MAX) throw new UnreadableBamError();
+        if (namesBytes > NAMES_BYTES_MAX || references.size > INDEX_ENTRIES_MAX)
+          throw new UnindexableFileError('too-large');
         index.add({ reference: references.get(name) ?? 0, start, end, from, to });
       }
       from = to;
     };
+    const yielder = new EventLoopYielder('indexing a table');
     for await (const { data, start, end } of blocks) {
+      await yielder.pause();
       if (data.length > 0) fileEnd = end * BGZF_BLOCK_BYTES;
       for (const [line, next] of splitter.split(data))
         add(line, next < data.length ? start * BGZF_BLOCK_BYTES + next : fileEnd);
@@ -86,7 +80,7 @@ export function buildTabixIndex(file: AsyncIterable<Uint8Array>, columns: TabixC
     add(splitter.end(), fileEnd);
     const names = Buffer.from([...references.keys()].map((name) => `${name}\0`).join(''), 'latin1');
     const header = encodeIntegers(references.size, ...columns, '#'.charCodeAt(0), 0, names.length);
-    const bytes = await compress([Buffer.from('TBI\x01'), header, names, index.end(references.size)]);
+    const bytes = await compressBgzfFile([Buffer.from('TBI\x01'), header, names, index.end(references.size)]);
     if (isVcfFormat(columns)) EXTENTS_MARK.time.copy(bytes, EXTENTS_MARK.at);
     return bytes;
   });
@@ -102,44 +96,31 @@ function locateLine(line: string, layout: TabixColumns) {
   const isLong = line.length >= LINE_BYTES_MAX;
   const end = isVcf ? getVcfRecordEnd(start, cells, isLong ? undefined : line) : Number.parseInt(last, 10);
   const isCut = isLong && cells.length <= wanted;
-  if (name === undefined || name.includes('\0') || isCut || end === undefined || !(end >= start))
-    throw new UnreadableBamError();
+  if (isCut || end === undefined) throw new UnindexableFileError('too-large');
+  if (name === undefined || name.includes('\0') || !(end >= start)) throw new UnindexableFileError('damaged');
   return { name, start, end };
 }
 
-/** Returns undefined if the file is corrupt or unsorted, or exceeds a limit. */
-export function buildBcfIndex(file: AsyncIterable<Uint8Array>): Promise<Buffer | undefined> {
-  return undefinedIfUnreadable(readBgzfBlocks(file, INFLATION_MAX), async (blocks) => {
+/** @throws `UnindexableFileError` */
+export function buildBcfIndex(file: AsyncIterable<Uint8Array>): Promise<Buffer> {
+  return withIndexableBlocks(file, async (blocks) => {
     const reader = new BgzfReader(blocks);
     const magic = await reader.read(9);
+    if (magic.toString('latin1', 0, 4) !== 'BCF\x02') throw new UnindexableFileError('damaged');
     const headerBytes = magic.readUInt32LE(5);
-    if (magic.toString('latin1', 0, 4) !== 'BCF\x02' || headerBytes > HEADER_BYTES_MAX) throw new UnreadableBamError();
+    if (headerBytes > HEADER_BYTES_MAX) throw new UnindexableFileError('too-large');
     let references = (await reader.read(headerBytes)).toString('latin1').match(/^##contig=/gm)?.length ?? 0;
-    const index = new BinningIndex('csi');
-    while (await reader.hasMore()) {
-      const from = reader.offset;
-      const fixed = await reader.read(20);
-      await reader.skip(fixed.readUInt32LE(0) + fixed.readUInt32LE(4) - 12);
-      const [reference, start] = [fixed.readInt32LE(8), Math.max(0, fixed.readInt32LE(12))];
+    const index = new BinningIndex('csi', 'damaged');
+    await reader.visitRecords(BCF_RECORDS, (data, at, from, to) => {
+      const reference = data.readInt32LE(at + 8);
+      const start = Math.max(0, data.readInt32LE(at + 12));
+      const length = data.readInt32LE(at + 16);
+      if (reference < 0) throw new UnindexableFileError('damaged');
       // The header may number its contigs with gaps.
       references = Math.max(references, reference + 1);
-      if (references > INDEX_ENTRIES_MAX) throw new UnreadableBamError();
-      const length = fixed.readInt32LE(16);
-      index.add({ reference, start, end: length < 0 ? POSITION_MAX : start + length, from, to: reader.offset });
-    }
-    const header = encodeIntegers(INDEX_WINDOW_BITS, INDEX_DEPTHS.csi, 0, references);
-    return compress([Buffer.from('CSI\x01'), header, index.end(references)]);
+      if (references > INDEX_ENTRIES_MAX) throw new UnindexableFileError('too-large');
+      index.add({ reference, start, end: length < 0 ? POSITION_MAX : start + length, from, to });
+    });
+    return index.endCsi(references);
   });
-}
-
-async function compress(parts: readonly Buffer[]): Promise<Buffer> {
-  const bytes = Buffer.concat(parts);
-  const blocks: Buffer[] = [];
-  // One more block than the data needs gives the end-of-file marker.
-  const numbers = Array(Math.ceil(bytes.length / BGZF_BLOCK_INPUT_BYTES) + 1).keys();
-  await new EventLoopYielder('compressing an index').each(numbers, (number) => {
-    const at = number * BGZF_BLOCK_INPUT_BYTES;
-    blocks.push(compressBgzfBlock(bytes.subarray(at, at + BGZF_BLOCK_INPUT_BYTES)));
-  });
-  return Buffer.concat(blocks);
 }

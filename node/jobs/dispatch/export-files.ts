@@ -1,7 +1,7 @@
 /** Lists the files that a job of Galaxy's tool `export_remote` writes, under the names that Galaxy gives them. No I/O. */
 import { type DatasetPrimaryFile, getPrimaryFile } from '../../../protocol/account/entries.js';
 import type { JsonValue } from '../../../protocol/account/entry.js';
-import { getMetadataFileSuffix } from '../../data/datasets/archive-paths.js';
+import { getPathBesideDataset } from '../../data/datasets/archive-paths.js';
 import { isLargeMetadataFile } from '../../data/datasets/large-metadata.js';
 import { exportErrors } from '../../data/exports/errors.js';
 import { getEffectiveExtension } from '../../toolbox/dataset-attributes.js';
@@ -108,7 +108,7 @@ function filesOf({ stem, ending, dataset }: NamedDataset, hasIndexes: boolean): 
   return [
     { path: stem + ending, name, file: primary },
     ...others.map(({ role, path, blob, size }) => ({
-      path: role === 'extra' ? `${stem}_files/${path}` : `${stem}${ending}.${getMetadataFileSuffix(path)}`,
+      path: role === 'extra' ? `${stem}_files/${path}` : getPathBesideDataset(stem + ending, path),
       name,
       file: { id: blob, size },
     })),

@@ -29,6 +29,7 @@ import { listJobInputDatasets } from '../rules/job-inputs.js';
 import { isSafeRelativePath } from '../run-folder/work-files.js';
 import {
   getJobRunFolderPaths,
+  isConfinedAsUntrusted,
   type JobInputFileLink,
   type JobRunOutputSpec,
   type JobRunSpec,
@@ -110,7 +111,7 @@ export async function prepareJobRun(
     tables: ToolParameterDataLookupDeps['tables'];
     programs?: ToolProgramResolver | undefined;
     isolation:
-      | (Pick<JobIsolation, 'of' | 'isWanted' | 'problem'> & Partial<Pick<JobIsolation, 'ofBatchJob'>>)
+      | (Pick<JobIsolation, 'of' | 'isWanted' | 'problem'> & Partial<Pick<JobIsolation, 'ofBatchJob' | 'ofIndexing'>>)
       | undefined;
     confinement: JobConfinement | undefined;
     toolCredentials?: Pick<ToolCredentials, 'buildEnvironment'> | undefined;
@@ -142,7 +143,8 @@ export async function prepareJobRun(
   };
   if (fetch !== undefined) {
     const work = buildUploadWorkload({ job, view }, fetch, run.folder, outputFile);
-    return { spec: { ...base, work }, commandLine: '', inputBlobs: {} };
+    const indexSandbox = await deps.isolation?.ofIndexing?.();
+    return { spec: { ...base, work, indexSandbox }, commandLine: '', inputBlobs: {} };
   }
   const tool = findJobTool(deps, view, job);
   if (tool === undefined)
@@ -355,8 +357,14 @@ export async function prepareJobRun(
     deps.isolation && mayLackSandbox && !place && !tool.bundled && visible.size > 0
       ? { ...redirectInputs({ command, links }, reads, run.folder), copiesInputs: true }
       : {};
+  const hasOwnSandbox = isolation || batchIsolation?.bubblewrap || isConfinedAsUntrusted(place);
+  const indexSandbox = hasOwnSandbox ? undefined : await deps.isolation?.ofIndexing?.();
   return {
-    spec: adaptSpecForInteractiveTool({ ...base, work: { ...work, ...copies } }, tool.id, deps.interactiveWalltimeMs),
+    spec: adaptSpecForInteractiveTool(
+      { ...base, work: { ...work, ...copies }, indexSandbox },
+      tool.id,
+      deps.interactiveWalltimeMs,
+    ),
     commandLine,
     inputBlobs,
     // Exclude the job from the job cache, which could not detect changes to an unrecorded data table row, or

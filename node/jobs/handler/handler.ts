@@ -21,7 +21,7 @@ import { copyLinkedInputs } from '../isolation/input-copies.js';
 import { stageInputs } from '../isolation/staged-inputs.js';
 import { MACHINE_SETTINGS, SystemView } from '../isolation/system-view.js';
 import { describeJobOutputError, failedOutputResult } from '../outputs/collect.js';
-import { JobOutputFileIndexer } from '../outputs/index-files.js';
+import { buildIndexingCommand, JobOutputFileIndexer } from '../outputs/index-files.js';
 import { waitForRunFiles } from '../run-folder/file-sizes.js';
 import { killJobProcessesUnderFolder } from '../run-folder/process-sweep.js';
 import {
@@ -362,9 +362,10 @@ export class JobRunSupervisor {
         if (work.kind === 'command' && work.isolation) return buildIsolatedCommand(folder, work.isolation, start);
         const batch = work.kind === 'command' ? work.batchIsolation : undefined;
         if (batch?.bubblewrap) return buildIsolatedCommand(folder, { ...batch, bubblewrap: batch.bubblewrap }, start);
-        if (work.kind !== 'command' || !isConfinedAsUntrusted(work.place))
-          return { argv: ['/bin/sh', script], environment };
-        return prepareLaunchCommand(spec, work, start);
+        if (work.kind === 'command' && isConfinedAsUntrusted(work.place))
+          return prepareLaunchCommand(spec, work, start);
+        const { indexSandbox = 'unisolated' } = spec;
+        return indexSandbox === 'refused' ? undefined : buildIndexingCommand(folder, indexSandbox, start);
       },
       run,
     });

@@ -15,6 +15,7 @@ import { listToolDigestFiles } from '../../toolbox/tool-digest.js';
 import { jobErrors } from '../errors.js';
 import type {
   BatchJobIsolationSpec,
+  IndexingSandbox,
   JobExecutor,
   JobIsolationPaths,
   JobIsolationProblem,
@@ -107,6 +108,12 @@ export const ISOLATION_DISABLED_REASON: JobIsolationProblem = {
   remedy: 'Set it to "auto", and restart the node.',
 };
 
+const INDEXING_NEEDS: JobSandboxAccessNeeds = {
+  tool: { file: '', source: '', bundled: true },
+  command: { script: '', configFiles: [], environment: {}, failureRules: [] },
+  ...{ blobs: [], linkedFiles: [], tables: [], environment: {} },
+};
+
 const SEARCH_INTERVAL_MS = 5000;
 /** Time limit for finding folders to hide, so that an unresponsive network share does not block jobs. */
 const SEARCH_WAIT_MS = 5000;
@@ -171,6 +178,12 @@ export class JobIsolation implements LifecycleService {
     const support = this.deps.executor.isolationSupport?.();
     const own = support && 'program' in support ? { bubblewrap: support } : {};
     return { ...(await this.pathsOf(job)), ...own, isRequired: isLoan || isSandboxRequired(this.refused, job.tool) };
+  }
+
+  /** Returns the sandbox of an indexing program. It goes without one only where every installed tool does. */
+  async ofIndexing(): Promise<IndexingSandbox> {
+    if (this.problem) return this.refused === 'none' ? 'unisolated' : 'refused';
+    return (await this.of(INDEXING_NEEDS)) ?? 'refused';
   }
 
   private async pathsOf(job: JobSandboxAccessNeeds): Promise<JobIsolationPaths> {

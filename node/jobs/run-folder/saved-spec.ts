@@ -202,6 +202,7 @@ export const savedJobRunSpecSchema: z.ZodType<JobRunSpec> = z.looseObject({
   cores: numberOrZero,
   memoryMb: numberOrZero,
   isOnVolunteer: z.boolean().optional(),
+  indexSandbox: z.union([isolationPaths.extend({ bubblewrap }), z.enum(['unisolated', 'refused'])]).optional(),
   slots: z.number().optional(),
   batch: z
     .looseObject({

@@ -241,7 +241,6 @@ export class HistoryImporter {
       onStatus('running', `unpacking the archive (${formatGalaxySize(unpacked)}, ${pluralise(files, 'file')})`);
     };
     const reporting: ModelStoreLoadDeps['blobs'] = {
-      read: (...range) => blobs.read(...range),
       keep: (ids) => blobs.keep(ids),
       put: async (...file) => {
         const stored = await blobs.put(...file);

@@ -5,6 +5,7 @@ import { getMergedMetadata } from '../../../protocol/account/records.js';
 import {
   getMetadataFields,
   isMetadataSet,
+  listMetadataFileNames,
   type MetadataFields,
   withMetadataDefaults,
 } from '../../formats/datatypes/metadata-names.js';
@@ -133,5 +134,10 @@ export function createInputMetadata(
   const dbkey = getEffectiveGenomeBuild(dataset);
   const read = (name: string) => (name === 'dbkey' ? dbkey : getEffectiveMetadatum(dataset, name, extension));
   const logged = { ...getMergedMetadata(dataset.content, dataset.record), dbkey };
-  return new TemplateMetadata(logged, clean, extension, file, read);
+  const findFile = (field: string) =>
+    listMetadataFileNames(field)
+      .values()
+      .map((name) => file(name))
+      .find(Boolean);
+  return new TemplateMetadata(logged, clean, extension, findFile, read);
 }

@@ -211,7 +211,7 @@ export class TemplateInputDataset extends TemplateHostObject {
 /** Maps each index datatype to the metadata files that can serve as a conversion to it. */
 const INDEXES: Readonly<Record<string, readonly string[]>> = {
   bai: ['bam_index', 'bam_csi_index'],
-  bam_index: ['bam_index'],
+  bam_index: ['bam_index', 'bam_csi_index'],
   crai: ['cram_index'],
   tabix: ['tabix_index'],
   csi: ['bcf_index', 'bam_csi_index'],

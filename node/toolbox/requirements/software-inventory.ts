@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { type Clock, sleep, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { INCOMPLETE_CONDA_MARKER_SUFFIX } from './conda.js';
 import { listEngineImages } from './engine-images.js';
 import { BIOCONTAINERS_PREFIX, ContainerImageTagIndex } from './image-names.js';
 import { CachedImageOrCondaEnvListing, type ImageOrCondaEnvListingSource } from './listing.js';
@@ -92,6 +93,15 @@ export class ImageAndCondaEnvInventory implements InstalledImagesAndCondaEnvs {
   findReadOnlyEnvironment(name: string): string | undefined {
     const listing = this.readOnlyConda.find(({ value }) => value?.has(name));
     return listing && join(listing.source.what, name);
+  }
+
+  /** Lists the folders of the complete conda environments, in all installations. */
+  listEnvironmentFolders(): string[] {
+    return [this.conda, ...this.readOnlyConda].flatMap((listing) =>
+      [...(listing?.value ?? [])]
+        .filter((name) => !listing?.value?.has(name + INCOMPLETE_CONDA_MARKER_SUFFIX))
+        .map((name) => join(listing?.source.what ?? '', name)),
+    );
   }
 
   get problems(): string[] {

@@ -46,6 +46,13 @@ const fields = {
   message: z.string().max(4096).optional(),
 };
 
+/** Why a file could not be indexed as this datatype. It applies while the dataset has both. */
+const indexProblemSchema = z.object({
+  extension: z.string().max(255),
+  blob: z.string().max(128),
+  message: z.string().max(1024),
+});
+
 const created = z.object({
   id: entityId,
   history: entityId,
@@ -107,6 +114,7 @@ export interface DatasetRecord extends AccountLogRecordBase, Created {
   metadata: JsonObject;
   /** The peek, blurb and metadata recomputed after a datatype change. See `getDatasetContent`. */
   inspected?: RecomputedMetadata;
+  unindexed?: z.output<typeof indexProblemSchema> | null;
   /** Checksums, keyed by hash function and blob. May include blobs that the dataset no longer uses. */
   hashes?: JsonObject;
   /** Files that did not fit in `content`. They come from the run `moreFilesRank`, which may have been superseded. */
@@ -185,6 +193,8 @@ export const datasetRecordKind = defineRecordKind<DatasetRecord, Created>()({
         grants: z.boolean().optional(),
         metadata: jsonObject.optional(),
         inspected: recomputedMetadataSchema.optional(),
+        /** Null once the dataset has its index. Releases up to 0.6.0 ignore it. */
+        unindexed: indexProblemSchema.nullable().optional(),
       }),
       patches: (payload) => [
         {

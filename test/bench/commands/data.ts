@@ -6,6 +6,7 @@ import { type EarlierReleaseVersion, RELEASE_COMMITS } from '../../support/upgra
 import { benchSecondHolderWait } from '../bench-confirm.js';
 import { benchDownload } from '../bench-download.js';
 import { benchExport } from '../bench-export.js';
+import { benchIndex, type IndexBenchOptions } from '../bench-index.js';
 import { benchIngest, type IngestBenchOptions } from '../bench-ingest.js';
 import { benchReplicationInterference } from '../bench-interfere.js';
 import { benchSmallFiles } from '../bench-small-files.js';
@@ -53,6 +54,22 @@ export function addDataBenchmarks(program: Command): void {
       const machine = getBenchMachineInfo();
       const report = await benchIngest({ ...options, say, signal: interrupted.signal });
       printReport({ bench: 'ingest', machine, ...report }, options);
+    });
+
+  addBenchmark(program, 'index')
+    .description("Wait for a BAM file's index after an upload and a change of datatype; compare with samtools.")
+    .option(
+      '--mb <sizes>',
+      'sizes of the files, separated by commas',
+      (text) => text.split(',').map(parseCount),
+      [10, 100, 1000],
+    )
+    .option('--folder <path>', 'folder for the files; its disk affects the results')
+    .addHelpText('after', '\nExample:\n  npm run bench -- index --mb 50,5000 --runs 1')
+    .action(async (options: CommonOptions & Omit<IndexBenchOptions, 'say' | 'signal'>): Promise<void> => {
+      const machine = getBenchMachineInfo();
+      const report = await benchIndex({ ...options, say, signal: interrupted.signal });
+      printReport({ bench: 'index', machine, ...report }, options);
     });
 
   addBenchmark(program, 'transfer')

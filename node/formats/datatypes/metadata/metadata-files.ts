@@ -2,8 +2,9 @@
 import { open } from 'node:fs/promises';
 import { z } from 'zod';
 import type { JsonObject } from '../../../../protocol/account/entry.js';
+import type { Clock } from '../../../../protocol/runtime/clock.js';
 import { parseUserJson } from '../../../../protocol/runtime/input/json.js';
-import { buildBamIndex } from '../bam-index.js';
+import { buildBamIndex, getBamIndexName } from '../bam-index.js';
 import { buildCramIndex } from '../cram-index.js';
 import { LineStartSplitter } from '../line-starts.js';
 import { getDatatypeLineage, withMetadataDefaults } from '../metadata-names.js';
@@ -21,6 +22,7 @@ import { listTiffPageOffsets } from './tiff-metadata.js';
 
 export interface MetadataFileSource {
   path: string;
+  clock: Pick<Clock, 'after'>;
   signal?: AbortSignal;
   read(): AsyncIterable<Uint8Array>;
 }
@@ -30,8 +32,15 @@ export interface MetadataFile {
   name: string;
   /** Jobs create an `index` for their outputs. Forms read `options`, and only a `job` reads the others. */
   use: 'index' | 'options' | 'job';
-  /** Returns undefined if the dataset is malformed or exceeds a limit. */
+  /**
+   * Returns undefined if the dataset is malformed or exceeds a limit.
+   * @throws `UnindexableFileError` instead, for an index
+   */
   build(source: MetadataFileSource): Promise<Buffer | undefined>;
+  /** Returns the field for a built file, if that is not always `name`. */
+  nameOf?(bytes: Buffer): string;
+  /** Set if samtools or bcftools makes an equally good index of a file in this format. */
+  programFormat?: 'bam' | 'cram' | 'bcf';
   columns?: TabixColumns;
   /**
    * Whether a stored file of this name is still right. If absent, it always is.
@@ -46,9 +55,18 @@ const COLUMN_MAX = 10_000;
 const modelParameters = z.array(z.array(z.string()));
 
 const FILES = new Map<string, MetadataFile>([
-  ['bam', { name: 'bam_index', use: 'index', build: ({ read }) => buildBamIndex(read()) }],
-  ['cram', { name: 'cram_index', use: 'index', build: ({ read }) => buildCramIndex(read()) }],
-  ['bcf', { name: 'bcf_index', use: 'index', build: ({ read }) => buildBcfIndex(read()) }],
+  [
+    'bam',
+    {
+      name: 'bam_index',
+      use: 'index',
+      programFormat: 'bam',
+      build: ({ read }) => buildBamIndex(read()),
+      nameOf: getBamIndexName,
+    },
+  ],
+  ['cram', { name: 'cram_index', use: 'index', programFormat: 'cram', build: buildCramIndex }],
+  ['bcf', { name: 'bcf_index', use: 'index', programFormat: 'bcf', build: ({ read }) => buildBcfIndex(read()) }],
   ['vcf_bgzip', describeTabixIndex(TABIX_VCF_COLUMNS)],
   ['maf', { name: 'species_chromosomes', use: 'options', build: listMafChromosomes }],
   ['h5mlm', { name: 'hyper_params', use: 'options', build: listModelParameters }],

@@ -18,7 +18,7 @@
   #silent $files.append($file)
 ln -s '$one' $file &&
   #if $indexed
-samtools index -@ \$addthreads $file &&
+{ samtools index -@ \$addthreads $file 2>/dev/null || samtools index -c -@ \$addthreads $file; } &&
   #end if
 #end for
 #if str($cond_region.select_region) == 'tab'

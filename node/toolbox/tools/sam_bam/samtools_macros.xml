@@ -61,7 +61,7 @@ ln -s '$alignments' $alignment_file &&
   #set $given = 'given.sam' if $alignments.is_of_type('sam') else 'given.bam'
 @SORT_MEMORY@
 ln -s '$alignments' $given &&
-samtools sort -@ \$addthreads -m \${sort_memory}M -T sort -O bam -o alignments.bam $given && samtools index -@ \$addthreads alignments.bam &&
+samtools sort -@ \$addthreads -m \${sort_memory}M -T sort -O bam -o alignments.bam $given && { samtools index -@ \$addthreads alignments.bam 2>/dev/null || samtools index -c -@ \$addthreads alignments.bam; } &&
 #elif $alignments.is_of_type('cram')
   #set $alignment_file = 'alignments.cram'
 ln -s '$alignments' alignments.cram && samtools index -@ \$addthreads alignments.cram &&

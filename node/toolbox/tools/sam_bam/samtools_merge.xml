@@ -17,7 +17,7 @@
   #silent $files.append($file)
 ln -s '$one' $file &&
   #if $bed_file
-samtools index -@ \$addthreads $file &&
+{ samtools index -@ \$addthreads $file 2>/dev/null || samtools index -c -@ \$addthreads $file; } &&
   #end if
 #end for
 #if $bed_file

@@ -203,9 +203,9 @@ ln -s '$read_set' $read_file &&
   <token name="@INDEX_BAM@"><![CDATA[
 ln -s '$alignments' alignments.bam &&
 #if hasattr($alignments.metadata, 'bam_index')
-if [ -s '${alignments.metadata.bam_index}' ]; then ln -s '${alignments.metadata.bam_index}' alignments.bam.bai; else samtools index -@ \$addthreads alignments.bam; fi &&
+if [ -s '${alignments.metadata.bam_index}' ]; then ln -s '${alignments.metadata.bam_index}' alignments.bam.bai; else { samtools index -@ \$addthreads alignments.bam 2>/dev/null || samtools index -c -@ \$addthreads alignments.bam; }; fi &&
 #else
-samtools index -@ \$addthreads alignments.bam &&
+{ samtools index -@ \$addthreads alignments.bam 2>/dev/null || samtools index -c -@ \$addthreads alignments.bam; } &&
 #end if
   ]]></token>
 

@@ -18,7 +18,7 @@
   #silent $files.append($file)
 ln -s '$one' $file &&
   #if str($targets.selector) == 'text' and str($targets.invert) == ''
-samtools index -@ \$addthreads $file &&
+{ samtools index -@ \$addthreads $file 2>/dev/null || samtools index -c -@ \$addthreads $file; } &&
   #end if
 #end for
 @LINK_REFERENCE@

@@ -3,15 +3,29 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
+import { MetadataRefresher } from '../../../../node/data/datasets/metadata-refresher.js';
+import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
 import { scratchFolder } from '../../../support/processes.js';
 import { itWithPrograms } from '../../../support/programs.js';
+import { eventually } from '../../../support/stand-alone.js';
 import { buildTarArchive } from '../../../support/tar.js';
 
 afterEach(closeTestApis);
 
 async function importArchive(lists: Record<string, object[]>, file: Buffer = Buffer.from('a\n')) {
-  const api = await openTestApi();
+  const datatypes = createDatatypes();
+  const api = await openTestApi({}, datatypes);
+  const { log, blobs, runtime } = api.core;
+  const refresher = new MetadataRefresher({
+    ...runtime,
+    log,
+    blobs,
+    datatypes,
+    indexPrograms: undefined,
+  });
+  await refresher.start();
+  onTestFinished(() => refresher.stop());
   const ana = await api.user('ana');
   const load = async (bytes: Buffer) => {
     const { body } = await ana.post('/api/histories/from_store', {
@@ -170,7 +184,14 @@ itWithPrograms('samtools')(
     const expected = queryIndex();
     const lists = { datasets: [dataset(1, { extension: 'bam' })] };
     const bam = readFileSync(join(cwd, 'reads.bam'));
-    const { items, bytes, roundTrip } = await importArchive(lists, bam);
+    const imported = await importArchive(lists, bam);
+    const { items, bytes, roundTrip } = imported;
+    const whenIndexed = ({ ana, items }: typeof imported) =>
+      eventually('indexing ends', async () => {
+        const { body } = await ana.get(`/api/datasets/${items[0].id}`);
+        return (body.meta_files.length > 0 || body.misc_info?.includes('no index') === true) && body;
+      });
+    await whenIndexed(imported);
     for (const { id } of [items[0], (await roundTrip()).items[0]]) {
       writeFileSync(
         join(cwd, 'reads.bam.bai'),
@@ -179,10 +200,12 @@ itWithPrograms('samtools')(
       expect(queryIndex()).toEqual(expected);
     }
     samtools('view -o unsorted.bam -', sam);
-    for (const bad of [readFileSync(join(cwd, 'unsorted.bam')), bam.subarray(0, 50_000)]) {
-      expect((await importArchive(lists, bad)).items).toMatchObject([
-        { meta_files: [], misc_info: expect.stringContaining('could not be indexed') },
-      ]);
+    for (const [bad, cause] of [
+      [readFileSync(join(cwd, 'unsorted.bam')), 'not sorted'],
+      [bam.subarray(0, 50_000), 'damaged, incomplete'],
+    ] as const) {
+      const details = await whenIndexed(await importArchive(lists, bad));
+      expect(details).toMatchObject({ meta_files: [], misc_info: expect.stringContaining(cause) });
     }
   },
 );

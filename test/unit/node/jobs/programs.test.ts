@@ -3,6 +3,8 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, wr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { compressBgzfBlock } from '../../../../node/formats/datatypes/bgzf-reader.js';
+import { encodeIntegers } from '../../../../node/formats/datatypes/binning-index.js';
 import { ActiveJobRun } from '../../../../node/jobs/handler/active-run.js';
 import { ToolVersionCommandCache } from '../../../../node/jobs/handler/tool-versions.js';
 import { JobOutputFileIndexer } from '../../../../node/jobs/outputs/index-files.js';
@@ -60,10 +62,31 @@ describe('the index of a file', () => {
     expect(readFileSync(metadataFiles?.[0]?.file ?? '', 'utf8')).toBe('index of\nsorted\n');
   });
 
+  it('is a CSI index for a BAM file with a sequence of more than 512 megabases', async () => {
+    writeScript('samtools', 'echo "$2" > "$INDEX_TO"');
+    const file = join(folder, 'wheat.dat');
+    const header = [Buffer.from('BAM\x01'), encodeIntegers(0, 1, 3), Buffer.from('1A\0'), encodeIntegers(594_102_056)];
+    writeFileSync(file, compressBgzfBlock(Buffer.concat(header)));
+    const { metadataFiles } = await createIndexer().indexed<IndexedOutput>({ file, extension: 'bam', state: 'ok' });
+    expect(metadataFiles?.map(({ name, file }) => [name, readFileSync(file, 'utf8')])).toEqual([
+      ['bam_csi_index', '-c\n'],
+    ]);
+  });
+
   it.each([1, 0])('is created by an old samtools that has no threads, and then exits with %i', async (code) => {
-    writeScript('samtools', `[ "$2" = -@ ] && exit ${code}; cp "$2" "$3"`);
-    const { metadataFiles } = await indexOutput('bam');
-    expect(metadataFiles?.map(({ file }) => readFileSync(file, 'utf8'))).toEqual(['sorted\n']);
+    writeScript('samtools', `[ "$2" = -@ ] && exit ${code}; echo index > "$3"`);
+    const file = join(folder, 'large.dat');
+    writeFileSync(file, Buffer.alloc(3 * 2 ** 20));
+    const { metadataFiles } = await createIndexer().indexed<IndexedOutput>({ file, extension: 'bam', state: 'ok' });
+    expect(metadataFiles?.map((index) => readFileSync(index.file, 'utf8'))).toEqual(['index\n']);
+  });
+
+  it('is omitted for a large file that is cut off, of which samtools with threads only warns', async () => {
+    writeScript('samtools', `[ "$2" = -@ ] && echo half > "$5" && echo 'EOF marker is absent' >&2`);
+    const file = join(folder, 'large.dat');
+    writeFileSync(file, Buffer.alloc(3 * 2 ** 20));
+    const output: IndexedOutput = { file, extension: 'bam', state: 'ok' };
+    expect(await createIndexer().indexed(output)).toEqual(output);
   });
 
   it.each([

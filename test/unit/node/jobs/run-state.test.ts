@@ -59,6 +59,7 @@ const work: Required<Omit<Extract<JobRunWorkload, { kind: 'command' }>, 'credent
 const spec: Required<JobRunSpec> = {
   isOnVolunteer: true,
   account: 'account',
+  indexSandbox: work.isolation,
   datatypes: [{ extension: 'plate', parent: 'tabular' }],
   request: 'ticket-4711',
   localPath: folder,

@@ -13,6 +13,7 @@ import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import type * as Metadata from '../../../../../node/formats/datatypes/metadata/metadata.js';
 import type * as MetadataFiles from '../../../../../node/formats/datatypes/metadata/metadata-files.js';
+import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { packageRoot } from '../../../../../protocol/runtime/package.js';
 import { compileEntry } from '../../../../fixtures/compile.js';
 
@@ -90,6 +91,10 @@ it('finds no fields in a damaged file', async () => {
 it('lists the parameters of a Galaxy-ML model', async () => {
   const { findMetadataFile }: typeof MetadataFiles = await importBundled('metadata-files');
   const path = sample('model.h5mlm');
-  const table = await findMetadataFile('h5mlm', () => ({}))?.build({ path, read: () => createReadStream(path) });
+  const table = await findMetadataFile('h5mlm', () => ({}))?.build({
+    path,
+    clock: systemClock,
+    read: () => createReadStream(path),
+  });
   expect(table?.toString()).toBe('\tParameter\tValue\n@\talpha\talpha: 1.0\n*\tsteps\tsteps: []\n');
 });

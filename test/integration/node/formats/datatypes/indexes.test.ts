@@ -6,7 +6,10 @@ import { join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { afterAll, describe, expect, it } from 'vitest';
 import { compressBgzfBlock } from '../../../../../node/formats/datatypes/bgzf-reader.js';
+import type * as CramIndex from '../../../../../node/formats/datatypes/cram-index.js';
 import { findMetadataFile } from '../../../../../node/formats/datatypes/metadata/metadata-files.js';
+import { systemClock } from '../../../../../protocol/runtime/clock.js';
+import { compileEntry } from '../../../../fixtures/compile.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'galaxy-indexes-'));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -18,7 +21,11 @@ const run = (line: string, input = '') =>
 
 function build(name: string, extension: string) {
   const path = join(folder, name);
-  return findMetadataFile(extension, () => ({}))?.build({ path, read: () => createReadStream(path) });
+  return findMetadataFile(extension, () => ({}))?.build({
+    path,
+    clock: systemClock,
+    read: () => createReadStream(path),
+  });
 }
 
 /** Sorted features that fill many blocks. Every fiftieth is long enough for a higher bin. */
@@ -28,12 +35,17 @@ function listFeatures(step: number, format: (name: string, start: number, end: n
   return `${['b', 'a'].flatMap(linesOf).join('\n')}\n`;
 }
 
-const vcf = (step: number) =>
+const vcf = (step: number, contigs = ['b', 'unused', 'a', 'last']) =>
   '##fileformat=VCFv4.2\n##INFO=<ID=END,Number=1,Type=Integer,Description="">\n' +
-  ['b', 'unused', 'a', 'last'].map((name) => `##contig=<ID=${name},length=2000000000>\n`).join('') +
+  contigs.map((name) => `##contig=<ID=${name},length=2000000000>\n`).join('') +
   '#CHROM\tPOS\tID\tREF\tALT\tQUAL\tFILTER\tINFO\n' +
   listFeatures(step, (name, start, end) => `${name}\t${start}\t.\tAC\tA\t.\t.\t${end > start ? `END=${end}` : '.'}`);
 const gff = listFeatures(1000, (name, start, end) => `${name}\t.\tgene\t${start}\t${end}\t.\t+\t.\t.`);
+/** The header's order is not that of the reads. The longer reads are spliced. */
+const sam = (step: number, length: number) =>
+  ['a', 'unused', 'b'].map((name) => `@SQ\tSN:${name}\tLN:${length}\n`).join('') +
+  listFeatures(step, (name, start, end) => `r\t0\t${name}\t${start}\t9\t1M${end - start + 1}N1M\t*\t0\t0\tAC\t*`) +
+  'r\t4\t*\t0\t0\t*\t*\t0\t0\tAC\t*\n';
 const REGIONS = 'b:1-1 a:2-2 a:16384-16385 b:1055500-1055600 a:2000001-2100000 b:3999001 a:1500000000-1600000000';
 
 describe.skipIf(isSkipped)('an index finds the same records as that of htslib', () => {
@@ -59,7 +71,28 @@ describe.skipIf(isSkipped)('an index finds the same records as that of htslib', 
       'v.csi',
       `for r in ${REGIONS} unused last; do bcftools view -H v $r; done; bcftools index -s v`,
     ],
-  ])('%s', async (extension, text, create, index, query) => {
+    [
+      'bcf',
+      vcf(400_000, ['last', 'a', 'unused', 'b']),
+      'bcftools view -Ob -o w; bcftools index w',
+      'w.csi',
+      `for r in ${REGIONS} unused last; do bcftools view -H w $r; done; bcftools index -s w`,
+    ],
+    [
+      'bam',
+      sam(1000, 2 ** 29 - 1),
+      'samtools view -b -o x; samtools index x',
+      'x.bai',
+      `samtools view x ${REGIONS} '*'; samtools idxstats x`,
+    ],
+    [
+      'bam',
+      sam(400_000, 2 ** 31 - 1),
+      'samtools view -b -o y; samtools index -c y',
+      'y.csi',
+      `samtools view y ${REGIONS} '*'; samtools idxstats y`,
+    ],
+  ])('%s (%#)', async (extension, text, create, index, query) => {
     run(create, text);
     const expected = run(query);
     expect(expected.length).toBeGreaterThan(1000);
@@ -90,25 +123,42 @@ describe.skipIf(isSkipped)('an index finds the same records as that of htslib', 
     expect(run(`tabix sv.vcf.gz c:${end}-${end}`)).toMatch(/^c\t100\t/);
   });
 
-  it.each(['2.1', '3.0', '3.1'])('CRAM %s, unless a slice has several references', async (version) => {
-    const reads = listFeatures(100_000, (name, start) => `r\t0\t${name}\t${start}\t9\t2M\t*\t0\t0\tAC\t*`);
-    const sam = `@SQ\tSN:b\tLN:500000000\n@SQ\tSN:a\tLN:500000000\n${reads}r\t4\t*\t0\t0\t*\t*\t0\t0\tAC\t*\n`;
-    const options = `cram,version=${version},no_ref,seqs_per_slice=300,slices_per_container=2`;
-    run(`samtools view -O ${options},multi_seq_per_slice=0 -o c && samtools index c`, sam);
-    const expected = gunzipSync(readFileSync(join(folder, 'c.crai'))).toString();
-    expect(gunzipSync((await build('c', 'cram')) ?? '').toString()).toBe(expected);
-    run(`samtools view -O ${options},multi_seq_per_slice=1 -o c`, sam);
-    expect(await build('c', 'cram')).toBeUndefined();
+  // Galaxy chooses CSI from 2^29 bases on.
+  it.each([
+    [2 ** 29 - 1, 'bam_index'],
+    [2 ** 29, 'bam_csi_index'],
+  ])('a BAM file with a sequence of %i bases gets a %s', async (length, name) => {
+    run('samtools view -b -o z', `@SQ\tSN:a\tLN:${length}\n`);
+    expect(findMetadataFile('bam', () => ({}))?.nameOf?.((await build('z', 'bam')) ?? Buffer.alloc(0))).toBe(name);
+  });
+
+  it('a BAM file of identical reads, which compresses several hundred times', async () => {
+    const read = `r\t0\ta\t1\t9\t250M\t*\t0\t0\t${'A'.repeat(250)}\t*\n`;
+    run('samtools view -b -o same', `@SQ\tSN:a\tLN:900\n${read.repeat(30_000)}`);
+    writeFileSync(join(folder, 'same.bai'), (await build('same', 'bam')) ?? '');
+    expect(run('samtools view -c same a:250-300')).toBe('30000\n');
+  });
+
+  async function buildCram(name: string) {
+    const { buildCramIndex }: typeof CramIndex = await import(compileEntry('node/formats/datatypes/cram-index.ts'));
+    return gunzipSync(await buildCramIndex({ path: join(folder, name), clock: systemClock })).toString();
+  }
+
+  it.each(['version=2.1,multi_seq_per_slice=0', 'version=3.1,multi_seq_per_slice=0'])('CRAM with %s', async (options) => {
+    const format = `cram,no_ref,${options},seqs_per_slice=1500,slices_per_container=2`;
+    run(`samtools view -O ${format} -o c && samtools index c`, sam(100_000, 5e8));
+    expect(await buildCram('c')).toBe(gunzipSync(readFileSync(join(folder, 'c.crai'))).toString());
   });
 });
 
 it.each([
-  ['unsorted positions', compressBgzfBlock(Buffer.from('a\t5\t6\na\t1\t2\n'))],
-  ['a sequence in two places', compressBgzfBlock(Buffer.from('a\t1\t2\nb\t1\t2\na\t3\t4\n'))],
-  ['a missing column', compressBgzfBlock(Buffer.from('a\t1\n'))],
-  ['a position that is too large', compressBgzfBlock(Buffer.from('a\t1\t600000000\n'))],
-  ['plain gzip', gzipSync('a\t1\t2\n')],
-])('builds no tabix index for %s', async (_what, bytes) => {
+  ['unsorted positions', 'unsorted', compressBgzfBlock(Buffer.from('a\t5\t6\na\t1\t2\n'))],
+  ['a sequence in two places', 'unsorted', compressBgzfBlock(Buffer.from('a\t1\t2\nb\t1\t2\na\t3\t4\n'))],
+  ['a missing column', 'damaged', compressBgzfBlock(Buffer.from('a\t1\n'))],
+  ['half a block', 'damaged', compressBgzfBlock(Buffer.from('a\t1\t2\n')).subarray(0, 25)],
+  ['a position that is too large', 'beyond-tabix', compressBgzfBlock(Buffer.from('a\t1\t600000000\n'))],
+  ['plain gzip', 'not-bgzf', gzipSync('a\t1\t2\n')],
+])('builds no tabix index for %s, and gives the reason %s', async (_what, reason, bytes) => {
   writeFileSync(join(folder, 'bad'), bytes);
-  expect(await build('bad', 'bed_tabix.gz')).toBeUndefined();
+  await expect(build('bad', 'bed_tabix.gz')).rejects.toMatchObject({ reason });
 });

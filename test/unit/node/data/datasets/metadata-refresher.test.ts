@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { gunzipSync } from 'node:zlib';
 import { afterEach, expect, it } from 'vitest';
+import { getComputedDatasetState, NO_LIVE_JOB_STATES } from '../../../../../node/data/datasets/item-info.js';
 import { MetadataRefresher } from '../../../../../node/data/datasets/metadata-refresher.js';
 import { hasOutdatedMetadata, repairMetadata } from '../../../../../node/data/datasets/outdated-metadata.js';
 import { compressBgzfBlock } from '../../../../../node/formats/datatypes/bgzf-reader.js';
@@ -42,7 +43,12 @@ async function openFixture() {
   };
   const { log, blobs } = await node.open();
   const deps = { log, blobs, datatypes: createDatatypes(), clock: systemClock, logger: silentLogger };
-  const refresher: MetadataRefresher = new MetadataRefresher(deps);
+  /** The files that another node has. */
+  const remote = new Map<string, Buffer>();
+  const bringBlob = async (_account: string, blob: string) => {
+    await blobs.put(Readable.from([remote.get(blob) ?? Buffer.alloc(0)]));
+  };
+  const refresher: MetadataRefresher = new MetadataRefresher({ ...deps, bringBlob, indexPrograms: undefined });
   const view = await node.view();
   const edit = (id: string, change: JsonObject) =>
     log.append(ANNA, () => [{ type: 'dataset.updated', payload: { id, ...change } }]);
@@ -76,7 +82,7 @@ async function openFixture() {
     const scope = { find: () => ({ src: 'hda', id }) } as unknown as ToolParameterReferenceResolver;
     return getSelectChoices({ dynamic, multiple } as LoadedToolParameter, { scope, context: lookUp(false) });
   }
-  return { node, refresher, view, store, edit, read, queueJobOn, readForRun, offer };
+  return { node, log, refresher, remote, view, store, edit, read, queueJobOn, readForRun, offer };
 }
 
 it("a job starts only after its input's metadata was corrected, and the user's edit stays", async () => {
@@ -209,6 +215,36 @@ it('a file that becomes BAM gets an index after the edit, or else before a job',
   expect(readFileSync(node.blobs.path(index?.blob ?? '')).toString('latin1', 0, 4)).toBe('BAI\x01');
   await queueJobOn(second);
   expect(read(second).files[1]).toEqual(index);
+});
+
+it('a BAM file that only another node has is fetched for its index', async () => {
+  const [{ node, log, refresher, remote, view, read }, lender] = [await openFixture(), await openFixture()];
+  const bam = readFileSync(join(packageRoot(), 'node/toolbox/tools/test-data/one.bam'));
+  const id = await lender.store(bam, 'bam');
+  const { history, hid, uuid, createdAt, name, extension, content } = lender.view.get('dataset', id) as DatasetRecord;
+  remote.set(content?.files[0]?.blob ?? '', bam);
+  await refresher.start();
+  const payload = { id, history, hid, uuid, createdAt, name, extension, content, job: nextId() } as JsonObject;
+  await log.append(ANNA, () => [{ type: 'dataset.created', payload }]);
+  await node.until(async () => read(id).files[1]);
+  expect(read(id).files[1]?.path).toBe('bam_index');
+  expect(await refresher.ensureIndex(view, id)).toBe(true);
+  await refresher.stop();
+});
+
+it('the Info says why a file has no index, for as long as that holds', async () => {
+  const { refresher, view, store, edit } = await openFixture();
+  const id = await store(compressBgzfBlock(Buffer.from('c\t5\t6\t30\t40\nc\t1\t2\t50\t60\n')), 'bgzip');
+  const getInfoAfter = async (change: JsonObject) => {
+    await edit(id, change);
+    await refresher.indexAfterEdit(view, [id]);
+    return getComputedDatasetState(view, view.get('dataset', id) as DatasetRecord, NO_LIVE_JOB_STATES).info;
+  };
+  const info = await getInfoAfter({ extension: 'bed_tabix.gz', info: 'mine' });
+  expect(info).toMatch(/^This file has no index, because its records are not sorted.*\nmine$/);
+  expect(await getInfoAfter({ extension: 'bgzip' })).toBe('mine');
+  expect(await getInfoAfter({ extension: 'bed_tabix.gz' })).toBe(info);
+  expect(await getInfoAfter({ metadata: { startCol: 4, endCol: 5 } })).toBe('mine');
 });
 
 it('a tabix index follows the datatype and the columns, and is not rebuilt while it fits', async () => {

@@ -9,6 +9,7 @@ function buildDataset(extension: string, ...others: [role: string, path: string]
 
 const elements = [
   { identifier: 'reads', dataset: buildDataset('bam', ['metadata', 'bam_index']) },
+  { identifier: 'wheat', dataset: buildDataset('bam', ['metadata', 'bam_csi_index']) },
   { identifier: 'calls', dataset: buildDataset('vcf_bgzip') },
   { identifier: 'report', dataset: buildDataset('html', ['extra', 'plots/a.png']) },
 ];
@@ -23,6 +24,7 @@ function listPaths(hasIndexes: boolean): string[] {
 
 it('exports nested collections as folders, with indexes on request and the extra files of composite datasets', () => {
   const others = ['sample/calls.vcf.gz', 'sample/report.html', 'sample/report_files/plots/a.png'];
-  expect(listPaths(true)).toEqual(['sample/reads.bam', 'sample/reads.bam.bai', ...others]);
-  expect(listPaths(false)).toEqual(['sample/reads.bam', ...others]);
+  const alignments = ['reads.bam', 'reads.bam.bai', 'wheat.bam', 'wheat.bam.csi'].map((name) => `sample/${name}`);
+  expect(listPaths(true)).toEqual([...alignments, ...others]);
+  expect(listPaths(false)).toEqual(['sample/reads.bam', 'sample/wheat.bam', ...others]);
 });
