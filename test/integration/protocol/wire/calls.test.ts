@@ -130,6 +130,28 @@ describe('RPCs', () => {
     expect(JSON.parse(Buffer.from(reply ?? []).toString())).toMatchObject({ error: { code: 'wire/too-large' } });
   });
 
+  it('may be long only while the server allows that to the caller, also on a stream from before', async () => {
+    const [a, b] = await pair();
+    const count = defineCall({
+      protocol: 'volunteer',
+      name: 'count',
+      request: z.record(z.string(), z.string()),
+      response: z.number(),
+    });
+    const allowed = new Set<string>();
+    const handler = defineRpcHandler(count, async (request) => Object.keys(request).length);
+    await serveCalls(serving(b), 'volunteer', [handler], (peer) => allowed.has(peer));
+    const stream = await a.openStream(b.peerId, LIBP2P_PROTOCOLS.volunteer, hangTimeoutSignal());
+    await stream.write(encodeFrame(Buffer.alloc(LIBP2P_PROTOCOL_LIMITS.volunteer.messageBytesMax + 1)).subarray(0, 10));
+    const reply = await new FrameReader(stream).readFrame(10_000);
+    expect(JSON.parse(Buffer.from(reply ?? []).toString())).toMatchObject({ error: { code: 'wire/too-large' } });
+
+    expect(await callPeer(a, b.peerId, count, {})).toBe(0);
+    allowed.add(a.peerId);
+    const long = Object.fromEntries(Array.from({ length: 40_000 }, (_, index) => [`input ${index}`, 'b'.repeat(59)]));
+    expect(await callPeer(a, b.peerId, count, long)).toBe(40_000);
+  });
+
   it('that are not valid JSON requests are rejected', async () => {
     const [a, b] = await pair();
     await serveCalls(serving(b), 'directory', []);
