@@ -15,6 +15,7 @@ const CHILD_ENTRY_POINTS = [
   'node/toolbox/user-tool/isolate-main',
   'node/toolbox/table-program/table-main',
   'node/formats/datatypes/look-main',
+  'node/formats/datatypes/cram-main',
   'node/formats/datatypes/metadata/hdf5-main',
   'coordinator/repository/log-thread-main',
   'protocol/ops/usage/engine-main',

@@ -238,6 +238,7 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
   // The sandbox for users' JavaScript, and worker threads.
   ['quickjs-emscripten-core', ['node/toolbox/user-tool/quickjs.ts']],
   ['@jitl/*', ['node/toolbox/user-tool/quickjs.ts']],
+  ['@gmod/cram', ['node/formats/datatypes/cram-main.ts']],
   ['h5wasm', ['node/formats/datatypes/metadata/hdf5-main.ts', 'node/formats/datatypes/metadata/hdf5-fields.ts']],
   [
     'node:worker_threads',
@@ -247,6 +248,7 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
       'protocol/runtime/store/store-worker',
       'node/toolbox/user-tool/isolate',
       'node/formats/datatypes/look-main',
+      'node/formats/datatypes/cram-main',
       'node/formats/datatypes/metadata/hdf5-main',
     ],
   ],

@@ -140,14 +140,31 @@ describe.skipIf(isSkipped)('an index finds the same records as that of htslib', 
   });
 
   async function buildCram(name: string) {
+    compileEntry('node/formats/datatypes/cram-main.ts');
     const { buildCramIndex }: typeof CramIndex = await import(compileEntry('node/formats/datatypes/cram-index.ts'));
     return gunzipSync(await buildCramIndex({ path: join(folder, name), clock: systemClock })).toString();
   }
 
-  it.each(['version=2.1,multi_seq_per_slice=0', 'version=3.1,multi_seq_per_slice=0'])('CRAM with %s', async (options) => {
+  it.each([
+    'version=2.1,multi_seq_per_slice=0',
+    'version=3.1,multi_seq_per_slice=0',
+    'version=2.1,multi_seq_per_slice=1',
+    'version=3.0,multi_seq_per_slice=1',
+    'version=3.0,multi_seq_per_slice=1,use_bzip2,use_lzma,level=9',
+    'version=3.1,multi_seq_per_slice=1',
+    'version=3.1,multi_seq_per_slice=1,archive',
+  ])('CRAM with %s', async (options) => {
     const format = `cram,no_ref,${options},seqs_per_slice=1500,slices_per_container=2`;
     run(`samtools view -O ${format} -o c && samtools index c`, sam(100_000, 5e8));
     expect(await buildCram('c')).toBe(gunzipSync(readFileSync(join(folder, 'c.crai'))).toString());
+  });
+
+  it('but a CRAM file that is unsorted within a slice, or cut off, gets none', async () => {
+    const reads = ['a\t9', 'a\t5', 'b\t1'].map((place) => `r\t0\t${place}\t9\t2M\t*\t0\t0\tAC\t*\n`);
+    const text = `@SQ\tSN:a\tLN:90\n@SQ\tSN:b\tLN:90\n${reads.join('')}`;
+    run('samtools view -O cram,no_ref,multi_seq_per_slice=1 -o u; head -c -50 u > cut', text);
+    await expect(buildCram('u')).rejects.toMatchObject({ reason: 'unsorted' });
+    await expect(buildCram('cut')).rejects.toMatchObject({ reason: 'damaged' });
   });
 });
 
