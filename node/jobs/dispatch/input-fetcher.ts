@@ -1,4 +1,7 @@
-/** Fetches the input files that waiting jobs lack, and adds to a job's reason why one of them cannot be fetched. */
+/**
+ * Fetches the input files that waiting jobs lack. If one cannot be fetched, it adds the cause to the job's reason, and has
+ * the file made again.
+ */
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { explainFetchFailure } from '../../../protocol/blobs/fetch-failure.js';
@@ -10,6 +13,7 @@ import type { MetadataRefresher } from '../../data/datasets/metadata-refresher.j
 import type { JobPhase, TrackedJob } from '../queue/tracked.js';
 import type { WaitingJobIndex } from '../queue/waiters.js';
 import { listJobInputDatasets } from '../rules/job-inputs.js';
+import type { InputRecomputer } from './input-recomputer.js';
 import type { JobSchedulingDecision } from './placement.js';
 
 const NO_COPY = 'this node has no intact copy, and no other node provides one at the moment';
@@ -24,6 +28,7 @@ export interface InputFetcherDeps {
     searches: { isDue(item: TrackedJob, job: JobRecord): boolean; screen(item: TrackedJob): void } | undefined;
   };
   waiters: WaitingJobIndex;
+  recomputer: Pick<InputRecomputer, 'recompute'>;
   blobs: Pick<BlobStore, 'has'>;
   /** Fetches a blob of the account to this node. Rejects if no holder is reachable. */
   bringBlob: (account: string, blob: string, signal: AbortSignal, from?: string, size?: number) => Promise<void>;
@@ -39,6 +44,9 @@ export class InputFetcher {
   /** Each job's reason without and with its notice, and the file that the notice is about. */
   private readonly shown = new WeakMap<TrackedJob, { plain: string; reason: string; blob: string; isLost: boolean }>();
 
+  /** By blob, for as long as it is being fetched. */
+  private readonly recomputations = new Map<string, AbortController>();
+
   constructor(
     private readonly deps: InputFetcherDeps,
     private readonly options: { retryMs: number; retryMaxMs: number },
@@ -48,6 +56,12 @@ export class InputFetcher {
     if (awaited.blobs.length === 0 || this.defersFetch(item, view, awaited)) return;
     for (const blob of new Set(awaited.blobs))
       this.fetchBlob(item.account, blob, item.note.loan?.home, awaited.sizes?.get(blob));
+  }
+
+  /** Ends the runs whose results no job awaits any more, as after a cancellation or an erasure. */
+  endUnwantedRecomputations(): void {
+    for (const blob of this.recomputations.keys())
+      if (!this.deps.waiters.isAwaited('blob', blob)) this.endRecomputation(blob);
   }
 
   /**
@@ -82,6 +96,7 @@ export class InputFetcher {
       pass: async (signal) => {
         if (!waiters.isAwaited('blob', blob) || blobs.has(blob)) {
           waiters.finish(blob);
+          this.endRecomputation(blob);
           keeper.wake(waiters.settle('blob', blob));
           return 'done';
         }
@@ -95,10 +110,30 @@ export class InputFetcher {
             const item = keeper.get(job);
             if (item !== undefined) this.showFailure(item, blob, error);
           }
+          this.beginRecomputation(blob, error);
           return getExponentialDelayMs(misses++, { firstMs: this.options.retryMs, mostMs: this.options.retryMaxMs });
         }
       },
     });
+  }
+
+  private beginRecomputation(blob: string, error: unknown): void {
+    const { background, keeper, recomputer, waiters } = this.deps;
+    const failure = explainFetchFailure(error)?.is;
+    if (this.recomputations.has(blob) || failure === 'withheld' || failure === 'no-space') return;
+    const readers = waiters.of('blob', blob).flatMap((job) => keeper.get(job) ?? []);
+    const reader = readers.find(({ note }) => note.loan === undefined);
+    if (reader === undefined) return;
+    const unwanted = new AbortController();
+    this.recomputations.set(blob, unwanted);
+    background.run('computing an input again', (stopped) =>
+      recomputer.recompute(reader.account, reader.job, blob, AbortSignal.any([stopped, unwanted.signal])),
+    );
+  }
+
+  private endRecomputation(blob: string): void {
+    this.recomputations.get(blob)?.abort();
+    this.recomputations.delete(blob);
   }
 
   /** A notice follows the changing cause for one file, and only a lost file displaces the notice about another. */

@@ -1,6 +1,6 @@
 /**
- * Runs a finished job again on this machine, only to compare the result. Nothing of it is stored: a restart removes its
- * folder, and the garbage collection its outputs.
+ * Runs a finished job again on this machine, to compare the result or to regain its files. Nothing of it is recorded: a
+ * restart removes its folder, and the garbage collection the outputs that no dataset has.
  */
 import { dirname, join } from 'node:path';
 import type { JobOutcome } from '../../../protocol/account/entries.js';
@@ -8,6 +8,7 @@ import type { AccountView, JobRecord } from '../../../protocol/account/records.j
 import { raceWithAbortSignal, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import { createDeferred } from '../../../protocol/runtime/waiting/deferred.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type { JobStartGate } from '../queue/intake.js';
 import type { JobSlotAllocator } from '../queue/slots.js';
 import { createTrackedJob, type TrackedJob } from '../queue/tracked.js';
@@ -36,6 +37,8 @@ export class RepeatPostponedError extends Error {}
 export class RepeatRuns {
   private count = 0;
   private readonly changes = new Listeners();
+  /** Runs that reserved more slots than there are would wait for each other. */
+  private readonly turn = new Semaphore(1);
 
   constructor(
     private readonly deps: JobDispatcherDeps,
@@ -47,6 +50,11 @@ export class RepeatRuns {
    * @throws An error that says why the job could not run here. A tool's failure is an outcome.
    */
   async run(view: AccountView, job: JobRecord, signal: AbortSignal): Promise<JobOutcome> {
+    await this.turn.enter(signal);
+    return this.runInTurn(view, job, signal).finally(() => this.turn.leave());
+  }
+
+  private async runInTurn(view: AccountView, job: JobRecord, signal: AbortSignal): Promise<JobOutcome> {
     const { router, slots, runEnd, pump } = this.parts;
     const route = router.route(view, job);
     if (route.is !== 'placed' || route.destination.runner !== 'local' || route.destination.institution !== undefined)

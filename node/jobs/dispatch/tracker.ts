@@ -34,6 +34,7 @@ import { ExportJobs, type ExportJobsDeps } from './export-jobs.js';
 import { createExpressionToolEvaluator } from './expression-job.js';
 import { ImportJobs, type ImportJobsDeps } from './import-jobs.js';
 import { InputFetcher, type InputFetcherDeps } from './input-fetcher.js';
+import { InputRecomputer } from './input-recomputer.js';
 import { JobsAwaitingToolsOrData } from './job-needs.js';
 import { countByPhase, JobTable } from './job-table.js';
 import { CollectionOperationJobs } from './operation-jobs.js';
@@ -121,7 +122,8 @@ export class JobTracker {
         if (!this.isHome(account)) this.deps.onGaveUp(account, job, reason);
       },
     });
-    this.inputFetcher = new InputFetcher({ ...deps, keeper: this, waiters: this.waiters }, options);
+    const recomputer = new InputRecomputer({ ...deps, keeper: this, repeats: this.dispatcher.repeats });
+    this.inputFetcher = new InputFetcher({ ...deps, keeper: this, waiters: this.waiters, recomputer }, options);
     this.needs = new JobsAwaitingToolsOrData(deps);
     this.restedLenders = new LenderCooldowns(deps);
     this.early = new JobStartWriteCoalescer({ ...deps, keeper: this, dispatcher: this.dispatcher });
@@ -450,6 +452,7 @@ export class JobTracker {
     this.needs.leave(item);
     this.claims.abort(item.job);
     if (item.note.fetch !== undefined || item.phase === 'elsewhere') this.removeKeptFiles(item);
+    if (item.takenAt === undefined) this.inputFetcher.endUnwantedRecomputations();
     this.deps.queue.finished();
     this.forgotten.tell(item);
     if (this.table.loans.delete(item)) this.deps.onLoanEnded?.(item.account);
