@@ -12,6 +12,7 @@ import type { AccountRecordPatch } from '../account/patch.js';
 import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import type { OutdatedAccountViewRebuilder } from './account-rebuilder.js';
+import { LOG_PART_TYPE } from './long-entries.js';
 import { toPartialPlainRecord } from './merge.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder } from './namespaces.js';
 import { ACCOUNT_LOG_REDUCER_VERSION } from './reduce.js';
@@ -158,7 +159,8 @@ export function findBlobsInUnknownFields(
   { type, payload }: Pick<AccountLogEntry, 'type' | 'payload'>,
   known = interpretLogEntry(type, payload).known,
 ): string[] {
-  if (isContainedIn(payload, known)) return [];
+  // The text of a part is searched once it has been joined.
+  if (type === LOG_PART_TYPE || isContainedIn(payload, known)) return [];
   const read = blobsIn(known);
   return [...blobsIn(payload)].filter((blob) => !read.has(blob));
 }

@@ -91,6 +91,22 @@ it('a holder applies a long outcome only with its last entry, also across a rest
   expect((await rebuilt.log.view(ACCOUNT)).get('job', JOB)?.outcome?.outputs).toEqual(OUTPUTS);
 });
 
+it('a holder releases the files of a long outcome when their datasets are purged, also after a rebuild', async () => {
+  const home = await openTestLog({ releaseGate: createGate(true) });
+  const output = datasetCreated(toHexEntityId(1), 1, { job: JOB, output: 'out999' });
+  await home.log.append(ACCOUNT, () => [historyCreated(), longJob(), output, jobEnded(JOB, { outputs: OUTPUTS })]);
+  await home.log.append(ACCOUNT, () => [{ type: 'dataset.purged', payload: { id: toHexEntityId(1) } }]);
+  const holder = await openTestLog({ node: 'node-b' });
+  for (const batch of await readMissingBatches(home.log, holder.log, ACCOUNT)) await holder.log.receive(batch);
+  expect(await collect(holder.log.needs.all())).toEqual([]);
+
+  await deleteAccountRecordsAndIndexes(holder.store, ACCOUNT);
+  await holder.close();
+  const rebuilt = await openTestLog({ node: 'node-b', folder: holder.folder });
+  expect((await rebuilt.log.view(ACCOUNT)).get('dataset', toHexEntityId(1))?.purged).toBe(true);
+  expect(await collect(rebuilt.log.needs.all())).toEqual([]);
+});
+
 it("a member writes nothing of an append with a long entry while the network's gate is shut", async () => {
   const { log } = await openTestLog({ releaseGate: createGate(false) });
   expect(log.acceptsLongEntries).toBe(false);
