@@ -10,7 +10,7 @@
 import { z } from 'zod';
 import type { AccountLogEntry, JsonObject } from '../account/entry.js';
 import { requiresHomeNode } from '../account/home-only.js';
-import { LONG_LOG_ENTRY_PAYLOAD_BYTES_MAX } from '../wire/limits.js';
+import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX, LONG_LOG_ENTRY_PAYLOAD_BYTES_MAX } from '../wire/limits.js';
 import { encodeLogEntryPayload, isWithinDepthLimit, LOG_ENTRY_TYPE_LENGTH_MAX } from './segment.js';
 
 export const LOG_PART_TYPE = 'log.part';
@@ -30,6 +30,11 @@ const joinedSchema = z.object({
 interface EncodedEntry {
   type: string;
   bytes: Uint8Array;
+}
+
+/** Returns the present limit of a payload that may be long, which depends on the release gate. */
+export function getLongPayloadBytesMax({ acceptsLongEntries }: { acceptsLongEntries: boolean }): number {
+  return acceptsLongEntries ? LONG_LOG_ENTRY_PAYLOAD_BYTES_MAX : ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX;
 }
 
 /** Returns the entries in which a long entry is stored. */

@@ -43,7 +43,10 @@ export interface IdSource {
 
 export interface HistoriesDeps extends Pick<SharedItemOwnerLookupDeps, 'libraryHost' | 'refreshRights'> {
   random: Random;
-  log: Pick<AccountLog, 'append' | 'view' | 'accounts' | 'ownerOf' | 'listedFor' | 'times' | 'census'>;
+  log: Pick<
+    AccountLog,
+    'append' | 'view' | 'accounts' | 'ownerOf' | 'listedFor' | 'times' | 'census' | 'acceptsLongEntries'
+  >;
   changes?: BulkAccountLogWriter;
   ids: IdSource;
   clock: Clock;

@@ -17,7 +17,7 @@ import { buildHistoryImportJobDrafts } from './import-job.js';
 import type { ParsedModelStore } from './read.js';
 
 export interface HistoryImportsDeps {
-  log: Pick<AccountLog, 'append' | 'view'>;
+  log: Pick<AccountLog, 'append' | 'view' | 'acceptsLongEntries'>;
   changes?: BulkAccountLogWriter;
   ids: { next(): string };
   clock: Clock;
@@ -33,6 +33,7 @@ export class HistoryImports {
     { job, ...options }: { job: string; node: string; discarded?: DiscardedDataPolicy | undefined },
   ): Promise<HistoryRecord> {
     const { ids, clock } = this.deps;
+    const { acceptsLongEntries } = this.deps.log;
     const id = ids.next();
     const now = clock.now();
     const view = await getBulkAccountLogWriter(this.deps).write(account, {
@@ -41,7 +42,7 @@ export class HistoryImports {
       makes: { kind: 'history', id },
       *steps(before) {
         const access = before.get('account', account)?.newAccess;
-        const target = { ...options, history: id, now, access, nextId: () => ids.next() };
+        const target = { ...options, history: id, now, access, acceptsLongEntries, nextId: () => ids.next() };
         yield* withArchiveAccess(generateHistoryImport(store, target), access);
         yield* buildHistoryImportJobDrafts(job, id, now, options.node);
       },
@@ -60,7 +61,8 @@ export class HistoryImports {
     options: { node: string; discarded?: DiscardedDataPolicy | undefined },
   ): Promise<Pick<ImportedHistoryItems, 'datasets' | 'collections'>> {
     const { ids, clock } = this.deps;
-    const target = { ...options, history, now: clock.now(), nextId: () => ids.next() };
+    const { acceptsLongEntries } = this.deps.log;
+    const target = { ...options, history, now: clock.now(), acceptsLongEntries, nextId: () => ids.next() };
     let imported: ImportedHistoryItems | undefined;
     await getBulkAccountLogWriter(this.deps).write(account, {
       name: 'importing items',

@@ -43,7 +43,7 @@ export function* generateJobImport(
   view: AccountView,
   job: Pick<JobRecord, 'id' | 'history'>,
   { store, digest }: { store: ParsedModelStore; digest: string },
-  options: Pick<ModelStoreImportTarget, 'node' | 'now' | 'discarded'>,
+  options: Pick<ModelStoreImportTarget, 'node' | 'now' | 'discarded' | 'acceptsLongEntries'>,
 ): Generator<DraftLogEntry | undefined> {
   const id = job.history;
   const begun = view.get('history', id);

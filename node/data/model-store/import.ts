@@ -42,6 +42,7 @@ export interface ModelStoreImportTarget {
   /** PeerId of this node. */
   node: string;
   nextId(): string;
+  acceptsLongEntries: boolean;
   discarded?: DiscardedDataPolicy | undefined;
   /** The default roles that the caller adds to the entries, which must leave room for them. */
   access?: readonly string[] | undefined;

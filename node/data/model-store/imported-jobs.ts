@@ -5,11 +5,9 @@
 
 import { createDraftEntry, type JobOutcome, type LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
+import { getLongPayloadBytesMax } from '../../../protocol/log/long-entries.js';
 import { parseEmbeddedJsonString } from '../../../protocol/runtime/input/json.js';
-import {
-  ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX,
-  LONG_LOG_ENTRY_PAYLOAD_BYTES_MAX,
-} from '../../../protocol/wire/limits.js';
+import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
 import { clipText, getJsonByteLength, shrinkOutcomeToFit } from '../datasets/outcome-size.js';
 import { mapDataReferences, UNAVAILABLE_INPUT_REF } from '../provenance/job-references.js';
 import type { ImportedCollectionElement, ImportedIdsByModelStoreKey } from './archive-ids.js';
@@ -45,6 +43,8 @@ export interface ArchiveJobImportContext {
   /** PeerId of this node. */
   node: string;
   nextId(): string;
+  /** Whether the account log accepts long entries. Otherwise a job loses what does not fit into one entry. */
+  acceptsLongEntries: boolean;
   /** Maps the archive's keys to new ids. */
   ids: ImportedIdsByModelStoreKey;
   /** New ids of the implicit collections, whose elements come from several jobs. */
@@ -61,10 +61,11 @@ export function buildImportedJobs(
   producers: JobsImportedFromArchive['makers'] = new Map(),
 ): JobsImportedFromArchive {
   const imported: JobsImportedFromArchive = { drafts: [], makers: producers };
+  const bytesMax = getLongPayloadBytesMax(context);
   for (const one of jobs) {
     if (!one.tool_id) continue;
     const id = context.decided?.jobs.get(String(one.encoded_id)) ?? context.nextId();
-    const job = buildImportedJob(one, id, context, producers, LONG_LOG_ENTRY_PAYLOAD_BYTES_MAX);
+    const job = buildImportedJob(one, id, context, producers, bytesMax);
     imported.drafts.push(
       createDraftEntry('job.submitted', job.submitted),
       createDraftEntry('job.outcome', noteOmissions(one, job)),

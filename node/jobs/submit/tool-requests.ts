@@ -7,11 +7,8 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import { listRecordGroup, type RecordGrouping } from '../../../protocol/account/record-groups.js';
 import type { AccountView, ToolRequestRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { getLongPayloadBytesMax } from '../../../protocol/log/long-entries.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import {
-  ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX,
-  LONG_LOG_ENTRY_PAYLOAD_BYTES_MAX,
-} from '../../../protocol/wire/limits.js';
 import { jobErrors } from '../errors.js';
 import type { SubmittedJob } from '../job.js';
 
@@ -38,9 +35,7 @@ export class ToolRunRequestService {
   ): Promise<string> {
     const id = this.deps.ids.next();
     const jobs = submitted.map(({ job }) => job);
-    const bytesMax = this.deps.log.acceptsLongEntries
-      ? LONG_LOG_ENTRY_PAYLOAD_BYTES_MAX
-      : ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX;
+    const bytesMax = getLongPayloadBytesMax(this.deps.log);
     const fits = Buffer.byteLength(JSON.stringify(request)) <= bytesMax - OTHER_FIELDS_BYTES;
     const { inputs: _left, ...rest } = request;
     const payload = {

@@ -46,7 +46,7 @@ import { findUnreadableUrl } from './readable-urls.js';
 import { RemoteFileDownloader } from './remote-files.js';
 
 export interface HistoryImporterDeps extends ModelStoreLoadDeps {
-  log: Pick<AccountLog, 'append' | 'view'>;
+  log: Pick<AccountLog, 'append' | 'view' | 'acceptsLongEntries'>;
   leases: AccountLogWriteLeaseSource;
   changes: Pick<BulkAccountLogWriter, 'write'>;
   blobs: ModelStoreLoadDeps['blobs'] & Pick<BlobStore, 'has' | 'path' | 'verify'>;
@@ -280,7 +280,8 @@ export class HistoryImporter {
       signal.throwIfAborted();
       if (outcome || cancelled) throw historyErrors('import-ended');
     };
-    const options = { node: this.options.executor, now: clock.now(), discarded: request.discarded };
+    const { acceptsLongEntries } = this.deps.log;
+    const options = { node: this.options.executor, now: clock.now(), discarded: request.discarded, acceptsLongEntries };
     const identify = () => this.identify(attempt);
     onStatus('ending', 'creating the history');
     await changes.write(view.account, {

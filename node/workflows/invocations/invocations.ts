@@ -41,7 +41,7 @@ const BY_STEP: RecordGrouping<'invocation'> = {
 };
 
 export interface InvocationsDeps {
-  log: Pick<AccountLog, 'append' | 'view'>;
+  log: Pick<AccountLog, 'append' | 'view' | 'acceptsLongEntries'>;
   changes: Pick<BulkAccountLogWriter, 'write'>;
   definition: (view: AccountView, version: string) => WorkflowDefinition;
   ids: { next(): string };
@@ -130,6 +130,7 @@ export class Invocations {
     },
   ): Promise<InvocationRecord[]> {
     const { ids, clock } = this.deps;
+    const { acceptsLongEntries } = this.deps.log;
     let imported: string[] = [];
     const view = await this.deps.changes.write(account, {
       name: 'importing a workflow run',
@@ -139,8 +140,10 @@ export class Invocations {
         requireMutableHistory(before, history);
         const target = { history, now: clock.now(), nextId: () => ids.next(), firstHid: before.nextHid(history) };
         const access = before.get('history', history)?.newAccess;
-        const drafts = generateInvocationImport(store, { ...options, ...target, access }, (definition) =>
-          keep(before, definition),
+        const drafts = generateInvocationImport(
+          store,
+          { ...options, ...target, access, acceptsLongEntries },
+          (definition) => keep(before, definition),
         );
         imported = yield* withArchiveAccess(drafts, access);
       },

@@ -278,6 +278,7 @@ describe('the usage records', () => {
       node: 'node-a',
       nextId: () => entityIdAtTime(now, 1),
       ids,
+      acceptsLongEntries: true,
       timeOf: () => now,
     };
     const [first, second] = buildImportedJobs([archived], into).drafts as [DraftLogEntry, DraftLogEntry];

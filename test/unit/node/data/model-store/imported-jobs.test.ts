@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
 import { buildImportedJobs } from '../../../../../node/data/model-store/imported-jobs.js';
 import { UNAVAILABLE_INPUT_REF } from '../../../../../node/data/provenance/job-references.js';
-import { validateDraftEntry } from '../../../../../protocol/log/draft-check.js';
+import { isLongEntry, validateDraftEntry } from '../../../../../protocol/log/draft-check.js';
 import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX } from '../../../../../protocol/wire/limits.js';
 
 const [HISTORY, READS, TABLE] = ['00000000000000b1', '00000000000000d1', '00000000000000d2'];
 
-function importJob(change: object) {
+function importJob(change: object, acceptsLongEntries = true) {
   let last = 0xa0;
   const ids = new Map([
     ['old reads', READS],
@@ -18,6 +18,7 @@ function importJob(change: object) {
     now: 5,
     node: 'here',
     nextId,
+    acceptsLongEntries,
     ids: { datasets: ids, collections: new Map() },
     timeOf: () => 3,
   };
@@ -64,5 +65,11 @@ it('an imported job fits in log entries, however large it is in the archive', ()
 it('an imported job names the parameters that even a long entry cannot hold', () => {
   const { drafts } = importJob({ params: { long: 'x'.repeat(2 ** 25) } });
   for (const draft of drafts) validateDraftEntry(draft);
+  expect(drafts[1]?.payload.message).toBe('Too large to import in full: parameters.');
+});
+
+it('a large job is imported without its parameters while the release gate is shut, and says so', () => {
+  const { drafts } = importJob({ params: { long: 'x'.repeat(100_000) } }, false);
+  expect(drafts.map(validateDraftEntry).map(isLongEntry)).toEqual([false, false]);
   expect(drafts[1]?.payload.message).toBe('Too large to import in full: parameters.');
 });

@@ -12,6 +12,7 @@ function importLists(type: string, lists: Record<string, unknown>) {
     history: '00000000000000b1',
     now: 5,
     node: 'here',
+    acceptsLongEntries: true,
     nextId: () => (last++).toString(16).padStart(16, '0'),
   };
   const drafts = [...generateItemImport({ ...parseModelStoreObject(lists), files }, target)].filter(
