@@ -6,6 +6,7 @@
 import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
 import { getFileStamp } from '../../../protocol/blobs/manifest-hasher.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { decompressFile } from '../../formats/archives/decompress.js';
 import { UnreadableArchiveError } from '../../formats/archives/unreadable-archive-error.js';
@@ -28,7 +29,13 @@ export class InputEncodingCache {
 
   /** Whether one of the files, after decompression, is a text that is not UTF-8. */
   async hasOtherEncoding(files: readonly string[], signal: AbortSignal): Promise<boolean> {
-    for (const file of files) if (await this.inspect(file, signal)) return true;
+    // Small files are read by synchronous calls, and thousands of them on a slow disk would hold up the heartbeat.
+    const yielder = new EventLoopYielder("checking the encoding of a job's inputs");
+    for (const file of files) {
+      if (await this.inspect(file, signal)) return true;
+      if (yielder.isDue()) await yielder.pause();
+      signal.throwIfAborted();
+    }
     return false;
   }
 
