@@ -105,6 +105,8 @@ export class JobTracker {
   readonly claims: TransferClaims;
   private readonly exports: ExportJobs;
   private readonly waiters = new WaitingJobIndex();
+  /** The number of times that each job has been woken. */
+  private readonly wakeCounts = new WeakMap<TrackedJob, number>();
   private readonly listeners = new Listeners<JobStateChange>();
   private readonly unsubscribe: (() => void)[] = [];
 
@@ -155,7 +157,7 @@ export class JobTracker {
   listen(): void {
     this.unsubscribe.push(
       this.deps.log.onApplied((applied) => this.onApplied(applied)),
-      this.deps.blobs.onAdded(({ blob }) => this.wake(this.waiters.of('blob', blob))),
+      this.deps.blobs.onAdded(({ blob }) => this.wake(this.waiters.settle('blob', blob))),
     );
   }
 
@@ -528,9 +530,13 @@ export class JobTracker {
     for (const job of jobs) {
       const item = this.table.get(job);
       if (item === undefined) continue;
+      const count = (this.wakeCounts.get(item) ?? 0) + 1;
+      this.wakeCounts.set(item, count);
       this.retry('re-evaluating a waiting job', job, async () => {
         if (this.table.get(job) !== item) return;
-        this.evaluate(item, getLentJobAccountView(item.note) ?? (await this.deps.log.view(item.account)));
+        const view = getLentJobAccountView(item.note) ?? (await this.deps.log.view(item.account));
+        // A whole step that pauses or resumes wakes its reader once for each job. Only the last call reads the inputs.
+        if (this.wakeCounts.get(item) === count) this.evaluate(item, view);
       });
     }
   }

@@ -6,6 +6,7 @@ import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { deleteRows } from '../../../protocol/runtime/store/delete-rows.js';
 import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
+import { fitOutcomeToLog } from '../../data/datasets/outcome-size.js';
 import { buildArchiveReleaseDrafts } from '../../data/model-store/import-job.js';
 import type { JobTracker } from '../dispatch/tracker.js';
 import { jobErrors } from '../errors.js';
@@ -55,7 +56,7 @@ export class JobStopper {
         // Dequeue the job before the write, so that it cannot start in the meantime.
         this.deps.queue.remove(job);
         ended = item;
-        const outcome = this.deletedOutcome(view, record, item, reason);
+        const outcome = fitOutcomeToLog(this.deps.log, this.deletedOutcome(view, record, item, reason));
         drafts.push(createDraftEntry('job.outcome', outcome), ...buildArchiveReleaseDrafts(view, record));
         return { drafts, also: [this.deps.queue.forget(job)] };
       });

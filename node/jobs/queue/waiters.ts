@@ -8,8 +8,8 @@ const FEW_TARGETS_MAX = 32;
 export class WaitingJobIndex {
   private readonly byTarget = new Map<string, Set<string>>();
   private readonly targets = new Map<string, string[]>();
-  /** For a job that waits for many: those that are not ready, and how many must remain for it to be looked at again. */
-  private readonly countdowns = new Map<string, { pending: Set<string>; wakeAt: number }>();
+  /** For a job that waits for many: those that were not ready when it was looked at, and those that still are not. */
+  private readonly countdowns = new Map<string, { counted: ReadonlySet<string>; pending: Set<string> }>();
   private readonly fetching = new Set<string>();
 
   /** `isPending` tells the targets for which `settle` is still to be called. */
@@ -18,7 +18,7 @@ export class WaitingJobIndex {
     const pending = new Set(
       isPending && keys.length > FEW_TARGETS_MAX ? keys.filter((_, at) => isPending(ids[at] as string)) : [],
     );
-    if (pending.size > FEW_TARGETS_MAX) this.countdowns.set(job, { pending, wakeAt: Math.floor(pending.size / 2) });
+    if (pending.size > FEW_TARGETS_MAX) this.countdowns.set(job, { counted: new Set(pending), pending });
     this.targets.set(job, [...(this.targets.get(job) ?? []), ...keys]);
     for (const key of keys) {
       const waiting = this.byTarget.get(key);
@@ -41,11 +41,15 @@ export class WaitingJobIndex {
   /**
    * Notes that a job has succeeded or a blob has arrived, and returns the jobs to look at again. That reads all of a job's
    * inputs, so one that waits for many is returned only when half of them are ready, which keeps the total linear.
+   * A target may be reported more than once.
    */
   settle(kind: Kind, id: string): string[] {
+    const key = `${kind}/${id}`;
     return this.of(kind, id).filter((job) => {
       const countdown = this.countdowns.get(job);
-      return !countdown?.pending.delete(`${kind}/${id}`) || countdown.pending.size <= countdown.wakeAt;
+      if (!countdown?.counted.has(key)) return true;
+      countdown.pending.delete(key);
+      return countdown.pending.size <= countdown.counted.size / 2;
     });
   }
 

@@ -149,6 +149,9 @@ export function planSubmission(
     const id = planned.submitted.outputs[name];
     if (metadata && id) planned.drafts.push({ type: 'dataset.updated', payload: { id, metadata } });
   }
+  // A new home may have only the first of these entries. It must not run the job, whose collection would then look
+  // complete although it lacks elements.
+  if (collections.some(({ discovered }) => !discovered)) planned.drafts.push(...planned.drafts.splice(0, 1));
   planned.hids = next - hid;
   if (ids.size > 0) planned.submitted.collections = Object.fromEntries(ids);
   return planned;
