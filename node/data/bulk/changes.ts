@@ -157,6 +157,7 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
     const { report, end } = this.progress.open(account, plan.subject);
     try {
       if (turn.earlier) {
+        if (plan.revoke) await this.deps.log.append(account, plan.revoke);
         report('waiting');
         await turn.earlier;
       }
@@ -177,7 +178,7 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
       if (isAll) return convertBulkChangeToLogDrafts(now, taken);
       begun = { steps: resumed(taken, steps), firstHid: nextHid(now, plan) };
       end = this.begin(account);
-      return [];
+      return plan.revoke?.(now) ?? [];
     });
     try {
       const { view } = await appended;

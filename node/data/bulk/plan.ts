@@ -27,6 +27,11 @@ export interface AccountLogBulkChangePlan {
    * the later request decides about every item.
    */
   subject?: WorkSubject;
+  /**
+   * Returns the few entries of the change that take access away. They are written ahead if the change must wait or is
+   * long, because readers would keep their access for minutes. The steps must write them too, to prevail over earlier changes.
+   */
+  revoke?(view: AccountView): DraftLogEntry[];
   /** Reads what the steps need, once the earlier changes of the subject's histories have been written. */
   prepare?(report: ProgressReporter): Promise<void>;
   /**

@@ -62,6 +62,8 @@ export interface DatasetPermissions {
 
 /** The sharing dialog renders every dataset that a report names. */
 const REPORTED_DATASETS_MAX = 1000;
+/** The histories that are closed ahead of a long change are written in one batch. */
+const CLOSED_AHEAD_MAX = 200;
 
 export class HistorySharingService {
   readonly copies: DatasetCopyAccessPropagator;
@@ -127,6 +129,13 @@ export class HistorySharingService {
     await getBulkAccountLogWriter(this.deps).write(account, {
       name: 'sharing a history',
       subject: { action: 'Sharing', histories: [id] },
+      revoke: (now) => {
+        const record = requireHistory(now, id);
+        // A request that also adds users may turn out to need the owner's decision, and must then change nothing.
+        return people.every((person) => Object.hasOwn(record.sharedWith, person.account))
+          ? shown.sharing(record, people)
+          : [];
+      },
       steps,
     });
     return report;
@@ -173,23 +182,19 @@ export class HistorySharingService {
   async closeHistories(account: string, id: string | undefined): Promise<boolean> {
     let wasShared = false;
     let changes: DatasetAccessRolesChange[] = [];
+    const listHistories = (now: AccountView) =>
+      id === undefined ? [...now.list('history')] : [requireHistory(now, id)];
+    const close = (history: HistoryRecord) => {
+      wasShared ||= isHistoryShared(history);
+      return buildClosingDrafts(account, history);
+    };
+    const revoke = (now: AccountView) =>
+      listHistories(now).filter(isHistoryShared).slice(0, CLOSED_AHEAD_MAX).flatMap(close);
     function* steps(now: AccountView): Iterable<BulkChangeDraftLogEntry | undefined> {
-      const histories = id === undefined ? [...now.list('history')] : [requireHistory(now, id)];
+      const histories = listHistories(now);
       // Restrict the histories first: this revokes the most access, and datasets created in the meantime are private
       // too.
-      for (const { id: history, importable, published, sharedWith, newAccess } of histories) {
-        const users = Object.keys(sharedWith);
-        const isShared = Boolean(importable || published || users.length > 0);
-        wasShared ||= isShared;
-        if (users.length > 0) yield { type: 'history.shared', payload: { id: history, with: asNull(users) } };
-        if (!isShared && newAccess?.join() === account) continue;
-        const payload = {
-          id: history,
-          newAccess: [account],
-          ...(isShared ? { importable: false, published: false } : {}),
-        };
-        yield { type: 'history.updated', payload };
-      }
+      for (const history of histories) yield* close(history);
       const datasets: string[] = [];
       for (const history of histories) {
         for (const one of iterateHistoryRecords(now, history.id, 'dataset')) {
@@ -203,7 +208,7 @@ export class HistorySharingService {
     const ids = id === undefined ? listUnpurged(await this.deps.log.view(account), 'history') : [{ id }];
     const subject = { action: 'Restricting access to', histories: Array.from(ids, (one) => one.id) };
     const write = () =>
-      getBulkAccountLogWriter(this.deps).write(account, { name: 'making histories private', subject, steps });
+      getBulkAccountLogWriter(this.deps).write(account, { name: 'making histories private', subject, revoke, steps });
     await write();
     // Restrict access a second time, because a dataset may have been created while the first write was being planned.
     await write();
@@ -241,19 +246,29 @@ export class HistorySharingService {
     const isForeign =
       owner instanceof MultiLogDataLibraryView ? libraries.isForeign(owner) : community.isForeign(owner.account);
     const manager = { ...reader, admin: reader.admin && !isForeign };
+    const { access = [] } = change;
+    const requireChangeable = (now: AccountView) => {
+      const record = now.get('dataset', id);
+      if (record === undefined) throw datasetErrors('not-found', { id });
+      if (!mayManagePermissions(manager, now, record, community)) throw datasetErrors('not-manageable');
+      const control = getCopyControl(now, record);
+      const isInCharge = control && reader.admin && !community.isForeign(control.owner);
+      const opensNothing = !isPublic && isClosingChange(now.account, record, change);
+      if (!isInCharge && !opensNothing && !mayLiftControl(now, record, reader.view?.account ?? ''))
+        throw controlledCopyErrors('not-manager', { name: record.name, what: 'change its permissions' });
+      return record;
+    };
     const view = await getBulkAccountLogWriter(target).write(owner.account, {
       name: 'changing the permissions of a dataset',
+      // An earlier change of the history could otherwise open the dataset again, or copy it without the restriction.
+      subject: { action: 'Changing permissions in', histories: [owner.get('dataset', id)?.history ?? ''] },
+      revoke(now) {
+        requireChangeable(now);
+        return access.length > 0 ? [{ type: 'dataset.updated', payload: { id, access, grants: true } }] : [];
+      },
       *steps(now) {
-        const record = now.get('dataset', id);
-        if (record === undefined) throw datasetErrors('not-found', { id });
-        if (!mayManagePermissions(manager, now, record, community)) throw datasetErrors('not-manageable');
-        const { access = [] } = change;
-        const control = getCopyControl(now, record);
-        const isInCharge = control && reader.admin && !community.isForeign(control.owner);
-        const opensNothing = !isPublic && isClosingChange(now.account, record, change);
-        if (!isInCharge && !opensNothing && !mayLiftControl(now, record, reader.view?.account ?? ''))
-          throw controlledCopyErrors('not-manager', { name: record.name, what: 'change its permissions' });
-        if (control && change.access?.length === 0) yield* buildCopyReleaseDrafts(record);
+        const record = requireChangeable(now);
+        if (getCopyControl(now, record) && change.access?.length === 0) yield* buildCopyReleaseDrafts(record);
         // The right to manage one dataset does not extend to its copies.
         const managesCopies = manager.admin || reader.view?.account === now.account;
         if (access.length > 0 && managesCopies) changes = yield* generateStepsToRestrictCopies(now, [id], access);
@@ -289,6 +304,22 @@ function permissionsOf(
     access: [...getRequiredRoles(view, record)],
     manage: record.manage?.length ? [...record.manage] : [view.account],
   };
+}
+
+function isHistoryShared({ importable, published, sharedWith }: HistoryRecord): boolean {
+  return Boolean(importable || published || Object.keys(sharedWith).length > 0);
+}
+
+/** Builds the entries that end a history's sharing, and that make its future datasets private. */
+function buildClosingDrafts(account: string, history: HistoryRecord): DraftLogEntry[] {
+  const { id, sharedWith, newAccess } = history;
+  const [users, isShared] = [Object.keys(sharedWith), isHistoryShared(history)];
+  if (!isShared && newAccess?.join() === account) return [];
+  const payload = { id, newAccess: [account], ...(isShared ? { importable: false, published: false } : {}) };
+  return [
+    ...(users.length > 0 ? [{ type: 'history.shared', payload: { id, with: asNull(users) } }] : []),
+    { type: 'history.updated', payload },
+  ];
 }
 
 function requireHistory(view: AccountView, id: string): HistoryRecord {
