@@ -4,7 +4,9 @@
  */
 import type { DatasetPrimaryFile } from '../../../protocol/account/entries.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
+import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import { SharedSlots } from '../../../protocol/runtime/waiting/shared-slots.js';
 import type { MetadataFile } from '../../formats/datatypes/metadata/metadata-files.js';
 import { UnindexableFileError } from '../../formats/datatypes/unindexable.js';
@@ -31,6 +33,9 @@ const LARGE_BYTES_MIN = 16 * 2 ** 20;
 const TURNS = { totalMax: 16, perOwnerMax: 1 };
 /** A small crafted BAM file can need a large index, so an index may exceed its file only by this much. */
 const INDEX_SPARE_BYTES = 16 * 2 ** 20;
+/** By how much all of an account's new indexes may exceed their files, since one request can bring thousands of such files. */
+export const ACCOUNT_SURPLUS = { bytesMax: 512 * 2 ** 20, periodMs: 60 * 60_000 };
+const ACCOUNTS_REMEMBERED_MAX = 10_000;
 
 /** Returns the time allowed for fetching or indexing a file: an hour, and another for every 20 GB. */
 export function getIndexingMsMax({ size }: DatasetPrimaryFile): number {
@@ -40,6 +45,8 @@ export function getIndexingMsMax({ size }: DatasetPrimaryFile): number {
 export class MetadataFileBuilder {
   private readonly small = new SharedSlots(TURNS);
   private readonly large = new SharedSlots(TURNS);
+  private readonly ahead = new KeyedMutex();
+  private readonly surpluses = new LruCache<string, { bytes: number; until: number }>(ACCOUNTS_REMEMBERED_MAX);
 
   constructor(private readonly deps: { clock: Clock; indexPrograms: IndexProgramRunner | undefined }) {}
 
@@ -52,9 +59,30 @@ export class MetadataFileBuilder {
     const bytes = await (file.size < LARGE_BYTES_MIN ? this.small : this.large).run(account, signal, () =>
       runWithTimeout(this.deps.clock, getIndexingMsMax(file), signal, (limit) => this.buildNow(request, limit)),
     );
-    if (bytes === undefined || bytes.length <= file.size + INDEX_SPARE_BYTES) return bytes;
-    if (wanted.use === 'index') throw new UnindexableFileError('too-large');
-    return undefined;
+    if (bytes === undefined) return undefined;
+    if (bytes.length > file.size + INDEX_SPARE_BYTES) {
+      if (wanted.use === 'index') throw new UnindexableFileError('too-large');
+      return undefined;
+    }
+    const surplus = this.getSurplus(account);
+    this.surpluses.set(account, { ...surplus, bytes: surplus.bytes + Math.max(0, bytes.length - file.size) });
+    return bytes;
+  }
+
+  /**
+   * Runs work for a file that no job or download is waiting for, unless the account has used up its surplus. Such work
+   * has a queue of its own, so that a needed index waits for one file at most.
+   */
+  runAhead(account: string, size: number, work: () => Promise<void>): Promise<void> {
+    return this.ahead.take(`${account} ${size < LARGE_BYTES_MIN}`, async () => {
+      if (this.getSurplus(account).bytes < ACCOUNT_SURPLUS.bytesMax) await work();
+    });
+  }
+
+  private getSurplus(account: string): { bytes: number; until: number } {
+    const now = this.deps.clock.monotonic();
+    const known = this.surpluses.get(account);
+    return known && now < known.until ? known : { bytes: 0, until: now + ACCOUNT_SURPLUS.periodMs };
   }
 
   /** The faster way comes first. If it fails, the other is tried, and the node's own indexer names the cause. */

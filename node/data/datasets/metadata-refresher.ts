@@ -160,8 +160,7 @@ export class MetadataRefresher {
     await new EventLoopYielder('finding datasets to index').each(ids, (id) =>
       local.push(...this.listUnindexed(view, [id])),
     );
-    if (local.length > 0)
-      await this.withinRequest(() => Promise.all(local.map((subject) => this.begin(view.account, subject, 'file'))));
+    if (local.length > 0) await this.withinRequest(() => this.indexAhead(view.account, local));
   }
 
   /** Like `indexAfterEdit`, but also fetches a file that has no index. Returns false if the work goes on. */
@@ -169,11 +168,13 @@ export class MetadataRefresher {
     const [subject] = this.listUnindexed(view, [id], () => true);
     if (subject === undefined) return true;
     let isOver = false;
-    await this.withinRequest(() =>
-      this.fetchAndIndex(view.account, subject).finally(() => {
+    await this.withinRequest(async () => {
+      try {
+        if (await this.fetchForIndex(view.account, subject)) await this.begin(view.account, subject, 'file');
+      } finally {
         isOver = true;
-      }),
-    );
+      }
+    });
     return isOver;
   }
 
@@ -194,8 +195,21 @@ export class MetadataRefresher {
     );
     // A lender's output is fetched for this. A copy's file is not, because one request can copy thousands.
     const subjects = this.listUnindexed(view, ids, ({ job, copiedFrom }) => Boolean(job && !copiedFrom));
-    for (const subject of subjects.sort((one, other) => one.content.size - other.content.size))
-      await this.fetchAndIndex(account, subject);
+    await this.indexAhead(account, subjects);
+  }
+
+  private async indexAhead(account: string, subjects: MetadataSubject[]): Promise<void> {
+    for (const subject of subjects.sort((one, other) => one.content.size - other.content.size)) {
+      if (await this.fetchForIndex(account, subject))
+        await this.builder.runAhead(account, subject.content.size, () => this.beginIfStillNeeded(account, subject));
+    }
+  }
+
+  /** A job may have had the file indexed while it was waiting, or its owner may have purged it. */
+  private async beginIfStillNeeded(account: string, { record }: MetadataSubject): Promise<void> {
+    this.stopping.signal.throwIfAborted();
+    const [current] = this.listUnindexed(await this.deps.log.view(account), [record.id]);
+    if (current) await this.begin(account, current, 'file');
   }
 
   private mayBringUnindexed({ type, payload }: AccountLogEntry): boolean {
@@ -242,10 +256,9 @@ export class MetadataRefresher {
     return file && !file.linked && !this.deps.blobs.has(file.id) ? file : undefined;
   }
 
-  private async fetchAndIndex(account: string, subject: MetadataSubject): Promise<void> {
+  private async fetchForIndex(account: string, subject: MetadataSubject): Promise<boolean> {
     const file = this.findRemoteFile(subject);
-    if (file && !(await this.fetch(account, subject, file, this.stopping.signal, getIndexingMsMax(file)))) return;
-    await this.begin(account, subject, 'file');
+    return !file || this.fetch(account, subject, file, this.stopping.signal, getIndexingMsMax(file));
   }
 
   private listRepairs(subject: MetadataSubject | undefined): Repair[] {

@@ -1,6 +1,6 @@
 /** Tests which indexer builds a file's index, and which files wait for each other. */
 import { expect, it } from 'vitest';
-import { MetadataFileBuilder } from '../../../../../node/data/datasets/index-builder.js';
+import { ACCOUNT_SURPLUS, MetadataFileBuilder } from '../../../../../node/data/datasets/index-builder.js';
 import type { MetadataFile } from '../../../../../node/formats/datatypes/metadata/metadata-files.js';
 import { UnindexableFileError, type UnindexableReason } from '../../../../../node/formats/datatypes/unindexable.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
@@ -58,4 +58,24 @@ it("an account's large files hold up only each other", async () => {
   held.resolve(Buffer.from('index'));
   await Promise.all(backlog);
   expect(started).toBe(50);
+});
+
+it('small files with large indexes cannot fill the disk by being indexed ahead', async () => {
+  const clock = new ManualClock();
+  const builder = new MetadataFileBuilder({ clock, indexPrograms: undefined });
+  const index = Buffer.alloc(SMALL + ACCOUNT_SURPLUS.bytesMax / 64);
+  const built: string[] = [];
+  const build = async (account: string) => {
+    const request = createRequest(account, SMALL, async () => index);
+    if (await builder.build(request, signal)) built.push(account);
+  };
+  const buildAhead = (account: string) => builder.runAhead(account, SMALL, () => build(account));
+  await Promise.all(Array.from({ length: 200 }, () => buildAhead('ada')));
+  expect(built.splice(0)).toHaveLength(64);
+  await Promise.all([buildAhead('ada'), buildAhead('bob')]);
+  await build('ada');
+  expect(built.splice(0)).toEqual(['bob', 'ada']);
+  clock.advance(ACCOUNT_SURPLUS.periodMs);
+  await buildAhead('ada');
+  expect(built).toEqual(['ada']);
 });

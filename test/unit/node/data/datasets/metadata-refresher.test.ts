@@ -359,3 +359,24 @@ it.each<[what: string, peek: string, stored: JsonObject, detected: JsonObject, r
   expect(hasOutdatedMetadata('tsv', { peek, metadata: { ...detected, dialect: [] } })).toBe(false);
   expect(repairMetadata('tsv', { peek, metadata }, detected)).toMatchObject(repaired);
 });
+
+it('an index that is needed does not wait for all those of a bulk change, and is built only once', async () => {
+  const { log, refresher, view, store, read } = await openFixture();
+  const bam = readFileSync(join(packageRoot(), 'node/toolbox/tools/test-data/one.bam'));
+  const ids: string[] = [];
+  for (let count = 0; count < 8; count++) ids.push(await store(bam, 'bam'));
+  const needed = ids.at(-1) as string;
+  const written: unknown[] = [];
+  const first = Promise.withResolvers<void>();
+  log.onApplied(({ entries }) => {
+    written.push(...new Set(entries.map(({ payload }) => payload.id)));
+    first.resolve();
+  });
+  const editing = refresher.indexAfterEdit(view, ids);
+  await first.promise;
+  expect(await refresher.ensureIndex(view, needed)).toBe(true);
+  await editing;
+  expect(written.indexOf(needed)).toBeLessThan(ids.length / 2);
+  expect(written.toSorted()).toEqual(ids.toSorted());
+  expect(ids.map((id) => read(id).files[1]?.path)).toEqual(ids.map(() => 'bam_index'));
+});
