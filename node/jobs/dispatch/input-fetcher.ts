@@ -118,7 +118,7 @@ export class InputFetcher {
   }
 
   private beginRecomputation(blob: string, error: unknown): void {
-    const { background, keeper, recomputer, waiters } = this.deps;
+    const { background, clock, keeper, recomputer, waiters } = this.deps;
     const failure = explainFetchFailure(error)?.is;
     if (this.recomputations.has(blob) || failure === 'withheld' || failure === 'no-space') return;
     const readers = waiters.of('blob', blob).flatMap((job) => keeper.get(job) ?? []);
@@ -126,9 +126,13 @@ export class InputFetcher {
     if (reader === undefined) return;
     const unwanted = new AbortController();
     this.recomputations.set(blob, unwanted);
-    background.run('computing an input again', (stopped) =>
-      recomputer.recompute(reader.account, reader.job, blob, AbortSignal.any([stopped, unwanted.signal])),
-    );
+    background.repeat('computing an input again', {
+      clock,
+      retryMs: this.options.retryMs,
+      until: unwanted.signal,
+      details: { blob },
+      pass: (signal) => recomputer.recompute(reader.account, reader.job, blob, signal),
+    });
   }
 
   private endRecomputation(blob: string): void {

@@ -17,15 +17,16 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
+import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
 import { createTrackedJob, type TrackedJob } from '../queue/tracked.js';
 import { listJobInputDatasets } from '../rules/job-inputs.js';
 import { getObstacleCode } from '../rules/reuse-obstacles.js';
 import type { JobSchedulingDecision } from './placement.js';
-import { RepeatPostponedError, type RepeatRuns } from './repeat-runs.js';
+import type { RepeatRuns } from './repeat-runs.js';
 
 /** A node that restarts is back by then. One that stays away is awaited for as long as the job ran, if that is longer. */
 export const RECOMPUTE_AFTER_MS_MIN = 30_000;
-const POSTPONED_MS = 30_000;
+const RETRY_MS = 600_000;
 /** Bounds the search through copies of copies, and through results of results. */
 const CHAIN_MAX = 100;
 const REMEMBERED_JOBS_MAX = 10_000;
@@ -57,38 +58,34 @@ export class InputRecomputer {
 
   constructor(private readonly deps: InputRecomputerDeps) {}
 
-  /** Tries once to make `blob`, which the job `reader` needs. `signal` aborts when the file has come or is not needed. */
-  async recompute(account: string, reader: string, blob: string, signal: AbortSignal): Promise<void> {
+  /** Tries to make `blob`, which the job `reader` needs. `signal` aborts when the file has come or is not needed. */
+  async recompute(account: string, reader: string, blob: string, signal: AbortSignal): Promise<NextPass> {
     const { log, clock, logger } = this.deps;
+    await sleep(clock, RECOMPUTE_AFTER_MS_MIN, signal);
+    const view = await log.view(account);
+    const producer = this.findProducer(view, view.get('job', reader), blob);
+    if (producer?.outcome === undefined) return 'done';
+    const { endedAt, startedAt } = producer.outcome;
+    const ranMs = endedAt - (startedAt ?? endedAt);
+    if (ranMs > RECOMPUTE_AFTER_MS_MIN) await sleep(clock, ranMs - RECOMPUTE_AFTER_MS_MIN, signal);
     try {
-      await sleep(clock, RECOMPUTE_AFTER_MS_MIN, signal);
-      const view = await log.view(account);
-      const producer = this.findProducer(view, view.get('job', reader), blob);
-      if (producer?.outcome === undefined) return;
-      const { endedAt, startedAt } = producer.outcome;
-      const ranMs = endedAt - (startedAt ?? endedAt);
-      if (ranMs > RECOMPUTE_AFTER_MS_MIN) await sleep(clock, ranMs - RECOMPUTE_AFTER_MS_MIN, signal);
       await this.repeat(account, producer.id, blob, signal, 0);
+      return 'done';
     } catch (error) {
-      if (!signal.aborted)
-        logger.info({ blob, reason: describeError(error) }, 'could not compute a missing file again');
+      signal.throwIfAborted();
+      // The cause may pass: a locked queue, a missing tool, or an input that comes back.
+      logger.info({ blob, reason: describeError(error) }, 'could not compute a missing file again');
+      return this.differing.get(producer.id) ? 'done' : RETRY_MS;
     }
   }
 
   private repeat(account: string, id: string, blob: string, signal: AbortSignal, depth: number): Promise<void> {
-    const { blobs, clock } = this.deps;
+    const { blobs } = this.deps;
     return this.producing.take(id, async () => {
-      while (!blobs.has(blob) && !this.differing.get(id)) {
-        try {
-          await this.runOnce(account, id, signal, depth);
-          if (blobs.has(blob)) return;
-          this.differing.set(id, true);
-        } catch (error) {
-          if (!(error instanceof RepeatPostponedError)) throw error;
-          await sleep(clock, POSTPONED_MS, signal);
-        }
-      }
-      if (!blobs.has(blob)) throw new Error(`the job ${id} has given another result`);
+      if (!blobs.has(blob) && !this.differing.get(id)) await this.runOnce(account, id, signal, depth);
+      if (blobs.has(blob)) return;
+      this.differing.set(id, true);
+      throw new Error(`the job ${id} has given another result`);
     });
   }
 

@@ -18,6 +18,7 @@ import {
   KEY_SHARING_TASK,
   RARE_JOB_TASKS,
   RARE_LOG_TASKS,
+  RECOMPUTE_TASK,
   REUSE_TASK,
 } from '../../sim/task-faults.js';
 import { SimUserPopulation } from '../../sim/user-population.js';
@@ -51,6 +52,7 @@ const LEFT_OUT = [
   ...NOT_SIMULATED,
   KEY_SHARING_TASK,
   REUSE_TASK,
+  RECOMPUTE_TASK,
   HISTORY_USE_TASK,
   ...RARE_LOG_TASKS,
   ...Object.values(RARE_JOB_TASKS).flat(),

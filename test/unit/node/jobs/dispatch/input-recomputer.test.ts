@@ -15,6 +15,7 @@ import {
   JobManagerFixture,
   removeJobFixtures,
 } from '../../../../fixtures/node/jobs/job-manager-fixture.js';
+import { RECOMPUTE_TASK, TaskFaults } from '../../../../sim/task-faults.js';
 
 afterEach(removeJobFixtures);
 
@@ -34,7 +35,9 @@ function buildOutcome(id: string, text: string): JobOutcome {
 async function setUp(...texts: string[]) {
   const fixture = await JobManagerFixture.create();
   const gaveUp = createDeferred();
-  const logger = { ...silentLogger };
+  const faults = new TaskFaults();
+  faults.failsUntilReported.add(RECOMPUTE_TASK);
+  const logger = { ...silentLogger, tasks: faults.createMonitor() };
   logger.info = (_data: unknown, message?: string) => void (message?.startsWith('could not compute') && gaveUp.end());
   const after: typeof systemClock.after = (ms, run) => systemClock.after(ms === RECOMPUTE_AFTER_MS_MIN ? 0 : ms, run);
   fixture.deps = { clock: { ...systemClock, after }, logger };
@@ -61,17 +64,18 @@ async function setUp(...texts: string[]) {
     fixture.fake.finish(spec.job, { outputs: [{ ...DESCRIPTION, name: 'out', file }] });
     return spec.job;
   };
-  return { fixture, finished, reader, finishNext, gaveUp: gaveUp.ended };
+  return { fixture, faults, finished, reader, finishNext, gaveUp: gaveUp.ended };
 }
 
 it('makes the missing files again, the earliest first, and leaves their jobs as they are', async () => {
-  const { fixture, finished, reader, finishNext } = await setUp('one\n', 'two\n');
+  const { fixture, faults, finished, reader, finishNext } = await setUp('one\n', 'two\n');
   expect([await finishNext('one\n'), await finishNext('two\n'), await finishNext('read\n')]).toEqual([
     ...finished,
     reader,
   ]);
   expect(await fixture.ended(reader)).toMatchObject({ state: 'ok' });
   for (const job of finished) expect(await fixture.ended(job)).toMatchObject({ executor: 'dead', attempt: 1 });
+  expect([...faults.resumed]).toEqual([RECOMPUTE_TASK]);
 });
 
 it('goes on waiting if the job gives another result', async () => {
