@@ -92,16 +92,17 @@ export function createJobNameSanitizer(listNames: () => Iterable<string>): ToolP
   return (text) => {
     const plain = sanitizeDatasetName(text);
     if (plain === text) return text;
-    escaped ??= escapeDistinctly(new Set(listNames()));
+    escaped ??= escapeDistinctly(new Set(listNames()), sanitizeDatasetName);
     return escaped.get(text) ?? plain;
   };
 }
 
-function escapeDistinctly(names: ReadonlySet<string>): Map<string, string> {
+/** Maps each name that `sanitize` changes to a text that no other name has, before or after escaping. */
+export function escapeDistinctly(names: ReadonlySet<string>, sanitize: ToolParameterSanitizer): Map<string, string> {
   const taken = new Set(names);
   const escaped = new Map<string, string>();
   for (const name of names) {
-    let plain = sanitizeDatasetName(name);
+    let plain = sanitize(name);
     if (plain === name) continue;
     while (taken.has(plain)) plain += '_';
     taken.add(plain);

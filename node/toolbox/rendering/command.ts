@@ -17,6 +17,7 @@ import type { PyValue } from '../cheetah/values.js';
 import { toolErrors, translateTemplateErrors } from '../errors.js';
 import type { LoadedTool } from '../loaded.js';
 import { planOutputs, type ToolOutputPlanDeps } from '../outputs/outputs.js';
+import type { ToolParameterSanitizer } from '../parameters/sanitizer.js';
 import { getTabularToolsLaunchCommand } from '../table-program/launch.js';
 import type { ExpandedJobParameters, JobOutputPlan, RenderedJobCommand } from '../tool.js';
 import { addShortNames } from '../wrapper/short-names.js';
@@ -26,7 +27,7 @@ import { findUnsafeFileText, type RenderedTexts } from './file-text-check.js';
 import { createInputFileAccess, withInMemoryFiles } from './input-files.js';
 import { renderInputsJson } from './inputs-json.js';
 import { buildStackEnlargement, getJobTemplateLimits } from './long-commands.js';
-import { buildTemplateVariables } from './names.js';
+import { buildTemplateScope } from './names.js';
 import { TemplateOutputCollection, type TemplateOutputElement } from './output-values.js';
 import { WRAPPER_SCRIPT_HEADER } from './script-header.js';
 import { createDatasetOriginLookup, createGalaxyAppStub, createTableEntryLookup } from './server-values.js';
@@ -96,7 +97,7 @@ function renderTemplates(
       return path === undefined ? undefined : safePath(path);
     },
   };
-  const names: Map<string, PyValue> = buildTemplateVariables(tool, job, deps, {
+  const { names, clean } = buildTemplateScope(tool, job, deps, {
     purpose: 'command',
     ...paths,
     origin: createDatasetOriginLookup(deps.context),
@@ -114,7 +115,7 @@ function renderTemplates(
   // An unquoted empty path would shift the arguments after it. Galaxy's path need not exist either.
   if (!tool.bundled && names.get('chromInfo') === '')
     names.set('chromInfo', join(safePath(files.workFolder), 'tool-data', 'unknown.len'));
-  for (const [name, value] of outputNames(tool, plan, names, files, deps)) names.set(name, value);
+  for (const [name, value] of outputNames(tool, plan, names, files, { ...deps, clean })) names.set(name, value);
   for (const [name, value] of serverNames(safePath(files.workFolder))) names.set(name, value);
   names.set('__table_program__', getTabularToolsLaunchCommand());
   // Expose `<template>` macros as variables, for `#include source=`.
@@ -236,7 +237,7 @@ function outputNames(
   plan: JobOutputPlan,
   given: Map<string, PyValue>,
   files: JobCommandPaths,
-  deps: ToolOutputPlanDeps,
+  { accepts, clean }: Pick<ToolOutputPlanDeps, 'accepts'> & { clean: ToolParameterSanitizer },
 ): Map<string, PyValue> {
   const names = new Map<string, PyValue>();
   const tops = new Set([...plan.outputs, ...plan.collections].map(({ name }) => name));
@@ -253,12 +254,12 @@ function outputNames(
     plan.collections.map(({ name }) => [name, new Map()]),
   );
   for (const output of plan.outputs) {
-    const value = new TemplateOutputDataset(output, safePath(files.outputPath(output.name)), deps.accepts);
-    names.set(output.name, value);
     const { element } = output;
+    const value = new TemplateOutputDataset(output, safePath(files.outputPath(output.name)), accepts, element && clean);
+    names.set(output.name, value);
     if (!element) continue;
     let level = inside.get(element.collection) ?? new Map<string, TemplateOutputElement>();
-    for (const identifier of element.identifiers.slice(0, -1)) level = innerLevel(level, identifier);
+    for (const identifier of element.identifiers.slice(0, -1)) level = innerLevel(level, identifier, clean);
     const identifier = element.identifiers.at(-1) ?? '';
     level.set(identifier, value);
     if (element.identifiers.length > 1) continue;
@@ -267,18 +268,25 @@ function outputNames(
     else setUnlessTaken(identifier, value);
   }
   for (const collection of plan.collections) {
-    names.set(collection.name, new TemplateOutputCollection(collection, inside.get(collection.name) ?? new Map()));
+    names.set(
+      collection.name,
+      new TemplateOutputCollection(collection, inside.get(collection.name) ?? new Map(), clean),
+    );
   }
   return names;
 }
 
-function innerLevel(level: Map<string, TemplateOutputElement>, identifier: string): Map<string, TemplateOutputElement> {
+function innerLevel(
+  level: Map<string, TemplateOutputElement>,
+  identifier: string,
+  clean: ToolParameterSanitizer,
+): Map<string, TemplateOutputElement> {
   const existing = level.get(identifier);
   if (existing instanceof TemplateOutputCollection) return existing.elements;
   const elements = new Map<string, TemplateOutputElement>();
   level.set(
     identifier,
-    new TemplateOutputCollection({ name: identifier, label: identifier, collectionType: '' }, elements),
+    new TemplateOutputCollection({ name: identifier, label: identifier, collectionType: '' }, elements, clean),
   );
   return elements;
 }

@@ -63,6 +63,16 @@ export function buildTemplateVariables(
   deps: ToolTemplateVariableDeps,
   options: ToolTemplateVariableOptions,
 ): Map<string, PyValue> {
+  return buildTemplateScope(tool, job, deps, options).names;
+}
+
+/** Returns the variables with the sanitiser of their names, which outputs need to spell an identifier as inputs do. */
+export function buildTemplateScope(
+  tool: LoadedTool,
+  job: ExpandedJobParameters,
+  deps: ToolTemplateVariableDeps,
+  options: ToolTemplateVariableOptions,
+): { names: Map<string, PyValue>; clean: ToolParameterSanitizer } {
   const sanitize = tool.bundled ? sanitizeBundledToolName : createJobNameSanitizer(() => builder.sampleNames);
   const clean = options.purpose === 'command' ? sanitize : passThroughParameterSanitizer;
   const builder: Builder = new Builder(deps, options, clean);
@@ -86,7 +96,7 @@ export function buildTemplateVariables(
   names.set('__user_name__', user.attribute('username'));
   names.set('__user_id__', user.attribute('id'));
   names.set('__galaxy_url__', GALAXY_URL_FOR_TEMPLATES);
-  return names;
+  return { names, clean };
 }
 
 /** Returns the genome build of the first input that has one. */

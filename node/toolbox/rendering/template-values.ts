@@ -345,6 +345,7 @@ export class TemplateOutputDataset extends TemplateHostObject {
     private readonly output: { name: string; label: string; extension: string; genomeBuild?: string | undefined },
     private readonly path: string,
     private readonly accepts: DatatypeMatcher,
+    private readonly cleanLabel: ToolParameterSanitizer = sanitizeDatasetName,
   ) {
     super();
   }
@@ -369,7 +370,7 @@ export class TemplateOutputDataset extends TemplateHostObject {
         return /dataset_([0-9a-f]+)\.dat$/.exec(this.path)?.[1];
       case 'name':
       case 'label':
-        return sanitizeDatasetName(this.output.label);
+        return this.cleanLabel(this.output.label);
       case 'file_name':
         return this.path;
       case 'files_path':

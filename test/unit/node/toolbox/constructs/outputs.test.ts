@@ -306,6 +306,77 @@ describe('outputs', () => {
     expect(typed.collections).toMatchObject([{ collectionType: 'list' }]);
   });
 
+  describe('a structured_like collection whose identifiers need escaping', () => {
+    // The last three escape to the same text, or already are that text.
+    const identifiers = [
+      "O'Brien 5' end",
+      'say "hi"',
+      'a;b & c (1)',
+      's|1',
+      'keys',
+      "x''",
+      "x'__sq__",
+      'x__sq____sq__',
+    ];
+    const data = identifiers.map((text) => ({ extension: 'txt', text }));
+    const run = async (type: string, command: string) => {
+      const { dataset } = createFixtureContext({ data });
+      const leaf = (identifier: string, index: number) => ({ identifier, dataset: dataset(fakeDatasetId(index + 1))! });
+      const [, innerType] = type.split(':');
+      const elements = identifiers.map((identifier, index) => {
+        if (innerType === undefined) return leaf(identifier, index);
+        const inner = innerType === 'paired' ? ['forward', 'reverse'] : ['p|1', "p'2"];
+        return {
+          identifier,
+          id: `i${index}`,
+          collectionType: innerType,
+          elements: inner.map((one) => leaf(one, index)),
+        };
+      });
+      const leaves = elements.flatMap((one) => ('dataset' in one ? [one] : one.elements));
+      const collection = () => ({
+        id: 'l',
+        name: 'L',
+        hid: 20,
+        collectionType: type,
+        elements: leaves,
+        tree: elements,
+      });
+      const ran = await runWrapper(
+        {
+          command: `${command}\ntrue`,
+          inputs: `<param name="c" type="data_collection" collection_type="${type}" format="txt"/>`,
+          outputs: `<collection name="o" type="${type}" structured_like="c" inherit_format="true"/>`,
+        },
+        { c: hdcaRef('l') },
+        { data, context: { collection } },
+      );
+      expect(ran.planned).toHaveLength(leaves.length);
+      for (const { name, element } of ran.planned) expect(ran.outputs[name]).toBe(element?.identifiers[0]);
+    };
+
+    it.each([
+      ['$k in $o.keys()', "'$c[$k]' >> '$o[$k]'"],
+      ['$k in $c.keys()', "'$c[$k]' >> '$o[$k]'"],
+      ['$k in $c.keys()', "'$c[$k]' >> '$o.get($k)'"],
+      ['$k in [x for x in $c.keys() if x in $o and $o.get(x + "?") is None]', "'$c[$k]' >> '$o[$k]'"],
+      ['$k, $e in $o.items()', "'$c[$k]' >> '$e'"],
+      ['$e in $c', "'$e' >> '$o[$e.element_identifier]'"],
+      ['$e in $o', "'$c[$e.name]' >> '$e'"],
+    ])('gives each element its own file with `#for %s` and %s', (loop, files) =>
+      run('list', `#for ${loop}\ncat ${files};\n#end for`),
+    );
+
+    it('does so in a record', () => run('record', "#for $k in $o.keys()\ncat '$c[$k]' >> '$o[$k]';\n#end for"));
+
+    it.each(['list:list', 'list:paired', 'list:record'])('does so at both levels of a %s', (type) =>
+      run(
+        type,
+        "#for $k in $c.keys()\n#for $j in $o[$k].keys()\ncat '$c[$k][$j]' >> '$o[$k][$j]';\n#end for\n#end for",
+      ),
+    );
+  });
+
   it('a large structured_like collection evaluates shared templates only once', async () => {
     const count = 3000;
     const elements = Array.from({ length: count }, (_, index): [string, string] => [
