@@ -52,6 +52,8 @@ export interface JobService extends JobStateSource {
   /** Whether a finished job would run in the same way now, with the same programs, and may be reused. */
   isCurrent?(view: AccountView, job: JobRecord): Promise<boolean>;
   cancel(account: string, job: string, reason?: string): Promise<void>;
+  /** Cancels the running ones of these jobs, and then the others in the given order. */
+  cancelAll(account: string, jobs: readonly string[], reason?: string): Promise<void>;
   /** Re-checks the inputs of a paused job. Has no effect on a job in another state. */
   resume?(account: string, job: string): Promise<void>;
   /** Returns the job's queue position and estimated wait, or undefined if the job is not queued on this node. */
@@ -109,6 +111,8 @@ export interface JobSubmission
   copiedFrom?: string;
   /** Ids of the datasets from which a workflow read parameter values. */
   valuesFrom?: string[];
+  /** Id of the workflow run that submits the job. */
+  invocation?: string;
   /** Whether the outputs are validated against their datatypes before the job finishes. */
   validates?: true;
 }

@@ -211,7 +211,11 @@ export class JobManager implements JobService, LifecycleService {
   }
 
   cancel(account: string, job: string, reason?: string): Promise<void> {
-    return this.stopper.cancel(account, job, reason);
+    return this.cancelAll(account, [job], reason);
+  }
+
+  cancelAll(account: string, jobs: readonly string[], reason?: string): Promise<void> {
+    return this.stopper.cancel(account, jobs, reason);
   }
 
   /** Adopts, in the background, the unfinished jobs of an account whose home is this node. */

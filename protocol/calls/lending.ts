@@ -54,7 +54,13 @@ const otherVersions = z
 
 /** The only account data that a lender receives. Inputs include their current content; outputs have none. */
 export const lentJobAccountDataSchema = z.object({
-  job: logEntrySchemas['job.submitted'].omit({ copiedFrom: true, standIn: true, useCached: true, galaxyVersion: true }),
+  job: logEntrySchemas['job.submitted'].omit({
+    copiedFrom: true,
+    standIn: true,
+    useCached: true,
+    galaxyVersion: true,
+    invocation: true,
+  }),
   /** The job's owner. Absent for an anonymous user. */
   user: z.object({ email: z.string().max(255), username: z.string().max(255) }).optional(),
   datasets: z

@@ -116,6 +116,13 @@ export function decideJobScheduling(
   if (!context.isHome) {
     return { in: 'waiting', reason: 'waiting for the account to return to this node', jobs: [], blobs: [] };
   }
+  if (job.invocation !== undefined && view.get('invocation', job.invocation)?.ended?.state === 'cancelled') {
+    // The workflow's scheduler cancels the jobs in batches. It passes over one that is ending, which may come back here
+    // for another attempt.
+    return Object.keys(job.attempts).length > 0
+      ? { in: 'outcome', end: 'deleted', reason: 'The workflow was cancelled.' }
+      : { in: 'waiting', reason: 'being cancelled with its workflow', jobs: [], blobs: [] };
+  }
   if (isHistoryImportJob(job)) return { in: 'import' };
   if ((job.params[DATA_MANAGER_NODE_PARAMETER] ?? context.peerId) !== context.peerId) {
     const reason =

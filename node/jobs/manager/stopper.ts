@@ -27,46 +27,92 @@ export interface JobStopperDeps extends Pick<JobManagerDeps, 'log' | 'store' | '
   tellGaveUp: (account: string, job: string, reason: string) => void;
 }
 
+interface JobCancellation {
+  job: string;
+  drafts: DraftLogEntry[];
+  isDequeued?: true;
+  /** The tracked job, if the entries include its outcome. */
+  ended?: TrackedJob | undefined;
+}
+
+/** A write takes no further job once it has so many entries, so that other requests get their turn. */
+const CANCEL_BATCH_ENTRIES = 256;
+
 export class JobStopper {
   constructor(
     private readonly deps: JobStopperDeps,
     private readonly options: { peerId: string },
   ) {}
 
-  /** Cancels a job. A running job's processes are killed and its outcome follows. Finished jobs are unaffected. */
-  async cancel(account: string, job: string, reason?: string): Promise<void> {
-    const { dispatcher } = this.deps.tracker;
-    let ended: TrackedJob | undefined;
+  /**
+   * Cancels jobs, the running ones first. A running job's processes are killed and its outcome follows. Finished jobs
+   * are unaffected.
+   */
+  async cancel(account: string, jobs: readonly string[], reason?: string): Promise<void> {
+    const { tracker } = this.deps;
+    const isRunning = (job: string) => tracker.dispatcher.holds(job) || tracker.get(job)?.phase === 'elsewhere';
+    const { running = [], others = [] } = Object.groupBy(new Set(jobs), (job) =>
+      isRunning(job) ? 'running' : 'others',
+    );
+    for (const group of [running, others])
+      for (let done = 0; done < group.length;)
+        done += await this.cancelBatch(account, group.slice(done, done + CANCEL_BATCH_ENTRIES), reason);
+  }
+
+  /** Cancels as many of the jobs as suit one write, and returns their number. */
+  private async cancelBatch(account: string, jobs: readonly string[], reason: string | undefined): Promise<number> {
+    const { log, tracker, queue } = this.deps;
+    let planned: JobCancellation[] = [];
     try {
-      await this.deps.log.append(account, (view) => {
-        const record = view.get('job', job);
-        if (record === undefined) throw jobErrors('not-found', { job });
-        const item = this.deps.tracker.get(job);
-        if (record.outcome || record.cancelled || item?.phase === 'ending') return [];
-        const drafts: DraftLogEntry[] = [
-          { type: 'job.cancelled', payload: { id: job, ...(reason ? { reason } : {}) } },
-          ...Object.values(record.outputs)
-            .filter((id) => !view.get('dataset', id)?.deleted)
-            .map((id) => ({ type: 'dataset.updated', payload: { id, deleted: true } })),
-        ];
-        // The job tracker kills the run when the `job.cancelled` entry is applied.
-        if (dispatcher.holds(job)) return drafts;
-        // A temporary home writes outcomes only for its own jobs. This job may already have finished at the home node.
-        if (item === undefined && this.deps.leases.current(account)?.standIn !== undefined) return drafts;
-        // Dequeue the job before the write, so that it cannot start in the meantime.
-        this.deps.queue.remove(job);
-        ended = item;
-        const outcome = fitOutcomeToLog(this.deps.log, this.deletedOutcome(view, record, item, reason));
-        drafts.push(createDraftEntry('job.outcome', outcome), ...buildArchiveReleaseDrafts(view, record));
-        return { drafts, also: [this.deps.queue.forget(job)] };
+      await log.append(account, (view) => {
+        planned = [];
+        let entries = 0;
+        for (const job of jobs) {
+          if (entries >= CANCEL_BATCH_ENTRIES) break;
+          const one = this.planCancellation(account, view, job, reason);
+          planned.push(one);
+          entries += one.drafts.length;
+        }
+        if (entries === 0) return [];
+        const also = planned.flatMap(({ job, isDequeued }) => (isDequeued ? [queue.forget(job)] : []));
+        return { drafts: planned.flatMap(({ drafts }) => drafts), also };
       });
     } catch (error) {
-      this.deps.tracker.wake([job]);
+      tracker.wake(jobs);
       throw error;
     }
-    if (ended === undefined) return;
-    this.deps.tracker.forget(ended);
-    for (const path of listUploadSourcePaths(ended.note.fetch)) await rm(path, { force: true });
+    const ended = planned.flatMap((one) => one.ended ?? []);
+    for (const item of ended) tracker.forget(item);
+    for (const path of ended.flatMap(({ note }) => listUploadSourcePaths(note.fetch))) await rm(path, { force: true });
+    return planned.length;
+  }
+
+  /** Returns the entries that cancel a job, and dequeues it, so that it cannot start before they are written. */
+  private planCancellation(
+    account: string,
+    view: AccountView,
+    job: string,
+    reason: string | undefined,
+  ): JobCancellation {
+    const { tracker } = this.deps;
+    const record = view.get('job', job);
+    if (record === undefined) throw jobErrors('not-found', { job });
+    const item = tracker.get(job);
+    if (record.outcome || record.cancelled || item?.phase === 'ending') return { job, drafts: [] };
+    const drafts: DraftLogEntry[] = [
+      { type: 'job.cancelled', payload: { id: job, ...(reason ? { reason } : {}) } },
+      ...Object.values(record.outputs)
+        .filter((id) => !view.get('dataset', id)?.deleted)
+        .map((id) => ({ type: 'dataset.updated', payload: { id, deleted: true } })),
+    ];
+    // The job tracker kills the run when the `job.cancelled` entry is applied.
+    if (tracker.dispatcher.holds(job)) return { job, drafts };
+    // A temporary home writes outcomes only for its own jobs. This job may already have finished at the home node.
+    if (item === undefined && this.deps.leases.current(account)?.standIn !== undefined) return { job, drafts };
+    this.deps.queue.remove(job);
+    const outcome = fitOutcomeToLog(this.deps.log, this.deletedOutcome(view, record, item, reason));
+    drafts.push(createDraftEntry('job.outcome', outcome), ...buildArchiveReleaseDrafts(view, record));
+    return { job, drafts, isDequeued: true, ended: item };
   }
 
   /** Kills a run or drops a queued transfer without recording an outcome, because the account's home will restart it. */

@@ -123,6 +123,7 @@ export function planSubmission(
     ...(submission.references && { references: submission.references as JsonObject[] }),
     ...(submission.credentials && { credentials: submission.credentials }),
     ...(submission.valuesFrom && { valuesFrom: submission.valuesFrom }),
+    ...(submission.invocation && { invocation: submission.invocation }),
     ...(submission.useCached && { useCached: true }),
     ...(submission.skipped && { skipped: true }),
     ...(submission.validates ? { validates: true } : {}),

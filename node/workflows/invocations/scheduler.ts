@@ -46,7 +46,7 @@ export interface InvocationSchedulerDeps {
   steps: WorkflowStepRunner;
   needs: PinnedWorkflowRequirements | undefined;
   capabilities: Pick<ToolAndDataRequirementChecker, 'firstLack' | 'watch'> | undefined;
-  jobs: Pick<JobService, 'cancel'>;
+  jobs: Pick<JobService, 'cancelAll'>;
   /** Returns the definition of a workflow version. Throws if it is not in the account's log. */
   definition: (view: AccountView, version: string) => WorkflowDefinition;
   clock: Clock;
@@ -459,9 +459,8 @@ export class InvocationScheduler implements LifecycleService {
 
   private async cancelJobs(invocation: ResolvedWorkflowInvocation): Promise<void> {
     // Cancel downstream jobs first, or they would be stopped as a consequence of their cancelled inputs.
-    for (const job of [...iterateUnfinishedInvocationJobs(invocation)].reverse()) {
-      await this.deps.jobs.cancel(invocation.view.account, job, 'The workflow was cancelled.');
-    }
+    const jobs = [...iterateUnfinishedInvocationJobs(invocation)].reverse();
+    await this.deps.jobs.cancelAll(invocation.view.account, jobs, 'The workflow was cancelled.');
   }
 
   private async end(

@@ -171,7 +171,8 @@ export class WorkflowStepRunner {
     if (actions.some(({ type }) => type === 'EmailAction')) {
       drafts.push(...(await this.deps.notices.drafts(view.account, jobs)));
     }
-    await this.deps.jobs.submit(view.account, submissions, implicit, {
+    const ofRun = submissions.map((one) => ({ ...one, invocation: record.id }));
+    await this.deps.jobs.submit(view.account, ofRun, implicit, {
       jobs,
       drafts,
       waitsForPrograms: pinned?.hasMoved,

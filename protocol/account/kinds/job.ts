@@ -65,6 +65,8 @@ const submitted = z.object({
   useCached: z.literal(true).optional(),
   /** The datasets from which a workflow read parameter values. The outputs inherit their restrictions. */
   valuesFrom: z.array(entityId).optional(),
+  /** The workflow run that submitted the job. The job does not start once that is cancelled. Absent up to 0.6.0. */
+  invocation: entityId.optional(),
   outputChanges: z.record(z.string(), outputChange).optional(),
   /**
    * Set for a collection operation in a skipped step. Its outputs have their usual structure, but contain null
