@@ -18,8 +18,8 @@ export const toolErrors = defineErrors('toolbox', {
   },
   'no-index': {
     kind: 'bad-request',
-    say: 'The tool needs an index of dataset {hid}, and none could be built.',
-    mend: 'Check that the file is complete, sorted by position and of the right datatype. Sort it, and use the result.',
+    say: 'The tool needs an index of dataset {hid}. {cause}',
+    mend: '',
   },
   'incomplete-metadata': {
     kind: 'bad-request',

@@ -13,7 +13,7 @@ import { findMetadataFile, type MetadataFile } from '../../formats/datatypes/met
 import { findCollectionElementById } from '../collections/lookup.js';
 import { iterateCollectionDatasets } from '../collections/traversal.js';
 import type { LinkedDatasetFileReader } from '../file-sources/linked-files.js';
-import { findMetadataField } from './stored-index.js';
+import { findMetadataField, getIndexProblem } from './stored-index.js';
 
 export interface MetadataSubject {
   record: DatasetRecord;
@@ -51,6 +51,19 @@ export function findAbsentIndex(
 ): string | undefined {
   const subject = subjectOf({ datatypes }, view, record);
   return subject?.wanted?.use === 'index' && findStoredFile(subject) === undefined ? subject.wanted.name : undefined;
+}
+
+/** Returns the sentences that say why a dataset has no index, and what to do. */
+export function explainMissingIndex(
+  view: AccountView,
+  record: DatasetRecord | undefined,
+  datatypes: DatatypeFinder,
+): string {
+  const subject = subjectOf({ datatypes }, view, record);
+  return (
+    (subject && getIndexProblem(subject)) ??
+    'None could be built. Check that the file is complete, sorted by position and of the right datatype.'
+  );
 }
 
 /** Returns whether the stored metadata file fits, or undefined if there is none that can be checked. */

@@ -8,7 +8,7 @@ import { type AccountView, getDatasetContent, type JobRecord } from '../../../pr
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { ToolCredentials } from '../../accounts/tool-credentials/tool-credentials.js';
-import { findAbsentIndex, findUnfitIndex } from '../../data/datasets/metadata-subject.js';
+import { explainMissingIndex, findAbsentIndex, findUnfitIndex } from '../../data/datasets/metadata-subject.js';
 import type { LinkedDatasetFileReader } from '../../data/file-sources/linked-files.js';
 import { hasTemplateTableLookups } from '../../toolbox/data-tables/used-lines.js';
 import { toolErrors } from '../../toolbox/errors.js';
@@ -242,7 +242,10 @@ export async function prepareJobRun(
         dataset === index.dataset && name === index.name ? path : files.metadataPath?.(dataset, name),
     }),
   );
-  if (untested) throw toolErrors('no-index', { hid: untested.hid });
+  if (untested) {
+    const cause = explainMissingIndex(view, view.get('dataset', untested.dataset), toolbox.siteDatatypes);
+    throw toolErrors('no-index', { hid: untested.hid, cause });
+  }
   // A template may read an unrecorded data table row if its key comes from an input that was unfinished at submission.
   const [unforeseen] = hasTemplateTableLookups(tool)
     ? findUnpinnedTableRows(command, recorded.read, job.references ?? [])

@@ -103,7 +103,9 @@ itWithPrograms('samtools')(
     const bam = await run('to_bam', await paste(sam(60, 5)));
     expect(await run('region', bam)).toMatchObject({
       state: 'error',
-      misc_info: expect.stringContaining(`needs an index of dataset ${bam.hid}`),
+      misc_info: expect.stringContaining(
+        `needs an index of dataset ${bam.hid}. This file has no index, because its records are not sorted`,
+      ),
     });
     expect(await run('careful', bam)).toMatchObject({ state: 'ok', text: '2' });
     expect((await getDetails(bam.id)).misc_info).toMatch(/^This file has no index, because its records are not sorted/);
