@@ -72,15 +72,15 @@ function readStderrEnds({ stderr }: RunLogs): string {
   return `${stderr.head}\n${readJobLogTail(stderr)}`;
 }
 
-function withHiddenPathNote(
+async function withHiddenPathNote(
   assessment: RunAssessment,
   { folder }: JobRunSpec,
   { isolation, batchIsolation, setUp }: ToolCommandWorkload,
   logs: RunLogs,
-): RunAssessment {
+): Promise<RunAssessment> {
   if (assessment.state === 'ok') return assessment;
   const paths = isolation ?? (readJobRunStateFile(folder, UNISOLATED_RUN_FILE) ? undefined : batchIsolation);
   const stderr = readStderrEnds(logs);
-  const note = paths && (describeHiddenPath(stderr, paths, folder) ?? describeHiddenModule(stderr, setUp));
+  const note = paths && ((await describeHiddenPath(stderr, paths, folder)) ?? describeHiddenModule(stderr, setUp));
   return note ? { ...assessment, message: [assessment.message, note].filter(Boolean).join('\n') } : assessment;
 }

@@ -204,17 +204,40 @@ it('names the flags of the engine in whose container the node runs', () => {
   expect(findContainerRemedy(() => false)).toBeUndefined();
 });
 
-it('tells a failed job of a missing path only if the sandbox lacks it', () => {
+it('tells a failed job of a missing path only if the sandbox lacks it', async () => {
   const isolation = {
     rules: [{ path: '/srv/tools', access: 'read' as const }],
     privateFolders: ['/tmp'],
     blobs: ['/d/b/x'],
   };
   const describe = (path: string) => describeHiddenPath(`cat: ${path}: No such file or directory`, isolation, '/d/job');
-  expect(describe('/srv/db/nt')).toMatch(/cannot see \/srv\/db\/nt,.*jobs\.readable/);
+  expect(await describe('/srv/db/nt')).toMatch(/cannot see \/srv\/db\/nt,.*jobs\.readable/);
   for (const path of ['/srv/tools/a', '/usr/bin/a', '/etc/python3/a', '/tmp/a', '/d/job/a', '/d/b/x.bai', 'a/b/c'])
-    expect(describe(path)).toBeUndefined();
-  expect(describeHiddenPath('reading /srv/db/nt', isolation, '/d/job')).toBeUndefined();
+    expect(await describe(path)).toBeUndefined();
+  expect(await describeHiddenPath('reading /srv/db/nt', isolation, '/d/job')).toBeUndefined();
+});
+
+it('names the hidden target of a link, and reads no link that the job cannot see', async () => {
+  for (const name of ['shown/bin', 'shown/closed', 'unlisted']) mkdirSync(at(name), { recursive: true });
+  const links = {
+    'shown/bin/m2.conf': at('unlisted/m2.conf'),
+    'shown/bin/chain': 'm2.conf',
+    'shown/conf': '../unlisted',
+    'shown/broken': 'bin/absent',
+    'shown/loop': 'loop',
+    'shown/closed/link': at('unlisted/secret'),
+  };
+  for (const [link, target] of Object.entries(links)) symlinkSync(target, at(link));
+  const rules = [
+    { path: at('shown'), access: 'read' as const },
+    { path: at('shown/closed'), access: 'hidden' as const },
+  ];
+  const describe = (name: string) =>
+    describeHiddenPath(`java.nio.file.NoSuchFileException: ${at(name)}`, { rules, blobs: [] }, '/d/job');
+  for (const name of ['shown/bin/m2.conf', 'shown/bin/chain', 'shown/conf/m2.conf'])
+    expect(await describe(name)).toContain(`cannot see ${at('unlisted/m2.conf')}, to which ${at(name)} links`);
+  for (const name of ['shown/broken', 'shown/loop']) expect(await describe(name)).toBeUndefined();
+  expect(await describe('shown/closed/link')).not.toContain('secret');
 });
 
 it("tells a job that lacks a module's program to have its folder listed", () => {
