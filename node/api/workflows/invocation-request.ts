@@ -279,7 +279,9 @@ function requireTools(
       const isOther = address !== undefined && found?.version !== (tool.version || address.version);
       if (found === undefined || isOther)
         missing.set(
-          isExact && tool.id ? `${tool.id} (version ${tool.version})` : tool.id || UNNAMED_EMBEDDED_TOOL,
+          isExact && tool.id && tool.version
+            ? `${tool.id} (version ${tool.version})`
+            : tool.id || UNNAMED_EMBEDDED_TOOL,
           tool.id,
         );
     }

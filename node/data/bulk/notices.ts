@@ -27,12 +27,14 @@ export class BulkChangeNotices {
   buildDrafts(now: number, { isLast }: { isLast: boolean }): DraftLogEntry[] {
     if (this.notice === undefined) return [];
     const { title, makesHistory } = this.notice;
+    // The title contains a name that the user chose, and a subject has one line.
+    const subject = title.replace(/\s+/g, ' ');
     const warning = { id: deriveEntityId(this.change, 'interrupted'), source: SOURCE };
     if (isLast) {
       const done = { id: deriveEntityId(this.change, 'finished'), source: SOURCE, publishedAt: now };
       return [
         createDraftEntry('notification.updated', { id: warning.id, deleted: true }),
-        buildWorkNotice({ ...done, variant: 'info', subject: 'A large change is done', text: `${title} is done.` }),
+        buildWorkNotice({ ...done, variant: 'info', subject: `${subject} is done`, text: `${title} is done.` }),
       ];
     }
     if (this.postponedAt !== undefined && Math.abs(now - this.postponedAt) < POSTPONE_INTERVAL_MS) return [];
@@ -43,7 +45,7 @@ export class BulkChangeNotices {
     const text = `${title} was interrupted, and only a part was saved. ${remedy}`;
     const publishedAt = now + INTERRUPTION_NOTICE_DELAY_MS;
     return [
-      buildWorkNotice({ ...warning, variant: 'urgent', subject: 'A large change is incomplete', text, publishedAt }),
+      buildWorkNotice({ ...warning, variant: 'urgent', subject: `${subject} was interrupted`, text, publishedAt }),
     ];
   }
 }

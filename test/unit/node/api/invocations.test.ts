@@ -295,6 +295,11 @@ it('rejects an invalid request with the reason and changes nothing', async () =>
   expect(single.body.err_msg).toContain('The input all requires a collection, but a dataset was given');
   const missing = await saveWorkflow(anna, buildTestWorkflow(buildToolStep('nowhere', {})));
   expect((await anna.post(`/api/workflows/${missing}/invocations`, {})).body.err_msg).toContain('nowhere (version 1)');
+  const step = { ...buildToolStep('nowhere', {}), tool: { id: 'nowhere', version: '' } };
+  const unversioned = await saveWorkflow(anna, buildTestWorkflow(step));
+  expect((await anna.post(`/api/workflows/${unversioned}/invocations`, {})).body.err_msg).toMatch(
+    /nowhere(?! \(version)/,
+  );
   expect((await anna.get('/api/histories')).body.length).toBe(before);
 });
 

@@ -295,7 +295,10 @@ describe('a long bulk change', () => {
     restarted.open();
     await finished(test);
     expect(await listNotices(test)).toMatchObject([
-      { variant: 'info', content: { message: expect.stringMatching(/is done/) } },
+      {
+        variant: 'info',
+        content: { subject: expect.stringMatching(/^\w+ing .* is done$/), message: expect.stringMatching(/is done/) },
+      },
     ]);
   });
 
