@@ -19,6 +19,12 @@ const { createManualSearch, getExcerptPieces } = await load('browser/search.js')
 const ORIGIN = 'https://galaxy.example.org';
 const BASE = `${ORIGIN}${MANUAL_PATH}/`;
 
+it('installs the files that this version builds', () => {
+  const { version } = JSON.parse(readProjectFile('package.json'));
+  const named = readProjectFile('docs/start/install.md').matchAll(/distributed-galaxy[_-](\d+\.\d+\.\d+)/g);
+  expect(Array.from(named, ([, found]) => found)).toEqual([version, version]);
+});
+
 interface Entry {
   url: string;
   title: string;
