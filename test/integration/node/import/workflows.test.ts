@@ -454,7 +454,7 @@ describe('an imported invocation', () => {
     });
     await run({}, [importWorkflows, importInvocations]);
     const stored = await harness.view(ana.id);
-    const view = { get: (kind: 'job', id: string) => (kind === 'job' ? {} : stored.get(kind, id)) } as AccountView;
+    const view = { get: (kind: 'job', id: string) => (kind === 'job' ? { id } : stored.get(kind, id)) } as AccountView;
     const record = stored.get('invocation', idOf('workflow_invocation', child));
     const invocation = record && resolveInvocation(view, record, loadWorkflowDefinition);
     expect(invocation && getExistingStepJobs(invocation, 1)).toEqual([3, 2, ...rows].map((row) => idOf('job', row)));

@@ -28,6 +28,7 @@ async function startSponsor(createHost: P2pHostFactory) {
   const sponsor = {
     isDraining: false,
     registry: { get: () => ({ standing: 'active' }) },
+    isActiveVolunteer: () => true,
     disconnected: vi.fn(),
     report(_peer: string, { instance }: VolunteerReport) {
       if (instance !== 'original') throw sponsorErrors('not-enrolled');
