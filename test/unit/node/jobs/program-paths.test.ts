@@ -4,6 +4,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { ProgramPathFinder } from '../../../../node/jobs/isolation/program-paths.js';
+import { getJobSearchPath } from '../../../../node/toolbox/requirements/job-path.js';
+import { packageRoot } from '../../../../protocol/runtime/package.js';
 
 const root = mkdtempSync(join(tmpdir(), 'program-paths-'));
 const finder = new ProgramPathFinder([]);
@@ -38,4 +40,10 @@ it("lists the linker's folders outside the system's", async () => {
   write('ld.so.conf', 'include /etc/ld.so.conf.d/*.conf\n/usr/local/lib\n');
   write('ld.so.conf.d/site.conf', '# /opt/old/lib\n/opt/compiler/lib # new\n');
   expect(await finder.listLibraryFolders(join(root, 'ld.so.conf'))).toEqual(['/opt/compiler/lib']);
+});
+
+it("leaves the node's build tools, which npm adds, out of the PATH of jobs", () => {
+  const path = getJobSearchPath(`${packageRoot()}/node_modules/.bin:/site/node_modules/.bin:/usr/bin`);
+  expect(path).toMatch(/\/site\/node_modules\/\.bin:\/usr\/bin$/);
+  expect(path).not.toContain(packageRoot());
 });
