@@ -7,7 +7,7 @@ import type { CramInterval, CramSliceRequest, CramSliceResponse } from './cram-i
 import { UnindexableFileError } from './unindexable.js';
 import { limitWasmMemory } from './wasm-memory.js';
 
-/** Of a file's methods, the decoder calls only `read`. */
+/** The file handle that `CramFile` takes. The library calls only its `read` method. */
 type CramFileHandle = NonNullable<ConstructorParameters<typeof CramFile>[0]['filehandle']>;
 
 /** Limits a slice as it is stored, the slice after decompression, and the decompressors' own memory. */
