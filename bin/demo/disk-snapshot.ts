@@ -5,8 +5,8 @@
  * ranges (protocol/wire/ids.ts) and the write counter that detects a restore (protocol/runtime/store/lineage.ts).
  */
 import { readdir, readFile, stat } from 'node:fs/promises';
-import { join, relative } from 'node:path';
-import { SMALL_BLOB_CONTENT_DB_NAMESPACE } from '../../protocol/blobs/blob-index.js';
+import { basename, dirname, join, relative } from 'node:path';
+import { BLOB_INDEX_DB_NAMESPACE, SMALL_BLOB_CONTENT_DB_NAMESPACE } from '../../protocol/blobs/blob-index.js';
 import { readLevelDbLogRecords, readWriteBatchKeys } from '../../protocol/runtime/store/leveldb-log.js';
 import { STORE_WRITE_COUNTER_SAVE_INTERVAL_MS } from '../../protocol/runtime/store/lineage.js';
 import { sha256OfFile } from './hashes.js';
@@ -22,14 +22,15 @@ const WRITE_AHEAD = /\/store\/\d+\.log$/;
 /**
  * Patterns for the keys of database rows that a server updates in the background, which snapshot comparisons ignore:
  * reserved id ranges, the last write batch's id, counters that detect a restore from backup, the progress of usage
- * statistics, and the ledger of confirmed copies.
+ * statistics, the totals of stored blobs, and the ledger of confirmed copies.
  */
 const HOUSEKEEPING = [
   /^ids\0horizon$/,
   /^store\.batch\0/,
   /^lineage\0/,
   /^usage\.note\0/,
-  /^ledger\.(blobs|index|sets|holders|own)\0/,
+  /^blob-summary\0/,
+  /^ledger\.(blobs|index|sets|holders|own|compared)\0/,
 ];
 /**
  * Key prefix of small blob content in the store. Deletions are ignored, because they follow automatically once the
@@ -74,6 +75,7 @@ export function diffFileFingerprints(
   members: readonly string[] = [],
 ): string[] {
   const changes: string[] = [];
+  const statusRows = members.map((peer) => `peers\0${peer}`);
   for (const [path, now] of after) {
     const then = before.get(path);
     if (then === undefined) changes.push(`${path} is new`);
@@ -82,7 +84,7 @@ export function diffFileFingerprints(
     } else if (now.length < then.length || now.compare(then, 0, then.length, 0, then.length) !== 0) {
       changes.push(`${path} was rewritten`);
     } else {
-      const rows = listUnexpectedRows(then, now, members);
+      const rows = listUnexpectedRows(then, now, [...statusRows, ...listBlobRows(before, dirname(dirname(path)))]);
       if (rows.length > 0) changes.push(`${path} has new rows: ${rows.join(', ')}`);
     }
   }
@@ -90,14 +92,24 @@ export function diffFileFingerprints(
   return changes;
 }
 
+/**
+ * Returns the keys of the rows of the blobs that a data folder already had. Whenever a home node audits its copies, as
+ * it does after a holder's restart, the holder renews these rows.
+ */
+function listBlobRows(snapshot: FileFingerprintsByPath, folder: string): string[] {
+  return [...snapshot.keys()]
+    .filter((path) => path.startsWith(join(folder, 'blobs/')))
+    .map((path) => `${BLOB_INDEX_DB_NAMESPACE}\0${basename(path)}`);
+}
+
 /** Returns the keys of rows appended to a write-ahead log between two snapshots, excluding background writes. */
-function listUnexpectedRows(then: Buffer, now: Buffer, members: readonly string[]): string[] {
-  const own = new Set(members.map((peer) => `peers\0${peer}`));
+function listUnexpectedRows(then: Buffer, now: Buffer, expectedKeys: readonly string[]): string[] {
+  const expected = new Set(expectedKeys);
   const before = [...readLevelDbLogRecords(then)].length;
   const keys = [...readLevelDbLogRecords(now)].slice(before).flatMap((record) => [...readWriteBatchKeys(record)]);
   return keys
     .filter(({ key, isDeleted }) => !(isDeleted && key.startsWith(INLINE_BLOB_PREFIX)))
-    .filter(({ key }) => !own.has(key) && !HOUSEKEEPING.some((row) => row.test(key)))
+    .filter(({ key }) => !expected.has(key) && !HOUSEKEEPING.some((row) => row.test(key)))
     .map(({ key }) => key.replace('\0', ' '));
 }
 

@@ -107,3 +107,15 @@ it('detects the inline content of a new small blob, and ignores its move to a sy
   await store.commit([{ ns: 'blob', key: 'small', delete: true }]);
   expect(diffFileFingerprints(before, await snapshot())).toEqual([expect.stringMatching(/has new rows: blob small$/)]);
 });
+
+it('ignores an audit, which renews the rows of stored blobs, but detects the row of another blob', async () => {
+  const before = await snapshot();
+  await store.commit([
+    { ns: 'blob', key: 'one', value: '{}' },
+    { ns: 'blob-summary', key: 'totals', value: '{}' },
+    { ns: 'ledger.compared', key: 'member', value: '{}' },
+  ]);
+  expect(diffFileFingerprints(before, await snapshot())).toEqual([]);
+  await store.commit([{ ns: 'blob', key: 'two', value: '{}' }]);
+  expect(diffFileFingerprints(before, await snapshot())).toEqual([expect.stringMatching(/new rows: blob two$/)]);
+});
