@@ -274,7 +274,7 @@ describe('archives', () => {
     ];
     await forAll(fc.tuple(fc.constantFrom(...forms), damage), 300, async ([bytes, changes]) => {
       const store = await unlessRefused(() => read(damaged(bytes, changes)));
-      if (store) expect(store.datasets).toHaveLength(1);
+      if (store) expect([...store.datasets]).toHaveLength(1);
     });
   });
 
@@ -288,7 +288,7 @@ describe('archives', () => {
     const text = JSON.stringify(
       generateArray(50_000, (n) => ({ hid: n + 1, name: `sample ${n}`, metadata: { dbkey: ['?'] } })),
     );
-    expect((await read(buildTarArchive([{ ...lists, text }]))).datasets).toHaveLength(50_000);
+    expect([...(await read(buildTarArchive([{ ...lists, text }]))).datasets]).toHaveLength(50_000);
   });
 });
 
