@@ -1,6 +1,8 @@
 /** One user's requests to a Galaxy server or a node. They are the same for both. */
+
 import { GalaxyApiClient, GalaxyApiRequestError } from '../../../bin/node-commands/api-client.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
+import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 
 export type WorkflowFormat = 'ga' | 'format2';
 export type ArchiveFormat = 'tar.gz' | 'rocrate.zip';
@@ -29,6 +31,9 @@ export async function waitFor<T>(what: string, check: () => Promise<T | false | 
 }
 
 export class Server extends GalaxyApiClient {
+  /** Histories are imported one at a time, because `importInJob` takes any new history for its own. */
+  private readonly imports = new KeyedMutex();
+
   constructor(
     readonly name: string,
     url: string,
@@ -114,7 +119,9 @@ export class Server extends GalaxyApiClient {
   /** Imports a `tar.gz` archive in a job, as the web client and BioBlend do, and any other within the request. */
   async importHistory(archive: ArchiveRequest): Promise<string> {
     const isJob = archive.model_store_format === 'tar.gz';
-    const { id } = await (isJob ? this.importInJob(archive) : this.post('histories/from_store', archive));
+    const { id } = await this.imports.take('history', () =>
+      isJob ? this.importInJob(archive) : this.post('histories/from_store', archive),
+    );
     await this.waitForJobs(id);
     return id;
   }
