@@ -57,7 +57,8 @@ export function listClosedEmbeddedItems(
   });
 }
 
-function canOpenDataset(view: AccountView, id: string): boolean {
+/** Whether sharing a page may replace the dataset's restriction. */
+export function canOpenDataset(view: AccountView, id: string): boolean {
   const record = view.get('dataset', id);
   const history = record && view.get('history', record.history);
   if (!record || !history || history.deleted) return false;

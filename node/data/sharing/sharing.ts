@@ -34,6 +34,7 @@ import {
   type DatasetCopyAccessPropagatorDeps,
   generateStepsToRestrictCopies,
 } from './copy-restrictions.js';
+import { canOpenDataset } from './embedded-items.js';
 import { controlledCopyErrors } from './errors.js';
 import { getOwnerView } from './owner-view.js';
 import { buildAccessRestrictionDraft, getRequiredRoles } from './restrictions.js';
@@ -144,12 +145,17 @@ export class HistorySharingService {
   /** Opens datasets of any history to the readers of a page that embeds them: to these users, or else to all. */
   async openEmbedded(account: string, ids: readonly string[], readers: readonly string[] | 'all'): Promise<void> {
     const opened = this.opened.bind(this);
+    const view = await this.deps.log.view(account);
+    const histories = [...new Set(ids.flatMap((id) => view.get('dataset', id)?.history ?? []))];
     await getBulkAccountLogWriter(this.deps).write(account, {
       name: 'opening the datasets of a page',
+      subject: { action: 'Opening datasets of', histories },
       *steps(now) {
-        const datasets = ids.flatMap((id) => now.get('dataset', id) ?? []).filter((one) => !getCopyControl(now, one));
-        for (const one of datasets) {
-          if (readers === 'all') yield buildAccessRestrictionDraft(one.id, []);
+        for (const id of ids) {
+          const one = now.get('dataset', id);
+          // The dataset may have been restricted to other roles while this change was waiting.
+          if (one === undefined || !canOpenDataset(now, id)) yield;
+          else if (readers === 'all') yield buildAccessRestrictionDraft(one.id, []);
           else {
             // Those with whom the dataset is shared already keep it.
             const present = getRequiredRoles(now, one).flatMap((role) => now.get('role', role)?.users ?? []);

@@ -69,6 +69,15 @@ it('a restriction prevails over an earlier request that opens all datasets of th
   expect([IDS.at(-2), LAST].map((id) => view.get('dataset', id ?? '')?.access)).toEqual([[], [bob]]);
 });
 
+it('a restriction prevails over an earlier request that opens the datasets of a page', async () => {
+  const { ana, bob, view, sharing, hold } = await openStudy();
+  const opening = await hold(() => sharing.openEmbedded(ana, IDS, 'all'));
+  const restricting = sharing.setPermissions({ view, admin: false }, view, LAST, { access: [bob] });
+  await eventually('the restriction applies', async () => view.get('dataset', LAST)?.access?.[0] === bob);
+  await Promise.all([opening.finish(), restricting]);
+  expect([IDS.at(-2), LAST].map((id) => view.get('dataset', id ?? '')?.access)).toEqual([[], [bob]]);
+});
+
 it('a history is closed to its readers before an earlier change of it is done', async () => {
   const { ana, view, sharing, hold, readHistory } = await openStudy();
   const opening = await hold(() => sharing.openDatasets(ana, HISTORY));
