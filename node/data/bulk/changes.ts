@@ -24,6 +24,7 @@ import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../..
 import { SharedSlots } from '../../../protocol/runtime/waiting/shared-slots.js';
 import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 import { HistoryTurns } from './history-turns.js';
+import { InterruptedChanges } from './interrupted-changes.js';
 import { BulkChangeNotices, NOTIFIED_CHANGE_ENTRIES_MIN } from './notices.js';
 import {
   type AccountLogBulkChangePlan,
@@ -126,8 +127,12 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
   private readonly turns = new HistoryTurns();
   private readonly largeChanges = new SharedSlots(LARGE_CHANGE_LIMITS);
   private readonly background: BackgroundTasks;
-  /** Bulk changes that an earlier process left partly written, as `account/change` keys. */
-  private readonly unfinished = new Set<string>();
+  private readonly interrupted = new InterruptedChanges({
+    writeRemainder: (change) => {
+      const [account = ''] = change.split('/');
+      return this.finish(account, change, this.background.signal).finally(this.begin(account));
+    },
+  });
   /** Completion promises of the bulk changes being planned or written, mapped to their account ids. */
   private readonly inProgress = new Map<Promise<void>, string>();
 
@@ -136,7 +141,16 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
   }
 
   async start(): Promise<void> {
-    for await (const [key] of this.deps.store.iterate(NS)) this.unfinished.add(key.slice(0, key.lastIndexOf('/')));
+    let last: string | undefined;
+    for await (const [key, value] of this.deps.store.iterate(NS)) {
+      const change = key.slice(0, key.lastIndexOf('/'));
+      if (change === last) continue;
+      last = change;
+      // The header sorts first. A damaged one must not keep the node from starting, and `finish` reports it.
+      const header =
+        key === getSliceKey(change, 0) ? startedBulkChangeRowSchema.safeParse(parseStoredJson(value)) : undefined;
+      this.interrupted.add(change, header?.data?.subject?.histories ?? []);
+    }
   }
 
   /**
@@ -144,8 +158,7 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
    * accounts it is still the home node.
    */
   open(): void {
-    for (const change of this.unfinished) this.finishLater(change, 0);
-    this.unfinished.clear();
+    for (const change of this.interrupted.listAll()) this.finishLater(change, 0);
   }
 
   stop(): Promise<void> {
@@ -153,13 +166,15 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
   }
 
   async write(account: string, plan: AccountLogBulkChangePlan): Promise<AccountView> {
-    const turn = this.turns.take(account, plan.subject?.histories ?? []);
+    const histories = plan.subject?.histories ?? [];
+    const turn = this.turns.take(account, histories);
     const { report, end } = this.progress.open(account, plan.subject);
     try {
-      if (turn.earlier) {
+      if (turn.earlier || this.interrupted.listOf(account, histories).length > 0) {
         if (plan.revoke) await this.deps.log.append(account, plan.revoke);
         report('waiting');
         await turn.earlier;
+        for (const change of this.interrupted.listOf(account, histories)) await this.interrupted.finish(change);
       }
       if (plan.prepare) await plan.prepare(report);
       return await this.writeInTurn(account, plan, report);
@@ -242,6 +257,7 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
         return write();
       });
     } catch (error) {
+      this.interrupted.add(change, plan.subject?.histories ?? []);
       this.finishLater(change, RETRY_DELAY_MS);
       throw error;
     }
@@ -337,7 +353,7 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
       details: { account },
       pass: async (signal, { failures }) => {
         if (failures === 0) await sleep(clock, afterMs, signal);
-        await this.finish(account, change, signal).finally(this.begin(account));
+        await this.interrupted.finish(change);
         return 'done' as const;
       },
     });
@@ -356,10 +372,8 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
     const { epoch, shift, subject, notice } = startedBulkChangeRowSchema.parse(parseStoredJson(begun));
     const writing = { account, change, shift, notices: new BulkChangeNotices(change, notice) };
     const { report, end } = this.progress.open(account, subject);
-    const turn = this.turns.take(account, subject?.histories ?? []);
     let written = 0;
     try {
-      await turn.earlier;
       for (const key of keys) {
         await slices.pause();
         signal.throwIfAborted();
@@ -379,7 +393,6 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
       );
     } finally {
       end();
-      turn.end();
     }
     logger.info({ account }, 'finished an interrupted bulk change');
   }

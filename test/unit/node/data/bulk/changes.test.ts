@@ -17,7 +17,7 @@ import { DatasetCollectionService } from '../../../../../node/data/collections/c
 import { generateHistoryDeletion } from '../../../../../node/data/histories/purge.js';
 import { NODE_DATABASE_NAMESPACES } from '../../../../../node/namespaces.js';
 import type { HistoryRecord } from '../../../../../protocol/account/records.js';
-import { systemClock } from '../../../../../protocol/runtime/clock.js';
+import { type Clock, systemClock } from '../../../../../protocol/runtime/clock.js';
 import { EventLoopYielder } from '../../../../../protocol/runtime/event-loop-yielder.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { keyValueStoreErrors } from '../../../../../protocol/runtime/store/store-errors.js';
@@ -143,6 +143,30 @@ describe('a bulk change', () => {
     await expect(createChanges(test, failsAt(4), { clock }).changes.write(ACCOUNT, PURGE)).rejects.toThrow('no more');
     await finished(test);
     expect(await purged(test)).toEqual({ history: true, datasets: IDS.length });
+  });
+
+  it.each(['a failed write', 'a crash'])('undoes no later restriction when it is finished after %s', async (cause) => {
+    const test = await openFilledLog();
+    const setAccess = (ids: string[], access: string[]): AccountLogBulkChangePlan => ({
+      name: 'changing access',
+      subject: { action: 'Changing', histories: [HISTORY] },
+      steps: () => ids.map((id) => ({ type: 'dataset.updated', payload: { id, access } })),
+    });
+    const retries: (() => void)[] = [];
+    const after: Clock['after'] = (_ms, run) => systemClock.after(0, () => retries.push(run));
+    let { changes } = createChanges(test, failsAt(4), { clock: { ...systemClock, after } });
+    await expect(changes.write(ACCOUNT, setAccess(IDS, []))).rejects.toThrow('no more');
+    if (cause === 'a crash') {
+      await changes.stop();
+      ({ changes } = createChanges(test));
+      await changes.start();
+    }
+    const view = await changes.write(ACCOUNT, setAccess(IDS.slice(-1), [ACCOUNT]));
+    if (cause === 'a crash') changes.open();
+    else await eventually('the retry is due', async () => retries.length > 0);
+    for (const retry of retries) retry();
+    await finished(test);
+    expect(IDS.slice(-2).map((id) => view.get('dataset', id)?.access)).toEqual([[], [ACCOUNT]]);
   });
 
   it('is abandoned if the account has had another home node in the meantime', async () => {
