@@ -53,6 +53,11 @@ export const historyErrors = defineErrors('histories', {
     say: 'The history "{name}" was not copied, because its owner deleted it or changed its sharing meanwhile.',
     mend: 'Copy it again if you can still open it.',
   },
+  'partly-purged': {
+    kind: 'conflict',
+    say: 'The history "{name}" was not copied, because it is being purged and some of its datasets are gone.',
+    mend: 'If the purge was interrupted, its owner can undelete the history, and what is left can then be copied.',
+  },
   'bad-slug': {
     kind: 'bad-request',
     say: 'The URL name "{slug}" is invalid.',

@@ -239,7 +239,7 @@ export class Histories {
       *steps(now) {
         yield creation(now);
         yield* generateHistoryItemCopySteps(shown, { ...target, defaults: now.get('account', account)?.newAccess });
-        assertStillOpen();
+        yield* assertStillOpen();
       },
     });
     return requireOwnHistory(view, id);

@@ -29,6 +29,7 @@ import { hasAllRequiredRoles } from '../sharing/role-checks.js';
 import { toDiscardedElement } from '../sharing/withheld.js';
 import { historyErrors } from './errors.js';
 import { iterateHistoryRecords } from './item-walk.js';
+import { isPartlyPurged } from './purge.js';
 
 export interface HistoryCopyTarget {
   account: string;
@@ -122,14 +123,15 @@ export function* generateHistoryItemCopySteps(
 }
 
 /**
- * Returns a function that throws `histories/copy-withdrawn` if a history has been purged, or closed to the reader, since
- * this call. Either hides the items that a copy has not reached yet, and the copy would pass for a complete one.
+ * Returns a check that throws if a history has been purged, or closed to the reader, since this call, or is being purged.
+ * Each hides items that a copy has not reached yet, and the copy would pass for a complete one.
+ * @throws `histories/copy-withdrawn`, `histories/partly-purged`
  */
 export function watchCopySource(
   { view, record: { id, name } }: HistoryWithOwner,
   reader: UserRequestingDataAccess,
   community: UserDataAccessSettings,
-): () => void {
+): () => Generator<undefined> {
   const owner = getOwnerView(view);
   const describeAccess = () => {
     const record = owner.get('history', id);
@@ -141,7 +143,8 @@ export function watchCopySource(
     return isOpen ? findSharingStart(anew, owner, 'history', record, community) : 'closed';
   };
   const before = describeAccess();
-  return () => {
+  return function* () {
+    if (yield* isPartlyPurged(owner, id)) throw historyErrors('partly-purged', { name });
     if (describeAccess() !== before) throw historyErrors('copy-withdrawn', { name });
   };
 }

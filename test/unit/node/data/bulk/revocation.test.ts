@@ -48,16 +48,16 @@ async function openStudy() {
     ...{ whenHere: async () => {}, clock: systemClock, logger: silentLogger },
   });
   onTestFinished(() => changes.stop());
-  const { sharing } = new Histories({ ...createShareableItemDeps(api.core), activity: NO_LIVE_JOB_STATES, changes });
-  /** Starts a change, and holds it before its first slice. `finish` lets it go on. */
-  async function hold(start: () => Promise<unknown>) {
-    gate.heldAppend = appends + 2;
+  const histories = new Histories({ ...createShareableItemDeps(api.core), activity: NO_LIVE_JOB_STATES, changes });
+  /** Starts a change, and holds it after `slices` slices. `finish` lets it go on. */
+  async function hold(start: () => Promise<unknown>, slices = 0) {
+    gate.heldAppend = appends + 2 + slices;
     const change = start();
     await gate.reached.promise;
     return { finish: () => Promise.all([change, gate.opened.resolve()]) };
   }
   const readHistory = () => view.get('history', HISTORY);
-  return { ana, bob, log, view, changes, sharing, hold, readHistory };
+  return { ana, bob, log, view, changes, histories, sharing: histories.sharing, hold, readHistory };
 }
 
 it('a restriction prevails over an earlier request that opens all datasets of the history', async () => {
@@ -114,4 +114,21 @@ it('a request that is refused while it waits lets no later change overtake the e
   });
   await Promise.all([opening.finish(), later]);
   expect(view.get('dataset', LAST)?.access).toEqual([ana]);
+});
+
+it('an administrator can copy a deleted history, but not while it is being purged', async () => {
+  const { ana, bob, log, view, histories, hold } = await openStudy();
+  const reader = { view: await log.view(bob), admin: true };
+  const copy = () =>
+    histories.copy(
+      bob,
+      { account: ana, view, record: histories.own(view, HISTORY) },
+      { includeDeleted: false, reader },
+    );
+  await histories.delete(ana, HISTORY, { purge: false });
+  await expect(copy()).resolves.toMatchObject({ deleted: false });
+  const purging = await hold(() => histories.delete(ana, HISTORY, { purge: true }), 1);
+  const outcome = await copy().catch((error: unknown) => error);
+  await purging.finish();
+  expect(outcome).toMatchObject({ code: 'histories/partly-purged' });
 });
