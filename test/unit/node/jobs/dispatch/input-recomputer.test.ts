@@ -68,21 +68,22 @@ async function setUp(...texts: string[]) {
 }
 
 it('makes the missing files again, the earliest first, and leaves their jobs as they are', async () => {
-  const { fixture, faults, finished, reader, finishNext } = await setUp('one\n', 'two\n');
+  const { fixture, finished, reader, finishNext } = await setUp('one\n', 'two\n');
   expect([await finishNext('one\n'), await finishNext('two\n'), await finishNext('read\n')]).toEqual([
     ...finished,
     reader,
   ]);
   expect(await fixture.ended(reader)).toMatchObject({ state: 'ok' });
   for (const job of finished) expect(await fixture.ended(job)).toMatchObject({ executor: 'dead', attempt: 1 });
-  expect([...faults.resumed]).toEqual([RECOMPUTE_TASK]);
 });
 
 it('goes on waiting if the job gives another result', async () => {
-  const { fixture, reader, finishNext, gaveUp } = await setUp('one\n');
+  const { fixture, faults, reader, finishNext, gaveUp } = await setUp('one\n');
   await finishNext('other\n');
   await gaveUp;
   expect([fixture.fake.given.length, fixture.jobs.local(reader)?.state]).toEqual([1, 'waiting']);
+  // Only here does the pass end by itself. A file that arrives may abort it first.
+  await expect.poll(() => [...faults.resumed]).toEqual([RECOMPUTE_TASK]);
 });
 
 it('ends the run when nobody waits for its result', async () => {
