@@ -24,7 +24,7 @@ import {
   checkOperationInputs,
   type JobInputReadiness,
   type JobInputReadinessContext,
-} from './readiness.js';
+} from './inputs/readiness.js';
 
 export type JobSchedulingDecision =
   /** The job has finished, so this node can stop tracking it. */

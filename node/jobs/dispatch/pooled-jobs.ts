@@ -5,7 +5,7 @@ import type { JobEndWithoutResult } from '../outputs/outcome.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { getLentJobAccountView } from '../rules/loan.js';
 import type { DelegatedRuns } from './delegated-runs.js';
-import type { InputFetcher } from './input-fetcher.js';
+import type { InputFetcher } from './inputs/input-fetcher.js';
 import { OffloadedRuns, type OffloadedRunsDeps } from './offloaded-runs.js';
 import type { JobTracker } from './tracker.js';
 

@@ -50,7 +50,7 @@ import {
   withDatasetsTreatedAsUnfinished,
 } from '../submit/tool-context.js';
 import { buildUploadWorkload } from '../upload/fetch-work.js';
-import { findUntestedIndex, type MissingIndex } from './missing-index.js';
+import { findUntestedIndex, type MissingIndex } from './inputs/missing-index.js';
 import {
   addEngineArguments,
   describeProgramsUsed,

@@ -7,38 +7,37 @@ import { rm } from 'node:fs/promises';
 import { wasJobUnableToRun } from '../../../protocol/account/outcome-rank.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import type { AccountLogEntriesAppliedEvent } from '../../../protocol/log/account-log.js';
-import { sleep, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
+import { sleep } from '../../../protocol/runtime/clock.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { getJobState, type InMemoryActiveJobState, type JobState } from '../../data/datasets/job-state.js';
 import type { MetadataRefresher } from '../../data/datasets/metadata-refresher.js';
-import { hasControlledCopies, refreshCopyControls } from '../../data/sharing/copy-control.js';
-import { isJobAt } from '../queue/place.js';
 import type { JobQueueRecord } from '../queue/queue.js';
 import { JobWaitExplainer } from '../queue/queue-status.js';
 import { createTrackedJob, type JobPhase, phaseToJobState, type TrackedJob } from '../queue/tracked.js';
 import { WaitingJobIndex } from '../queue/waiters.js';
 import { LenderCooldowns } from '../rules/failed-runs.js';
-import { findClosedInput } from '../rules/job-inputs.js';
 import { getLentJobAccountView } from '../rules/loan.js';
 import type { PersistedJobRunState } from '../run-folder/run-state.js';
 import { getRequiredConversions, indexInputSubstitutes } from '../submit/conversions.js';
 import { listUploadSourcePaths } from '../submit/spool.js';
 import type { TransferPlanDeps } from '../submit/transfer-plan.js';
 import { removeKeptFiles } from '../upload/kept-files.js';
-import { DatatypeConversionSubmitter } from './conversion-submitter.js';
 import { JobDispatcher, type JobDispatcherDeps, type JobDispatcherOptions } from './dispatcher.js';
 import { JobStartWriteCoalescer } from './early-start.js';
 import { ExportJobs, type ExportJobsDeps } from './export-jobs.js';
 import { createExpressionToolEvaluator } from './expression-job.js';
 import { ImportJobs, type ImportJobsDeps } from './import-jobs.js';
-import { InputFetcher, type InputFetcherDeps } from './input-fetcher.js';
-import { InputRecomputer } from './input-recomputer.js';
-import { JobsAwaitingToolsOrData } from './job-needs.js';
-import { countByPhase, JobTable } from './job-table.js';
+import { DatatypeConversionSubmitter } from './inputs/conversion-submitter.js';
+import { InputFetcher, type InputFetcherDeps } from './inputs/input-fetcher.js';
+import { InputRecomputer } from './inputs/input-recomputer.js';
 import { CollectionOperationJobs } from './operation-jobs.js';
-import { decideJobScheduling, type JobSchedulingDecision } from './placement.js';
+import type { JobSchedulingDecision } from './placement.js';
+import { JobAssessor } from './tracking/assessor.js';
+import { JobEnqueuer } from './tracking/enqueuer.js';
+import { JobsAwaitingToolsOrData } from './tracking/job-needs.js';
+import { countByPhase, JobTable } from './tracking/job-table.js';
+import { JobLogWatcher } from './tracking/log-watcher.js';
 import { TransferClaims } from './transfer-claims.js';
 
 export interface JobTrackerDeps extends JobDispatcherDeps, TransferPlanDeps {
@@ -81,8 +80,6 @@ export interface SlotlessJobCounts {
   transfers: { running: number; queued: number; limit: number };
 }
 
-/** Number of jobs that are routed again before yielding to the event loop. */
-const REROUTE_BATCH_SIZE = 200;
 const ROLES_RETRY_MS = 10_000;
 
 export class JobTracker {
@@ -103,6 +100,8 @@ export class JobTracker {
   readonly conversions: DatatypeConversionSubmitter;
   readonly imports: ImportJobs;
   readonly claims: TransferClaims;
+  private readonly assessor: JobAssessor;
+  private readonly enqueuer: JobEnqueuer;
   private readonly exports: ExportJobs;
   private readonly waiters = new WaitingJobIndex();
   /** The number of times that each job has been woken. */
@@ -114,6 +113,8 @@ export class JobTracker {
     private readonly deps: JobTrackerDeps,
     private readonly options: JobTrackerOptions,
   ) {
+    this.assessor = new JobAssessor(deps, this, options);
+    this.enqueuer = new JobEnqueuer(deps, this);
     this.dispatcher = new JobDispatcher(deps, options, {
       moved: (...change) => this.move(...change),
       mayRun: (item, view) => this.placeOf(item, view).in === 'queue',
@@ -155,8 +156,9 @@ export class JobTracker {
 
   /** Subscribes to new account log entries and blobs. */
   listen(): void {
+    const watcher = new JobLogWatcher(this, this.waiters, this.options);
     this.unsubscribe.push(
-      this.deps.log.onApplied((applied) => this.onApplied(applied)),
+      this.deps.log.onApplied((applied) => watcher.onApplied(applied)),
       this.deps.blobs.onAdded(({ blob }) => this.wake(this.waiters.settle('blob', blob))),
     );
   }
@@ -263,7 +265,7 @@ export class JobTracker {
     if (decision.in !== 'claim') this.claims.abort(item.job);
     if (decision.in !== 'reuse') this.searches?.abort(item.job);
     if (decision.in === 'queue') {
-      this.enqueue(item, view, why);
+      this.enqueuer.enqueue(item, view, why);
       return;
     }
     this.deps.queue.remove(item.job);
@@ -310,93 +312,18 @@ export class JobTracker {
     }
   }
 
-  /** Routes and queues a job whose inputs are ready. */
-  private enqueue(item: TrackedJob, view: AccountView, why: string): void {
-    const { queue, background } = this.deps;
-    const { router } = this.dispatcher;
-    const record = view.get('job', item.job) as JobRecord;
-    if (item.isDelayed) {
-      this.move(item, 'waiting', why || item.reason);
-      return;
-    }
-    if (!queue.has(item.job)) {
-      const route = item.note.fetch === undefined ? router.route(view, record, item.note) : undefined;
-      if (route?.is === 'waits') {
-        this.move(item, 'waiting', route.reason.replace(/\.$/, ''), true);
-        return;
-      }
-      if (route?.is === 'fails') {
-        const end = item.note.loan === undefined ? 'error' : 'unable';
-        background.run('finishing a job', () => this.dispatcher.endWithout(item, end, route.reason));
-        return;
-      }
-      item.tool = record.tool;
-      router.place(item, route?.destination);
-      if (item.note.loan !== undefined && !isJobAt(item, 'check')) {
-        this.startLoan(item);
-        return;
-      }
-      queue.push(item);
-      this.enqueued.tell();
-    }
-    this.move(item, 'queued', why);
-    this.dispatcher.pump();
-  }
-
-  /**
-   * Starts another node's job immediately or returns it. It is never left queued, so it cannot overtake local users.
-   */
-  private startLoan(item: TrackedJob): void {
-    const { queue, background } = this.deps;
-    const { supervisor } = this.dispatcher.delegated;
-    if (item.note.loan?.isForVolunteer && supervisor !== undefined) {
-      supervisor.placeLoan(item);
-      return;
-    }
-    const isBatch = item.lane === 'batch';
-    // The rules may have changed since the job was accepted for a budget of cores.
-    const isAgreed = !isBatch || (item.cost ?? 1) <= (item.note.loan?.clusterCores ?? 0);
-    if (isAgreed && queue.peek(isBatch ? ['batch'] : ['local', 'upload']) === undefined) {
-      queue.push(item);
-      this.dispatcher.pump();
-      if (!queue.remove(item.job)) return;
-    }
-    background.run('returning a job to its home node', () =>
-      this.dispatcher.endWithout(item, 'unable', 'that node no longer has a free slot'),
-    );
-  }
-
   placeOf(
     item: TrackedJob,
     view: AccountView,
     record = view.get('job', item.job),
     needed?: Set<string>,
   ): JobSchedulingDecision {
-    return decideJobScheduling(item, record, view, {
-      peerId: this.options.executor,
-      isHome: item.note.loan !== undefined || this.isHome(item.account),
-      hasBlob: (blob) => {
-        needed?.add(blob);
-        return this.deps.blobs.has(blob);
-      },
-      isExpression: ({ tool, toolVersion }) => this.deps.toolbox.tool(tool, toolVersion)?.action === 'expression',
-      isExport: ({ tool, toolVersion }) => this.deps.toolbox.tool(tool, toolVersion)?.action === 'export',
-      seeksResult: (job) => this.searches?.isDue(item, job) === true,
-      isPaused: (upstream) => this.table.get(upstream)?.phase === 'paused',
-      whyPaused: (upstream) => this.table.get(upstream)?.reason,
-      // A lent job's inputs were refreshed by its home node.
-      isOutdated: (dataset) => item.note.loan === undefined && this.deps.refresher?.isOutdated(view, dataset) === true,
-      lackOf: (job) => this.needs.lackOf(view, job),
-      conversions: (job) => {
-        const { toolbox, blobs, tables, programs, capabilities } = this.deps;
-        // Do not reject a datatype converter whose programs are missing: its job waits for them like any other job.
-        return getRequiredConversions(
-          { toolbox, blobs, tables, programs: capabilities ? undefined : programs },
-          view,
-          job,
-        );
-      },
-    });
+    return this.assessor.placeOf(item, view, record, needed);
+  }
+
+  /** Returns false if an input file is damaged, missing or closed. */
+  verifyInputs(item: TrackedJob): Promise<boolean> {
+    return this.assessor.verifyInputs(item);
   }
 
   /** Keeps a job out of the queue for `ms`. */
@@ -414,21 +341,6 @@ export class JobTracker {
     const view = await this.deps.log.view(item.account);
     const isOpen = this.table.get(item.job) === item && !this.dispatcher.holds(item.job);
     return isOpen && this.dispatcher.isTaking && this.placeOf(item, view).in === 'operation';
-  }
-
-  /** Returns false if an input file is damaged, missing or closed. Re-evaluating the job then deals with that. */
-  async verifyInputs(item: TrackedJob): Promise<boolean> {
-    const { log, blobs, background } = this.deps;
-    const needed = new Set<string>();
-    const view = getLentJobAccountView(item.note) ?? (await log.view(item.account));
-    if (hasControlledCopies(view)) {
-      await refreshCopyControls(view);
-      if (findClosedInput(view, view.get('job', item.job) ?? { inputs: {} })) return false;
-    }
-    this.placeOf(item, view, undefined, needed);
-    let isIntact = true;
-    for (const blob of needed) if ((await blobs.verify?.(blob, 'job', background.signal)) === false) isIntact = false;
-    return isIntact;
   }
 
   move(item: TrackedJob, phase: JobPhase, reason: string, isHindered = false): void {
@@ -467,45 +379,7 @@ export class JobTracker {
     this.deps.background.run('removing the files of a download', () => removal);
   }
 
-  private onApplied({ account, entries, own }: AccountLogEntriesAppliedEvent): void {
-    const woken = new Set<string>();
-    for (const { type, payload } of entries) {
-      if (type.startsWith('dataset.') || type === 'collection.created') {
-        for (const waiter of this.waiters.of('dataset', String(payload.id))) woken.add(waiter);
-      }
-      const job = payload.id;
-      if (typeof job !== 'string') continue;
-      if (type === 'job.outcome') {
-        this.restedLenders.ended(job, payload.state === 'ok');
-        const waiters = payload.state === 'ok' ? this.waiters.settle('job', job) : this.waiters.of('job', job);
-        for (const waiter of waiters) woken.add(waiter);
-        if (this.dispatcher.holds(job) && !wasJobUnableToRun(payload)) this.yieldTo(job, payload.executor);
-        else woken.add(job);
-        if (this.isHome(account)) this.announce(account, job);
-      } else if (type === 'job.transfer_claimed' && !this.isHome(account)) {
-        if (this.dispatcher.holds(job)) this.yieldTo(job, payload.node);
-        else woken.add(job);
-      } else if (type === 'job.pinned') {
-        woken.add(job);
-      } else if (type === 'job.cancelled') {
-        const item = this.table.get(job);
-        if (item !== undefined && this.dispatcher.holds(job) && item.phase !== 'ending') this.dispatcher.cancel(item);
-        else if (!own) woken.add(job);
-      }
-    }
-    this.wake(woken);
-  }
-
-  /** Kills the local run and removes the queue record of a job that another node has finished or taken over. */
-  private yieldTo(job: string, executor: unknown): void {
-    const item = this.table.get(job);
-    // Skip a job that is already finishing on this node: it finds the other node's outcome when it records its own.
-    if (item === undefined || executor === this.options.executor || item.phase === 'ending') return;
-    this.dispatcher.overtake(item);
-    this.removeQueueRecord(item);
-  }
-
-  private removeQueueRecord(item: TrackedJob, files: readonly string[] = []): void {
+  removeQueueRecord(item: TrackedJob, files: readonly string[] = []): void {
     this.retry("removing a job's queue record", item.job, async () => {
       // Before a retry, the job may have been adopted again with a new record.
       if ((this.table.get(item.job) ?? item) === item) await this.deps.store.commit([this.deps.queue.forget(item.job)]);
@@ -545,7 +419,7 @@ export class JobTracker {
     return this.deps.leases.current(account) !== undefined;
   }
 
-  private announce(account: string, job: string): void {
+  announce(account: string, job: string): void {
     this.retry('announcing a finished job', job, async () => {
       const record = (await this.deps.log.view(account)).get('job', job);
       if (record !== undefined) this.emit(account, job, getJobState(record, this.local(job)));
@@ -561,20 +435,9 @@ export class JobTracker {
     this.wake([...this.table.values()].filter(({ phase }) => phase === 'waiting').map(({ job }) => job));
   }
 
-  /** Routes waiting jobs again after the rules or slots change. Otherwise a job could need more slots than exist. */
+  /** Routes waiting jobs again after the rules or slots change. */
   placeAnew(): void {
     this.claims.recheck();
-    this.deps.background.retry('rerouting jobs', {
-      clock: this.deps.clock,
-      attempt: async (signal) => {
-        for (const [index, item] of [...this.table.values()].entries()) {
-          if (index % REROUTE_BATCH_SIZE === REROUTE_BATCH_SIZE - 1) await yieldToEventLoop();
-          if (signal.aborted) return;
-          if (item.phase !== 'waiting' && !this.deps.queue.has(item.job)) continue;
-          const view = getLentJobAccountView(item.note) ?? (await this.deps.log.view(item.account));
-          if (this.deps.queue.remove(item.job) || item.phase === 'waiting') this.consider(item, view);
-        }
-      },
-    });
+    this.enqueuer.rerouteAll();
   }
 }

@@ -35,8 +35,8 @@ import {
 import { findKeptFile, getKeptFilesFolder, keepFile } from '../upload/kept-files.js';
 import { findUnreadableUrl } from '../upload/readable-urls.js';
 import type { JobDispatcher } from './dispatcher.js';
-import type { InputFetcherDeps } from './input-fetcher.js';
-import type { JobTable } from './job-table.js';
+import type { InputFetcherDeps } from './inputs/input-fetcher.js';
+import type { JobTable } from './tracking/job-table.js';
 
 export interface TransferClaimsDeps extends Pick<TransferPlanDeps, 'secrets'> {
   keeper: {

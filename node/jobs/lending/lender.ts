@@ -23,7 +23,7 @@ import { clipText } from '../../data/datasets/outcome-size.js';
 import { listUnpinnedPrograms } from '../../toolbox/requirements/pinned-versions.js';
 import { hasToolDigest } from '../../toolbox/tool-digest.js';
 import type { JobDestination } from '../destination.js';
-import { checkInputReadiness } from '../dispatch/readiness.js';
+import { checkInputReadiness } from '../dispatch/inputs/readiness.js';
 import { isJobAt } from '../queue/place.js';
 import type { JobQueueRecord } from '../queue/queue.js';
 import { createTrackedJob, type TrackedJob, usesLocalSlot } from '../queue/tracked.js';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { checkInputReadiness } from '../../../../node/jobs/dispatch/readiness.js';
+import { checkInputReadiness } from '../../../../node/jobs/dispatch/inputs/readiness.js';
 import type { AccountView, CollectionRecord, JobRecord } from '../../../../protocol/account/records.js';
 
 const PRODUCER = '00000000000000c1';

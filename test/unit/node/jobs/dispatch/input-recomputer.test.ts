@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
-import { isRepeatable, RECOMPUTE_AFTER_MS_MIN } from '../../../../../node/jobs/dispatch/input-recomputer.js';
+import { isRepeatable, RECOMPUTE_AFTER_MS_MIN } from '../../../../../node/jobs/dispatch/inputs/input-recomputer.js';
 import { getDeclaredRunOutputs } from '../../../../../node/jobs/dispatch/prepared-run.js';
 import type { JobRunSpec } from '../../../../../node/jobs/run-spec.js';
 import { createDraftEntry, type JobOutcome } from '../../../../../protocol/account/entries.js';

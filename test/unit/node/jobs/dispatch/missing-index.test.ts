@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { findUntestedIndex } from '../../../../../node/jobs/dispatch/missing-index.js';
+import { findUntestedIndex } from '../../../../../node/jobs/dispatch/inputs/missing-index.js';
 
 type Template = (first: string, second: string) => string;
 

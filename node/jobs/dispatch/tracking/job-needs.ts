@@ -1,21 +1,21 @@
 /** Holds back the jobs whose tool, programs or reference data this node lacks, and wakes them when that changes. */
 
-import { createDraftEntry } from '../../../protocol/account/entries.js';
+import { createDraftEntry } from '../../../../protocol/account/entries.js';
 import {
   getRequiredTool,
   hasProvisionalDigest,
   type RequiredDataTableRow,
   type ToolOrDataRequirement,
-} from '../../../protocol/account/needs.js';
-import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import type { AccountLog } from '../../../protocol/log/account-log.js';
-import type { Clock } from '../../../protocol/runtime/clock.js';
-import { isDomainError } from '../../../protocol/runtime/errors.js';
-import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
-import type { MissingToolOrReferenceData, ToolAndDataRequirementChecker } from '../../toolbox/capabilities.js';
-import { getSelectedTableRows } from '../../toolbox/data-tables/used-lines.js';
-import type { TrackedJob } from '../queue/tracked.js';
-import { type DatatypeConversionDeps, findJobTool } from '../submit/conversions.js';
+} from '../../../../protocol/account/needs.js';
+import type { AccountView, JobRecord } from '../../../../protocol/account/records.js';
+import type { AccountLog } from '../../../../protocol/log/account-log.js';
+import type { Clock } from '../../../../protocol/runtime/clock.js';
+import { isDomainError } from '../../../../protocol/runtime/errors.js';
+import type { BackgroundTasks } from '../../../../protocol/runtime/lifecycle.js';
+import type { MissingToolOrReferenceData, ToolAndDataRequirementChecker } from '../../../toolbox/capabilities.js';
+import { getSelectedTableRows } from '../../../toolbox/data-tables/used-lines.js';
+import type { TrackedJob } from '../../queue/tracked.js';
+import { type DatatypeConversionDeps, findJobTool } from '../../submit/conversions.js';
 
 export interface JobsAwaitingToolsOrDataDeps extends Pick<DatatypeConversionDeps, 'toolbox' | 'tables'> {
   capabilities?: ToolAndDataRequirementChecker | undefined;

@@ -2,8 +2,8 @@
  * Finds a command that would get the text `None` as the path of an index. Many programs then read no data and still
  * succeed. A wrapper that tests for the index is left alone.
  */
-import { isDomainError } from '../../../protocol/runtime/errors.js';
-import type { RenderedJobCommand } from '../../toolbox/tool.js';
+import { isDomainError } from '../../../../protocol/runtime/errors.js';
+import type { RenderedJobCommand } from '../../../toolbox/tool.js';
 
 export interface MissingIndex {
   dataset: string;

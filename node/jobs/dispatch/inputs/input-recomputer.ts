@@ -9,20 +9,20 @@ import {
   type DatasetRecord,
   getDatasetContent,
   type JobRecord,
-} from '../../../protocol/account/records.js';
-import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import type { AccountLog } from '../../../protocol/log/account-log.js';
-import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import { describeError } from '../../../protocol/runtime/errors.js';
-import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { LruCache } from '../../../protocol/runtime/lru-cache.js';
-import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
-import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
-import { createTrackedJob, type TrackedJob } from '../queue/tracked.js';
-import { listJobInputDatasets } from '../rules/job-inputs.js';
-import { getObstacleCode } from '../rules/reuse-obstacles.js';
-import type { JobSchedulingDecision } from './placement.js';
-import type { RepeatRuns } from './repeat-runs.js';
+} from '../../../../protocol/account/records.js';
+import type { BlobStore } from '../../../../protocol/blobs/blob.js';
+import type { AccountLog } from '../../../../protocol/log/account-log.js';
+import { type Clock, sleep } from '../../../../protocol/runtime/clock.js';
+import { describeError } from '../../../../protocol/runtime/errors.js';
+import type { Logger } from '../../../../protocol/runtime/logging/logger.js';
+import { LruCache } from '../../../../protocol/runtime/lru-cache.js';
+import { KeyedMutex } from '../../../../protocol/runtime/waiting/keyed-mutex.js';
+import type { NextPass } from '../../../../protocol/runtime/waiting/supervised-loop.js';
+import { createTrackedJob, type TrackedJob } from '../../queue/tracked.js';
+import { listJobInputDatasets } from '../../rules/job-inputs.js';
+import { getObstacleCode } from '../../rules/reuse-obstacles.js';
+import type { JobSchedulingDecision } from '../placement.js';
+import type { RepeatRuns } from '../repeat-runs.js';
 
 /** A node that restarts is back by then. One that stays away is awaited for as long as the job ran, if that is longer. */
 export const RECOMPUTE_AFTER_MS_MIN = 30_000;

@@ -1,27 +1,27 @@
 /** Decides whether a job's inputs are ready, from the account view and this node's blobs. Has no side effects. */
 
-import type { DatasetContent } from '../../../protocol/account/entries.js';
-import type { AccountView, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
-import { getDatasetContent, getHistoryItemNumber } from '../../../protocol/account/records.js';
-import { describeError } from '../../../protocol/runtime/errors.js';
-import { createCustomGenomeLengthsLookup } from '../../data/datasets/genome-builds.js';
-import { getEffectiveGenomeBuild } from '../../toolbox/dataset-attributes.js';
-import type { CollectionOperation } from '../collection-ops/operations.js';
-import { checkCollectionOpReadiness, mayReadSubstitutes } from '../collection-ops/readiness.js';
+import type { DatasetContent } from '../../../../protocol/account/entries.js';
+import type { AccountView, DatasetRecord, JobRecord } from '../../../../protocol/account/records.js';
+import { getDatasetContent, getHistoryItemNumber } from '../../../../protocol/account/records.js';
+import { describeError } from '../../../../protocol/runtime/errors.js';
+import { createCustomGenomeLengthsLookup } from '../../../data/datasets/genome-builds.js';
+import { getEffectiveGenomeBuild } from '../../../toolbox/dataset-attributes.js';
+import type { CollectionOperation } from '../../collection-ops/operations.js';
+import { checkCollectionOpReadiness, mayReadSubstitutes } from '../../collection-ops/readiness.js';
 import {
   checkCollectionsPopulated,
   type InputReadiness,
   listJobInputDatasets,
   waitForUnknownInput,
-} from '../rules/job-inputs.js';
+} from '../../rules/job-inputs.js';
 import {
   conversionFailedError,
   createConvertedInputLookup,
   type InputConversionStatus,
   indexInputSubstitutes,
   isDeferredDatasetDownload,
-} from '../submit/conversions.js';
-import { findRemoteLinkedInput } from '../submit/refusals.js';
+} from '../../submit/conversions.js';
+import { findRemoteLinkedInput } from '../../submit/refusals.js';
 
 export type JobInputReadiness = InputReadiness & {
   /** The conversions that a waiting job needs and that have not been submitted. */

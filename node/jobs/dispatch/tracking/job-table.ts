@@ -1,7 +1,7 @@
 /** The unfinished jobs that this node tracks, with the subsets and counts that are asked for too often to scan. */
 
-import { getJobPlace } from '../queue/place.js';
-import type { JobPhase, RemoteJob, TrackedJob } from '../queue/tracked.js';
+import { getJobPlace } from '../../queue/place.js';
+import type { JobPhase, RemoteJob, TrackedJob } from '../../queue/tracked.js';
 
 export class JobTable {
   /** Other nodes' jobs, for which this one lends slots. */

@@ -1,18 +1,18 @@
 /** Submits the datatype conversions that a job needs (see conversions.ts) as jobs of the same account. */
 
-import type { AccountView } from '../../../protocol/account/records.js';
-import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
-import type { Clock } from '../../../protocol/runtime/clock.js';
-import { isDomainError } from '../../../protocol/runtime/errors.js';
-import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
-import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import type { JobQueue, JobQueueRecord } from '../queue/queue.js';
-import type { TrackedJob } from '../queue/tracked.js';
-import { getEpochForRankingJobOutcomes, tagJobsWithTemporaryHome } from '../rules/failover-jobs.js';
-import { type DatatypeConversionDeps, type JobInputConversion, planConversion } from '../submit/conversions.js';
-import { addInheritedDatasetPermissions } from '../submit/new-access.js';
-import { addTransferPlan, type TransferPlanDeps } from '../submit/transfer-plan.js';
-import type { JobSchedulingDecision } from './placement.js';
+import type { AccountView } from '../../../../protocol/account/records.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../../../protocol/log/account-log.js';
+import type { Clock } from '../../../../protocol/runtime/clock.js';
+import { isDomainError } from '../../../../protocol/runtime/errors.js';
+import type { BackgroundTasks } from '../../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../../protocol/runtime/logging/logger.js';
+import type { JobQueue, JobQueueRecord } from '../../queue/queue.js';
+import type { TrackedJob } from '../../queue/tracked.js';
+import { getEpochForRankingJobOutcomes, tagJobsWithTemporaryHome } from '../../rules/failover-jobs.js';
+import { type DatatypeConversionDeps, type JobInputConversion, planConversion } from '../../submit/conversions.js';
+import { addInheritedDatasetPermissions } from '../../submit/new-access.js';
+import { addTransferPlan, type TransferPlanDeps } from '../../submit/transfer-plan.js';
+import type { JobSchedulingDecision } from '../placement.js';
 
 export interface DatatypeConversionSubmitterDeps extends Pick<DatatypeConversionDeps, 'toolbox'>, TransferPlanDeps {
   keeper: {

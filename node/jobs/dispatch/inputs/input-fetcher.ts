@@ -2,19 +2,19 @@
  * Fetches the input files that waiting jobs lack. If one cannot be fetched, it adds the cause to the job's reason, and has
  * the file made again.
  */
-import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import { explainFetchFailure } from '../../../protocol/blobs/fetch-failure.js';
-import type { Clock } from '../../../protocol/runtime/clock.js';
-import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
-import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
-import type { MetadataRefresher } from '../../data/datasets/metadata-refresher.js';
-import type { JobPhase, TrackedJob } from '../queue/tracked.js';
-import type { WaitingJobIndex } from '../queue/waiters.js';
-import { listJobInputDatasets } from '../rules/job-inputs.js';
+import type { AccountView, JobRecord } from '../../../../protocol/account/records.js';
+import type { BlobStore } from '../../../../protocol/blobs/blob.js';
+import { explainFetchFailure } from '../../../../protocol/blobs/fetch-failure.js';
+import type { Clock } from '../../../../protocol/runtime/clock.js';
+import type { BackgroundTasks } from '../../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../../protocol/runtime/logging/logger.js';
+import { getExponentialDelayMs } from '../../../../protocol/runtime/waiting/backoff.js';
+import type { MetadataRefresher } from '../../../data/datasets/metadata-refresher.js';
+import type { JobPhase, TrackedJob } from '../../queue/tracked.js';
+import type { WaitingJobIndex } from '../../queue/waiters.js';
+import { listJobInputDatasets } from '../../rules/job-inputs.js';
+import type { JobSchedulingDecision } from '../placement.js';
 import type { InputRecomputer } from './input-recomputer.js';
-import type { JobSchedulingDecision } from './placement.js';
 
 const NO_COPY = 'this node has no intact copy, and no other node provides one at the moment';
 
