@@ -111,6 +111,8 @@ export interface JobSubmission
   copiedFrom?: string;
   /** Ids of the datasets from which a workflow read parameter values. */
   valuesFrom?: string[];
+  /** Id of the failed job whose place the job takes. */
+  replaces?: string;
   /** Id of the workflow run that submits the job. */
   invocation?: string;
   /** Whether the outputs are validated against their datatypes before the job finishes. */

@@ -60,6 +60,7 @@ export const lentJobAccountDataSchema = z.object({
     useCached: true,
     galaxyVersion: true,
     invocation: true,
+    replaces: true,
   }),
   /** The job's owner. Absent for an anonymous user. */
   user: z.object({ email: z.string().max(255), username: z.string().max(255) }).optional(),

@@ -175,7 +175,7 @@ export function toPartialPlainRecord(record: StampedAccountRecord): JsonObject {
   // A history also changes with its items, which only the view knows.
   const imported = record.kind === 'history' ? undefined : last.importedUpdate;
   if (imported && imported[0] === getNewestStamp(record)) plain.finalUpdateTime = (imported[1] as JsonObject).time ?? 0;
-  return plain;
+  return (getAccountRecordKindDefinition(record.kind)?.resolve?.(plain) as JsonObject | undefined) ?? plain;
 }
 
 /** Returns the time of the newest write to a record, by its writer's clock. */

@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { DatasetContent } from '../../../protocol/account/entries.js';
+import type { SampleChange } from '../../../protocol/account/invocation-revisions.js';
 import {
   type AccountView,
   type CollectionRecord,
@@ -107,8 +108,28 @@ export function toSharedInvocation(
     ...{ id, createdAt, applied, writtenAt, workflow, version, history, steps, reviews, tidied },
     ...{ parent, skipped, runs, ...(forks && { forks }), ...(ended && { ended: { ...ended, messages } }) },
     ...{ ...(uuid && { uuid }), ...(jobIds && { jobIds }), ...(finalUpdateTime && { finalUpdateTime }) },
+    ...toSharedRevisions(record, mayRead),
     inputs: Object.fromEntries(inputs),
     replacements: withholdSecretParameters(replacements),
+  };
+}
+
+/** The names of samples and the reasons for their changes are shown only with the collections that have the samples. */
+function toSharedRevisions(
+  { revision, plans, causes, importedSampleChanges, inputs }: InvocationRecord,
+  mayRead: ReadPermissionCheck,
+): Partial<InvocationRecord> {
+  const toShared = <T extends SampleChange>(change: T, collections: string[]): T => {
+    const isOpen = collections.every((id) => mayRead('collection', id));
+    const reason = isOpen && change.reason ? withoutUrlSecrets(change.reason) : undefined;
+    return { ...change, samples: isOpen ? change.samples.map((name) => withoutUrlSecrets(name)) : [], reason };
+  };
+  const lists = Object.values(inputs).flatMap((input) => (input.kind === 'collection' ? input.id : []));
+  const shared = Object.entries(causes ?? {}).map(([id, cause]) => [id, toShared(cause, Object.values(cause.after))]);
+  return {
+    ...(revision && { revision: { ...revision, inputs: {} }, causes: Object.fromEntries(shared) }),
+    ...(plans && { plans }),
+    ...(importedSampleChanges && { importedSampleChanges: importedSampleChanges.map((one) => toShared(one, lists)) }),
   };
 }
 

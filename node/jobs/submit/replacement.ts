@@ -3,10 +3,13 @@
  * collections stay intact and dependent jobs resume without any reference being rewritten.
  */
 
+import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import { listRecordGroup, type RecordGrouping } from '../../../protocol/account/record-groups.js';
+import type { AccountView, InvocationRecord, JobRecord } from '../../../protocol/account/records.js';
 import { getHistoryItemNumber } from '../../../protocol/account/records.js';
 import { isInCollection } from '../../data/collections/lookup.js';
+import { findCurrentAttempt, hasFailed } from '../../data/provenance/attempts.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { stripToolIdVersion } from '../../toolbox/tool-address.js';
 import { jobErrors } from '../errors.js';
@@ -25,7 +28,10 @@ export function planFailedJobReplacement(
   hid: number,
   now: number,
 ): JobSubmissionLogDrafts {
-  const failed = before.get('job', replaced);
+  const named = before.get('job', replaced);
+  // A user who reruns an earlier attempt means its place, which a later attempt that failed too now has.
+  const latest = named && findCurrentAttempt(before, named);
+  const failed = latest && hasFailed(latest) ? latest : named;
   const reason = whyNot(before, failed, submission);
   if (failed === undefined || reason !== undefined) throw jobErrors('not-replaceable', { job: replaced, reason });
   // The new job takes the failed one's place in its workflow, so the step's actions apply to it too.
@@ -35,14 +41,22 @@ export function planFailedJobReplacement(
     hidden: outputChanges?.[output.name]?.hidden ?? output.hidden,
     extension: outputChanges?.[output.element?.collection ?? output.name]?.extension ?? output.extension,
   }));
+  const ids = listReusableOutputIds(before, failed);
+  const hasOutputs = Object.keys({ ...failed.outputs, ...failed.outputCollections }).length > 0;
+  // A job that takes over none of the outputs leaves the failure in the collections, and so replaces nothing.
+  const takesPlace = hasOutputs ? ids.size > 0 : failed === latest;
+  const run = takesPlace ? before.get('invocation', failed.invocation ?? '') : undefined;
+  const runs = run ? listRepairedRuns(before, run) : [];
   const planned = planSubmission(
     {
       ...submission,
+      ...(takesPlace && { replaces: failed.id }),
+      ...(run && runs.length > 0 && { invocation: run.id }),
       state: withFormerIdentifiers(submission.state, failed.params) as JsonObject,
       outputs,
       outputChanges,
     },
-    reuseOutputIds(before, failed, identity),
+    { job: identity.job, output: (name) => ids.get(name) ?? identity.output(name) },
     hid,
     now,
   );
@@ -70,7 +84,24 @@ export function planFailedJobReplacement(
     if (Array.isArray(payload.tags)) kept.tags = [...new Set([...tags, ...payload.tags])];
     return { type, payload: { ...payload, ...kept } };
   });
+  for (const { id, repairs = 0 } of runs)
+    drafts.push(createDraftEntry('invocation.repaired', { id, repairs: repairs + 1 }));
   return { ...planned, drafts, hids: next - hid };
+}
+
+const RUNS_BY_PARENT: RecordGrouping<'invocation'> = { kind: 'invocation', keyOf: ({ parent }) => parent?.invocation };
+
+/**
+ * Lists the outermost run and those of its subworkflows that have failed, as any of them may have stopped for the job.
+ * A cancelled run never continues.
+ */
+function listRepairedRuns(view: AccountView, run: InvocationRecord): InvocationRecord[] {
+  if (run.ended?.state === 'cancelled') return [];
+  const outer = run.parent && view.get('invocation', run.parent.invocation);
+  if (outer) return listRepairedRuns(view, outer);
+  const listInner = ({ id }: InvocationRecord): InvocationRecord[] =>
+    listRecordGroup(view, RUNS_BY_PARENT, id).flatMap((inner) => [inner, ...listInner(inner)]);
+  return [...listInner(run).filter(({ ended }) => ended?.state === 'failed'), run];
 }
 
 /**
@@ -107,8 +138,8 @@ function whyNot(view: AccountView, failed: JobRecord | undefined, { tool }: JobS
   return failed.outcome?.state === 'ok' ? 'it succeeded.' : undefined;
 }
 
-/** Reuses the failed job's output ids, except for outputs that were purged or already taken over by another job. */
-function reuseOutputIds(before: AccountView, failed: JobRecord, identity: JobAndOutputIds): JobAndOutputIds {
+/** Returns the failed job's output ids, except for outputs that were purged or already taken over by another job. */
+function listReusableOutputIds(before: AccountView, failed: JobRecord): Map<string, string> {
   const ids = new Map<string, string>();
   for (const [name, id] of Object.entries(failed.outputs)) {
     const record = before.get('dataset', id);
@@ -117,7 +148,7 @@ function reuseOutputIds(before: AccountView, failed: JobRecord, identity: JobAnd
   for (const [name, id] of Object.entries(failed.outputCollections ?? {})) {
     if (before.get('collection', id)?.job === failed.id) ids.set(`collection/${name}`, id);
   }
-  return { job: identity.job, output: (name) => ids.get(name) ?? identity.output(name) };
+  return ids;
 }
 
 /**

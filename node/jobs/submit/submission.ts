@@ -124,6 +124,7 @@ export function planSubmission(
     ...(submission.credentials && { credentials: submission.credentials }),
     ...(submission.valuesFrom && { valuesFrom: submission.valuesFrom }),
     ...(submission.invocation && { invocation: submission.invocation }),
+    ...(submission.replaces && { replaces: submission.replaces }),
     ...(submission.useCached && { useCached: true }),
     ...(submission.skipped && { skipped: true }),
     ...(submission.validates ? { validates: true } : {}),

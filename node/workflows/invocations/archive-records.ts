@@ -140,11 +140,11 @@ function listValues(values: readonly PlacedValue[], field: string): JsonObject[]
 export function* toModelStoreImplicitJobs(invocation: ResolvedWorkflowInvocation): Generator<void, JsonObject[]> {
   const records: JsonObject[] = [];
   for (const one of flattenInvocations(invocation)) {
-    for (const [index, { implicit }] of Object.entries({ ...one.record.steps, ...one.record.forks })) {
-      if (implicit === undefined) continue;
+    for (const index of one.definition.steps.keys()) {
+      if (getStepProgress(one.record, index)?.implicit === undefined) continue;
       const jobs: string[] = [];
-      for (const { id } of iterateStepJobs(one, Number(index))) yield void jobs.push(id);
-      const id = deriveInvocationStepId(one.record.id, Number(index));
+      for (const { id } of iterateStepJobs(one, index)) yield void jobs.push(id);
+      const id = deriveInvocationStepId(one.record.id, index);
       records.push({ model_class: 'ImplicitCollectionJobs', encoded_id: id, populated_state: 'ok', jobs });
     }
   }

@@ -1,6 +1,7 @@
 /** The notification sent when an invocation finishes, if its owner requested one. No I/O. */
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
+import { countInvocationChanges } from '../../../protocol/account/kinds/invocation.js';
 import { withoutControlCharacters } from '../../../protocol/runtime/text/text.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { getNotificationPreferences } from '../../accounts/notifications/notifications.js';
@@ -8,8 +9,8 @@ import { NOTIFICATION_LIFETIME_MS } from '../../data/notice.js';
 import { getAllInvocationJobs, type ResolvedWorkflowInvocation } from './progress.js';
 
 /**
- * Builds the completion notification, unless the user disabled messages. Its id is derived from the invocation, so two
- * home nodes cannot notify twice.
+ * Builds the completion notification, unless the user disabled messages. Its id is derived from the invocation and
+ * the number of its changes, so two home nodes cannot notify twice.
  */
 export function buildCompletionNotification(invocation: ResolvedWorkflowInvocation, now: number): DraftLogEntry[] {
   const { view, record, definition } = invocation;
@@ -22,10 +23,11 @@ export function buildCompletionNotification(invocation: ResolvedWorkflowInvocati
     failed === 0
       ? 'All jobs finished successfully'
       : `${failed} of ${states.length} ${states.length === 1 ? 'job' : 'jobs'} did not finish successfully`;
+  const changes = countInvocationChanges(record);
   const message = `${outcome}. The results are in the history "${history}".`;
   return [
     createDraftEntry('notification.received', {
-      id: deriveEntityId(record.id, 'end-notice'),
+      id: deriveEntityId(record.id, changes > 0 ? `end-notice/${changes}` : 'end-notice'),
       source: 'galaxy_workflow_execution',
       variant: failed === 0 ? 'info' : 'warning',
       category: 'message',

@@ -2,7 +2,8 @@
 import type { JobRecord } from '../../../protocol/account/records.js';
 import { getJobState, type JobState } from '../../data/datasets/job-state.js';
 import { listSummedBlocks } from '../../data/histories/block-memo.js';
-import { getStepJobId, getStepProgress, type ResolvedWorkflowInvocation } from './progress.js';
+import { findCurrentAttempt } from '../../data/provenance/attempts.js';
+import { getStepIdBase, getStepJobId, getStepProgress, type ResolvedWorkflowInvocation } from './progress.js';
 
 /** What the log says about some consecutive jobs of a step. */
 export interface StepJobBlock {
@@ -24,17 +25,18 @@ export function listStepJobBlocks(
     for (let number = from; number < to; number++) {
       const id = getStepJobId(record, step, number);
       dependOn(id);
-      const job = view.get('job', id);
-      if (job === undefined) continue;
-      block.first ??= id;
+      const planned = view.get('job', id);
+      if (planned === undefined) continue;
+      const job = findCurrentAttempt(view, planned, dependOn);
+      block.first ??= job.id;
       const state = getJobState(job, undefined);
       if (job.outcome || job.cancelled) block.ended[state] = (block.ended[state] ?? 0) + 1;
       else block.unfinished.push(job);
     }
     return block;
   };
-  // A step that another home node has planned again has other jobs, and so another name.
-  const name = `${record.id} ${getStepJobId(record, step, 0)}`;
+  // A step that has been planned again has other jobs, and so another name.
+  const name = `${record.id} ${step} ${getStepIdBase(record, step)}`;
   const length = getStepProgress(record, step)?.jobs ?? 1;
   return listSummedBlocks(view, { name, length, version: [record.jobIds], sum }).map((block) => block.read());
 }

@@ -4,9 +4,15 @@
  */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import { type InvocationStepProgress, STEP_JOB_IDS_PER_PART } from '../../../protocol/account/kinds/invocation.js';
+import { type JobStretch, toRevisedStepKey } from '../../../protocol/account/invocation-revisions.js';
+import {
+  type InvocationStepProgress,
+  type RevisedStepPlan,
+  STEP_JOB_IDS_PER_PART,
+} from '../../../protocol/account/kinds/invocation.js';
 import type { AccountView, InvocationInput, InvocationRecord, JobRecord } from '../../../protocol/account/records.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
+import { findCurrentAttempt } from '../../data/provenance/attempts.js';
 import { getSubworkflowOutputs } from '../check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
 import { migrateLegacyStepOutputName } from '../former-steps.js';
@@ -51,15 +57,29 @@ export function getInvocationStepId(record: InvocationRecord, step: number): str
 }
 
 export function getStepProgress(record: InvocationRecord, step: number): InvocationStepProgress | undefined {
-  return record.forks?.[step] ?? record.steps[step];
+  return isRevisedStep(record, step) ? getRevisedPlan(record, step) : (record.forks?.[step] ?? record.steps[step]);
+}
+
+type PlannedRecord = Pick<InvocationRecord, 'id' | 'forks' | 'revision' | 'plans'>;
+
+/** Whether a revision of the run has discarded the step's first plan. */
+export function isRevisedStep({ revision }: PlannedRecord, step: number): boolean {
+  return revision?.steps[step] !== undefined;
+}
+
+/** Returns the plan of a revised step, or undefined until the step has been planned again. */
+export function getRevisedPlan({ revision, plans }: PlannedRecord, step: number): RevisedStepPlan | undefined {
+  const id = revision?.steps[step];
+  return id === undefined ? undefined : plans?.[toRevisedStepKey(id, step)];
 }
 
 /**
  * Returns the id from which a step's job ids are derived: the invocation's id, unless a later home node planned the
- * step under different ids (forks.ts).
+ * step under different ids (forks.ts) or a revision did. Nothing derives from a revision's own id, so a revised step has
+ * no jobs until it has a plan.
  */
-function baseOf({ id, forks }: Pick<InvocationRecord, 'id' | 'forks'>, step: number): string {
-  return forks?.[step]?.base ?? id;
+export function getStepIdBase(record: PlannedRecord, step: number): string {
+  return getRevisedPlan(record, step)?.base ?? record.revision?.steps[step] ?? record.forks?.[step]?.base ?? record.id;
 }
 
 export function deriveStepJobId(invocation: string, step: number, number: number): string {
@@ -76,8 +96,8 @@ export function getStepJobsIfAllSubmitted(
   { view, record }: Pick<ResolvedWorkflowInvocation, 'view' | 'record'>,
   step: number,
 ): string[] | undefined {
-  const jobs = jobIds(record, step);
-  return jobs.every((job) => view.get('job', job) !== undefined) ? jobs : undefined;
+  const jobs = jobIds(record, step).map((id) => getCurrentJob(view, id)?.id);
+  return jobs.every((job) => job !== undefined) ? jobs : undefined;
 }
 
 function jobIds(record: InvocationRecord, step: number): string[] {
@@ -85,17 +105,33 @@ function jobIds(record: InvocationRecord, step: number): string[] {
   return Array.from({ length: progress?.jobs ?? 1 }, (_, number) => getStepJobId(record, step, number));
 }
 
+/** Returns the job that stands in the place of the job `id`, which is another one after a repair. */
+function getCurrentJob(view: AccountView, id: string): JobRecord | undefined {
+  const job = view.get('job', id);
+  return job && findCurrentAttempt(view, job);
+}
+
+const idsOfStretches = new WeakMap<readonly JobStretch[], string[]>();
+
+/** Returns the id of the job that was planned for a place in a step. `iterateStepJobs` follows its replacements. */
 export function getStepJobId(record: InvocationRecord, step: number, number: number): string {
+  const stretches = getRevisedPlan(record, step)?.stretches;
+  const expand = (all: readonly JobStretch[]) =>
+    all.flatMap(([base, first, length]) => Array.from({ length }, (_, at) => deriveStepJobId(base, step, first + at)));
+  if (stretches) return idsOfStretches.getOrInsertComputed(stretches, expand)[number] ?? '';
   const part = record.jobIds?.[`${step}.${Math.floor(number / STEP_JOB_IDS_PER_PART)}`];
-  return part?.[number % STEP_JOB_IDS_PER_PART] ?? deriveStepJobId(baseOf(record, step), step, number);
+  return part?.[number % STEP_JOB_IDS_PER_PART] ?? deriveStepJobId(getStepIdBase(record, step), step, number);
+}
+
+export function getSubInvocationId(record: InvocationRecord, step: number): string {
+  return record.steps[step]?.invocation ?? deriveSubInvocationId(getStepIdBase(record, step), step);
 }
 
 export function getSubworkflowInvocation(
   { view, record, definition }: ResolvedWorkflowInvocation,
   step: number,
 ): ResolvedWorkflowInvocation | undefined {
-  const id = record.steps[step]?.invocation ?? deriveSubInvocationId(baseOf(record, step), step);
-  const inner = view.get('invocation', id);
+  const inner = view.get('invocation', getSubInvocationId(record, step));
   const workflow = definition.steps[step]?.subworkflow;
   return inner && workflow && { view, record: inner, definition: workflow };
 }
@@ -202,7 +238,10 @@ export function getToolStepOutputs(
 ): Map<string, InvocationInput> | undefined {
   const named = record.steps[step]?.outputs;
   if (named) return new Map(Object.entries(named));
-  const job = view.get('job', getStepJobId(record, step, 0));
+  // A revised step may begin with an adopted job. Its collections are complete only with the last of its new ones.
+  const last = getRevisedPlan(record, step)?.stretches?.findLast(([base]) => base === getStepIdBase(record, step));
+  if (last && !view.get('job', deriveStepJobId(last[0], step, last[1] + last[2] - 1))) return undefined;
+  const job = getCurrentJob(view, getStepJobId(record, step, 0));
   const hasNoJobs = getStepProgress(record, step)?.jobs === 0;
   if (job === undefined && !hasNoJobs) return undefined;
   const produced = new Map<string, InvocationInput>();
@@ -214,12 +253,8 @@ export function getToolStepOutputs(
 }
 
 /** Derives the id of the implicit collection that gathers one output from all jobs of a mapped step. */
-export function deriveImplicitCollectionId(
-  record: Pick<InvocationRecord, 'id' | 'forks'>,
-  step: number,
-  output: string,
-): string {
-  return deriveEntityId(deriveStepJobId(baseOf(record, step), step, 0), `implicit/${output}`);
+export function deriveImplicitCollectionId(record: PlannedRecord, step: number, output: string): string {
+  return deriveEntityId(deriveStepJobId(getStepIdBase(record, step), step, 0), `implicit/${output}`);
 }
 
 /** Returns the id of a mapped step's first implicit collection, which also identifies the step's group of jobs. */
@@ -281,8 +316,13 @@ export function getExistingStepJobs(
   return Array.from(iterateStepJobs(invocation, step).take(limit), ({ id }) => id);
 }
 
-/** Reads a step's existing jobs one at a time, so that the caller can pause in between. */
-export function* iterateStepJobs(
+/** Reads a step's existing jobs one at a time, so that the caller can pause. A replacement stands for a failed job. */
+export function* iterateStepJobs(invocation: ResolvedWorkflowInvocation, step: number): Generator<JobRecord> {
+  for (const job of iteratePlannedJobs(invocation, step)) yield findCurrentAttempt(invocation.view, job);
+}
+
+/** Reads a step's existing jobs as the run submitted them, whether or not they have been replaced. */
+export function* iteratePlannedJobs(
   { view, record, definition }: ResolvedWorkflowInvocation,
   step: number,
 ): Generator<JobRecord> {

@@ -6,7 +6,11 @@
  */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import { hasPendingCompletionActions, isInvocationInProgress } from '../../../protocol/account/kinds/invocation.js';
+import {
+  countInvocationChanges,
+  hasPendingCompletionActions,
+  isInvocationInProgress,
+} from '../../../protocol/account/kinds/invocation.js';
 import { describeToolOrDataRequirement, type ToolOrDataRequirement } from '../../../protocol/account/needs.js';
 import type { AccountView, InvocationRecord } from '../../../protocol/account/records.js';
 import type {
@@ -446,7 +450,8 @@ export class InvocationScheduler implements LifecycleService {
       one.jobs = new Set([next.job]);
       return false;
     }
-    const payload = { id: one.id };
+    const changes = countInvocationChanges(invocation.record);
+    const payload = { id: one.id, ...(changes > 0 && { changes }) };
     const { tidy, told } = invocation.record;
     const drafts = [
       ...(tidy ? next.drafts : []),
@@ -472,6 +477,8 @@ export class InvocationScheduler implements LifecycleService {
     const payload: JsonObject = { id: one.id, state, endedAt: clock.now() };
     if (messages.length > 0) payload.messages = messages;
     if (state === 'failed') payload.yields = true;
+    const repairs = (await log.view(one.account)).get('invocation', one.id)?.repairs;
+    if (repairs && state === 'failed') payload.repairs = repairs;
     await log.append(one.account, (before) =>
       before.get('invocation', one.id)?.ended ? [] : [{ type: 'invocation.ended', payload }],
     );
@@ -487,6 +494,7 @@ function countPlannedJobs(record: InvocationRecord | undefined): number {
 const WAKING_ENTRY_TYPES: ReadonlySet<string> = new Set([
   'invocation.created',
   'invocation.pinned',
+  'invocation.repaired',
   'invocation.reviewed',
   'invocation.ended',
 ]);

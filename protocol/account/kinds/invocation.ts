@@ -6,6 +6,7 @@
 
 import { z } from 'zod';
 import type { JsonObject } from '../entry.js';
+import { jobStretchSchema, sampleChangeSchema, toLaterEndKey, toRevisedStepKey } from '../invocation-revisions.js';
 import {
   type AccountLogRecordBase,
   anyJsonSchema,
@@ -13,6 +14,7 @@ import {
   defineLogEntryType,
   defineRecordKind,
   entityId,
+  type JobAttemptRank,
   jsonObject,
   timestampSchema,
 } from '../kind.js';
@@ -71,6 +73,8 @@ const created = z.object({
       skipped: z.array(z.boolean()).max(10_000).optional(),
     })
     .optional(),
+  /** The changes of samples that the archive of an imported run lists, oldest first. Absent up to 0.6.0. */
+  importedSampleChanges: z.array(sampleChangeSchema).optional(),
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
@@ -98,6 +102,32 @@ const stepJobIds = z.record(z.string().regex(/^\d{1,5}\.\d{1,5}$/), z.array(enti
  * instead of the invocation's id.
  */
 const stepFork = stepProgress.extend({ base: entityId });
+/** A step as a revision has planned it. The ids of its new jobs and of its collections derive from `base`. */
+const revisedPlan = stepFork.extend({ stretches: z.array(jobStretchSchema).optional() });
+export type RevisedStepPlan = z.output<typeof revisedPlan>;
+
+const revision = z.object({
+  id: entityId,
+  /** Counts from 1. Of two revisions that two home nodes gave the same number, the earlier one holds. */
+  number: z.number().int().positive(),
+  /** All inputs that differ from those of the request, by step index. */
+  inputs: z.record(index, historyItem),
+  /** For each step that does not follow the request's plan, the revision whose plan it follows. */
+  steps: z.record(index, entityId),
+});
+export type InvocationRevision = z.output<typeof revision>;
+
+const revisionCause = sampleChangeSchema.extend({
+  /** The revision that this one has changed. Absent for the first. */
+  follows: entityId.optional(),
+  /** The changed inputs before and after the revision: collection ids by step index. */
+  before: z.record(index, entityId),
+  after: z.record(index, entityId),
+  /** The revision whose change this one repeats, because another home node's revision has displaced it. */
+  repeats: entityId.optional(),
+});
+export type RevisionCause = z.output<typeof revisionCause>;
+
 /** Lists invocations with steps replanned by a later home node. Nothing reads it, but its rows are in stored folders. */
 const REPLANNED_INVOCATIONS_INDEX_KEY = 'forked';
 
@@ -113,7 +143,11 @@ const ended = z.object({
    * successfully. Since 0.3.0. An import marks the end of an invocation that the old server may still finish.
    */
   yields: z.literal(true).optional(),
+  /** The revision that has ended, and the number of repairs by then. A cancellation has neither, and is final. */
+  revision: entityId.optional(),
+  repairs: z.number().int().positive().optional(),
 });
+type End = Omit<z.output<typeof ended>, 'id'>;
 
 /** Precedence of conflicting final states. A cancellation wins even if another home node was unaware of it. */
 const STATE_PRECEDENCE = { scheduled: 0, failed: 1, cancelled: 2 } as const;
@@ -129,8 +163,21 @@ export interface InvocationRecord extends AccountLogRecordBase, Created {
   forks?: { [index: string]: z.output<typeof stepFork> };
   /** The user's decisions at pause steps, by step index. True means continue. */
   reviews: { [index: string]: boolean };
-  ended?: Omit<z.output<typeof ended>, 'id'>;
+  ended?: End;
   tidied: boolean;
+  /** The current revision. `inputs`, `reviews`, `ended` and `tidied` are those of this revision. */
+  revision?: InvocationRevision;
+  /** The change of samples that led to each revision, by its id. */
+  causes?: Record<string, RevisionCause>;
+  /** The plans and reviews of all revisions, by `toRevisedStepKey`. */
+  plans?: Record<string, RevisedStepPlan>;
+  laterReviews?: Record<string, boolean>;
+  /** The ends after a revision or repair, by `toLaterEndKey`. */
+  laterEnds?: Record<string, End>;
+  /** How often a failed job of the run has been replaced. */
+  repairs?: number;
+  /** The value of `countInvocationChanges` at the last cleanup. */
+  tidiedAfter?: number;
   /** The secret part of the link by which the owner last shared the invocation. */
   linkSecret?: string;
 }
@@ -145,10 +192,40 @@ export function isInvocationInProgress(record: InvocationRecord): boolean {
   return record.ended === undefined || hasPendingCompletionActions(record);
 }
 
+/** Counts the revisions and repairs, after each of which the run finishes once more. */
+export function countInvocationChanges({ revision, repairs = 0 }: Partial<InvocationRecord>): number {
+  return (revision?.number ?? 0) + repairs;
+}
+
+/** Gives a revised or repaired invocation the inputs, reviews and end that hold now. */
+function resolveChanges(stored: Partial<InvocationRecord>): Partial<InvocationRecord> {
+  const changes = countInvocationChanges(stored);
+  if (changes === 0) return stored;
+  const { ended: first, ...record } = stored;
+  const { revision, repairs, laterEnds = {}, laterReviews = {}, fetched, tidiedAfter = 0 } = stored;
+  const holds = first?.state === 'cancelled' || (first?.state === 'scheduled' && revision === undefined);
+  const findEnd = (state: string) => laterEnds[toLaterEndKey(revision?.id, state, repairs)];
+  const ended = holds ? first : (findEnd('scheduled') ?? findEnd('failed'));
+  const reviews = Object.entries(stored.reviews ?? {}).filter(([step]) => revision?.steps[step] === undefined);
+  for (const [step, id] of Object.entries(revision?.steps ?? {})) {
+    const review = laterReviews[toRevisedStepKey(id, step)];
+    if (review !== undefined) reviews.push([step, review]);
+  }
+  return {
+    ...record,
+    ...(ended && { ended }),
+    ...(fetched && { fetched: fetched.filter(({ step }) => revision?.inputs[step] === undefined) }),
+    inputs: { ...stored.inputs, ...revision?.inputs },
+    reviews: Object.fromEntries(reviews),
+    tidied: tidiedAfter >= changes,
+  };
+}
+
 export const invocationKind = defineRecordKind<InvocationRecord, Created>()({
   defaults: { steps: {}, reviews: {}, tidied: false },
   isShareable: true,
   listedFor: ({ forks }) => (forks ? [REPLANNED_INVOCATIONS_INDEX_KEY] : []),
+  resolve: resolveChanges,
   entries: {
     'invocation.created': defineLogEntryType({
       said: 'invokes a workflow version with the given history and inputs',
@@ -181,10 +258,48 @@ export const invocationKind = defineRecordKind<InvocationRecord, Created>()({
       thing: 'nothing',
       blobs: 'none',
     }),
+    'invocation.revised': defineLogEntryType({
+      said: 'gives an invocation other input collections, names the steps to plan again, and records who did so and why',
+      schema: z.object({ id: entityId, revision, cause: revisionCause.optional() }),
+      mayBeLong: true,
+      patches: ({ id, revision, cause }) => [
+        {
+          kind: 'invocation',
+          id,
+          best: { revision: { rank: [revision.number, 0], value: revision } },
+          ...(cause && { keys: { causes: { [revision.id]: cause as JsonObject } } }),
+        },
+      ],
+      thing: 'settings',
+      blobs: 'none',
+    }),
+    'invocation.replanned': defineLogEntryType({
+      said: "records a revision's plan of a workflow step, with the jobs that it adopts from earlier plans",
+      schema: z.object({ id: entityId, revision: entityId, step: z.number().int().nonnegative(), plan: revisedPlan }),
+      mayBeLong: true,
+      patches: ({ id, revision, step, plan }) => [
+        { kind: 'invocation', id, keys: { plans: { [toRevisedStepKey(revision, step)]: plan as JsonObject } } },
+      ],
+      thing: 'nothing',
+      blobs: 'none',
+    }),
+    'invocation.repaired': defineLogEntryType({
+      said: 'records that a failed job was replaced, so that an invocation continues and finishes once more',
+      schema: z.object({ id: entityId, repairs: z.number().int().positive() }),
+      patches: ({ id, repairs }) => [
+        { kind: 'invocation', id, best: { repairs: { rank: [repairs, 0], value: repairs } } },
+      ],
+      thing: 'nothing',
+      blobs: 'none',
+    }),
     'invocation.reviewed': defineLogEntryType({
       said: 'records whether the user continued an invocation at a pause step',
-      schema: z.object({ id: entityId, reviews: z.record(index, z.boolean()) }),
-      patches: ({ id, reviews }) => [{ kind: 'invocation', id, keys: { reviews } }],
+      schema: z.object({ id: entityId, reviews: z.record(index, z.boolean()), revision: entityId.optional() }),
+      patches: ({ id, reviews, revision }) => {
+        if (revision === undefined) return [{ kind: 'invocation', id, keys: { reviews } }];
+        const later = Object.entries(reviews).map(([step, review]) => [toRevisedStepKey(revision, step), review]);
+        return [{ kind: 'invocation', id, keys: { laterReviews: Object.fromEntries(later) } }];
+      },
       thing: 'settings',
       blobs: 'none',
     }),
@@ -197,21 +312,30 @@ export const invocationKind = defineRecordKind<InvocationRecord, Created>()({
     }),
     'invocation.tidied': defineLogEntryType({
       said: 'records that the cleanup and notification after an invocation are complete',
-      schema: z.object({ id: entityId }),
-      patches: ({ id }) => [{ kind: 'invocation', id, once: ['tidied'] }],
+      schema: z.object({ id: entityId, changes: z.number().int().positive().optional() }),
+      patches: ({ id, changes }) => [
+        {
+          kind: 'invocation',
+          id,
+          once: ['tidied'],
+          ...(changes && { best: { tidiedAfter: { rank: [changes, 0], value: changes } } }),
+        },
+      ],
       thing: 'nothing',
       blobs: 'none',
     }),
     'invocation.ended': defineLogEntryType({
       said: 'finishes the scheduling of an invocation as scheduled, cancelled or failed',
       schema: ended,
-      patches: ({ id, yields, ...rest }) => [
-        {
-          kind: 'invocation',
-          id,
-          best: { ended: { rank: [yields ? -1 : STATE_PRECEDENCE[rest.state], 0], value: rest as JsonObject } },
-        },
-      ],
+      patches: ({ id, yields, revision, repairs, ...rest }) => {
+        const value = rest as JsonObject;
+        if (revision !== undefined || (repairs !== undefined && rest.state === 'failed')) {
+          const laterEnds = { [toLaterEndKey(revision, rest.state, repairs)]: value };
+          return [{ kind: 'invocation', id, keys: { laterEnds } }];
+        }
+        const rank: JobAttemptRank = [yields ? -1 : STATE_PRECEDENCE[rest.state], 0];
+        return [{ kind: 'invocation', id, best: { ended: { rank, value } } }];
+      },
       thing: 'settings',
       blobs: 'none',
     }),

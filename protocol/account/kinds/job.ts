@@ -67,6 +67,8 @@ const submitted = z.object({
   valuesFrom: z.array(entityId).optional(),
   /** The workflow run that submitted the job. The job does not start once that is cancelled. Absent up to 0.6.0. */
   invocation: entityId.optional(),
+  /** The failed job whose outputs and place in a run this job has taken over. Absent up to 0.6.0. */
+  replaces: entityId.optional(),
   outputChanges: z.record(z.string(), outputChange).optional(),
   /**
    * Set for a collection operation in a skipped step. Its outputs have their usual structure, but contain null
@@ -206,6 +208,8 @@ export interface JobRecord extends AccountLogRecordBase, Submitted {
   attempts: Record<string, { executor: string; startedAt: number; lender?: string | undefined }>;
   cancelled: boolean;
   cancelReason?: string;
+  /** The last job that named this one in `replaces`. See `findCurrentAttempt`. */
+  replacedBy?: string;
   /** Why the search for a published result found none. */
   notReused?: string[];
   /** PeerId of the node that has taken a download over from the one that accepted it. */
@@ -262,7 +266,10 @@ export const jobRecordKind = defineRecordKind<JobRecord, Submitted>()({
       said: 'submits a job with its tool, parameters, inputs and outputs',
       schema: submitted,
       mayBeLong: true,
-      patches: (payload) => [createUpsertPatch('job', payload, { creates: true })],
+      patches: (payload) => [
+        createUpsertPatch('job', payload, { creates: true }),
+        ...(payload.replaces ? [{ kind: 'job', id: payload.replaces, last: { replacedBy: payload.id } }] : []),
+      ],
       // In the count of a user's changed objects, include a job only if it has no outputs. Otherwise its output
       // datasets are counted instead.
       thing: ({ id, outputs }) => (Object.keys(outputs).length > 0 ? [] : [{ kind: 'job', id }]),

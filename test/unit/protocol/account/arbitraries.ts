@@ -335,19 +335,51 @@ export const entryPayloadArbitraries: { [T in LogEntryType]: fc.Arbitrary<LogEnt
     id: id(16),
     steps: fc.dictionary(fc.constantFrom('1', '2'), fc.record({ jobs: fc.nat(9), base: id(16) })),
   }),
-  'invocation.reviewed': fc.record({ id: id(16), reviews: fc.dictionary(fc.constantFrom('1', '2'), fc.boolean()) }),
+  'invocation.revised': fc.record({
+    id: id(16),
+    revision: fc.record({
+      id: id(17),
+      number: fc.integer({ min: 1, max: 2 }),
+      inputs: fc.dictionary(fc.constant('0'), fc.record({ kind: fc.constant('collection' as const), id: collection })),
+      steps: fc.dictionary(fc.constantFrom('1', '2'), id(17)),
+    }),
+    cause: optional(
+      fc.record({
+        action: fc.constantFrom('add' as const, 'leave_out' as const),
+        samples: fc.array(name, { maxLength: 2 }),
+        at: time,
+        by: name,
+        before: fc.dictionary(fc.constant('0'), collection),
+        after: fc.dictionary(fc.constant('0'), collection),
+      }),
+    ),
+  }),
+  'invocation.replanned': fc.record({
+    id: id(16),
+    revision: id(17),
+    step: fc.nat(2),
+    plan: fc.record({ jobs: fc.nat(9), base: id(16) }),
+  }),
+  'invocation.repaired': fc.record({ id: id(16), repairs: fc.integer({ min: 1, max: 2 }) }),
+  'invocation.reviewed': fc.record({
+    id: id(16),
+    reviews: fc.dictionary(fc.constantFrom('1', '2'), fc.boolean()),
+    revision: optional(id(17)),
+  }),
   'invocation.pinned': fc.record({
     id: id(16),
     needs: fc.subarray([{ need: { kind: 'tool' as const, id: 'cat1', version: '1' }, steps: [1] }]),
   }),
   'invocation.shared': fc.record({ id: id(16), linkSecret: fc.constantFrom('a', 'b') }),
-  'invocation.tidied': fc.record({ id: id(16) }),
+  'invocation.tidied': fc.record({ id: id(16), changes: optional(fc.integer({ min: 1, max: 2 })) }),
   'invocation.ended': fc.record({
     id: id(16),
     state: fc.constantFrom('scheduled' as const, 'failed' as const, 'cancelled' as const),
     endedAt: time,
     messages: optional(fc.constant([{ reason: 'user_request' }])),
     yields: optional(fc.constant(true as const)),
+    revision: optional(id(17)),
+    repairs: optional(fc.integer({ min: 1, max: 2 })),
   }),
   'notification.received': fc.record({
     id: id(21),
