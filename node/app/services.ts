@@ -169,6 +169,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
       isPaused: isDeletionPaused,
     }),
     audit: core.audit,
+    releaseGate: core.releaseGate,
     fileSourceCatalog: core.fileSourceCatalog,
     imports,
     homes: neighbours.homes,

@@ -113,6 +113,8 @@ export interface JobSubmission
   valuesFrom?: string[];
   /** Id of the failed job whose place the job takes. */
   replaces?: string;
+  /** Which outputs are intermediates. */
+  intermediates?: JobRecord['intermediates'];
   /** Id of the workflow run that submits the job. */
   invocation?: string;
   /** Whether the outputs are validated against their datatypes before the job finishes. */

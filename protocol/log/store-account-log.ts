@@ -16,6 +16,7 @@ import {
   type JsonObject,
 } from '../account/entry.js';
 import { requiresHomeNode } from '../account/home-only.js';
+import { applyIntermediateRules } from '../account/intermediate-uses.js';
 import { withoutDraftPeeks } from '../account/peeks.js';
 import { isAccountReadOnly, isPermittedWhileReadOnly } from '../account/read-only.js';
 import type { AccountRecordKind, AccountView } from '../account/records.js';
@@ -228,7 +229,7 @@ export class StoreAccountLog implements AccountLog {
       if (lease.standIn !== undefined && drafts.some(requiresHomeNode)) throw accountLogErrors('home-only');
       if (!options?.ignoresReadOnly && isAccountReadOnly(state.view) && !drafts.every(isPermittedWhileReadOnly))
         throw accountLogErrors('read-only');
-      const bare = drafts.map(withoutDraftPeeks);
+      const bare = applyIntermediateRules(state.view, drafts).map(withoutDraftPeeks);
       const sealed = this.deps.secrets?.sealDrafts(state.view, bare) ?? bare;
       const isControlled = (id: string) => Boolean(state.view.storedOf('dataset', id)?.last.control?.[1]);
       const payloads = hideControlledContent(sealed, isControlled).map(validateDraftEntry);

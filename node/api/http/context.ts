@@ -9,6 +9,7 @@ import type { FastifyInstance } from 'fastify';
 import type { ToolOrDataRequirement } from '../../../protocol/account/needs.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import type { ReleaseGate } from '../../../protocol/releases/gate.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
@@ -81,6 +82,7 @@ export interface ApiDeps {
   identity: { name: string; peerId: string };
   /** Translates the ids of imported Galaxy servers. Without it, only this network's ids are accepted. */
   importedIds?: ImportedIdResolver | undefined;
+  releaseGate: Pick<ReleaseGate, 'require'>;
   accounts: Accounts;
   audit: AuditLog | undefined;
   passwords: PasswordResetLinks;

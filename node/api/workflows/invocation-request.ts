@@ -15,6 +15,7 @@ import { parseShedToolId } from '../../toolbox/tool-address.js';
 import { blankForeignStepIds } from '../../workflows/authorship.js';
 import { qualifySharedDefaults } from '../../workflows/default-sources.js';
 import { flattenWorkflowSteps, type WorkflowDefinition } from '../../workflows/definition.js';
+import { hasMarkedOutputs } from '../../workflows/intermediates/kept-outputs.js';
 import { rejectBlankedStepData } from '../../workflows/invocations/chosen-data.js';
 import { shouldDeleteIntermediates } from '../../workflows/invocations/cleanup.js';
 import { applyDefaultInputData } from '../../workflows/invocations/default-data.js';
@@ -58,6 +59,7 @@ const body = z.object({
   new_history_name: z.string().max(1024).nullish(),
   replacement_params: object.optional(),
   use_cached_job: booleanParam.nullish(),
+  keep_only_marked_outputs: booleanParam.nullish(),
   batch: booleanParam.nullish(),
   require_exact_tool_versions: booleanParam.nullish(),
   allow_tool_state_corrections: booleanParam.nullish(),
@@ -73,7 +75,7 @@ type Body = z.output<typeof body>;
 export type InvocationRequestDepKeys =
   | UploadDepKeys
   | ('workflows' | 'histories' | 'datasets' | 'collections' | 'libraries')
-  | ('toolbox' | 'userTools' | 'blobs' | 'tables' | 'workflowNeeds' | 'options' | 'archiveExports');
+  | ('toolbox' | 'userTools' | 'blobs' | 'tables' | 'workflowNeeds' | 'options' | 'archiveExports' | 'releaseGate');
 
 export interface PreparedInvocations {
   invocations: NewInvocation[];
@@ -108,6 +110,7 @@ export async function prepareInvocations(
     throw apiErrors('bad-parameter', { parameter: 'batch', reason: 'must be specified to use batch parameters' });
   }
   assertStepsSupported(definition);
+  if (payload.keep_only_marked_outputs && !hasMarkedOutputs(definition)) throw invocationErrors('no-marked-outputs');
   const uuids = flattenWorkflowSteps(definition).flatMap(({ tool }) => tool?.uuid ?? []);
   deps.userTools.assertMayRun(caller.view, caller, uuids);
   requireTools(deps, caller.view, definition, payload.require_exact_tool_versions ?? true);
@@ -153,6 +156,8 @@ export async function prepareInvocations(
   await rejectForeignDefaults(deps, caller.view, { ...authored, isShared }, runs, complete);
   await rejectForeignTargets(deps.toolbox, caller.view, { ...authored, isShared }, runs);
   await checkRemoteData(deps, caller, complete);
+  // Release 0.6.0 would replicate the intermediates, and report them as lost.
+  if (payload.keep_only_marked_outputs) await deps.releaseGate.require('Keeping only the marked outputs');
   const invocations: NewInvocation[] = [];
   for (const run of complete) {
     const history = await historyFor(deps, caller, payload, name, run);
@@ -168,6 +173,7 @@ export async function prepareInvocations(
       useCached: payload.use_cached_job ?? false,
       isCorrected: payload.allow_tool_state_corrections ?? false,
       isTidy: shouldDeleteIntermediates(definition),
+      ...(payload.keep_only_marked_outputs && { keepsOnlyMarked: true }),
       isTold,
       alongside,
     };

@@ -5,6 +5,7 @@
 
 import { createDraftEntry, type DatasetContent, type JobOutcome } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import { getIntermediateMarker } from '../../../protocol/account/intermediates.js';
 import { getQuotaSource } from '../../../protocol/account/kinds/dataset.js';
 import {
   type AccountView,
@@ -73,8 +74,8 @@ export function buildCollectionOpLogEntries(
   const files = (findCollectionOperation(job.tool)?.files ?? []).flatMap((path) => job.inputs[path] ?? []);
   const fileRoles = files.flatMap(({ id }) => getRequiredRoles(now, now.get('dataset', id) ?? {}));
   const sourceTags = listSourceTags(now, job);
-  const copied = ({ dataset, tags, note }: CollectionOpLeafElement, key: string, addedTags: string[]): string => {
-    const id = deriveDiscoveredDatasetId(job.id, key);
+  const copied = ({ dataset, tags, note }: CollectionOpLeafElement, path: string[], addedTags: string[]): string => {
+    const id = deriveDiscoveredDatasetId(job.id, JSON.stringify(path));
     copies += 1;
     if (copies > COPIES_MAX) throw invalidCollectionOpError(`it would create more than ${COPIES_MAX} datasets`);
     // A former home node may already have created this dataset copy with different content, so write it again with the
@@ -95,6 +96,7 @@ export function buildCollectionOpLogEntries(
       ...draft.payload,
       visible: false,
       made: run,
+      ...getIntermediateMarker(job, path[0]),
       ...(allTags && { tags: allTags.slice(0, TAGS_MAX) }),
     };
     const info = note && [note, dataset.info ?? getDatasetContent(now, dataset)?.info].filter(Boolean).join('\n');
@@ -110,7 +112,7 @@ export function buildCollectionOpLogEntries(
       const { identifier } = one;
       const here = [...path, identifier];
       if ('elements' in one) return { identifier, inner: levelOf(one.elements, here, placed) };
-      return { identifier, kind: 'dataset', id: copied(one, JSON.stringify(here), placed.addedTo(one.dataset)) };
+      return { identifier, kind: 'dataset', id: copied(one, here, placed.addedTo(one.dataset)) };
     });
   for (const [output, id] of Object.entries(job.outputCollections ?? {})) {
     const record = now.get('collection', id);

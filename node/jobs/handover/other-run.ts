@@ -77,6 +77,7 @@ export function buildDuplicateJobRunLogDrafts(
       tags: original?.tags,
       deleted: original?.deleted,
       control: original?.control,
+      intermediateOf: original?.kept ? undefined : original?.intermediateOf,
       access: deriveDatasetAccess(
         { kind: 'second-run', user: view.account, defaults: undefined },
         sources,

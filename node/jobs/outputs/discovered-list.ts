@@ -11,6 +11,7 @@
 
 import { createDraftEntry, type JobOutcome } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
+import { getIntermediateMarker } from '../../../protocol/account/intermediates.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { getHistoryItemNumber } from '../../../protocol/account/records.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
@@ -92,6 +93,7 @@ export function buildDiscoveredOutputEntries(
       ...((known?.visible ?? found.visible) ? {} : { visible: false }),
       ...(found.genomeBuild === undefined || known ? {} : { genomeBuild: found.genomeBuild }),
       ...(known ? {} : tagged([...tags, ...(found.tags ?? [])].filter((tag) => !removedTags.includes(tag)))),
+      ...getIntermediateMarker(job, found.key.split('/')[0]),
       content: found.content,
       made,
     });

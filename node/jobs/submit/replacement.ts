@@ -55,6 +55,7 @@ export function planFailedJobReplacement(
       state: withFormerIdentifiers(submission.state, failed.params) as JsonObject,
       outputs,
       outputChanges,
+      intermediates: failed.intermediates,
     },
     { job: identity.job, output: (name) => ids.get(name) ?? identity.output(name) },
     hid,

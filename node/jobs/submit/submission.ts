@@ -3,6 +3,7 @@
  */
 
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
+import { getIntermediateMarker } from '../../../protocol/account/intermediates.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import {
   ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX,
@@ -112,6 +113,7 @@ export function planSubmission(
     ...(output.derivedFrom === undefined ? {} : { derivedFrom: output.derivedFrom }),
     ...(output.hidden || around.has(output.name) ? { visible: false } : {}),
     ...tagged(submission.tags, output.tags),
+    ...getIntermediateMarker(submission, output.name, output.element?.collection),
   }));
   const job: JsonObject = {
     tool: submission.tool,
@@ -125,6 +127,7 @@ export function planSubmission(
     ...(submission.valuesFrom && { valuesFrom: submission.valuesFrom }),
     ...(submission.invocation && { invocation: submission.invocation }),
     ...(submission.replaces && { replaces: submission.replaces }),
+    ...(submission.intermediates && { intermediates: submission.intermediates }),
     ...(submission.useCached && { useCached: true }),
     ...(submission.skipped && { skipped: true }),
     ...(submission.validates ? { validates: true } : {}),

@@ -47,6 +47,11 @@ export const invocationErrors = defineErrors('invocations', {
     say: 'This run cannot be shared, because its history or workflow is deleted, or the workflow is not yours.',
     mend: 'Restore them, or export the run instead.',
   },
+  'no-marked-outputs': {
+    kind: 'bad-request',
+    say: 'This workflow marks no outputs, so "Keep only the marked outputs" would keep nothing.',
+    mend: 'Mark its results in the workflow editor, or run it without this choice.',
+  },
   'not-paused': {
     kind: 'bad-request',
     say: 'Step {step} of this invocation is not waiting for a review.',

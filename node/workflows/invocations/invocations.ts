@@ -63,6 +63,7 @@ export interface NewInvocation {
   isCorrected?: boolean;
   /** Whether a step requests that intermediate datasets be deleted when the invocation finishes. */
   isTidy?: boolean;
+  keepsOnlyMarked?: true;
   /** Whether to notify the owner when the invocation finishes. */
   isTold?: boolean;
   /** Returns entries that must be written together with the invocation, such as the request for its export. */

@@ -2,9 +2,11 @@
  * Builds the log entries for the output of a `pick_value` step, which has no job. A picked dataset is passed on as it is.
  * It is copied if it enters a collection, or if the run may change or delete either it or the output. No I/O.
  */
+
 import { hash } from 'node:crypto';
 import { createDraftEntry, type RecomputedMetadata } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
+import { getIntermediateMarker } from '../../../protocol/account/intermediates.js';
 import type { AccountView, DatasetRecord, InvocationRecord } from '../../../protocol/account/records.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import {
@@ -20,6 +22,7 @@ import { deriveDatasetAccess } from '../../data/sharing/derivation.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
 import type { MapOverStructure } from '../../toolbox/tool.js';
 import type { WorkflowStep } from '../definition.js';
+import { getStepIntermediates } from '../intermediates/kept-outputs.js';
 import { getPickState } from '../pick-value.js';
 import { applyActionsToOutput } from './actions.js';
 import { invocationErrors } from './errors.js';
@@ -125,7 +128,11 @@ export class PickOutputBuilder {
       throw invocationErrors('cannot-run', {
         reason: `the picked dataset "${dataset?.name ?? source}" has no content`,
       });
-    this.drafts.push(draft);
+    const intermediates = getStepIntermediates(this.invocation, this.index, ['output']);
+    this.drafts.push({
+      ...draft,
+      payload: { ...draft.payload, ...getIntermediateMarker({ intermediates }, 'output') },
+    });
     // The copy of an unfinished dataset gets its content from the job, without the columns that were assigned to it.
     const edits = { ...(draft.payload.content === undefined && dataset.metadata), ...metadata };
     if (Object.keys(edits).length > 0) this.drafts.push(createDraftEntry('dataset.updated', { id, metadata: edits }));

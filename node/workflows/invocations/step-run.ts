@@ -25,6 +25,7 @@ import type { Tool, Toolbox, ToolParameterDataLookup } from '../../toolbox/tool.
 import type { JavaScriptIsolate } from '../../toolbox/user-tool/evaluation.js';
 import { isInputStepType } from '../check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
+import { getStepIntermediates } from '../intermediates/kept-outputs.js';
 import { isPickInput } from '../pick-value.js';
 import { applyPostJobActions, getPostJobActions } from './actions.js';
 import { buildEmptyOutputCollectionDrafts } from './empty-run.js';
@@ -171,7 +172,10 @@ export class WorkflowStepRunner {
     if (actions.some(({ type }) => type === 'EmailAction')) {
       drafts.push(...(await this.deps.notices.drafts(view.account, jobs)));
     }
-    const ofRun = submissions.map((one) => ({ ...one, invocation: record.id }));
+    const ofRun = submissions.map((one) => {
+      const names = [...one.outputs, ...(one.collections ?? [])].map(({ name }) => name);
+      return { ...one, invocation: record.id, intermediates: getStepIntermediates(invocation, step, names, tool) };
+    });
     await this.deps.jobs.submit(view.account, ofRun, implicit, {
       jobs,
       drafts,

@@ -1,4 +1,5 @@
 /** Log entries and records for datasets in histories and library folders. */
+
 import { z } from 'zod';
 import {
   type DatasetContentFile,
@@ -11,6 +12,7 @@ import {
 } from '../content.js';
 import { copyControlSchema } from '../copy-control.js';
 import type { JsonObject } from '../entry.js';
+import { getIntermediatesIndexKey } from '../intermediates.js';
 import {
   type AccountLogRecordBase,
   accountRecordNameSchema,
@@ -53,6 +55,8 @@ const indexProblemSchema = z.object({
   message: z.string().max(1024),
 });
 
+export const KEPT_FILES_PER_ENTRY_MAX = 500;
+
 const created = z.object({
   id: entityId,
   history: entityId,
@@ -68,6 +72,8 @@ const created = z.object({
   firstOriginal: entityId.optional(),
   /** The dataset of which this one is a download or conversion. Absent up to 0.3.0. */
   derivedFrom: entityId.optional(),
+  /** The run that created the dataset as an intermediate; see intermediates.ts. Absent up to 0.6.0. */
+  intermediateOf: entityId.optional(),
   /** In a copy of an HTML file: the tool output that it is, which only the original's job proves. Absent up to 0.3.0. */
   htmlSource: z
     .object({
@@ -103,6 +109,8 @@ type Created = Omit<z.output<typeof created>, 'id' | 'guarded'>;
 
 export interface DatasetRecord extends AccountLogRecordBase, Created {
   purged: boolean;
+  /** Set once an intermediate has become ordinary data. */
+  kept?: boolean;
   /**
    * Whether the roles last set in `access` let users read the dataset even if its history is not shared with them.
    * `unknown` if 0.2.0 set the roles; undefined if `access` never changed.
@@ -150,7 +158,11 @@ function withGrants<P extends { access?: string[] | undefined; manage?: unknown;
 export const datasetRecordKind = defineRecordKind<DatasetRecord, Created>()({
   defaults: { purged: false, metadata: {} },
   isShareable: true,
-  listedFor: ({ purged, content }) => (purged ? [] : getLinkedFileIndexKeys([content])),
+  listedFor: ({ purged, content, intermediateOf, kept }) => {
+    if (purged) return [];
+    const ofRun = intermediateOf === undefined || kept ? [] : [getIntermediatesIndexKey(intermediateOf)];
+    return [...getLinkedFileIndexKeys([content]), ...ofRun];
+  },
   needs: ({ purged, content, moreFiles = [], job, output }, outcomeOf) => {
     if (purged) return [];
     const made = job === undefined || output === undefined ? undefined : outcomeOf(job)?.outputs[output];
@@ -227,6 +239,16 @@ export const datasetRecordKind = defineRecordKind<DatasetRecord, Created>()({
       patches: ({ id, hashes }) => [{ kind: 'dataset', id, keys: { hashes } }],
       thing: 'dataset',
       blobs: 'none',
+    }),
+    'dataset.kept': defineLogEntryType({
+      said: 'turns an intermediate into ordinary data for good; lists the files that it has, which are then replicated',
+      schema: z.object({
+        id: entityId,
+        files: z.array(datasetContentFileSchema.pick({ blob: true, size: true })).max(KEPT_FILES_PER_ENTRY_MAX),
+      }),
+      patches: ({ id }) => [{ kind: 'dataset', id, once: ['kept'] }],
+      thing: 'nothing',
+      blobs: ({ files }) => files,
     }),
     'dataset.purged': defineLogEntryType({
       said: 'permanently purges a dataset',

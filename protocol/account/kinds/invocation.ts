@@ -6,6 +6,7 @@
 
 import { z } from 'zod';
 import type { JsonObject } from '../entry.js';
+import { INTERMEDIATE_RUNS_INDEX_KEY } from '../intermediates.js';
 import { jobStretchSchema, sampleChangeSchema, toLaterEndKey, toRevisedStepKey } from '../invocation-revisions.js';
 import {
   type AccountLogRecordBase,
@@ -56,6 +57,8 @@ const created = z.object({
   corrected: z.literal(true).optional(),
   /** Whether to delete intermediate datasets once all jobs have succeeded. */
   tidy: z.literal(true).optional(),
+  /** Whether the unmarked outputs are intermediates. Only on the outermost invocation. Absent up to 0.6.0. */
+  keepsOnlyMarked: z.literal(true).optional(),
   /** Whether to notify the owner when all jobs have finished. */
   told: z.literal(true).optional(),
   /** For a subworkflow: the parent invocation and the index of the subworkflow's step in it. */
@@ -224,8 +227,11 @@ function resolveChanges(stored: Partial<InvocationRecord>): Partial<InvocationRe
 export const invocationKind = defineRecordKind<InvocationRecord, Created>()({
   defaults: { steps: {}, reviews: {}, tidied: false },
   isShareable: true,
-  listedFor: ({ forks }) => (forks ? [REPLANNED_INVOCATIONS_INDEX_KEY] : []),
   resolve: resolveChanges,
+  listedFor: ({ forks, keepsOnlyMarked }) => [
+    ...(forks ? [REPLANNED_INVOCATIONS_INDEX_KEY] : []),
+    ...(keepsOnlyMarked ? [INTERMEDIATE_RUNS_INDEX_KEY] : []),
+  ],
   entries: {
     'invocation.created': defineLogEntryType({
       said: 'invokes a workflow version with the given history and inputs',

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { deriveEntityId } from '../../wire/ids.js';
 import { datasetContentSchema, getFileBlobs, getLinkedFileIndexKeys } from '../content.js';
 import type { JsonObject } from '../entry.js';
+import { jobIntermediatesSchema } from '../intermediates.js';
 import {
   type AccountLogRecordBase,
   type BlobReferencedByLogEntry,
@@ -69,6 +70,8 @@ const submitted = z.object({
   invocation: entityId.optional(),
   /** The failed job whose outputs and place in a run this job has taken over. Absent up to 0.6.0. */
   replaces: entityId.optional(),
+  /** Which outputs are intermediates, in a run that keeps only its marked outputs. Absent up to 0.6.0. */
+  intermediates: jobIntermediatesSchema.optional(),
   outputChanges: z.record(z.string(), outputChange).optional(),
   /**
    * Set for a collection operation in a skipped step. Its outputs have their usual structure, but contain null

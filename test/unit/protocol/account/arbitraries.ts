@@ -243,6 +243,7 @@ export const entryPayloadArbitraries: { [T in LogEntryType]: fc.Arbitrary<LogEnt
   'dataset.files': fc.record({ id: dataset, ...part, files }),
   'dataset.updated': fc.record({ id: dataset, ...datasetFields, metadata: optional(jsonObject) }),
   'dataset.hashed': fc.record({ id: dataset, hashes: fc.dictionary(fc.constantFrom('md5 a', 'sha1 a'), name) }),
+  'dataset.kept': fc.record({ id: dataset, files: fc.constant([]) }),
   'dataset.purged': fc.record({ id: dataset }),
   'dataset.controlled': fc.record({
     id: dataset,
