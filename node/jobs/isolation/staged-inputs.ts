@@ -33,6 +33,7 @@ export function selectSmallInputsToCopy(blobs: readonly string[]): string[] {
   return copied;
 }
 
+/** Unlike `statIfExists`, this ignores every error: the copy is optional, and an added storage folder may be failing. */
 function statIfPossible(path: string): Stats | undefined {
   try {
     return statSync(path, { throwIfNoEntry: false });
