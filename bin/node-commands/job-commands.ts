@@ -106,9 +106,9 @@ function toFilter({ state, user, tool, history, olderThan }: FilterFlags) {
 
 function formatJobs(jobs: readonly ListedJob[]): string[] {
   if (jobs.length === 0) return ['No job matches.'];
-  const rows = jobs.map(({ id, state, createdAt, email, tool, reason }) => [
+  const rows = jobs.map(({ id, state, createdAt, email, tool, reason, samples }) => [
     ...[id, state, formatUtcDateTime(createdAt), email || 'anonymous', tool],
-    reason === state ? '' : reason,
+    `${samples ? `sample ${samples.join(', ')}: ` : ''}${reason === state ? '' : reason}`,
   ]);
   return formatColumns([['ID', 'STATE', 'SUBMITTED', 'USER', 'TOOL', 'REASON'], ...rows]);
 }

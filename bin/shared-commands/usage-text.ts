@@ -8,7 +8,7 @@ import type {
   UsageReportDescription,
 } from '../../protocol/ops/usage/report.js';
 import { formatBytes } from '../../protocol/runtime/text/amounts.js';
-import { replaceControlCharacters } from '../../protocol/runtime/text/text.js';
+import { escapeFormula, replaceControlCharacters } from '../../protocol/runtime/text/text.js';
 
 const CELL_CHARS_MAX = 200;
 const BAR_CHARS = 30;
@@ -51,9 +51,8 @@ export function formatUsageCsv({ columns, rows }: UsageQueryResultTable): string
 function csvField(cell: QueryResultCell): string {
   if (typeof cell !== 'string') return cell === null ? '' : String(cell);
   const clean = sanitize(cell, '\n\t');
-  // Escape text that a spreadsheet would run as a formula. Exempt negative integers, which are strings if too large for
-  // JSON.
-  const text = /^(\s*[=+\-@]|[\t\n])/.test(clean) && !/^-\d+$/.test(clean) ? `'${clean}` : clean;
+  // Negative integers are strings if too large for JSON.
+  const text = /^-\d+$/.test(clean) ? clean : escapeFormula(clean);
   return text === '' || /[",;\s]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }
 

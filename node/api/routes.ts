@@ -90,6 +90,7 @@ import { visualizationRoutes } from './visualizations/visualizations.js';
 import { invocationArchiveRoutes } from './workflows/invocation-archives.js';
 import { invocationLinkRoutes } from './workflows/invocation-links.js';
 import { invocationErrorReportRoutes } from './workflows/invocation-reports.js';
+import { invocationSampleRoutes } from './workflows/invocation-samples.js';
 import { invocationStepRoutes } from './workflows/invocation-steps.js';
 import { invocationRoutes } from './workflows/invocations.js';
 import { workflowRegistryRoutes } from './workflows/registries.js';
@@ -173,6 +174,7 @@ export const API_ROUTE_MODULES: readonly ApiRouteModuleInstaller[] = [
   proxySignInRoutes,
   signInSiteRoutes,
   invocationRoutes,
+  invocationSampleRoutes,
   invocationStepRoutes,
   invocationArchiveRoutes,
   invocationLinkRoutes,

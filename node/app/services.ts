@@ -23,6 +23,7 @@ import type { JobEmailNotifier } from '../jobs/notices.js';
 import { ToolRunRequestService } from '../jobs/submit/tool-requests.js';
 import type { ReplicationLedger } from '../network/replication/ledger.js';
 import { Invocations } from '../workflows/invocations/invocations.js';
+import { BlockageNotifier } from '../workflows/samples/blockage-notifier.js';
 import { loadWorkflowDefinition } from '../workflows/versions.js';
 import { Workflows } from '../workflows/workflows.js';
 import { createSignInAndNotifyServices } from './account-services.js';
@@ -103,6 +104,10 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
   });
   const { openId, ...accountServices } = await createSignInAndNotifyServices(core, siteUrl);
   const { mail, notifications } = accountServices;
+  lifecycle.add(
+    'notices of blocked runs',
+    new BlockageNotifier({ log, leases: core.leases, jobs, scheduler, notifications, siteUrl, clock, logger }),
+  );
   const volunteerServices = await createVolunteerServices(core, tools, jobs, notifications);
   const maintenance = createBlobMaintenance(core, { ledger, jobs, isDeletionPaused });
   addFileMoving(core, jobs);

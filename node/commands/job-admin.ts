@@ -11,6 +11,8 @@ import { refreshJobIndex, selectJobs } from '../data/datasets/job-queries.js';
 import { getJobState, type JobState, TERMINAL_JOB_STATES } from '../data/datasets/job-state.js';
 import { jobErrors } from '../jobs/errors.js';
 import type { JobManager } from '../jobs/manager.js';
+import { createJobSampleFinder } from '../workflows/samples/job-samples.js';
+import type { SampleNames } from '../workflows/samples/lineage.js';
 import { findAdministeredAccount } from './user-admin.js';
 import { nodeCliCommandErrors, parseControlCommandArguments } from './users.js';
 
@@ -34,6 +36,8 @@ export interface ListedJob {
   tool: string;
   /** The start of why the job waits, or of its final message. */
   reason: string;
+  /** The samples of a workflow run to which a failed or paused job belongs. Absent up to 0.6.0. */
+  samples?: SampleNames;
 }
 
 /** The jobs are sorted newest first. */
@@ -41,6 +45,7 @@ export type JobListResult = { jobs: ListedJob[]; hasMore: boolean };
 export type JobCancelResult = { cancelled: string[]; alreadyEnded: string[]; failed: { id: string; reason: string }[] };
 
 const OPEN_STATES: JobState[] = ['new', 'waiting', 'queued', 'running', 'paused'];
+const STATES_WITH_SAMPLES: JobState[] = ['error', 'failed', 'paused'];
 const REASON_CHARS_MAX = 200;
 
 const entityId = z.string().regex(/^[0-9a-f]{16}$/, 'must be an id of 16 hex digits');
@@ -116,7 +121,20 @@ async function listJobs(
     cutoff = Math.max(cutoff, found.at(-1)?.createdAt ?? 0);
   }
   keepNewest();
-  return { jobs: found.slice(0, limit), hasMore: found.length > limit };
+  return { jobs: await addSamples(accounts, found.slice(0, limit), signal), hasMore: found.length > limit };
+}
+
+async function addSamples(accounts: Accounts, jobs: ListedJob[], signal: AbortSignal): Promise<ListedJob[]> {
+  const stopped = jobs.filter(({ state }) => STATES_WITH_SAMPLES.includes(state));
+  for (const [account, own] of Map.groupBy(stopped, (job) => job.account)) {
+    const findSamples = createJobSampleFinder(await accounts.homed.view(account));
+    for (const job of own) {
+      signal.throwIfAborted();
+      const samples = await findSamples(job.id);
+      if (samples.length > 0) job.samples = samples;
+    }
+  }
+  return jobs;
 }
 
 /** A job that cannot be cancelled does not stop the others. */

@@ -11,9 +11,13 @@ export interface WorkNotice extends Pick<NotificationRecord, 'id' | 'source' | '
   text: string;
 }
 
+/** The client renders a notification as Markdown, and its text contains names that users or a remote server chose. */
+export function escapeNoticeText(text: string): string {
+  return text.replace(/[\\`*_[\]<>&~]/g, '\\$&');
+}
+
 export function buildWorkNotice({ subject, text, ...fields }: WorkNotice): DraftLogEntry {
-  // The client renders Markdown, and the text contains names that users or a remote server chose.
-  const message = text.replace(/[\\`*_[\]<>&~]/g, '\\$&');
+  const message = escapeNoticeText(text);
   return createDraftEntry('notification.received', {
     ...fields,
     category: 'message',

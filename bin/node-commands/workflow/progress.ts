@@ -86,12 +86,3 @@ export function formatInvocationMessages({ messages }: Pick<InvocationResponse, 
     return `${place}${reason.replaceAll('_', ' ')}${output ? ` "${output}"` : ''}${details ? `: ${details}` : ''}`;
   });
 }
-
-/** The last line of a job's error output, without the frames of a stack trace, which do not name the cause. */
-export function findLastErrorLine(stderr: string): string | undefined {
-  const isFiller = (line: string) => /^(?:\s*$|\s+at |\s+\.{3} \d+ more|Execution halted|Calls: )/.test(line);
-  return stderr
-    .split('\n')
-    .findLast((line) => !isFiller(line))
-    ?.slice(0, 500);
-}

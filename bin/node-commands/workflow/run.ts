@@ -8,6 +8,7 @@ import type { CliUserSession } from '../../../node/commands/workflows.js';
 import { deriveUuidFromText } from '../../../node/formats/uuid.js';
 import type { WorkflowDefinition } from '../../../node/workflows/definition.js';
 import { serializeGaWorkflow } from '../../../node/workflows/ga.js';
+import { findLastErrorLine } from '../../../node/workflows/samples/error-line.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { sendControlCommand } from '../../../protocol/runtime/control.js';
 import type { ProgressBar } from '../../cli/progress.js';
@@ -18,7 +19,6 @@ import type { PlannedWorkflowInput, PlannedWorkflowInputElement, UploadAttribute
 import { type DownloadedWorkflowOutput, downloadWorkflowOutputs, selectOutputsToDownload } from './outputs.js';
 import {
   computeInvocationProgress,
-  findLastErrorLine,
   formatInvocationMessages,
   type InvocationResponse,
   type StepJobStateCounts,

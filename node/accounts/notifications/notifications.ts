@@ -36,8 +36,12 @@ interface NotificationBase {
 }
 
 type Message = { subject: string; message: string };
+/** `letter` is the e-mail, in plain text. */
 export type NewNotification = NotificationBase &
-  ({ category: 'message'; content: Message } | { category: 'new_shared_item'; content: JsonObject; letter: Message });
+  (
+    | { category: 'message'; content: Message; letter?: Message }
+    | { category: 'new_shared_item'; content: JsonObject; letter: Message }
+  );
 
 /** A clock that was fast when such a notification was written must not hide it. */
 const UNDATED_SOURCES = [EXPIRY_NOTICE_SOURCE, EXPIRED_NOTICE_SOURCE, RESTORED_NOTICE_SOURCE];
@@ -82,7 +86,8 @@ export class Notifications {
     };
     await accountLog.append(account, () => [createDraftEntry('notification.received', received)]);
     if (mail.isOn && (chosen?.channels.email || variant === 'urgent') && publishedAt <= now) {
-      const { subject, message } = request.category === 'message' ? request.content : request.letter;
+      const { subject, message } =
+        request.category === 'message' ? (request.letter ?? request.content) : request.letter;
       const letter = { to: owner.email, subject: `Galaxy: ${subject.slice(0, 400)}`, text: `${message}\n\n${url()}` };
       // Ignore a full mail queue: the notification is stored, and the remaining recipients must still be notified.
       await mail.send({ id: received.id, until: now + MAIL_LIFETIME_MS, ...letter }).catch((error: unknown) => {

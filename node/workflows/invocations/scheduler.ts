@@ -91,6 +91,8 @@ interface ActiveInvocation {
 export class InvocationScheduler implements LifecycleService {
   /** Emits when a step starts waiting for a tool or reference data that this node lacks. No log entry records this. */
   readonly waits = new Listeners<{ account: string; id: string }>();
+  /** Emits when an invocation waits for a review, and when its scheduling has ended. */
+  readonly stops = new Listeners<{ account: string; id: string }>();
   private readonly table = new Map<string, ActiveInvocation>();
   private readonly historyLocks = new KeyedMutex();
   private readonly background: BackgroundTasks;
@@ -313,6 +315,7 @@ export class InvocationScheduler implements LifecycleService {
       one.lacks.get(step)?.unwatch();
       one.lacks.delete(step);
       if (next.is === 'waiting') for (const job of selectAwaitedJobs(invocation.view, next.jobs)) one.jobs.add(job);
+      if (next.is === 'review') this.stops.tell(one);
       if (next.is === 'ready') {
         one.jobCount = countPlannedJobs(invocation.record);
         const isRun = await this.run(one, invocation, step, next.connected, signal);
@@ -482,6 +485,7 @@ export class InvocationScheduler implements LifecycleService {
     await log.append(one.account, (before) =>
       before.get('invocation', one.id)?.ended ? [] : [{ type: 'invocation.ended', payload }],
     );
+    this.stops.tell(one);
     // Request another scheduling pass, for the follow-up work of the finished invocation.
     one.isWanted = true;
   }

@@ -21,6 +21,11 @@ export function replaceControlCharacters(text: string, replacement: string, keep
   return text.replace(EACH, (found) => (keep.includes(found) ? found : replacement));
 }
 
+/** Puts an apostrophe before text that a spreadsheet would run as a formula. */
+export function escapeFormula(text: string): string {
+  return /^(\s*[=+\-@]|[\t\n])/.test(text) ? `'${text}` : text;
+}
+
 /** Makes the first letter a capital, and leaves the others as they are. */
 export function capitalise(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);

@@ -9,8 +9,9 @@ import {
   listWorkflowToolVersions,
   summarizeWorkflowIo,
 } from '../../../bin/node-commands/workflow/needs.js';
-import { computeInvocationProgress, findLastErrorLine } from '../../../bin/node-commands/workflow/progress.js';
+import { computeInvocationProgress } from '../../../bin/node-commands/workflow/progress.js';
 import { readWorkflow } from '../../../node/workflows/read.js';
+import { findLastErrorLine } from '../../../node/workflows/samples/error-line.js';
 
 const definition = readWorkflow(`
 class: GalaxyWorkflow

@@ -1,0 +1,43 @@
+/** Finds the line of a failed job's error output that most likely names the cause. */
+import { buffer } from 'node:stream/consumers';
+import type { JobRecord } from '../../../protocol/account/records.js';
+import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+
+const TAIL_BYTES = 8192;
+const LINE_CHARS_MAX = 500;
+
+/** The last line of a job's error output, without the frames of a stack trace, which do not name the cause. */
+export function findLastErrorLine(stderr: string): string | undefined {
+  const isFiller = (line: string) => /^(?:\s*$|\s+at |\s+\.{3} \d+ more|Execution halted|Calls: )/.test(line);
+  // A progress meter ends its lines with a carriage return alone.
+  return stderr
+    .split(/[\r\n]/)
+    .findLast((line) => !isFiller(line))
+    ?.slice(0, LINE_CHARS_MAX);
+}
+
+/**
+ * An outcome holds only the start of a long output, so its end is read from the blob. If that is on another node, or the
+ * job printed nothing, the outcome's message is returned.
+ */
+export async function readLastErrorLine(
+  blobs: Pick<BlobStore, 'size' | 'read'>,
+  { outcome, cancelReason }: JobRecord,
+): Promise<string | undefined> {
+  if (outcome === undefined) return cancelReason;
+  const stderr = outcome.stderrBlob === undefined ? outcome.stderr : await readTail(blobs, outcome.stderrBlob);
+  return findLastErrorLine(stderr) ?? findLastErrorLine(outcome.message ?? '');
+}
+
+async function readTail(blobs: Pick<BlobStore, 'size' | 'read'>, blob: string): Promise<string> {
+  const end = blobs.size(blob);
+  if (!end) return '';
+  try {
+    return (await buffer(blobs.read(blob, { start: Math.max(0, end - TAIL_BYTES), end }))).toString('utf8');
+  } catch (error) {
+    // One damaged log must not hide the other samples.
+    if (isDomainError(error)) return '';
+    throw error;
+  }
+}
