@@ -327,6 +327,10 @@ export class JobManager implements JobService, LifecycleService {
     return this.keeper.dispatcher.intake.isLocked;
   }
 
+  listPaused(): { account: string; job: string }[] {
+    return [...this.keeper.all()].filter(({ phase }) => phase === 'paused');
+  }
+
   onChange(listener: (change: JobStateChange) => void): () => void {
     return this.keeper.onChange(listener);
   }

@@ -14,11 +14,11 @@ import type {
   SampleTableAnswer,
   TotalsAnswer,
 } from '../../workflows/samples/answer.js';
+import { SAMPLE_STATES } from '../../workflows/samples/answer.js';
 import { readLastErrorLine } from '../../workflows/samples/error-line.js';
 import { FAILED_JOB_STATES, type IndexedJob } from '../../workflows/samples/job-index.js';
 import {
   describeRunStep,
-  SAMPLE_STATES,
   type SampleRow,
   type SampleTable,
   sortByUrgency,

@@ -2,9 +2,14 @@
 
 import { z } from 'zod';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import { formatTsvHeader, formatTsvRow, type SampleTableAnswer } from '../../workflows/samples/answer.js';
+import {
+  formatTsvHeader,
+  formatTsvRow,
+  SAMPLE_STATES,
+  type SampleTableAnswer,
+} from '../../workflows/samples/answer.js';
 import { loadIndexedRun } from '../../workflows/samples/job-index.js';
-import { buildSampleTable, SAMPLE_STATES, type SampleRow } from '../../workflows/samples/table.js';
+import { buildSampleTable, type SampleRow } from '../../workflows/samples/table.js';
 import { formatContentDisposition } from '../datasets/display.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { reads } from '../http/route-rules.js';

@@ -1,7 +1,12 @@
 /** The table of a run's samples as the API sends it and the command line reads it, and its form as TSV. Pure. */
 import { escapeFormula, withoutControlCharacters } from '../../../protocol/runtime/text/text.js';
 import type { JobState } from '../../data/datasets/job-state.js';
-import type { RunState, SampleState } from './table.js';
+
+export const SAMPLE_STATES = ['failed', 'paused', 'running', 'ok', 'cancelled', 'left_out'] as const;
+export type SampleState = (typeof SAMPLE_STATES)[number];
+
+/** A `blocked` run has work left, and can do none of it without its owner. A `failed` one has ended. */
+export type RunState = 'running' | 'blocked' | 'ok' | 'failed' | 'cancelled';
 
 const FIGURE_FIELDS = ['runtime_seconds', 'cpu_seconds', 'memory_peak_bytes', 'input_bytes', 'output_bytes'] as const;
 

@@ -10,8 +10,9 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
 import type { Notifications } from '../../accounts/notifications/notifications.js';
-import { type JobStateSource, TERMINAL_JOB_STATES } from '../../data/datasets/job-state.js';
+import { TERMINAL_JOB_STATES } from '../../data/datasets/job-state.js';
 import { escapeNoticeText } from '../../data/notice.js';
+import type { JobManager } from '../../jobs/manager.js';
 import type { InvocationScheduler } from '../invocations/scheduler.js';
 import { type Blockage, findBlockage } from './blockage.js';
 import { loadIndexedRun } from './job-index.js';
@@ -21,7 +22,7 @@ import { buildSampleTable, isActiveJobState } from './table.js';
 export interface BlockageNotifierDeps {
   log: Pick<AccountLog, 'view'>;
   leases: AccountLogWriteLeaseSource;
-  jobs: Pick<JobStateSource, 'local' | 'onChange'>;
+  jobs: Pick<JobManager, 'local' | 'onChange' | 'listPaused'>;
   scheduler: Pick<InvocationScheduler, 'stops'>;
   notifications: Pick<Notifications, 'send'>;
   siteUrl: () => string;
@@ -30,7 +31,7 @@ export interface BlockageNotifierDeps {
 }
 
 /** A run also looks blocked between a job's end and the start of the next, so it must do so at two checks. */
-export const BLOCKAGE_CHECK_MS = 2000;
+const BLOCKAGE_CHECK_MS = 2000;
 
 /** What has happened in an account since its last check. */
 interface WatchedAccount {
@@ -51,6 +52,11 @@ export class BlockageNotifier implements LifecycleService {
     this.background = new BackgroundTasks({ log: deps.logger });
   }
 
+  /** Whether no run waits to be checked. */
+  get isIdle(): boolean {
+    return this.accounts.size === 0;
+  }
+
   async start(): Promise<void> {
     this.releases = [
       this.deps.jobs.onChange(({ account, job, state }) => {
@@ -58,6 +64,7 @@ export class BlockageNotifier implements LifecycleService {
       }),
       this.deps.scheduler.stops.add(({ account, id }) => this.watch(account).invocations.add(id)),
     ];
+    for (const { account, job } of this.deps.jobs.listPaused()) this.watch(account).jobs.add(job);
   }
 
   async stop(): Promise<void> {

@@ -4,15 +4,10 @@ import type { JobFigures } from '../../data/provenance/job-figures.js';
 import { BUILT_IN_STEP_TITLES, type WorkflowStep } from '../definition.js';
 import { resolveStepOutput } from '../invocations/progress.js';
 import { type LeftOutSample, listLeftOutSamples } from '../revisions/sample-changes.js';
+import type { RunState, SampleState } from './answer.js';
 import { FAILED_JOB_STATES, type IndexedJob, type IndexedRun } from './job-index.js';
 import type { RunSample } from './run-samples.js';
 import type { RunStep } from './run-steps.js';
-
-export const SAMPLE_STATES = ['failed', 'paused', 'running', 'ok', 'cancelled', 'left_out'] as const;
-export type SampleState = (typeof SAMPLE_STATES)[number];
-
-/** A `blocked` run has work left, and can do none of it without its owner. A `failed` one has ended. */
-export type RunState = 'running' | 'blocked' | 'ok' | 'failed' | 'cancelled';
 
 export interface SampleRow extends RunSample {
   state: SampleState;
