@@ -1,6 +1,6 @@
 /** `galaxy-node workflow …`: runs or checks a workflow file, and installs its tools. */
 
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import type { Command } from 'commander';
 import type { MissingWorkflowToolDemand, WorkflowToolAvailability } from '../../node/commands/workflows.js';
 import type { NodeOptions } from '../../node/options.js';
@@ -8,27 +8,23 @@ import { buildToolInstallHint } from '../../node/toolbox/shed/names.js';
 import type { WorkflowDefinition } from '../../node/workflows/definition.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { sanitiseForDisplay, sanitiseListForDisplay } from '../../protocol/runtime/errors.js';
-import { formatBytes, pluralise } from '../../protocol/runtime/text/amounts.js';
-import { collectRepeatedFlag } from '../cli/arguments.js';
+import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { formatColumns } from '../cli/columns.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { printNotice } from '../cli/printed-commands.js';
-import { createProgressBar } from '../cli/progress.js';
 import { runCommandAndExit, runInterruptible } from '../cli/run.js';
 import { TOOL_INSTALL_INTERRUPTED_MESSAGE } from './shed-commands.js';
 import { INSTALL_CONDA_FLAG } from './tool-prerequisites.js';
 import { workflowCommandErrors } from './workflow/errors.js';
-import type { WorkflowInputFileSystem } from './workflow/inputs.js';
+import { addFileFlags, type FileFlags, OUTPUT_FLAG } from './workflow/flags.js';
 import type { WorkflowToolsInstallFlags } from './workflow/install.js';
 import type { WorkflowCheckFlags } from './workflow/problems.js';
-import type { CliWorkflowRunResult } from './workflow/run.js';
+import { formatRunResult, reportPairs, TERMINAL_REPORTER } from './workflow/reporter.js';
+import { addSampleCommands } from './workflow/sample-commands.js';
 
 const CORRECTIONS_HELP = "drop the steps' stored values that the installed tools do not accept, and use the defaults";
 
-interface RunFlags extends CommonCliFlags, WorkflowCheckFlags {
-  input: string[];
-  datatype: string[];
-  dbkey: string[];
+interface RunFlags extends CommonCliFlags, WorkflowCheckFlags, FileFlags {
   output?: string;
   history?: string;
 }
@@ -36,26 +32,16 @@ interface RunFlags extends CommonCliFlags, WorkflowCheckFlags {
 export function addWorkflowCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
   const workflow = program
     .command('workflow')
-    .description('Install the tools of a workflow, run it, or see what it needs.')
+    .description('Install the tools of a workflow, run it, or repair and extend a run.')
     .addHelpText('after', '\nExample:\n  $ galaxy-node workflow check variants.ga\n');
 
-  addCommonFlags(workflow.command('run'))
+  addFileFlags(
+    addCommonFlags(workflow.command('run')),
+    'a file or parameter value; for a collection, repeat the flag or give a folder',
+  )
+    .option(...OUTPUT_FLAG)
     .description('Run a workflow on the running node, wait for it, and write its outputs.')
     .argument('<file>', 'a workflow as Galaxy exports it: .ga, or YAML of format 2')
-    .option(
-      '--input <name=value>',
-      'a file or parameter value; for a collection, repeat the flag or give a folder',
-      collectRepeatedFlag,
-      [],
-    )
-    .option(
-      '--datatype <name=type>',
-      "the datatype of an input's files (by default it is detected)",
-      collectRepeatedFlag,
-      [],
-    )
-    .option('--dbkey <name=build>', "the genome build of an input's files, such as hg38", collectRepeatedFlag, [])
-    .option('--output <folder>', "a new or empty folder for the workflow's outputs")
     .option('--user <email>', 'the user to run the workflow as; optional if there is only one user')
     .option('--history <name>', 'name of the new history (by default that of the workflow)')
     .option('--allow-tool-state-corrections', CORRECTIONS_HELP)
@@ -73,36 +59,30 @@ Example:
         async (signal) => {
           const { folder } = optionsOf(flags);
           const definition = await read(file, signal);
-          const { listPlannedPairs, planWorkflowInputs } = await import('./workflow/inputs.js');
+          const { listPlannedPairs, localInputFileSystem, planWorkflowInputs } = await import('./workflow/inputs.js');
           const inputs = planWorkflowInputs(definition, flags.input, localInputFileSystem, flags.datatype, flags.dbkey);
-          const print = (line: string) => printNotice(sanitiseForDisplay(line));
           const { missing, changes } = await queryToolAvailability(folder, definition);
           if (missing.length > 0)
             throw workflowCommandErrors('tools-missing', {
               tools: missing.join(', '),
               install: buildToolInstallHint(missing),
             });
-          for (const change of changes) print(change);
+          for (const change of changes) TERMINAL_REPORTER.say(change);
           const { queryWorkflowProblems } = await import('./workflow/problems.js');
           const { problems, corrections } = await queryWorkflowProblems(folder, definition, flags, inputs);
           if (problems.length > 0) throw workflowCommandErrors('cannot-run', { reason: problems.join('; ') });
           for (const line of corrections) printNotice(sanitiseListForDisplay(line));
           const pairs = listPlannedPairs(inputs);
-          for (const { name, forward, reverse } of pairs)
-            print(`Pair ${name}: ${forward} (forward), ${reverse} (reverse)`);
+          reportPairs(pairs);
           const { runWorkflow } = await import('./workflow/run.js');
           const { output, user, history, allowToolStateCorrections: isCorrected } = flags;
-          const reporter = {
-            say: print,
-            bar: (title: string, unit: 'bytes' | 'steps') => createProgressBar(sanitiseForDisplay(title), unit),
-          };
           const run = await runWorkflow(
             folder,
             { definition, inputs, output, user, history, isCorrected },
-            reporter,
+            TERMINAL_REPORTER,
             signal,
           );
-          printResult(flags, { ...run, pairs }, () => runText(run));
+          printResult(flags, { ...run, pairs }, () => formatRunResult(run));
           return run.ok ? 0 : 1;
         },
         {
@@ -111,6 +91,8 @@ Example:
         },
       ),
     );
+
+  addSampleCommands(workflow, optionsOf);
 
   addCommonFlags(workflow.command('install'))
     .description("Install a workflow's exact tool versions and their programs, and list any missing reference data.")
@@ -187,21 +169,14 @@ Example:
     );
 }
 
-export const localInputFileSystem: WorkflowInputFileSystem = {
-  kindOf(path) {
-    const found = statSync(path, { throwIfNoEntry: false });
-    return found && (found.isDirectory() ? 'folder' : 'file');
-  },
-  list: (folder) => readdirSync(folder).sort(),
-};
-
 /**
  * Reads a workflow from a file or URL.
  * @throws `workflow-command/no-file`, `workflow-command/too-large`, and the errors of `readWorkflow`
  */
 async function read(path: string, signal?: AbortSignal): Promise<WorkflowDefinition> {
   if (/^(https?|ftp):\/\//i.test(path)) return (await import('./workflow/download.js')).downloadWorkflow(path, signal);
-  if (localInputFileSystem.kindOf(path) !== 'file') throw workflowCommandErrors('no-file', { path });
+  if (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== false)
+    throw workflowCommandErrors('no-file', { path });
   const [{ readWorkflow }, { WORKFLOW_BYTES_MAX }] = await Promise.all([
     import('../../node/workflows/read.js'),
     import('../../node/workflows/versions.js'),
@@ -237,17 +212,4 @@ async function queryToolAvailability(
     all.missingPrograms.push(...missingPrograms);
   }
   return all;
-}
-
-function runText({ ok, url, outputs, values, problems, state }: CliWorkflowRunResult): string[] {
-  const files = outputs.map(({ output, element = [], file, bytes, state: outputState }) =>
-    file === undefined
-      ? `${[output, ...element].join(' / ')}: not written, because its state is ${outputState}`
-      : `${file} (${formatBytes(bytes ?? 0)})`,
-  );
-  const valueLines = Object.entries(values).map(([name, value]) => `${name}: ${JSON.stringify(value)}`);
-  const end = ok ? 'All steps succeeded' : `The workflow did not succeed (${state})`;
-  const lines = [`${end}: ${url}`, ...problems, ...files, ...valueLines];
-  if (ok && outputs.length > 0) lines.push(`${pluralise(outputs.length, 'file')} written.`);
-  return lines.map(sanitiseListForDisplay);
 }

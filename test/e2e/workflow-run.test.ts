@@ -10,13 +10,9 @@ import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
-import { planWorkflowInputs } from '../../bin/node-commands/workflow/inputs.js';
-import {
-  type CliWorkflowProgressReporter,
-  type CliWorkflowRunResult,
-  runWorkflow,
-} from '../../bin/node-commands/workflow/run.js';
-import { localInputFileSystem } from '../../bin/node-commands/workflow-commands.js';
+import { localInputFileSystem, planWorkflowInputs } from '../../bin/node-commands/workflow/inputs.js';
+import type { CliWorkflowProgressReporter, CliWorkflowRunResult } from '../../bin/node-commands/workflow/reporter.js';
+import { runWorkflow } from '../../bin/node-commands/workflow/run.js';
 import { readWorkflow } from '../../node/workflows/read.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';

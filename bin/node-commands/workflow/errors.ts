@@ -65,6 +65,22 @@ export const workflowCommandErrors = defineErrors('workflow-command', {
     say: 'Could not upload {file} to the node: {reason}.',
     mend: 'Check the file.',
   },
+  'bad-run': {
+    kind: 'bad-request',
+    say: '"{text}" is not the id or the address of a workflow run.',
+    mend: "Use the address that `galaxy-node workflow run` prints, or that of the run's page.",
+  },
+  'no-sample-table': {
+    kind: 'not-implemented',
+    say: 'The running node is too old to show or change a run by sample.',
+    mend: 'Restart the node, so that it runs this version.',
+  },
+  'bad-samples': {
+    isList: true,
+    kind: 'bad-request',
+    say: 'The run was not changed: {reason}.',
+    mend: '`galaxy-node workflow samples RUN` lists its samples.',
+  },
   refused: {
     isList: true,
     kind: 'bad-request',

@@ -2,6 +2,7 @@
  * Validates `--input NAME=VALUE` arguments and plans the uploads, before anything is sent. All file access goes through
  * `WorkflowInputFileSystem`.
  */
+import { readdirSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
 import { isInputStepType } from '../../../node/workflows/check.js';
@@ -17,6 +18,14 @@ export interface WorkflowInputFileSystem {
   /** Returns the sorted names of a folder's entries. */
   list(folder: string): string[];
 }
+
+export const localInputFileSystem: WorkflowInputFileSystem = {
+  kindOf(path) {
+    const found = statSync(path, { throwIfNoEntry: false });
+    return found && (found.isDirectory() ? 'folder' : 'file');
+  },
+  list: (folder) => readdirSync(folder).sort(),
+};
 
 export interface PlannedWorkflowInputElement {
   name: string;
@@ -46,7 +55,7 @@ export type PlannedWorkflowInputPair = { input: string } & MateFiles;
 
 interface Input {
   index: number;
-  step: WorkflowStep;
+  step: Pick<WorkflowStep, 'type' | 'label' | 'state'>;
   name: string;
 }
 
@@ -60,12 +69,24 @@ const NAMES_SHOWN_MAX = 50;
  */
 export function planWorkflowInputs(
   definition: WorkflowDefinition,
+  ...rest: [
+    given: readonly string[],
+    disk: WorkflowInputFileSystem,
+    datatypes?: readonly string[],
+    dbkeys?: readonly string[],
+  ]
+): PlannedWorkflowInput[] {
+  return planInputs(listInputSteps(definition), ...rest);
+}
+
+/** Does the same for some inputs of a workflow. */
+export function planInputs(
+  inputs: readonly Input[],
   given: readonly string[],
   disk: WorkflowInputFileSystem,
   datatypes: readonly string[] = [],
   dbkeys: readonly string[] = [],
 ): PlannedWorkflowInput[] {
-  const inputs = listInputSteps(definition);
   const values = new Map<Input, string[]>();
   for (const text of given) {
     const { input, value } = parseAssignment(inputs, text);
@@ -96,18 +117,18 @@ export function planWorkflowInputs(
   return [...values].map(([input, texts]) => ({ ...planInput(input, texts, disk), ...chosen.get(input) }));
 }
 
-export function listInputSteps({ steps }: WorkflowDefinition): Input[] {
+export function listInputSteps({ steps }: WorkflowDefinition): (Input & { step: WorkflowStep })[] {
   return steps.flatMap((step, index) =>
     isInputStepType(step.type) ? [{ index, step, name: step.label ?? String(index + 1) }] : [],
   );
 }
 
-export function isInputRequired(step: WorkflowStep): boolean {
+export function isInputRequired(step: Input['step']): boolean {
   const { optional, default: otherwise } = getInputConstraints(step);
   return !optional && otherwise === undefined;
 }
 
-export function chooseInputCollectionType({ state }: WorkflowStep): string {
+export function chooseInputCollectionType({ state }: Input['step']): string {
   const types = String(state.collection_type ?? 'list').split(',');
   return types.find((type) => COLLECTION_TYPES.includes(type)) ?? (types[0] as string);
 }

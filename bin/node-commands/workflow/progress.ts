@@ -6,6 +6,7 @@ export interface InvocationResponse {
   id: string;
   state: string;
   history_id: string;
+  workflow_id: string;
   steps: {
     order_index: number;
     state: string;
@@ -47,14 +48,16 @@ const ACTIVE_JOB_STATES = new Set(['new', 'resubmitted', 'upload', 'waiting', 'q
 const SUCCESSFUL_JOB_STATES = new Set(['ok', 'skipped']);
 const FINAL_INVOCATION_STATES = new Set(['scheduled', 'completed', 'cancelled', 'failed']);
 
+export function hasActiveJobs({ states }: StepJobStateCounts): boolean {
+  return Object.entries(states).some(([state, count]) => count > 0 && ACTIVE_JOB_STATES.has(state));
+}
+
 export function computeInvocationProgress(
   { steps: definitions }: WorkflowDefinition,
   { state, steps }: Pick<InvocationResponse, 'state' | 'steps'>,
   jobs: readonly StepJobStateCounts[],
 ): WorkflowRunProgress {
-  const isOpen = ({ states }: StepJobStateCounts) =>
-    Object.entries(states).some(([one, count]) => count > 0 && ACTIVE_JOB_STATES.has(one));
-  const open = new Set(jobs.filter(isOpen).map(({ id }) => id));
+  const open = new Set(jobs.filter(hasActiveJobs).map(({ id }) => id));
   const known = new Map(steps.map((step) => [step.order_index, step]));
   const work = definitions.flatMap((step, index) => (isInputStepType(step.type) ? [] : [{ step, index }]));
   const undone = work.filter(({ index }) => {
