@@ -30,6 +30,7 @@ const PAGE_SCRIPTS: Record<string, (page: PageFacts) => unknown> = {
   'sanitize.js': always,
   'html-pages.js': always,
   'run-graph.js': always,
+  'run-samples.js': always,
   'visitor.js': (page) => page.isReadOnly,
   'charts.js': always,
   'uploads.js': always,

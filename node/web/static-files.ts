@@ -45,6 +45,11 @@ const OWN_FILES = [
   'node/node.css',
   'node/course.js',
   'node/course.css',
+  'samples/samples-page.js',
+  'samples/samples-actions.js',
+  'samples/samples-details.js',
+  'samples/samples-parts.js',
+  'samples/samples.css',
 ];
 
 export function getOwnFilesFolder(): string {
