@@ -4,6 +4,7 @@ import { type Command, Option } from 'commander';
 import { benchCourse, COURSE_BENCH_TARGETS, type CourseBenchOptions, PHAGE_READS_FOLDER } from '../bench-course.js';
 import { benchDispatch, probeDispatch } from '../bench-dispatch.js';
 import { benchPool, POOL_BENCH_PARTS, POOL_BENCH_TARGETS, type PoolBenchOptions } from '../bench-pool.js';
+import { benchSamplesPage, SAMPLES_BENCH_TARGETS, type SamplesBenchOptions } from '../bench-samples.js';
 import { benchStudy, STUDY_BENCH_CASES, STUDY_BENCH_TARGETS, type StudyBenchOptions } from '../bench-study.js';
 import {
   benchThousandUsers,
@@ -50,6 +51,17 @@ export function addJobBenchmarks(program: Command): void {
       const machine = getBenchMachineInfo();
       const measured = await benchStudy(options, { say, signal: interrupted.signal });
       printReport({ bench: 'study', machine, ...measured, notes: [STUDY_BENCH_TARGETS] }, options);
+    });
+
+  addBenchmark(program, 'samples')
+    .description("Open the page of a run's samples in Chromium, for a study and for one of a tenth of its size.")
+    .option('--samples <count>', 'number of samples of the larger study', parseCountUpTo(5000), 1000)
+    .option('--steps <count>', 'number of consecutive steps', parseCountUpTo(100), 4)
+    .addHelpText('after', '\nExample:\n  npm run bench -- samples --steps 8')
+    .action(async (options: CommonOptions & SamplesBenchOptions) => {
+      const machine = getBenchMachineInfo();
+      const rows = await benchSamplesPage(options, { say, signal: interrupted.signal });
+      printReport({ bench: 'samples', machine, rows, notes: [SAMPLES_BENCH_TARGETS] }, options);
     });
 
   addBenchmark(program, 'pool', { runs: 1 })

@@ -19,6 +19,9 @@ const CONFIG = 'nodes.yml';
 const SAFE_POLL_MS = 250;
 const CHEAP_HASHING = { memoryKiB: 8, iterations: 1, parallelism: 1 };
 
+/** That of every user. They are called user1, user2 and so on. */
+export const STUDY_PASSWORD = 'a password for the bench';
+
 export class StudySite {
   private readonly masterKey = `key-${randomBytes(24).toString('hex')}`;
   private readonly network: DemoNetwork;
@@ -89,7 +92,7 @@ export class StudySite {
       new GalaxyClient({ url, key, timeoutMs: BENCH_STEP_TIMEOUT_MS, signal: this.signal });
     const admin = connect(this.masterKey);
     const username = `user${++this.users}`;
-    const account = { username, email: `${username}@example.org`, password: 'a password for the bench' };
+    const account = { username, email: `${username}@example.org`, password: STUDY_PASSWORD };
     const { id } = await admin.post(GALAXY_ITEM, '/api/users', account);
     return connect(await admin.post(z.string(), `/api/users/${id}/api_key`, {}));
   }

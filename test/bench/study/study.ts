@@ -25,7 +25,7 @@ const LOGS = z.object({ tool_stdout: z.string(), tool_stderr: z.string() });
 const toIdentifier = (sample: number) => `ERR${4_000_000 + sample}`;
 
 export class Study {
-  private invocation = '';
+  invocation = '';
 
   private constructor(
     private readonly client: GalaxyClient,
@@ -51,7 +51,11 @@ export class Study {
     await account.waitForJob(upload.jobs[0].id);
     const steps = Array.from({ length: plan.steps }, (_, before) => [
       `s${before + 1}`,
-      { tool_id: tool.id, in: { reads: before === 0 ? 'reads' : `s${before}/out` } },
+      {
+        tool_id: tool.id,
+        in: { reads: before === 0 ? 'reads' : `s${before}/out` },
+        ...(plan.skipsSteps && { when: '$(false)' }),
+      },
     ]);
     const workflow = await client.post(GALAXY_ITEM, '/api/workflows', {
       workflow: {
@@ -64,7 +68,7 @@ export class Study {
     return new Study(client, plan, { history, reads: upload.output_collections[0].id, workflow: workflow.id });
   }
 
-  /** Invokes the workflow, and resolves when all jobs are `ok`. */
+  /** Invokes the workflow, and resolves when all jobs have succeeded or were skipped as planned. */
   async run(): Promise<void> {
     const { client, ids } = this;
     const jobs = countStudyJobs(this.plan);
@@ -73,7 +77,7 @@ export class Study {
     this.invocation = (await client.post(GALAXY_ITEM, `/api/workflows/${ids.workflow}/invocations`, request)).id;
     for (let done = 0, progressAt = start; ;) {
       const summary = await client.get(SUMMARY, `/api/invocations/${this.invocation}/jobs_summary`);
-      const { ok = 0, error, paused } = summary.states;
+      const { [this.plan.skipsSteps ? 'skipped' : 'ok']: ok = 0, error, paused } = summary.states;
       if (ok === jobs) return;
       const now = systemClock.monotonic();
       if (ok > done) [done, progressAt] = [ok, now];

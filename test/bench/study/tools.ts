@@ -23,6 +23,8 @@ export interface StudyPlan {
   tool: StudyTool;
   samples: number;
   steps: number;
+  /** Whether every step has a false condition, so that its jobs are recorded and none runs. */
+  skipsSteps?: boolean;
 }
 
 export const isPairTool = ({ mates }: StudyTool) => mates.length === 2;
