@@ -22,6 +22,7 @@ import { WorkerJsIsolate } from '../toolbox/user-tool/isolate.js';
 import { WorkflowToolAndDataVersionPinner } from '../workflows/invocations/requirements.js';
 import { InvocationScheduler } from '../workflows/invocations/scheduler.js';
 import { WorkflowStepRunner } from '../workflows/invocations/step-run.js';
+import { describeRunJob } from '../workflows/samples/job-samples.js';
 import { loadWorkflowDefinition } from '../workflows/versions.js';
 import type { NodeCore } from './core.js';
 import { createLinkedFileReader, type FetchAccountBlob } from './data-services.js';
@@ -110,6 +111,7 @@ export async function createJobManager(
         logger,
         ids,
         derivedId: deriveEntityId,
+        describeJob: (view, job) => describeRunJob(view, job, ({ id }) => toolbox.tool(id)?.name),
         reuse: undefined,
         historyImporter: undefined,
         ...replacements,

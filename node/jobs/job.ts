@@ -11,7 +11,7 @@ import type { CopyControl } from '../../protocol/account/copy-control.js';
 import type { FileHash, JobOutcome, LinkedFile, SampleSheet } from '../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../../protocol/account/entry.js';
 import type { LibraryUpload } from '../../protocol/account/kinds/job.js';
-import type { AccountView, JobRecord } from '../../protocol/account/records.js';
+import type { AccountView, DatasetRecord, JobRecord } from '../../protocol/account/records.js';
 import type { JobStateSource } from '../data/datasets/job-state.js';
 import type { HistoryImportRequest } from '../data/model-store/import-job.js';
 import type { ContentScan } from '../formats/datatypes/content-scan.js';
@@ -49,8 +49,13 @@ export interface JobService extends JobStateSource {
    * `since` are repeated.
    */
   download?(account: string, wanted: DeferredContentRequest): Promise<void>;
-  /** Whether a finished job would run in the same way now, with the same programs, and may be reused. */
-  isCurrent?(view: AccountView, job: JobRecord): Promise<boolean>;
+  /** Fetches the intermediates that a workflow step reads while it is planned, or has them computed again. */
+  provideIntermediates(account: string, request: IntermediateRequest, signal: AbortSignal): Promise<IntermediateSupply>;
+  /**
+   * Whether a finished job would run in the same way now, with the same programs, and may be reused. With `withoutFiles`,
+   * its inputs may be deleted, and their files absent.
+   */
+  isCurrent?(view: AccountView, job: JobRecord, withoutFiles?: boolean): Promise<boolean>;
   cancel(account: string, job: string, reason?: string): Promise<void>;
   /** Cancels the running ones of these jobs, and then the others in the given order. */
   cancelAll(account: string, jobs: readonly string[], reason?: string): Promise<void>;
@@ -73,6 +78,21 @@ export interface DeferredContentRequest {
   datasets: readonly string[];
   since: number;
 }
+
+export interface IntermediateRequest {
+  invocation: string;
+  /** Those that are ordinary data are ignored. */
+  datasets: readonly string[];
+  /** A repeat that failed before this time is tried again. */
+  since: number;
+}
+
+export type IntermediateSupply =
+  /** For each intermediate, the dataset to read. Its files are on this node, even if it is purged. */
+  | { is: 'here'; datasets: ReadonlyMap<string, DatasetRecord> }
+  /** Ask again when this job has ended. */
+  | { is: 'under way'; job: string }
+  | { is: 'failed'; reason: string };
 
 export interface JobSubmitOptions {
   /**
@@ -115,6 +135,8 @@ export interface JobSubmission
   replaces?: string;
   /** Which outputs are intermediates. */
   intermediates?: JobRecord['intermediates'];
+  /** Id of the finished job that this one runs again (dispatch/recompute/). */
+  repeats?: string;
   /** Id of the workflow run that submits the job. */
   invocation?: string;
   /** Whether the outputs are validated against their datatypes before the job finishes. */
@@ -140,6 +162,8 @@ export interface JobOutputDeclaration {
   metadata?: JsonObject;
   /** The dataset of which this output is a conversion. */
   derivedFrom?: string;
+  /** The dataset that this output of a repeat makes again. */
+  recomputes?: string;
 }
 
 export interface JobOutputCollectionDeclaration {

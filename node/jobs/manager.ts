@@ -29,6 +29,8 @@ import type {
   DeferredContentRequest,
   HistoryImportSubmission,
   ImplicitCollection,
+  IntermediateRequest,
+  IntermediateSupply,
   JobConsoleTextRange,
   JobQueueEstimate,
   JobService,
@@ -210,6 +212,14 @@ export class JobManager implements JobService, LifecycleService {
     }));
   }
 
+  provideIntermediates(
+    account: string,
+    request: IntermediateRequest,
+    signal: AbortSignal,
+  ): Promise<IntermediateSupply> {
+    return this.keeper.recomputer.provide(account, request, signal);
+  }
+
   cancel(account: string, job: string, reason?: string): Promise<void> {
     return this.cancelAll(account, [job], reason);
   }
@@ -271,8 +281,8 @@ export class JobManager implements JobService, LifecycleService {
     return item && this.keeper.prospects.of(item);
   }
 
-  async isCurrent(view: AccountView, job: JobRecord): Promise<boolean> {
-    return (await this.keeper.searches?.isCurrent(view, job)) ?? true;
+  async isCurrent(view: AccountView, job: JobRecord, withoutFiles = false): Promise<boolean> {
+    return (await this.keeper.searches?.isCurrent(view, job, withoutFiles)) ?? true;
   }
 
   /** Explains why an unfinished job was or was not offloaded to another node. */

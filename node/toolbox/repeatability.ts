@@ -103,6 +103,19 @@ export function mayVaryBetweenRuns({ tool, state, code, programs, drawsSeeds }: 
   return hasSign && !LITERAL_SEED.test(code);
 }
 
+/** The signs of `ENTROPY` that a command shows if it only writes down when or where it ran. */
+const STAMP =
+  /\bdate\s+['"]?\+%|\$\{?(?:SECONDS|EPOCH\w+|HOSTNAME|USER)\b|(?<=[`(;&|]\s*|^\s*)(?:date|hostname|uname)\b/gm;
+
+/**
+ * Whether a finished job may have used chance, and not merely the clock. `code` is its command. `wasVarying` is the
+ * verdict on its run, which also saw the tool's scripts.
+ */
+export function mayDrawRandomNumbers(job: Omit<InspectedJob, 'programs'>, wasVarying: boolean): boolean {
+  const code = job.code.replace(STAMP, '');
+  return (wasVarying && code === job.code) || mayVaryBetweenRuns({ ...job, code, programs: [] });
+}
+
 function getTopic({ id, name, description, requirements, bundled }: InspectedJob['tool']): string {
   return bundled ? '' : [id, name, description, ...requirements.map((one) => one.name)].join(' ');
 }

@@ -12,6 +12,7 @@ import { type AccountView, getDatasetContent } from './records.js';
 
 type Item = { kind: string; id?: string };
 type NewDataset = LogEntryPayload<'dataset.created'>;
+type SubmittedJob = LogEntryPayload<'job.submitted'>;
 type NewCollection = LogEntryPayload<'collection.created'>;
 
 /** Planning a step reads such values, and they have only a few bytes. */
@@ -86,7 +87,10 @@ class IntermediateUses {
         if (!this.isMadeByJobs(id)) this.addItems((payload as NewCollection).elements);
         break;
       case 'job.submitted':
-        this.readJob(payload as LogEntryPayload<'job.submitted'>);
+        this.readJob(payload as SubmittedJob);
+        break;
+      case 'job.inputs':
+        if (payload.recomputedInputs) this.readSwitch(id, payload.inputs as SubmittedJob['inputs']);
         break;
       case 'job.outcome':
         this.readOutcome(payload as LogEntryPayload<'job.outcome'>);
@@ -109,9 +113,17 @@ class IntermediateUses {
     }
   }
 
-  private readJob({ id, inputs, intermediates }: LogEntryPayload<'job.submitted'>): void {
+  private readJob({ id, inputs, intermediates }: SubmittedJob): void {
     const conversion = this.newOutputs.get(id)?.find(({ derivedFrom }) => derivedFrom !== undefined);
     this.addItems(Object.values(inputs ?? {}).flat(), intermediates?.run ?? conversion?.intermediateOf);
+  }
+
+  /** A job outside the run keeps what it reads in place of a lost intermediate, as it would the intermediate. */
+  private readSwitch(id: string, inputs: SubmittedJob['inputs']): void {
+    const job = this.view.get('job', id);
+    const [output = ''] = Object.values(job?.outputs ?? {});
+    const run = job?.intermediates?.run ?? this.view.get('dataset', output)?.intermediateOf;
+    this.addItems(Object.values(inputs).flat(), run);
   }
 
   /** Only its run shows that a tool has downloaded something. */

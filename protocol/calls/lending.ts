@@ -61,6 +61,7 @@ export const lentJobAccountDataSchema = z.object({
     galaxyVersion: true,
     invocation: true,
     replaces: true,
+    repeats: true,
   }),
   /** The job's owner. Absent for an anonymous user. */
   user: z.object({ email: z.string().max(255), username: z.string().max(255) }).optional(),

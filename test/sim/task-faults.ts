@@ -32,7 +32,7 @@ export const RARE_LOG_TASKS = ['save a journal position', 'fetch the changes tha
 /** Runs only for a job that may reuse a result. options/reuse.test.ts makes it fail. */
 export const REUSE_TASK = 'reusing a published result';
 
-/** Runs only while no node provides a job's input. input-recomputer.test.ts makes it fail. */
+/** Runs only while no node provides a job's input. recomputer.test.ts makes it fail. */
 export const RECOMPUTE_TASK = 'computing an input again';
 
 /** Runs only while histories can expire. cleanup.test.ts makes it fail. */

@@ -1,7 +1,10 @@
 /** Reads a dataset's content. It comes from the blob store, and is fetched from another holder if this node lacks it. */
+
 import { type DatasetContentFile, getPrimaryFile } from '../../../protocol/account/entries.js';
+import { isIntermediate } from '../../../protocol/account/intermediates.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { decompressFile } from '../../formats/archives/decompress.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { assertCopyOpen, refreshCopyControls } from '../sharing/copy-control.js';
@@ -68,7 +71,7 @@ export class DatasetReader {
   ): Promise<OpenedDatasetContent> {
     const facts = await this.getOpen(view, id);
     const name = facts.record.name;
-    if (facts.purged) throw datasetErrors('purged', { name });
+    if (facts.purged) throw toIntermediateError(facts, datasetErrors('purged', { name }));
     if (facts.content === undefined) throw withoutContent(facts);
     const other = options.file === undefined ? undefined : storedFile(facts.content.files, options.file);
     const main = other ? { id: other.blob, size: other.size } : getPrimaryFile(facts.content);
@@ -77,7 +80,9 @@ export class DatasetReader {
     }
     if (main === undefined) throw noContent(facts);
     const fetchOptions = { account: view.account, name, ms: FETCH_DEADLINE_MS, signal: options.signal };
-    const stream = await this.files.open(main, fetchOptions);
+    const stream = await this.files.open(main, fetchOptions).catch((error: unknown) => {
+      throw toIntermediateError(facts, error);
+    });
     const { id: blob, size } = main;
     return {
       facts,
@@ -142,7 +147,10 @@ export class DatasetReader {
     if (facts.content === undefined) throw withoutContent(facts);
     const main = getPrimaryFile(facts.content);
     if (main === undefined) throw noContent(facts);
-    return { facts, file: await this.files.bring(main, { account, name, ms: FETCH_DEADLINE_MS }) };
+    const file = await this.files.bring(main, { account, name, ms: FETCH_DEADLINE_MS }).catch((error: unknown) => {
+      throw toIntermediateError(facts, error);
+    });
+    return { facts, file };
   }
 
   /** An archive opens its members long after its request began, so the roles of a controlled copy are checked again. */
@@ -158,6 +166,19 @@ export class DatasetReader {
     await this.files.bring({ id: blob, size: 0 }, { account, name, ms: FETCH_DEADLINE_MS, signal });
   }
 }
+
+/** An intermediate has no other copy, so the usual advice to wait or to ask for a backup would mislead. */
+function toIntermediateError({ record }: ComputedDatasetState, cause: unknown): unknown {
+  if (!isIntermediate(record) || !isDomainError(cause)) return cause;
+  const reason = INTERMEDIATE_REASONS[cause.code];
+  return reason === undefined ? cause : datasetErrors('intermediate-gone', { name: record.name, reason }, { cause });
+}
+
+const INTERMEDIATE_REASONS: Record<string, string> = {
+  'datasets/purged': 'it was purged',
+  'datasets/lost': 'no node has its file any more',
+  'datasets/not-sent': 'the node that made it does not provide its file',
+};
 
 function withoutContent({ record: { name }, info, state }: ComputedDatasetState) {
   const hasEnded = state === 'error' || state === 'discarded';

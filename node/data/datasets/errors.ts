@@ -120,6 +120,11 @@ export const datasetErrors = defineErrors('datasets', {
     say: 'The content of "{name}" is lost: no node has an intact copy.',
     mend: 'Upload the same content again, or ask the administrator whether a backup has it.',
   },
+  'intermediate-gone': {
+    kind: 'not-found',
+    say: 'The dataset "{name}" is an intermediate of a run that keeps only its marked outputs, and {reason}.',
+    mend: 'The run computes it again if a step needs it. To have the file, choose "Run Job Again", or mark the output in the workflow.',
+  },
   'no-space': {
     kind: 'no-space',
     say: 'The content of "{name}" is at another node, and cannot be fetched: {reason}.',

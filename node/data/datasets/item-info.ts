@@ -19,6 +19,7 @@ import {
 import type { DataPlace } from '../../../protocol/risk/holding.js';
 import type { CollectionPopulatedState } from '../collections/traversal.js';
 import { findProducingJob } from '../provenance/lineage.js';
+import { describeRecomputedDataset } from '../provenance/recomputed.js';
 import { CACHED_RESULT_NOTE, describeReusedResult } from '../provenance/reused-result.js';
 import { getCopyAccess, toClosedCopy } from '../sharing/copy-control.js';
 import { withoutForeignSecrets } from '../sharing/foreign-copies.js';
@@ -219,7 +220,10 @@ export function getComputedDatasetState(
     extension,
     genomeBuild: record.genomeBuild ?? '?',
     size: content?.size ?? 0,
-    info: withNote(getIndexProblem({ record, content, extension }), info),
+    info: withNote(
+      getIndexProblem({ record, content, extension }),
+      withNote(describeRecomputedDataset(view, record), info),
+    ),
     staysAt,
     isClosed: access === 'open' ? undefined : true,
     isLost: !record.purged && content?.files.some(({ blob, size }) => size > 0 && activity.isLost?.(blob)),

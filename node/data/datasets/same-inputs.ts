@@ -266,12 +266,13 @@ function leavesOf(
 
 /**
  * Follows a chain of copies back to the original dataset, as long as the datatype is the same. Outputs of a job that
- * reused another job's result count as copies, so that later steps can be reused too.
+ * reused another job's result count as copies, so that later steps can be reused too. So do recomputed
+ * intermediates, whose bytes the digest of the inputs compares.
  */
 function originOf(view: AccountView, record: DatasetRecord | undefined, id: string): string {
   let origin = record;
   for (let step = 0; step < DEPTH_MAX && origin !== undefined; step += 1) {
-    const source = view.get('dataset', origin.copiedFrom ?? formerOutput(view, origin) ?? '');
+    const source = view.get('dataset', origin.recomputes ?? origin.copiedFrom ?? formerOutput(view, origin) ?? '');
     if (source === undefined || source.extension !== origin.extension) break;
     origin = source;
   }

@@ -125,6 +125,8 @@ export function redactJob(
   const {
     copiedFrom: _cached,
     submittedInputs: _submitted,
+    recomputedInputs: _switched,
+    repeats: _repeated,
     ...renamed
   } = remapJobItemIds({ ...job, params: anonymous }, (kind, id) => {
     isComplete &&= mayRead(kind === 'collection' ? 'elements' : kind, id);

@@ -14,10 +14,11 @@ import { deriveEntityId, getTimeFromId } from '../../../protocol/wire/ids.js';
 const ID_TIME_ERROR_MS = 60_000;
 const CONVERTER_ID = /^(CONVERTER_|csv_to_tabular$|tabular_to_csv$)/;
 
-/** Returns the ids of the datasets that a dataset is a download or conversion of. */
+/** Returns the ids of the datasets that a dataset is a download, conversion or recomputation of. */
 export function findContentSources(view: AccountView, record: Partial<DatasetRecord>): readonly string[] {
-  const { derivedFrom, visible, output, history = '' } = record;
+  const { derivedFrom, recomputes, visible, output, history = '' } = record;
   if (derivedFrom !== undefined) return [derivedFrom];
+  if (recomputes !== undefined) return [recomputes];
   // Up to 0.3.0, no link was stored. The dataset was the only output of its job, and hidden unless it was materialised.
   if (output !== 'output0' && (output !== 'output1' || visible === undefined)) return [];
   const job = view.get('job', record.job ?? '');

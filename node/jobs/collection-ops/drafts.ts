@@ -101,6 +101,7 @@ export function buildCollectionOpLogEntries(
     };
     const info = note && [note, dataset.info ?? getDatasetContent(now, dataset)?.info].filter(Boolean).join('\n');
     drafts.push({ ...draft, payload: info ? { ...payload, info } : payload });
+    if (dataset.purged) drafts.push(createDraftEntry('dataset.purged', { id }));
     return id;
   };
   const levelOf = (
@@ -161,6 +162,8 @@ export function buildCollectionOpLogEntries(
       if (copy?.output === output) drafts.push(buildRestatedDatasetDraft(copy, inherited));
     }
     drafts.push({ type: 'dataset.updated', payload: update });
+    // Only an intermediate can be purged here. Its copy is computed again in the same way.
+    if (dataset.purged) drafts.push(createDraftEntry('dataset.purged', { id }));
     // The dataset may have been restricted, or put into its collection, after this job was submitted.
     if (record)
       drafts.push(...buildAddedRoleDrafts(derivation.kind, { view: now, record }, [{ view: now, record: dataset }]));

@@ -1,5 +1,7 @@
 /** Decides whether a collection operation can run now, or which inputs it must wait for. */
+
 import { getPrimaryFile } from '../../../protocol/account/entries.js';
+import { isIntermediate } from '../../../protocol/account/intermediates.js';
 import {
   type AccountView,
   type DatasetRecord,
@@ -51,7 +53,7 @@ function isPending(view: AccountView, dataset: DatasetRecord): boolean {
 
 export function checkCollectionOpReadiness(
   view: AccountView,
-  job: Pick<JobRecord, 'inputs' | 'outputChanges'>,
+  job: Pick<JobRecord, 'inputs' | 'outputChanges' | 'intermediates'>,
   operation: CollectionOperation,
   { hasBlob, isPaused, peerId, substitutes }: CollectionOpReadinessContext,
 ): InputReadiness {
@@ -61,7 +63,8 @@ export function checkCollectionOpReadiness(
   if (unfilled) return unfilled;
   if (unknown) return waitForUnknownInput(unknown.id);
   const datasets = found.flatMap(({ dataset }) => dataset ?? []);
-  const purged = datasets.find((dataset) => dataset.purged);
+  // Only in a run with intermediates can the copy of a purged one be computed again.
+  const purged = datasets.find((dataset) => dataset.purged && !(job.intermediates && isIntermediate(dataset)));
   if (purged) return { is: 'failed', reason: `Dataset ${getHistoryItemNumber(purged)} (${purged.name}) was purged.` };
   const files = new Set((operation.files ?? []).flatMap((path) => (job.inputs[path] ?? []).map(({ id }) => id)));
   const datatypes = getDatatypeOverrides(job);
@@ -104,7 +107,9 @@ export function checkCollectionOpReadiness(
     const file = getPrimaryFile(getDatasetContent(view, dataset));
     if (file && !file.linked && !hasBlob(file.id)) blobs.push(file.id);
   }
-  return blobs.length > 0
-    ? { is: 'fetching', reason: 'fetching an input file from other nodes', blobs }
+  // An intermediate that is only passed on needs no file. A purged one that is read gets a stand-in first.
+  const opened = [...new Set([...read.map(({ dataset }) => dataset), ...datasets.filter(isRetyped)])];
+  return blobs.length > 0 || opened.some(({ purged }) => purged)
+    ? { is: 'fetching', reason: 'fetching an input file from other nodes', blobs, read: opened }
     : { is: 'ready' };
 }

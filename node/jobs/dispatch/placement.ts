@@ -25,12 +25,13 @@ import {
   type JobInputReadiness,
   type JobInputReadinessContext,
 } from './inputs/readiness.js';
+import type { RecomputeWork } from './recompute/readiness.js';
 
 export type JobSchedulingDecision =
   /** The job has finished, so this node can stop tracking it. */
   | { in: 'nowhere' }
-  /** The job must be finished without running. */
-  | { in: 'outcome'; end: JobEndWithoutResult; reason: string }
+  /** The job must be finished without running. `original` is the job that could not make an input again. */
+  | { in: 'outcome'; end: JobEndWithoutResult; reason: string; original?: JobRecord }
   | { in: 'queue' }
   /** The job could run, but first looks for a published result (reuse/). */
   | { in: 'reuse' }
@@ -56,6 +57,8 @@ export type JobSchedulingDecision =
       sizes?: ReadonlyMap<string, number> | undefined;
       /** Datatype conversions that the job needs and that have not been submitted yet. */
       convert?: readonly JobInputConversion[];
+      /** What must be written because intermediates among the inputs are gone. */
+      recompute?: RecomputeWork | undefined;
       /** Ids of the inputs whose metadata must be refreshed first. */
       refresh?: readonly string[];
       /** Set if the roles of a controlled copy cannot be checked. No event tells when they can. */
@@ -158,7 +161,16 @@ export function decideJobScheduling(
       if (operation || context.isExpression?.(job)) return { in: 'operation' };
       return { in: context.seeksResult?.(job) ? 'reuse' : 'queue' };
     case 'failed':
-      return { in: 'outcome', end: 'error', reason: ready.reason };
+      return {
+        in: 'outcome',
+        end: 'error',
+        reason: ready.reason,
+        ...('original' in ready && { original: ready.original }),
+      };
+    case 'recomputing': {
+      const { reason, jobs, blobs, sizes, work } = ready;
+      return { in: 'waiting', reason, jobs, blobs, sizes, recompute: work };
+    }
     case 'fetching':
       return { in: 'waiting', reason: ready.reason, jobs: [], blobs: ready.blobs, sizes: ready.sizes };
     case 'waiting':

@@ -1,5 +1,5 @@
 /**
- * Runs a finished job again on this machine, to compare the result or to regain its files. Nothing of it is recorded: a
+ * Runs a finished job again on this machine, to compare the result. Nothing of it is recorded: a
  * restart removes its folder, and the garbage collection the outputs that no dataset has.
  */
 import { dirname, join } from 'node:path';

@@ -30,9 +30,10 @@ import { createExpressionToolEvaluator } from './expression-job.js';
 import { ImportJobs, type ImportJobsDeps } from './import-jobs.js';
 import { DatatypeConversionSubmitter } from './inputs/conversion-submitter.js';
 import { InputFetcher, type InputFetcherDeps } from './inputs/input-fetcher.js';
-import { InputRecomputer } from './inputs/input-recomputer.js';
 import { CollectionOperationJobs } from './operation-jobs.js';
 import type { JobSchedulingDecision } from './placement.js';
+import { InputRecomputer, type InputRecomputerDeps } from './recompute/recomputer.js';
+import { RepeatSupervisor } from './recompute/supervisor.js';
 import { JobAssessor } from './tracking/assessor.js';
 import { JobEnqueuer } from './tracking/enqueuer.js';
 import { JobsAwaitingToolsOrData } from './tracking/job-needs.js';
@@ -44,6 +45,7 @@ export interface JobTrackerDeps extends JobDispatcherDeps, TransferPlanDeps {
   store: KeyValueStore;
   blobs: Pick<BlobStore, 'has' | 'adopt' | 'path' | 'put' | 'onAdded' | 'verify'>;
   bringBlob: InputFetcherDeps['bringBlob'];
+  describeJob: InputRecomputerDeps['describeJob'];
   exportTransfers?: ExportJobsDeps['exportTransfers'];
   historyImporter: ImportJobsDeps['historyImporter'];
   refresher: Pick<MetadataRefresher, 'isOutdated' | 'refreshForJob'> | undefined;
@@ -62,7 +64,7 @@ export interface JobTrackerOptions extends JobDispatcherOptions {
 export interface ResultSearches {
   isDue(item: TrackedJob, job: JobRecord): boolean;
   /** Whether a finished job would run in the same way now, and may be reused. */
-  isCurrent(view: AccountView, job: JobRecord): Promise<boolean>;
+  isCurrent(view: AccountView, job: JobRecord, withoutFiles: boolean): Promise<boolean>;
   begin(item: TrackedJob): void;
   /** Finds out whether a match is likely enough to fetch the job's inputs for, and then wakes the job. */
   screen(item: TrackedJob): void;
@@ -86,6 +88,7 @@ export class JobTracker {
   readonly dispatcher: JobDispatcher;
   readonly early: JobStartWriteCoalescer;
   readonly inputFetcher: InputFetcher;
+  readonly recomputer: InputRecomputer;
   readonly needs: JobsAwaitingToolsOrData;
   readonly restedLenders: LenderCooldowns;
   readonly prospects: JobWaitExplainer;
@@ -100,6 +103,7 @@ export class JobTracker {
   readonly conversions: DatatypeConversionSubmitter;
   readonly imports: ImportJobs;
   readonly claims: TransferClaims;
+  private readonly repeats: RepeatSupervisor;
   private readonly assessor: JobAssessor;
   private readonly enqueuer: JobEnqueuer;
   private readonly exports: ExportJobs;
@@ -125,8 +129,10 @@ export class JobTracker {
         if (!this.isHome(account)) this.deps.onGaveUp(account, job, reason);
       },
     });
-    const recomputer = new InputRecomputer({ ...deps, keeper: this, repeats: this.dispatcher.repeats });
-    this.inputFetcher = new InputFetcher({ ...deps, keeper: this, waiters: this.waiters, recomputer }, options);
+    const parts = { ...deps, keeper: this, dispatcher: this.dispatcher, waiters: this.waiters };
+    this.repeats = new RepeatSupervisor(parts);
+    this.recomputer = new InputRecomputer({ ...parts, supervisor: this.repeats }, options);
+    this.inputFetcher = new InputFetcher({ ...parts, recomputer: this.recomputer }, options);
     this.needs = new JobsAwaitingToolsOrData(deps);
     this.restedLenders = new LenderCooldowns(deps);
     this.early = new JobStartWriteCoalescer({ ...deps, keeper: this, dispatcher: this.dispatcher });
@@ -214,6 +220,7 @@ export class JobTracker {
     const attempt = Math.max(0, ...Object.keys(record?.attempts ?? {}).map(Number));
     const item = createTrackedJob(note, { attempt, crashes: Math.max(0, this.countAttempts(record) - note.forgiven) });
     this.table.add(item);
+    if (record?.repeats !== undefined) this.repeats.watch(item.job);
     // After a restart, only the loan still has them.
     this.deps.toolbox.siteDatatypes?.borrow(note.loan?.records.datatypes);
     if (!isReserved) this.deps.queue.admit(1);
@@ -272,6 +279,8 @@ export class JobTracker {
     if (decision.in === 'nowhere') {
       this.removeQueueRecord(item, item.transfer ? listUploadSourcePaths(item.note.fetch) : []);
       this.forget(item);
+    } else if (decision.in === 'outcome' && decision.original) {
+      this.recomputer.fail(item);
     } else if (decision.in === 'outcome') {
       this.deps.background.run('finishing a job', () =>
         this.dispatcher.endWithout(item, decision.end, decision.reason),
@@ -298,6 +307,7 @@ export class JobTracker {
     } else {
       if (decision.awaitsRoles && !item.isDelayed) this.delay(item, ROLES_RETRY_MS);
       if (decision.convert) this.conversions.submitFor(item);
+      if (decision.recompute) this.recomputer.request(item);
       if (decision.refresh) this.refreshInputs(item, decision.refresh);
       this.waiters.wait(
         item.job,
@@ -305,7 +315,7 @@ export class JobTracker {
         decision.jobs,
         (id) => this.table.get(id) !== undefined && !view.get('job', id)?.outcome,
       );
-      this.waiters.wait(item.job, 'blob', decision.blobs, () => true);
+      this.waiters.wait(item.job, 'blob', decision.blobs, (blob) => !this.recomputer.unfetchable.has(blob));
       this.waiters.wait(item.job, 'dataset', decision.missingInputs ?? []);
       this.move(item, decision.in, decision.reason);
       this.inputFetcher.fetchFor(item, view, decision);
@@ -366,7 +376,6 @@ export class JobTracker {
     this.needs.leave(item);
     this.claims.abort(item.job);
     if (item.note.fetch !== undefined || item.phase === 'elsewhere') this.removeKeptFiles(item);
-    if (item.takenAt === undefined) this.inputFetcher.endUnwantedRecomputations();
     this.deps.queue.finished();
     this.forgotten.tell(item);
     if (this.table.loans.delete(item)) this.deps.onLoanEnded?.(item.account);

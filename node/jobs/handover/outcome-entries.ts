@@ -78,7 +78,15 @@ export function buildOutcomeEntries(
       ];
   // The outcome comes last, so that a node with only a part of the log never shows the job as ended without its
   // datasets.
-  return [...made, createDraftEntry('job.outcome', outcome), ...(job ? buildArchiveReleaseDrafts(view, job) : [])];
+  const released = job ? [...buildArchiveReleaseDrafts(view, job), ...buildRepeatPurgeDrafts(job, made)] : [];
+  return [...made, createDraftEntry('job.outcome', outcome), ...released];
+}
+
+/** A repeat outside a run with intermediates only brings back a file, which the first job's dataset then retains. */
+function buildRepeatPurgeDrafts(job: JobRecord, made: readonly DraftLogEntry[]): DraftLogEntry[] {
+  if (job.repeats === undefined || job.intermediates !== undefined) return [];
+  const discovered = made.flatMap(({ type, payload }) => (type === 'dataset.created' ? String(payload.id) : []));
+  return [...Object.values(job.outputs), ...discovered].map((id) => createDraftEntry('dataset.purged', { id }));
 }
 
 /**

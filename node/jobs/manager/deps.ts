@@ -25,7 +25,7 @@ export interface JobManagerDeps
   extends Omit<JobRouterDeps, 'executor'>,
     Pick<CollectionOperationRunnerDeps, 'datatypes'>,
     Pick<JobSubmitterDeps, 'releaseGate'>,
-    Pick<JobTrackerDeps, 'confinement' | 'refresher' | 'exportTransfers' | 'historyImporter'> {
+    Pick<JobTrackerDeps, 'confinement' | 'refresher' | 'exportTransfers' | 'historyImporter' | 'describeJob'> {
   log: AccountLog;
   store: KeyValueStore;
   leases: AccountLogWriteLeaseSource;

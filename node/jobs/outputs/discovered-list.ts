@@ -78,8 +78,9 @@ export function buildDiscoveredOutputEntries(
   for (const found of list.datasets) {
     const id = deriveDiscoveredDatasetId(job.id, found.key);
     const known = view.get('dataset', id);
+    const isVisible = found.visible && job.repeats === undefined;
     // If an earlier outcome created the dataset, preserve the user's edits and replace only the content.
-    const attributes = known ?? { name: found.name, extension: found.extension, visible: found.visible };
+    const attributes = known ?? { name: found.name, extension: found.extension, visible: isVisible };
     const { removedTags = [] } = job.outputChanges?.[found.key.split('/')[0] ?? ''] ?? {};
     const created = createDraftEntry('dataset.created', {
       id,
@@ -90,10 +91,11 @@ export function buildDiscoveredOutputEntries(
       job: job.id,
       name: attributes.name,
       extension: attributes.extension,
-      ...((known?.visible ?? found.visible) ? {} : { visible: false }),
+      ...((known?.visible ?? isVisible) ? {} : { visible: false }),
       ...(found.genomeBuild === undefined || known ? {} : { genomeBuild: found.genomeBuild }),
       ...(known ? {} : tagged([...tags, ...(found.tags ?? [])].filter((tag) => !removedTags.includes(tag)))),
       ...getIntermediateMarker(job, found.key.split('/')[0]),
+      ...(job.repeats && { recomputes: deriveDiscoveredDatasetId(job.repeats, found.key) }),
       content: found.content,
       made,
     });

@@ -47,7 +47,7 @@ async function listCandidates(
   const candidates: JobRecord[] = [];
   await slices.each(index?.idsOf(getKey(tool, fingerprint)).slice(-CANDIDATES_MAX).reverse() ?? [], (id) => {
     const job = view.get('job', id);
-    if (job !== undefined && isOwnResultIntact({ view, job })) candidates.push(job);
+    if (job !== undefined && job.repeats === undefined && isOwnResultIntact({ view, job })) candidates.push(job);
   });
   return candidates;
 }

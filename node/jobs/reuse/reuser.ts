@@ -30,6 +30,7 @@ import { describeReuseObstacle, type ReuseObstacle } from '../rules/reuse-obstac
 import { withReasonCode } from '../rules/reuse-reasons.js';
 import { createConvertedInputLookup, findJobTool, getRequiredConversions } from '../submit/conversions.js';
 import { computeDataDigest, toFingerprintedInput } from '../submit/fingerprint.js';
+import { withAbsentPaths, withoutDeletions } from './absent-inputs.js';
 import { findRunDifference, findStandingObstacle, type WantedResult } from './equal-runs.js';
 import { findOwnResult, hasOwnJobWithData, isOwnResultIntact } from './own-results.js';
 import { EXCLUDED_TOOL, type PublishedResult, type PublishedResults } from './published-results.js';
@@ -80,11 +81,13 @@ export class ResultReuser implements ResultSearches {
     return job.useCached === true && !job.notReused && attempt === 0 && !note.loan;
   }
 
-  async isCurrent(view: AccountView, job: JobRecord): Promise<boolean> {
-    // Preparing fails if an input is not on this node. The new job is then compared once it is.
+  async isCurrent(view: AccountView, job: JobRecord, withoutFiles: boolean): Promise<boolean> {
+    // Preparing fails if it needs an input that is not on this node. The new job is then compared once it is.
     const { clock, background } = this.deps;
+    const shown = withoutFiles ? withoutDeletions(view) : view;
+    const blobs = withoutFiles ? withAbsentPaths(this.deps.blobs, this.options.jobsFolder) : this.deps.blobs;
     const wanted = await runWithTimeout(clock, SUBMISSION_WAIT_MS, background.signal, (limit) =>
-      raceWithAbortSignal(this.prepare(view, job), limit),
+      raceWithAbortSignal(this.prepare(shown, job, undefined, blobs), limit),
     ).catch(() => undefined);
     return typeof wanted === 'object' && findRunDifference({ view, job }, wanted) === undefined;
   }
@@ -255,6 +258,7 @@ export class ResultReuser implements ResultSearches {
     view: AccountView,
     job: JobRecord,
     note?: TrackedJob['note'],
+    blobs: Pick<BlobStore, 'path'> = this.deps.blobs,
   ): Promise<PreparedSearch | string> {
     const { tracker, results, tables, capabilities } = this.deps;
     const { router } = tracker.dispatcher;
@@ -272,7 +276,7 @@ export class ResultReuser implements ResultSearches {
     const folder = join(this.options.jobsFolder, `${job.id}-1`);
     const run = { ...router.provision({ note: {}, destination }), attempt: 1, folder };
     const request = { job, view, fetch: undefined, run, sharedHome: folder, destination };
-    const prepared = await prepareJobRun({ ...this.deps, isolation: undefined }, request);
+    const prepared = await prepareJobRun({ ...this.deps, blobs, isolation: undefined }, request);
     const isDeclared = results.isDeclared(job);
     const { tool: toolDigest = '', fingerprint } = prepared.digests ?? {};
     const obstacle = findStandingObstacle(prepared.digests, isDeclared);

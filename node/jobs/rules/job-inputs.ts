@@ -12,8 +12,8 @@ export type InputReadiness =
   | { is: 'ready' }
   /** The job waits for the outcomes of `jobs`, or for the records of `missingInputs`. */
   | { is: 'waiting'; reason: string; jobs: string[]; missingInputs?: string[] }
-  /** The inputs have finished, but their content must be fetched from other nodes. */
-  | { is: 'fetching'; reason: string; blobs: string[]; sizes?: ReadonlyMap<string, number> }
+  /** The inputs have finished, but their content must be fetched. `read` lists those that an operation looks into. */
+  | { is: 'fetching'; reason: string; blobs: string[]; sizes?: ReadonlyMap<string, number>; read?: DatasetRecord[] }
   /** An input failed, was deleted, or depends on another paused job. */
   | { is: 'paused'; reason: string; jobs: string[]; missingInputs?: string[] }
   /** The job can never run. */

@@ -2,13 +2,14 @@
 
 import type { JobOutcome } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
+import { getIntermediateMarker, isIntermediate } from '../../../protocol/account/intermediates.js';
 import { REUSABLE_JOBS_BY_DIGESTS, toJobDigestKey } from '../../../protocol/account/job-groupings.js';
 import {
   getToolOrDataRequirementKey,
   OVERSIZED_FOLDER_DIGEST_PREFIX,
   type RequiredDataTableRow,
 } from '../../../protocol/account/needs.js';
-import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import { type AccountView, getDatasetContent, type JobRecord } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { findJobGroupsByInputs } from '../../data/datasets/input-search.js';
 import { findGroupedJobs, type JobGroups } from '../../data/datasets/job-queries.js';
@@ -18,6 +19,7 @@ import {
   hasIdenticalInputs,
   normalizeJobInputs,
 } from '../../data/datasets/same-inputs.js';
+import { JSON_VALUE_DATATYPE } from '../../data/datasets/value-content.js';
 import { isSuspectJob } from '../../data/provenance/suspect-tag.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { computeNodeSpecificToolDigest } from '../../toolbox/tool-digest.js';
@@ -46,6 +48,7 @@ export async function applyJobCache(
   submissions: readonly JobSubmission[],
   tool: Tool,
   service?: Pick<JobService, 'isCurrent'>,
+  disposal?: OutputDisposal,
 ): Promise<JobSubmission[]> {
   const digest = computeNodeSpecificToolDigest(tool);
   const slices = new EventLoopYielder('searching the job cache');
@@ -54,16 +57,17 @@ export async function applyJobCache(
     const known = candidatesByInputs.get(inputs);
     if (known) return known;
     const groups = { grouping: REUSABLE_JOBS_BY_DIGESTS, keys: [toJobDigestKey(digest, inputs)] };
-    const jobs = await findIntactJobs(view, groups, slices);
+    const jobs = await findGroupedJobs(view, groups, (job) => !job.repeats && !isSuspectJob(view, job), slices);
     // A result that the user has had computed afresh goes before one from a published history.
     jobs.sort((a, b) => Number(Boolean(a.outcome?.reusedFrom)) - Number(Boolean(b.outcome?.reusedFrom)));
     candidatesByInputs.set(inputs, jobs);
     return jobs;
   };
-  let comparisonsLeft = COMPARISONS_PER_REQUEST_MAX;
+  // The later comparison needs the inputs' files, which would have to be computed again for it.
+  let comparisonsLeft = disposal ? Number.POSITIVE_INFINITY : COMPARISONS_PER_REQUEST_MAX;
   const isCurrent = async (job: JobRecord) => {
     if (service?.isCurrent === undefined) return true;
-    if (comparisonsLeft-- > 0 && (await service.isCurrent(view, job))) return true;
+    if (comparisonsLeft-- > 0 && (await service.isCurrent(view, job, disposal !== undefined))) return true;
     // The tool's other jobs would most likely fail too, or take as long.
     comparisonsLeft = 0;
     return false;
@@ -74,7 +78,7 @@ export async function applyJobCache(
     if (slices.isDue()) await slices.pause();
     for (const job of await listCandidates(inputs)) {
       if (slices.isDue()) await slices.pause();
-      if (job.outcome && isSame(view, job, submission)) {
+      if (job.outcome && hasUsableOutputs(view, job, submission, disposal) && isSame(view, job, submission)) {
         return (await isCurrent(job)) ? { ...submission, known: job.outcome, copiedFrom: job.id } : submission;
       }
     }
@@ -88,12 +92,50 @@ export async function applyJobCache(
   return all;
 }
 
+/** Describes a step of a run that does not keep all outputs, whose earlier results may therefore be gone. */
+export interface OutputDisposal {
+  /** Whether the workflow deletes the output, or output collection, of this name when it ends. */
+  isDeletedByWorkflow(name: string): boolean;
+  hasBlob(blob: string): boolean;
+}
+
+/**
+ * Whether a submission can take an earlier job's outputs. One that becomes an intermediate needs no file, because it is
+ * computed again if a job reads it. Any other needs a file that is safe, or that this node can replicate.
+ */
+function hasUsableOutputs(
+  view: AccountView,
+  job: JobRecord,
+  submission: JobSubmission,
+  disposal: OutputDisposal | undefined,
+): boolean {
+  const isDisposed = (name: string, collection?: string) => disposal?.isDeletedByWorkflow(collection ?? name) === true;
+  const declared = new Map(submission.outputs.map(({ name, element }) => [name, element?.collection]));
+  const hasDatasets = Object.entries(job.outputs).every(([name, id]) => {
+    const dataset = view.get('dataset', id);
+    if (dataset === undefined) return false;
+    const content = getDatasetContent(view, dataset);
+    const isMarked = 'intermediateOf' in getIntermediateMarker(submission, name, declared.get(name));
+    const needsFile = !isMarked || content?.extension === JSON_VALUE_DATATYPE;
+    if (dataset.purged) return !needsFile;
+    if (dataset.deleted && !isDisposed(name, declared.get(name))) return false;
+    return (
+      !needsFile || !isIntermediate(dataset) || (content?.files ?? []).every(({ blob }) => disposal?.hasBlob(blob))
+    );
+  });
+  const isThere = ([name, id]: [string, string]) => {
+    const collection = view.get('collection', id);
+    return collection !== undefined && (!collection.deleted || isDisposed(name));
+  };
+  return hasDatasets && Object.entries(job.outputCollections ?? {}).every(isThere);
+}
+
 /** Returns the jobs of some groups whose results are not suspect and not deleted, newest first. */
 function findIntactJobs(
   view: AccountView,
   groups: JobGroups,
   slices: EventLoopYielder,
-  isWanted: (job: JobRecord) => boolean = () => true,
+  isWanted: (job: JobRecord) => boolean,
 ): Promise<JobRecord[]> {
   const isIntact = (job: JobRecord) => !isSuspectJob(view, job) && areAllJobOutputsUndeleted(view, job);
   return findGroupedJobs(view, groups, (job) => isWanted(job) && isIntact(job), slices);

@@ -15,7 +15,7 @@ import {
 } from '../../data/sharing/derivation.js';
 import { getRequiredRoles } from '../../data/sharing/restrictions.js';
 
-type Job = Partial<Pick<JobRecord, 'tool' | 'inputs' | 'library' | 'copiedFrom' | 'valuesFrom'>>;
+type Job = Partial<Pick<JobRecord, 'tool' | 'inputs' | 'library' | 'copiedFrom' | 'repeats' | 'valuesFrom'>>;
 
 /**
  * Adds access restrictions to the drafts that create datasets. An existing dataset only gains roles.
@@ -84,7 +84,7 @@ function getDerivationKind({ tool = '', copiedFrom }: Job, { derivedFrom, output
 
 /**
  * Creates a lookup of the datasets that a job's outputs are made from: its inputs, the sources of its parameter
- * values, and the outputs that it takes from the job cache. Datasets of one history with the same roles are listed
+ * values, and the outputs that it takes from the job cache or makes again. Datasets of one history with the same roles are listed
  * once, because a job may have thousands of both inputs and outputs.
  */
 export function createJobSourceLookup(view: AccountView): (job: Job) => readonly DerivationSource[] {
@@ -107,7 +107,8 @@ export function createJobSourceLookup(view: AccountView): (job: Job) => readonly
   };
   return (job) =>
     distinct(job, () => {
-      const cached = job.copiedFrom === undefined ? undefined : view.get('job', job.copiedFrom);
+      const earlier = job.copiedFrom ?? job.repeats;
+      const cached = earlier === undefined ? undefined : view.get('job', earlier);
       const discovered = cached?.outcome?.found
         ? [...view.madeBy(cached.id)].filter((id) => view.get('dataset', id)?.copiedFrom === undefined)
         : [];

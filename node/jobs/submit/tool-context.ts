@@ -3,6 +3,7 @@
  */
 
 import { closeSync, openSync, readSync } from 'node:fs';
+import { isIntermediate } from '../../../protocol/account/intermediates.js';
 import type { AccountView, CollectionRecord, DatasetRecord, HistoryRecord } from '../../../protocol/account/records.js';
 import { getDatasetContent, getHistoryItemNumber, isAnonymousAccount } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
@@ -228,7 +229,8 @@ export function createToolParameterDataLookup(
       : {}),
     dataset(id) {
       const record = view.get('dataset', id);
-      return record === undefined || (record.purged && !pausesOnFailedInputs) ? undefined : describe(record);
+      const isGone = record?.purged && !pausesOnFailedInputs && !isIntermediate(record);
+      return record === undefined || isGone ? undefined : describe(record);
     },
     origin(dataset) {
       const job = dataset.job === undefined ? undefined : view.get('job', dataset.job);

@@ -1,5 +1,6 @@
 /** Checks whether a dataset is a valid input for a parameter. */
 
+import { isPurgedIntermediate } from '../../../protocol/account/intermediates.js';
 import { type FindConverter, NO_CONVERTERS } from '../conversions.js';
 import { getEffectiveExtension } from '../dataset-attributes.js';
 import type { LoadedToolParameter } from '../loaded.js';
@@ -17,6 +18,8 @@ export function validateInputDataset(
   converterFor: FindConverter = NO_CONVERTERS,
 ): string | undefined {
   const { record, content, hid } = dataset;
+  // A purged intermediate is computed again, and checked before the job starts.
+  if (isPurgedIntermediate(record) && (context.pausesOnFailedInputs || !record.deleted)) return undefined;
   if (parameter.takesFailed) return record.purged ? `Dataset ${hid} was purged.` : undefined;
   if (context.pausesOnFailedInputs && (record.deleted || record.purged || content?.state === 'error')) return undefined;
   if (record.purged || record.deleted) return `Dataset ${hid} was deleted.`;

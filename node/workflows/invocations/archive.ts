@@ -1,14 +1,17 @@
 /** Determines the contents of an invocation's archive: its workflow, inputs and outputs. No I/O. */
+
 import type { InvocationInput } from '../../../protocol/account/records.js';
 import { UNTRUSTED_INPUT_LIMITS } from '../../../protocol/runtime/input/limits.js';
 import { sanitizePathSegment } from '../../data/datasets/archive-paths.js';
 import type { ArchiveExportOptions, ExportArchiveFile, InvocationExportData } from '../../data/model-store/export.js';
+import { listSuccessfulRepeats } from '../../data/provenance/recomputed.js';
 import { isInputStepType } from '../check.js';
 import { mapWorkflowSteps } from '../definition.js';
 import { addConnectedRepeats } from '../editing/connected-repeats.js';
 import { toFormat2Yaml } from '../format2-write.js';
 import { serializeGaWorkflow } from '../ga.js';
 import { orderAsGalaxy } from '../galaxy-order.js';
+import { findRunWithIntermediates } from '../intermediates/kept-outputs.js';
 import { findUnreadableOriginal } from '../unsupported.js';
 import { markOwnOrder } from './archive-order.js';
 import { type ArchivedRun, toModelStoreImplicitJobs, toModelStoreInvocation } from './archive-records.js';
@@ -46,7 +49,24 @@ export function listInvocationItems(invocation: ResolvedWorkflowInvocation): Inv
       }
     }
   }
+  for (const item of iterateRecomputedItems(invocation)) add(item, false);
   return [...found.values()];
+}
+
+/** Yields the outputs of a run's repeats, and what its jobs have read in place of missing intermediates. */
+function* iterateRecomputedItems(invocation: ResolvedWorkflowInvocation): Iterable<InvocationInput> {
+  const { view, record } = invocation;
+  if (findRunWithIntermediates(view, record) === undefined) return;
+  for (const first of iterateAllInvocationJobs(invocation)) {
+    for (const job of [first, ...listSuccessfulRepeats(view, first)]) {
+      yield* Object.values(job.inputs)
+        .flat()
+        .filter(({ id }) => job.recomputedInputs?.[id] !== undefined);
+      if (job === first) continue;
+      for (const id of Object.values(job.outputs)) yield { kind: 'dataset', id };
+      for (const id of Object.values(job.outputCollections ?? {})) yield { kind: 'collection', id };
+    }
+  }
 }
 
 export function isIncludedInExport(
@@ -92,7 +112,8 @@ export function* buildInvocationExportData(
   invocation: ResolvedWorkflowInvocation,
 ): Generator<void, InvocationExportData> {
   const jobs: string[] = [];
-  for (const { id } of iterateAllInvocationJobs(invocation)) yield void jobs.push(id);
+  for (const job of iterateAllInvocationJobs(invocation))
+    yield void jobs.push(job.id, ...listSuccessfulRepeats(invocation.view, job).map(({ id }) => id));
   return {
     jobs,
     implicit: yield* toModelStoreImplicitJobs(invocation),

@@ -14,6 +14,7 @@ import {
   type RoCrateEntityRef,
   toRoCrateReferences,
 } from '../../data/model-store/ro-crate.js';
+import { describeRepeat, listSuccessfulRepeats } from '../../data/provenance/recomputed.js';
 import { getDescribedJob } from '../../data/sharing/reader-view.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import type { Toolbox } from '../../toolbox/tool.js';
@@ -220,10 +221,12 @@ class RunWriter {
     step: WorkflowStep,
   ): Generator<void, RoCrateEntityRef[]> {
     const actions: RoCrateEntityRef[] = [];
-    for (const { id } of iterateStepJobs(invocation, index)) {
-      const job = getDescribedJob(this.view, id);
-      if (job) actions.push(yield* this.job(job, this.tool(step.tool ?? { id: job.tool, version: job.toolVersion })));
-      yield;
+    for (const first of iterateStepJobs(invocation, index)) {
+      for (const { id } of [first, ...listSuccessfulRepeats(this.view, first)]) {
+        const job = getDescribedJob(this.view, id);
+        if (job) actions.push(yield* this.job(job, this.tool(step.tool ?? { id: job.tool, version: job.toolVersion })));
+        yield;
+      }
     }
     return actions;
   }
@@ -246,6 +249,7 @@ class RunWriter {
       endTime: outcome && timeOf(outcome.endedAt),
       actionStatus: `${STATUS}/${isFailure(job) ? 'Failed' : outcome ? 'Completed' : 'Active'}ActionStatus`,
       error: isFailure(job) ? outcome?.message || undefined : undefined,
+      disambiguatingDescription: describeRepeat(this.view, job),
       object: objects,
       result: results,
     });
@@ -337,8 +341,11 @@ class RunWriter {
 
   /** Returns a reference to a dataset's file, or to a placeholder entity if its content is not in the archive. */
   private dataset(id: string): RoCrateEntityRef {
-    const name = this.view.get('dataset', id)?.name ?? id;
-    return this.crate.fileOf(id) ?? this.crate.add(`#dataset-${id}`, 'CreativeWork', { name });
+    const { name = id, recomputes, copiedFrom } = this.view.get('dataset', id) ?? {};
+    const reference = this.crate.fileOf(id) ?? this.crate.add(`#dataset-${id}`, 'CreativeWork', { name });
+    // No job has this stand-in as its result, so only the link says which run made its bytes.
+    if (recomputes && copiedFrom) this.crate.link(reference['@id'], 'isBasedOn', this.dataset(copiedFrom));
+    return reference;
   }
 
   private *collection(id: string): Generator<void, RoCrateEntityRef> {

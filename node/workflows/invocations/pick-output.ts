@@ -6,8 +6,8 @@
 import { hash } from 'node:crypto';
 import { createDraftEntry, type RecomputedMetadata } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
-import { getIntermediateMarker } from '../../../protocol/account/intermediates.js';
-import type { AccountView, DatasetRecord, InvocationRecord } from '../../../protocol/account/records.js';
+import { getIntermediateMarker, isIntermediate } from '../../../protocol/account/intermediates.js';
+import type { DatasetRecord } from '../../../protocol/account/records.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import {
   buildElementTree,
@@ -22,6 +22,7 @@ import { deriveDatasetAccess } from '../../data/sharing/derivation.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
 import type { MapOverStructure } from '../../toolbox/tool.js';
 import type { WorkflowStep } from '../definition.js';
+import { deletesIntermediates } from '../intermediates/disposal.js';
 import { getStepIntermediates } from '../intermediates/kept-outputs.js';
 import { getPickState } from '../pick-value.js';
 import { applyActionsToOutput } from './actions.js';
@@ -123,7 +124,10 @@ export class PickOutputBuilder {
     const retyped = inspected ? { extension: inspected.extension, inspected, metadata: {} } : { extension };
     const derivation = { kind: 'collection-operation', user: view.account, defaults: undefined } as const;
     const to = { id, history: record.history, hid: this.hid++, at: this.plan.now, sharesJob: true, derivation };
-    const draft = dataset?.purged === false && buildDatasetCopyDraft(view, { ...dataset, ...fields, ...retyped }, to);
+    const draft =
+      dataset !== undefined &&
+      (!dataset.purged || isIntermediate(dataset)) &&
+      buildDatasetCopyDraft(view, { ...dataset, ...fields, ...retyped }, to);
     if (!draft)
       throw invocationErrors('cannot-run', {
         reason: `the picked dataset "${dataset?.name ?? source}" has no content`,
@@ -133,6 +137,7 @@ export class PickOutputBuilder {
       ...draft,
       payload: { ...draft.payload, ...getIntermediateMarker({ intermediates }, 'output') },
     });
+    if (dataset.purged) this.drafts.push(createDraftEntry('dataset.purged', { id }));
     // The copy of an unfinished dataset gets its content from the job, without the columns that were assigned to it.
     const edits = { ...(draft.payload.content === undefined && dataset.metadata), ...metadata };
     if (Object.keys(edits).length > 0) this.drafts.push(createDraftEntry('dataset.updated', { id, metadata: edits }));
@@ -155,9 +160,4 @@ export class PickOutputBuilder {
     );
     return { kind: 'dataset', id };
   }
-}
-
-function deletesIntermediates(view: AccountView, record: InvocationRecord | undefined): boolean {
-  if (record?.parent === undefined) return record?.tidy === true;
-  return deletesIntermediates(view, view.get('invocation', record.parent.invocation));
 }

@@ -1,5 +1,7 @@
 /** Runs a `pick_value` step whose inputs are known, with one write to the account log. */
+
 import { getPrimaryFile, type RecomputedMetadata } from '../../../protocol/account/entries.js';
+import { isIntermediate } from '../../../protocol/account/intermediates.js';
 import { type AccountView, getDatasetContent } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
@@ -80,7 +82,15 @@ export async function runPickStep(
   const picked = choices.map((all) => all.flatMap((one) => (one.kind === 'value' ? [] : one.id)));
   if (picked.flat().length > PICKED_DATASETS_MAX)
     throw invocationErrors('cannot-run', { reason: `a step can pick at most ${PICKED_DATASETS_MAX} datasets` });
-  const inspected = await inspectRetyped(deps, view, picked.flat(), applyPickActions(invocation, index).extension);
+  const { extension } = applyPickActions(invocation, index);
+  // Only a new datatype makes the step read a file.
+  const retyped = new Set(
+    picked.flat().filter((id) => extension !== undefined && view.get('dataset', id)?.extension !== extension),
+  );
+  const group = [...retyped];
+  for (const all of picked)
+    for (const [at, id] of all.entries()) if (retyped.has(id)) all[at] = await deps.values.locate(id, group);
+  const inspected = await inspectRetyped(deps, view, picked.flat(), extension);
   const nullBlob = picked.some((all) => all.length === 0) ? await storeJsonNullBlob(deps.blobs) : '';
   await deps.log.append(view.account, (now) => {
     const plan = { picked, mapOver, inspected, nullBlob, now: deps.clock.now() };
@@ -107,7 +117,8 @@ async function inspectRetyped(
   for (const id of new Set(ids)) {
     const dataset = view.get('dataset', id);
     const file = dataset && getPrimaryFile(getDatasetContent(view, dataset));
-    if (dataset === undefined || file === undefined || dataset.purged || dataset.extension === extension) continue;
+    if (dataset === undefined || file === undefined || dataset.extension === extension) continue;
+    if (dataset.purged && !isIntermediate(dataset)) continue;
     if (!file.linked) await values.fetch(id, file);
     try {
       const path = file.linked ? await inspection.links.path(file.linked, dataset.name) : blobs.path(file.id);

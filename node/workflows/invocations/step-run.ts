@@ -25,6 +25,7 @@ import type { Tool, Toolbox, ToolParameterDataLookup } from '../../toolbox/tool.
 import type { JavaScriptIsolate } from '../../toolbox/user-tool/evaluation.js';
 import { isInputStepType } from '../check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
+import { getOutputDisposal } from '../intermediates/disposal.js';
 import { getStepIntermediates } from '../intermediates/kept-outputs.js';
 import { isPickInput } from '../pick-value.js';
 import { applyPostJobActions, getPostJobActions } from './actions.js';
@@ -60,13 +61,13 @@ import {
 } from './step-requirements.js';
 import { buildStepStateWithoutDatasets, groupSubworkflowParameters, isDataParameter } from './step-state.js';
 import { findStepTool, findUnknownOutput } from './step-tool.js';
-import { requireDownloads, WorkflowStepDatasetValueReader } from './step-values.js';
+import { requireDownloads, requireIntermediates, WorkflowStepDatasetValueReader } from './step-values.js';
 import { countExtraCollectionLevels } from './subcollections.js';
 import { evaluateStepCondition } from './when.js';
 
 export interface WorkflowStepRunnerDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
-  jobs: Pick<JobService, 'submit' | 'download' | 'isCurrent'>;
+  jobs: Pick<JobService, 'submit' | 'download' | 'provideIntermediates' | 'isCurrent'>;
   toolbox: Pick<Toolbox, 'tool' | 'ofUser' | 'expand' | 'outputPlan'>;
   blobs: Pick<BlobStore, 'path' | 'has' | 'read' | 'put' | 'verify'>;
   /**
@@ -152,10 +153,14 @@ export class WorkflowStepRunner {
       const { known: _, outputChanges: __, ...pending } = skipped;
       return tool.action === 'operation' && one.collections && job.isValid ? { ...pending, skipped: true } : skipped;
     });
-    const wanted = await pinReferenceData(this.deps, view, planned, this.deps.needs?.referencesOf(invocation));
+    const ofRun = planned.map((one) => {
+      const names = [...one.outputs, ...(one.collections ?? [])].map(({ name }) => name);
+      return { ...one, invocation: record.id, intermediates: getStepIntermediates(invocation, step, names, tool) };
+    });
+    const wanted = await pinReferenceData(this.deps, view, ofRun, this.deps.needs?.referencesOf(invocation));
     const submissions =
       record.useCached && tool.action !== 'operation'
-        ? await applyJobCache(view, wanted, tool, this.deps.jobs)
+        ? await applyJobCache(view, wanted, tool, this.deps.jobs, getOutputDisposal(invocation, step, this.deps.blobs))
         : wanted;
     const jobs = submissions.map((_, number) => deriveStepJobId(base, step, number));
     const isPlain = submissions.length === 1 && implicit.length === 0;
@@ -172,11 +177,7 @@ export class WorkflowStepRunner {
     if (actions.some(({ type }) => type === 'EmailAction')) {
       drafts.push(...(await this.deps.notices.drafts(view.account, jobs)));
     }
-    const ofRun = submissions.map((one) => {
-      const names = [...one.outputs, ...(one.collections ?? [])].map(({ name }) => name);
-      return { ...one, invocation: record.id, intermediates: getStepIntermediates(invocation, step, names, tool) };
-    });
-    await this.deps.jobs.submit(view.account, ofRun, implicit, {
+    await this.deps.jobs.submit(view.account, submissions, implicit, {
       jobs,
       drafts,
       waitsForPrograms: pinned?.hasMoved,
@@ -256,6 +257,7 @@ export class WorkflowStepRunner {
         context,
         blobs,
         (blob, size) => bringBlob(view.account, blob, signal, undefined, size),
+        (datasets) => requireIntermediates(this.deps.jobs, { view, record }, datasets, signal),
         this.deps.jobs.download &&
           ((datasets) =>
             requireDownloads(this.deps, view, { history: record.history, datasets, since: record.createdAt })),

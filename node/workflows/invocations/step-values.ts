@@ -3,7 +3,7 @@
 import { posix } from 'node:path';
 import { getPrimaryFile } from '../../../protocol/account/entries.js';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import type { AccountView } from '../../../protocol/account/records.js';
+import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { explainFetchFailure } from '../../../protocol/blobs/fetch-failure.js';
 import { fetchBlobsConcurrently } from '../../../protocol/blobs/fetch-many.js';
@@ -17,14 +17,15 @@ import type { ToolInputCollectionElement, ToolParameterDataLookup } from '../../
 import { containsWholeWord } from '../step-parameters.js';
 import { invocationErrors } from './errors.js';
 import type { MappedJobInput, StepInputsForCollectionElement } from './mapping.js';
+import type { ResolvedWorkflowInvocation } from './progress.js';
 
 const VALUE_BYTES_MAX = 1024 * 1024;
 const FILE_PROPERTIES = ['class', 'basename', 'nameroot', 'nameext'];
 
-/** Interrupts the planning of a step until the job that downloads a deferred dataset has finished. */
+/** Interrupts the planning of a step until a job has downloaded a deferred dataset, or computed an intermediate again. */
 export class StepAwaitsDownloadError extends Error {
   constructor(readonly job: string) {
-    super('the step is waiting for a deferred dataset');
+    super('the step is waiting for the content of a dataset');
   }
 }
 
@@ -47,16 +48,37 @@ export async function requireDownloads(
   throw new StepAwaitsDownloadError(open?.job ?? '');
 }
 
+/**
+ * Returns the datasets to read for some intermediates, once their files are on this node.
+ * @throws `StepAwaitsDownloadError`, `invocations/cannot-run`
+ */
+export async function requireIntermediates(
+  jobs: Pick<JobService, 'provideIntermediates'>,
+  { view, record }: Pick<ResolvedWorkflowInvocation, 'view' | 'record'>,
+  datasets: readonly string[],
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, DatasetRecord>> {
+  const request = { invocation: record.id, datasets, since: record.writtenAt };
+  const supply = await jobs.provideIntermediates(view.account, request, signal);
+  if (supply.is === 'under way') throw new StepAwaitsDownloadError(supply.job);
+  if (supply.is === 'failed') throw invocationErrors('cannot-run', { reason: supply.reason.replace(/\.$/, '') });
+  return supply.datasets;
+}
+
 export class WorkflowStepDatasetValueReader {
   /** Cached text by blob id, because every job of a mapped step may read the same dataset. */
   private readonly cache = new Map<string, string>();
 
   private readonly groups = new Map<string, string[]>();
+  /** The ids of the datasets that have the content of intermediates. */
+  private readonly located = new Map<string, string>();
 
   constructor(
     private readonly context: ToolParameterDataLookup,
     private readonly blobs: Pick<BlobStore, 'has' | 'read' | 'verify'>,
     private readonly bringBlob: (blob: string, size?: number) => Promise<void>,
+    /** See `requireIntermediates`. */
+    private readonly provide: (ids: readonly string[]) => Promise<ReadonlyMap<string, DatasetRecord>>,
     /** Downloads deferred datasets, and returns the id of the first one's copy. Throws while the step has to wait. */
     private readonly download?: (ids: readonly string[]) => Promise<string>,
   ) {}
@@ -73,12 +95,14 @@ export class WorkflowStepDatasetValueReader {
    * Reads a dataset as JSON, or else as text. With `isText`, a number keeps its spelling, such as `1.10`.
    * @throws `invocations/cannot-run`
    */
-  async read(id: string, isText = false): Promise<JsonValue> {
+  async read(given: string, isText = false): Promise<JsonValue> {
+    const id = await this.locate(given);
     const dataset = this.context.dataset(id);
     if (dataset?.content?.deferred && !dataset.record.purged && this.download) {
       return this.read(await this.download([id, ...(this.groups.get(id)?.splice(0) ?? [])]), isText);
     }
-    const file = dataset?.record.purged ? undefined : getPrimaryFile(dataset?.content);
+    const isGone = dataset?.record.purged && !this.located.has(given);
+    const file = isGone ? undefined : getPrimaryFile(dataset?.content);
     if (file === undefined || file.linked || file.size > VALUE_BYTES_MAX) {
       const fault =
         file && !file.linked
@@ -97,6 +121,20 @@ export class WorkflowStepDatasetValueReader {
     const value = tryParseToolParameterJson(text);
     if (isText && typeof value === 'number') return text.trim();
     return value === undefined ? text : value;
+  }
+
+  /**
+   * Returns the id of the dataset that has the content of `id`, which is another one if an intermediate was computed
+   * again. The rest of `group` is provided at the same time.
+   */
+  async locate(id: string, group: readonly string[] = this.groups.get(id) ?? []): Promise<string> {
+    const dataset = this.context.dataset(id);
+    if (dataset?.record.intermediateOf === undefined || dataset.content === undefined) return id;
+    if (!this.located.has(id)) {
+      const finished = [...new Set([id, ...group])].filter((one) => this.context.dataset(one)?.content !== undefined);
+      for (const [one, source] of await this.provide(finished)) this.located.set(one, source.id);
+    }
+    return this.located.get(id) ?? id;
   }
 
   /**

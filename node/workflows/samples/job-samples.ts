@@ -1,9 +1,11 @@
 /** Finds the run and the samples of a job, for callers that have only the job. No I/O. */
-import type { AccountView } from '../../../protocol/account/records.js';
+
+import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { type ResolvedWorkflowInvocation, resolveInvocation } from '../invocations/progress.js';
 import { loadWorkflowDefinition } from '../versions.js';
 import { loadIndexedRun } from './job-index.js';
 import type { SampleNames } from './lineage.js';
+import { describeRunStep } from './table.js';
 
 /** Returns the id of the run that contains an invocation, which may be that of a subworkflow. */
 export function findOutermostRunId(view: AccountView, invocation: string): string {
@@ -31,4 +33,21 @@ export function createJobSampleFinder(view: AccountView): (job: string) => Promi
     if (invocation === undefined) return [];
     return (await runs.getOrInsertComputed(findOutermostRunId(view, invocation), load)).get(job) ?? [];
   };
+}
+
+/** Names a job for a message, as in `step 2 (Trim reads) for the sample "A"`. Undefined if it is not in a run's table. */
+export async function describeRunJob(
+  view: AccountView,
+  job: JobRecord,
+  findToolName: Parameters<typeof describeRunStep>[1],
+): Promise<string | undefined> {
+  const run = job.invocation === undefined ? undefined : findRun(view, findOutermostRunId(view, job.invocation));
+  for (const step of run ? (await loadIndexedRun(run)).steps : []) {
+    const samples = step.jobs.find(({ id }) => id === job.id)?.samples;
+    if (samples === undefined) continue;
+    const { number, label } = describeRunStep(step, findToolName);
+    const names = samples.map((name) => `"${name}"`).join(' and ');
+    return `step ${number} (${label})${names && ` for the ${samples.length > 1 ? 'samples' : 'sample'} ${names}`}`;
+  }
+  return undefined;
 }

@@ -2,8 +2,10 @@
  * Says which sample a job belongs to, by following its inputs back to the run's. Positions and names would mislead,
  * because collection operations filter, reorder and rename elements. No I/O.
  */
+
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { COLLECTION_NESTING_MAX, iterateNestedCollections } from '../../data/collections/traversal.js';
+import { getSubmittedJob } from '../../data/provenance/recomputed.js';
 import { COPIED_FROM_CHAIN_LENGTH_MAX } from '../../data/sharing/restrictions.js';
 import { getToolStepOutputs } from '../invocations/progress.js';
 import type { RunSample } from './run-samples.js';
@@ -52,7 +54,7 @@ export class SampleLineage {
 
   private findSamples(step: RunStep, job: JobRecord): SampleNames {
     const values = (job.valuesFrom ?? []).map((id) => [{ kind: 'dataset' as const, id }]);
-    const parts = [...Object.values(job.inputs), ...values].map((items) => this.ofAll(items, 0));
+    const parts = [...Object.values(getSubmittedJob(job).inputs), ...values].map((items) => this.ofAll(items, 0));
     const traced = [...new Set(parts.flat())];
     if (traced.length === 1) return this.byName.get(traced[0] as string) ?? traced;
     // The name decides only what the data cannot: after a tool has read all samples and written a result for each,

@@ -74,6 +74,8 @@ const created = z.object({
   derivedFrom: entityId.optional(),
   /** The run that created the dataset as an intermediate; see intermediates.ts. Absent up to 0.6.0. */
   intermediateOf: entityId.optional(),
+  /** The dataset whose content this one makes again, perhaps with other bytes. Absent up to 0.6.0. */
+  recomputes: entityId.optional(),
   /** In a copy of an HTML file: the tool output that it is, which only the original's job proves. Absent up to 0.3.0. */
   htmlSource: z
     .object({

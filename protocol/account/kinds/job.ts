@@ -64,6 +64,8 @@ const submitted = z.object({
   copiedFrom: entityId.optional(),
   /** Whether the user asked for the job cache, and no job matched at submission. Absent up to 0.4.0. */
   useCached: z.literal(true).optional(),
+  /** The finished job that this one runs again, because one of its files is needed and gone. Absent up to 0.6.0. */
+  repeats: entityId.optional(),
   /** The datasets from which a workflow read parameter values. The outputs inherit their restrictions. */
   valuesFrom: z.array(entityId).optional(),
   /** The workflow run that submitted the job. The job does not start once that is cancelled. Absent up to 0.6.0. */
@@ -132,6 +134,7 @@ export const matchedToolRulesSchema = z
   .max(20);
 
 const digest = z.string().max(64);
+const itemIdMap = z.record(entityId, entityId);
 
 /** Digests of what decides a run's result, which are equal on all nodes. See node/jobs/submit/fingerprint.ts. */
 const fingerprint = z.object({
@@ -229,6 +232,8 @@ export interface JobRecord extends AccountLogRecordBase, Submitted {
    * originally submitted.
    */
   submittedInputs?: Record<string, string>;
+  /** For each input that stands in for an intermediate that was gone: the item that was submitted. */
+  recomputedInputs?: Record<string, string>;
 }
 
 export function getUnsavedConflictingJobOutcomes({
@@ -376,10 +381,10 @@ export const jobRecordKind = defineRecordKind<JobRecord, Submitted>()({
       blobs: 'none',
     }),
     'job.inputs': defineLogEntryType({
-      said: 'records the inputs that a job actually read, if they came from other runs',
+      said: 'records the inputs that a job actually reads, if they come from other runs or were computed again',
       schema: submitted
         .pick({ id: true, inputs: true, params: true })
-        .extend({ submittedInputs: z.record(entityId, entityId) }),
+        .extend({ submittedInputs: itemIdMap.optional(), recomputedInputs: itemIdMap.optional() }),
       mayBeLong: true,
       patches: (payload) => [createUpsertPatch('job', payload)],
       thing: 'nothing',

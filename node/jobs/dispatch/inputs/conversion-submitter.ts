@@ -1,30 +1,25 @@
 /** Submits the datatype conversions that a job needs (see conversions.ts) as jobs of the same account. */
 
 import type { AccountView } from '../../../../protocol/account/records.js';
-import type { AccountLog, AccountLogWriteLeaseSource } from '../../../../protocol/log/account-log.js';
 import type { Clock } from '../../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../../protocol/runtime/logging/logger.js';
-import type { JobQueue, JobQueueRecord } from '../../queue/queue.js';
 import type { TrackedJob } from '../../queue/tracked.js';
-import { getEpochForRankingJobOutcomes, tagJobsWithTemporaryHome } from '../../rules/failover-jobs.js';
 import { type DatatypeConversionDeps, type JobInputConversion, planConversion } from '../../submit/conversions.js';
 import { addInheritedDatasetPermissions } from '../../submit/new-access.js';
 import { addTransferPlan, type TransferPlanDeps } from '../../submit/transfer-plan.js';
 import type { JobSchedulingDecision } from '../placement.js';
+import { acceptHelperJobs, type HelperJobDeps } from './helper-jobs.js';
 
-export interface DatatypeConversionSubmitterDeps extends Pick<DatatypeConversionDeps, 'toolbox'>, TransferPlanDeps {
-  keeper: {
-    accepting?: Set<readonly JobQueueRecord[]>;
+export interface DatatypeConversionSubmitterDeps
+  extends HelperJobDeps,
+    Pick<DatatypeConversionDeps, 'toolbox'>,
+    TransferPlanDeps {
+  keeper: HelperJobDeps['keeper'] & {
     placeOf(item: TrackedJob, view: AccountView): JobSchedulingDecision;
-    track(note: JobQueueRecord, record: undefined): TrackedJob;
-    consider(item: TrackedJob, view: AccountView): void;
     wake(jobs: Iterable<string>): void;
   };
-  queue: Pick<JobQueue<TrackedJob>, 'nextOrder' | 'record'>;
-  log: Pick<AccountLog, 'append'>;
-  leases: Pick<AccountLogWriteLeaseSource, 'current'>;
   clock: Clock;
   logger: Logger;
   background: BackgroundTasks;
@@ -81,39 +76,24 @@ export class DatatypeConversionSubmitter {
   }
 
   /** Submits the first batch of the conversions that `select` finds missing at the moment of writing. */
-  async submit(account: string, select: MissingConversionSelector): Promise<void> {
-    const { log, clock, queue, leases, keeper } = this.deps;
-    let notes: JobQueueRecord[] = [];
-    try {
-      const { view } = await log.append(account, (before) => {
-        const { wanted, since, useCached } = select(before);
-        const epoch = getEpochForRankingJobOutcomes(leases.current(account)) ?? 0;
-        const now = Math.max(clock.now(), since);
-        // The remaining conversions are submitted when their dependant is re-evaluated.
-        const jobs = new Map(wanted.slice(0, CONVERSIONS_PER_BATCH).map((one) => [one.job, one]));
-        const hids = new Map<string, number>();
-        const planned = [...jobs.values()].map((one) => {
-          const { history } = one.source.record;
-          const hid = hids.get(history) ?? before.nextHid(history);
-          hids.set(history, hid + 1);
-          return planConversion(one, this.deps, hid, now, this.options.executor, useCached);
-        });
-        notes = planned.map(({ submitted: { job }, fetch }) => {
-          const note = { account, job, order: queue.nextOrder(), epoch, forgiven: 0 };
-          return fetch ? { ...note, fetch } : note;
-        });
-        keeper.accepting?.add(notes);
-        const drafts = addInheritedDatasetPermissions(
-          before,
-          planned.flatMap(({ drafts, fetch = [] }) =>
-            tagJobsWithTemporaryHome(leases.current(account), addTransferPlan(this.deps, before, drafts, fetch)),
-          ),
-        );
-        return { drafts, also: notes.map((note) => queue.record(note)) };
+  submit(account: string, select: MissingConversionSelector): Promise<void> {
+    return acceptHelperJobs(this.deps, account, (before) => {
+      const { wanted, since, useCached } = select(before);
+      const now = Math.max(this.deps.clock.now(), since);
+      // The remaining conversions are submitted when their dependant is re-evaluated.
+      const jobs = new Map(wanted.slice(0, CONVERSIONS_PER_BATCH).map((one) => [one.job, one]));
+      const hids = new Map<string, number>();
+      const planned = [...jobs.values()].map((one) => {
+        const { history } = one.source.record;
+        const hid = hids.get(history) ?? before.nextHid(history);
+        hids.set(history, hid + 1);
+        return planConversion(one, this.deps, hid, now, this.options.executor, useCached);
       });
-      for (const note of notes) keeper.consider(keeper.track(note, undefined), view);
-    } finally {
-      keeper.accepting?.delete(notes);
-    }
+      const drafts = planned.flatMap(({ drafts, fetch = [] }) => addTransferPlan(this.deps, before, drafts, fetch));
+      return {
+        drafts: addInheritedDatasetPermissions(before, drafts),
+        jobs: planned.map(({ submitted: { job }, fetch }) => (fetch ? { job, fetch } : { job })),
+      };
+    });
   }
 }

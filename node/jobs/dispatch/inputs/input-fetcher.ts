@@ -14,7 +14,7 @@ import type { JobPhase, TrackedJob } from '../../queue/tracked.js';
 import type { WaitingJobIndex } from '../../queue/waiters.js';
 import { listJobInputDatasets } from '../../rules/job-inputs.js';
 import type { JobSchedulingDecision } from '../placement.js';
-import type { InputRecomputer } from './input-recomputer.js';
+import { type InputRecomputer, isFileUnavailable } from '../recompute/recomputer.js';
 
 const NO_COPY = 'this node has no intact copy, and no other node provides one at the moment';
 
@@ -28,7 +28,7 @@ export interface InputFetcherDeps {
     searches: { isDue(item: TrackedJob, job: JobRecord): boolean; screen(item: TrackedJob): void } | undefined;
   };
   waiters: WaitingJobIndex;
-  recomputer: Pick<InputRecomputer, 'recompute'>;
+  recomputer: Pick<InputRecomputer, 'unfetchable' | 'mayBeIntermediate' | 'regain' | 'repeatTask'>;
   blobs: Pick<BlobStore, 'has'>;
   /** Fetches a blob of the account to this node. Rejects if no holder is reachable. */
   bringBlob: (account: string, blob: string, signal: AbortSignal, from?: string, size?: number) => Promise<void>;
@@ -53,15 +53,10 @@ export class InputFetcher {
   ) {}
 
   fetchFor(item: TrackedJob, view: AccountView, awaited: AwaitedBlobs): void {
-    if (awaited.blobs.length === 0 || this.defersFetch(item, view, awaited)) return;
+    // A job cannot go to its inputs while some of them are being computed again.
+    if (awaited.blobs.length === 0 || (!('recompute' in awaited) && this.defersFetch(item, view, awaited))) return;
     for (const blob of new Set(awaited.blobs))
       this.fetchBlob(item.account, blob, item.note.loan?.home, awaited.sizes?.get(blob));
-  }
-
-  /** Ends the runs whose results no job awaits any more, as after a cancellation or an erasure. */
-  endUnwantedRecomputations(): void {
-    for (const blob of this.recomputations.keys())
-      if (!this.deps.waiters.isAwaited('blob', blob)) this.endRecomputation(blob);
   }
 
   /**
@@ -118,24 +113,26 @@ export class InputFetcher {
   }
 
   private beginRecomputation(blob: string, error: unknown): void {
-    const { background, clock, keeper, recomputer, waiters } = this.deps;
-    const failure = explainFetchFailure(error)?.is;
-    if (this.recomputations.has(blob) || failure === 'withheld' || failure === 'no-space') return;
+    const { keeper, recomputer, waiters } = this.deps;
+    if (!isFileUnavailable(error)) return;
     const readers = waiters.of('blob', blob).flatMap((job) => keeper.get(job) ?? []);
     const reader = readers.find(({ note }) => note.loan === undefined);
-    if (reader === undefined) return;
+    if (reader === undefined || this.recomputations.has(blob)) return;
     const unwanted = new AbortController();
     this.recomputations.set(blob, unwanted);
-    background.repeat('computing an input again', {
-      clock,
-      retryMs: this.options.retryMs,
-      until: unwanted.signal,
-      details: { blob },
-      pass: (signal) => recomputer.recompute(reader.account, reader.job, blob, signal),
-    });
+    // The readers' decisions ask for the repeat if the file is an intermediate's, and `regain` does if it is not.
+    recomputer.unfetchable.add(blob);
+    const isLost = explainFetchFailure(error)?.is === 'lost';
+    const pass = async (signal: AbortSignal) => {
+      if (await recomputer.mayBeIntermediate(readers, blob)) keeper.wake(waiters.settle('blob', blob));
+      await recomputer.regain(reader.account, reader.job, blob, isLost, signal);
+      return 'done' as const;
+    };
+    recomputer.repeatTask(reader.account, pass, unwanted.signal);
   }
 
   private endRecomputation(blob: string): void {
+    this.deps.recomputer.unfetchable.delete(blob);
     this.recomputations.get(blob)?.abort();
     this.recomputations.delete(blob);
   }

@@ -1,6 +1,7 @@
 /** Decides whether a job's inputs are ready, from the account view and this node's blobs. Has no side effects. */
 
 import type { DatasetContent } from '../../../../protocol/account/entries.js';
+import { isIntermediate } from '../../../../protocol/account/intermediates.js';
 import type { AccountView, DatasetRecord, JobRecord } from '../../../../protocol/account/records.js';
 import { getDatasetContent, getHistoryItemNumber } from '../../../../protocol/account/records.js';
 import { describeError } from '../../../../protocol/runtime/errors.js';
@@ -22,8 +23,10 @@ import {
   isDeferredDatasetDownload,
 } from '../../submit/conversions.js';
 import { findRemoteLinkedInput } from '../../submit/refusals.js';
+import type { IntermediateReadiness } from '../recompute/readiness.js';
+import type { InputRecomputer } from '../recompute/recomputer.js';
 
-export type JobInputReadiness = InputReadiness & {
+export type JobInputReadiness = (InputReadiness | IntermediateReadiness) & {
   /** The conversions that a waiting job needs and that have not been submitted. */
   convert?: (InputConversionStatus & { is: 'absent' })[];
   /** Ids of the inputs whose metadata must be refreshed first. */
@@ -39,6 +42,8 @@ export interface JobInputReadinessContext {
   whyPaused?(job: string): string | undefined;
   /** Returns the datatype conversions that the job needs. Called once all inputs have finished. */
   conversions?(job: JobRecord): InputConversionStatus[];
+  /** Decides on the intermediates among finished inputs, and among their conversions. Absent for a borrowed job. */
+  recomputer?: Pick<InputRecomputer, 'checkInputs' | 'checkConverted'> | undefined;
   /** Whether an input lacks metadata. Called once all input files are on this node. */
   isOutdated?(dataset: DatasetRecord): boolean;
 }
@@ -55,14 +60,16 @@ export function checkInputReadiness(
   const paused: DatasetRecord[] = [];
   const failed: DatasetRecord[] = [];
   const deleted: DatasetRecord[] = [];
+  const intermediates: DatasetRecord[] = [];
   const unfilled = checkCollectionsPopulated(view, job);
   for (const { id, dataset } of listJobInputDatasets(view, job)) {
     if (dataset === undefined) return waitForUnknownInput(id);
-    if (dataset.purged) {
+    if (dataset.intermediateOf !== undefined) intermediates.push(dataset);
+    if (dataset.purged && !isIntermediate(dataset)) {
       return { is: 'failed', reason: `${named(dataset)} was deleted before the job started.` };
     }
     const content = getDatasetContent(view, dataset);
-    if (dataset.deleted) deleted.push(dataset);
+    if (dataset.deleted && !dataset.purged) deleted.push(dataset);
     else if (content === undefined) {
       if (dataset.job !== undefined && context.isPaused(dataset.job)) paused.push(dataset);
       else waiting.push(dataset);
@@ -98,6 +105,8 @@ export function checkInputReadiness(
   if (waiting.length > 0) {
     return { is: 'waiting', reason: `waiting for ${list(waiting, false)}`, jobs: jobsOf(waiting) };
   }
+  const gone = intermediates.length > 0 && context.recomputer?.checkInputs(view, job, intermediates);
+  if (gone) return gone;
   const conversions = context.conversions?.(job) ?? [];
   const remote = findRemoteLinkedInput(view, job, conversions, context.peerId);
   if (remote) {
@@ -105,12 +114,29 @@ export function checkInputReadiness(
     return { is: 'paused', reason, jobs: [] };
   }
   const unconverted = checkConversions(conversions);
-  if (unconverted) return unconverted;
+  // A conversion is for the bytes of its source, which may yet turn out to be gone.
+  if (unconverted) return checkFiles(view, intermediates, context) ?? unconverted;
+  const converted = conversions.flatMap((one) => (one.is === 'made' ? one.dataset : []));
+  const inputs = listJobInputDatasets(view, job, createConvertedInputLookup(conversions)).flatMap(
+    ({ dataset }) => dataset ?? [],
+  );
+  const absent = context.recomputer?.checkConverted(view, converted) ?? checkFiles(view, inputs, context);
+  if (absent) return absent;
+  const outdated = inputs.filter((dataset) => context.isOutdated?.(dataset));
+  if (outdated.length === 0) return { is: 'ready' };
+  const reason = `waiting for the metadata of ${list(outdated, false)}`;
+  return { is: 'waiting', reason, jobs: [], refresh: outdated.map(({ id }) => id) };
+}
+
+/** Returns undefined if this node has all files of the datasets. */
+function checkFiles(
+  view: AccountView,
+  inputs: readonly DatasetRecord[],
+  context: JobInputReadinessContext,
+): JobInputReadiness | undefined {
   const lengthsOf = createCustomGenomeLengthsLookup(view);
   const sizes = new Map<string, number>();
-  const inputs = listJobInputDatasets(view, job, createConvertedInputLookup(conversions));
-  const absent = inputs.flatMap(({ dataset }) => {
-    if (dataset === undefined) return [];
+  const absent = inputs.flatMap((dataset) => {
     const content = getDatasetContent(view, dataset);
     // Fetch a custom build's chromosome lengths too, or a tool would treat the build as having no chromosomes.
     const lengths = lengthsOf(getEffectiveGenomeBuild({ record: dataset, content }));
@@ -120,22 +146,17 @@ export function checkInputReadiness(
     for (const { blob, size } of content?.files ?? []) sizes.set(blob, size);
     return [{ dataset, blobs }];
   });
-  if (absent.length > 0) {
-    const names = list(
-      absent.map(({ dataset }) => dataset),
-      false,
-    );
-    return {
-      is: 'fetching',
-      reason: `fetching ${names} from other nodes`,
-      blobs: absent.flatMap(({ blobs }) => blobs),
-      sizes,
-    };
-  }
-  const outdated = inputs.flatMap(({ dataset }) => (dataset && context.isOutdated?.(dataset) ? [dataset] : []));
-  if (outdated.length === 0) return { is: 'ready' };
-  const reason = `waiting for the metadata of ${list(outdated, false)}`;
-  return { is: 'waiting', reason, jobs: [], refresh: outdated.map(({ id }) => id) };
+  if (absent.length === 0) return undefined;
+  const names = list(
+    absent.map(({ dataset }) => dataset),
+    false,
+  );
+  return {
+    is: 'fetching',
+    reason: `fetching ${names} from other nodes`,
+    blobs: absent.flatMap(({ blobs }) => blobs),
+    sizes,
+  };
 }
 
 /** Like `checkCollectionOpReadiness`, but also waits for the downloads and conversions that the operation reads. */
@@ -146,6 +167,8 @@ export function checkOperationInputs(
   context: JobInputReadinessContext,
 ): JobInputReadiness {
   const ready = checkCollectionOpReadiness(view, job, operation, context);
+  const gone = ready.is === 'fetching' && context.recomputer?.checkInputs(view, job, ready.read ?? []);
+  if (gone) return gone;
   if (ready.is !== 'ready' || !mayReadSubstitutes(view, job, operation)) return ready;
   const conversions = context.conversions?.(job) ?? [];
   const substitutes = indexInputSubstitutes(conversions);

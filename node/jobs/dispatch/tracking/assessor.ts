@@ -12,7 +12,7 @@ import type { JobTracker, JobTrackerDeps } from '../tracker.js';
 export class JobAssessor {
   constructor(
     private readonly deps: JobTrackerDeps,
-    private readonly tracker: Pick<JobTracker, 'table' | 'needs' | 'searches' | 'isHome'>,
+    private readonly tracker: Pick<JobTracker, 'table' | 'needs' | 'searches' | 'isHome' | 'recomputer'>,
     private readonly options: { executor: string },
   ) {}
 
@@ -37,6 +37,7 @@ export class JobAssessor {
       whyPaused: (upstream) => this.tracker.table.get(upstream)?.reason,
       // A lent job's inputs were refreshed by its home node.
       isOutdated: (dataset) => item.note.loan === undefined && this.deps.refresher?.isOutdated(view, dataset) === true,
+      recomputer: item.note.loan === undefined ? this.tracker.recomputer : undefined,
       lackOf: (job) => this.tracker.needs.lackOf(view, job),
       conversions: (job) => {
         const { toolbox, blobs, tables, programs, capabilities } = this.deps;

@@ -7,7 +7,7 @@ import type { JobTracker } from '../tracker.js';
 
 type WatchingTracker = Pick<
   JobTracker,
-  'dispatcher' | 'table' | 'restedLenders' | 'isHome' | 'wake' | 'announce' | 'removeQueueRecord'
+  'dispatcher' | 'table' | 'restedLenders' | 'isHome' | 'wake' | 'announce' | 'removeQueueRecord' | 'recomputer'
 >;
 
 export class JobLogWatcher {
@@ -19,12 +19,15 @@ export class JobLogWatcher {
 
   onApplied({ account, entries, own }: AccountLogEntriesAppliedEvent): void {
     const woken = new Set<string>();
+    const foreign: string[] = [];
     for (const { type, payload } of entries) {
       if (type.startsWith('dataset.') || type === 'collection.created') {
         for (const waiter of this.waiters.of('dataset', String(payload.id))) woken.add(waiter);
       }
       const job = payload.id;
       if (typeof job !== 'string') continue;
+      const isForeignOutcome = type === 'job.outcome' && payload.executor !== this.options.executor;
+      if (isForeignOutcome || (!own && (type === 'job.outcome' || type === 'job.inputs'))) foreign.push(job);
       if (type === 'job.outcome') {
         this.tracker.restedLenders.ended(job, payload.state === 'ok');
         const waiters = payload.state === 'ok' ? this.waiters.settle('job', job) : this.waiters.of('job', job);
@@ -35,7 +38,7 @@ export class JobLogWatcher {
       } else if (type === 'job.transfer_claimed' && !this.tracker.isHome(account)) {
         if (this.tracker.dispatcher.holds(job)) this.yieldTo(job, payload.node);
         else woken.add(job);
-      } else if (type === 'job.pinned') {
+      } else if (type === 'job.pinned' || (type === 'job.inputs' && !own)) {
         woken.add(job);
       } else if (type === 'job.cancelled') {
         const item = this.tracker.table.get(job);
@@ -44,6 +47,7 @@ export class JobLogWatcher {
         else if (!own) woken.add(job);
       }
     }
+    if (foreign.length > 0 && this.tracker.isHome(account)) this.tracker.recomputer.checkOutcomes(account, foreign);
     this.tracker.wake(woken);
   }
 

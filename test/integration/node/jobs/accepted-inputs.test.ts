@@ -149,7 +149,12 @@ it.each([flipByte, rmSync])(
   async (damage) => {
     const { fixture, id, bringBlob } = await createDamagedInput(8, damage);
     expect(
-      await new WorkflowStepDatasetValueReader(await createContext(fixture), fixture.blobs, bringBlob).read(id),
+      await new WorkflowStepDatasetValueReader(
+        await createContext(fixture),
+        fixture.blobs,
+        bringBlob,
+        async () => new Map(),
+      ).read(id),
     ).toBe('ACGTACGT');
   },
 );

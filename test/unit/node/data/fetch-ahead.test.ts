@@ -43,6 +43,7 @@ it('the values of a mapped step are fetched together with the first one', async 
     context as unknown as ToolParameterDataLookup,
     blobs,
     async (blob) => void stored.add(blob),
+    async () => new Map(),
   );
   values.expect(ids.map((id) => ({ inputs: new Map([['text', [{ kind: 'dataset', id }]]]), isSkipped: false })));
   expect(await values.read('a')).toBe('a');
