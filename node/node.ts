@@ -156,7 +156,13 @@ async function assemble(
   lifecycle.add('taking part', {
     start: async () => {
       if (membership.record) await takePart(membership.record);
-      const queues = [domain.jobs, domain.scheduler, domain.changes, domain.archiveExports];
+      const queues = [
+        domain.jobs,
+        domain.scheduler,
+        domain.changes,
+        domain.archiveExports,
+        domain.intermediates.purger,
+      ];
       await startServingAfterHomeCheck({ neighbours, clock, queues, openRequests: site.opening.end });
     },
     stop: () => shutdown.flush(),

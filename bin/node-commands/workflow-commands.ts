@@ -27,6 +27,7 @@ const CORRECTIONS_HELP = "drop the steps' stored values that the installed tools
 interface RunFlags extends CommonCliFlags, WorkflowCheckFlags, FileFlags {
   output?: string;
   history?: string;
+  keepOnlyMarked?: boolean;
 }
 
 export function addWorkflowCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
@@ -44,6 +45,10 @@ export function addWorkflowCommands(program: Command, optionsOf: OptionsResolver
     .argument('<file>', 'a workflow as Galaxy exports it: .ga, or YAML of format 2')
     .option('--user <email>', 'the user to run the workflow as; optional if there is only one user')
     .option('--history <name>', 'name of the new history (by default that of the workflow)')
+    .option(
+      '--keep-only-marked',
+      'keep only the marked outputs: make no copies of the others, and purge them at the end',
+    )
     .option('--allow-tool-state-corrections', CORRECTIONS_HELP)
     .addHelpText(
       'after',
@@ -75,10 +80,10 @@ Example:
           const pairs = listPlannedPairs(inputs);
           reportPairs(pairs);
           const { runWorkflow } = await import('./workflow/run.js');
-          const { output, user, history, allowToolStateCorrections: isCorrected } = flags;
+          const { output, user, history, keepOnlyMarked, allowToolStateCorrections: isCorrected } = flags;
           const run = await runWorkflow(
             folder,
-            { definition, inputs, output, user, history, isCorrected },
+            { definition, inputs, output, user, history, isCorrected, keepOnlyMarked },
             TERMINAL_REPORTER,
             signal,
           );

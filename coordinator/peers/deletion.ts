@@ -2,7 +2,7 @@
  * The coordinator's handlers for `/galaxy/deletion/1`, which tell a holder which of its blobs are no longer referenced.
  */
 
-import { checkBlobDeletionCall } from '../../protocol/calls/deletion.js';
+import { checkBlobDeletionCall, checkIntermediateDeletionCall } from '../../protocol/calls/deletion.js';
 import type { BlobDeletionDecision } from '../../protocol/deletion/decision.js';
 import type { BlobPurge } from '../../protocol/deletion/reclaim-decision.js';
 import type { BlobUseReader } from '../../protocol/log/blob-uses.js';
@@ -14,7 +14,7 @@ import type { UnreferencedBlobChecker } from '../repository/deletion-checker.js'
 import type { NodeToCoordinatorLogWatermarks } from '../repository/reports.js';
 
 interface EarlyDeletionDeps {
-  judges: Pick<UnreferencedBlobChecker, 'judgeEarly'>;
+  judges: Pick<UnreferencedBlobChecker, 'judgeEarly' | 'judgeIntermediates'>;
   uses: Pick<BlobUseReader, 'findPurge'>;
   reports: Pick<NodeToCoordinatorLogWatermarks, 'wantedAt'>;
 }
@@ -23,7 +23,7 @@ export async function serveBlobDeletionRpc(deps: {
   host: Pick<P2pHost, 'handle'>;
   judges: Pick<UnreferencedBlobChecker, 'judgeFor'>;
   earlyDeletion: EarlyDeletionDeps;
-  /** Handlers for the deletion protocol's calls other than `checkBlobDeletionCall`. */
+  /** Handlers for the deletion protocol's calls about erasures. */
   calls: readonly RpcHandler[];
   clock: Clock;
   log: Logger;
@@ -48,7 +48,11 @@ export async function serveBlobDeletionRpc(deps: {
       ...more,
     };
   });
-  await serveCalls(deps, 'deletion', [mayDelete, ...deps.calls]);
+  const mayDeleteIntermediates = defineRpcHandler(checkIntermediateDeletionCall, async (request) => {
+    const { blobs, graceMs, busySince } = request;
+    return { verdicts: await deps.earlyDeletion.judges.judgeIntermediates(blobs, { graceMs, busySince }) };
+  });
+  await serveCalls(deps, 'deletion', [mayDelete, mayDeleteIntermediates, ...deps.calls]);
 }
 
 async function judgeEarly({ judges, uses: reader }: EarlyDeletionDeps, blobs: { blob: string; keptAt: number }[]) {

@@ -3,8 +3,10 @@
  * Each member reports up to what time it has delivered its entries to the repository. Local-only accounts deliver
  * none, so their nodes are asked.
  */
+
 import type { BlobRefWithLastKeptTime } from '../../protocol/blobs/blob.js';
 import { BLOB_DELETION_BLOCKERS_LISTED_MAX } from '../../protocol/calls/deletion.js';
+import type { IntermediateDeletionQuery } from '../../protocol/deletion/ask.js';
 import {
   type BlobDeletionDecision,
   type BlobDeletionDecisionInputs,
@@ -14,7 +16,14 @@ import {
   type FutureTimestampClampingClock,
 } from '../../protocol/deletion/decision.js';
 import type { BlobDeletionPolicy } from '../../protocol/deletion/deletion.js';
+import {
+  decideIntermediateDeletion,
+  type IntermediateFileVerdict,
+  isIntermediateVerdict,
+  toIntermediateFileFacts,
+} from '../../protocol/deletion/intermediate-decision.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
+import { listRetainingAccounts } from '../../protocol/log/blob-needs.js';
 import type { LocalOnlyNeedSurvey } from './local-needs.js';
 import type { NodeToCoordinatorLogWatermarks } from './reports.js';
 
@@ -52,16 +61,14 @@ export class UnreferencedBlobChecker implements BlobDeletionPolicy {
     blobs: readonly Omit<BlobRefWithLastKeptTime, 'size'>[],
     holder: Pick<BlobDeletionDecisionInputs, 'graceMs' | 'busySince'>,
   ): Promise<BlobDeletionDecision[]> {
-    const { accounts, reports, clock } = this.deps;
+    const { reports, clock } = this.deps;
     // Read the members' log delivery reports before the blob reference index, so that the index includes every entry
     // that they cover.
     const context = { ...holder, now: clock.now(), reports: reports.list() };
     const decisions: BlobDeletionDecision[] = [];
     for (const { blob, keptAt } of blobs) {
-      const { neededBy, endedAt } = await accounts().needs.of(blob);
-      decisions.push(
-        decideBlobDeletion(clampFutureTimestamps({ isNeeded: neededBy.size > 0, endedAt, keptAt }, clock), context),
-      );
+      const { isNeeded, endedAt } = await this.read(blob);
+      decisions.push(decideBlobDeletion(clampFutureTimestamps({ isNeeded, endedAt, keptAt }, clock), context));
     }
     return this.applyLocalNeeds(blobs, decisions);
   }
@@ -70,19 +77,45 @@ export class UnreferencedBlobChecker implements BlobDeletionPolicy {
   async judgeEarly(
     blobs: readonly Omit<BlobRefWithLastKeptTime, 'size'>[],
   ): Promise<{ verdicts: BlobDeletionDecision[]; endedAts: (number | undefined)[] }> {
-    const { accounts, reports, clock } = this.deps;
+    const { reports, clock } = this.deps;
     // As in `judgeFor`, the reports are read before the index.
     const context = { busySince: undefined, reports: reports.list() };
     const decisions: BlobDeletionDecision[] = [];
     const endedAts: (number | undefined)[] = [];
     for (const { blob, keptAt } of blobs) {
-      const { neededBy, endedAt } = await accounts().needs.of(blob);
+      const { isNeeded, endedAt } = await this.read(blob);
       const times = clampFutureTimestamps({ keptAt, endedAt }, clock);
       const lastUse = Math.max(times.keptAt, times.endedAt ?? 0);
-      decisions.push(neededBy.size > 0 ? { may: 'stay', because: 'needed' } : decideWithoutGrace(lastUse, context));
+      decisions.push(isNeeded ? { may: 'stay', because: 'needed' } : decideWithoutGrace(lastUse, context));
       endedAts.push(times.endedAt);
     }
     return { verdicts: await this.applyLocalNeeds(blobs, decisions), endedAts };
+  }
+
+  async judgeIntermediates(
+    blobs: Parameters<IntermediateDeletionQuery>[0],
+    holder: Parameters<IntermediateDeletionQuery>[1],
+  ): Promise<IntermediateFileVerdict[]> {
+    const { accounts, reports, localNeeds, clock } = this.deps;
+    // As in `judgeFor`, the reports are read before the index.
+    const context = { ...holder, now: clock.now(), reports: reports.list() };
+    const judged: { blob: string; verdict: IntermediateFileVerdict }[] = [];
+    for (const { blob, ...known } of blobs) {
+      const facts = toIntermediateFileFacts(await accounts().needs.of(blob), known, clock);
+      judged.push({ blob, verdict: decideIntermediateDeletion(facts, context) });
+    }
+    const { awaited, silent } = await localNeeds.of(
+      judged.flatMap(({ blob, verdict }) => (isIntermediateVerdict(verdict) ? blob : [])),
+    );
+    return judged.map(({ blob, verdict }): IntermediateFileVerdict => {
+      if (awaited.has(blob)) return { is: 'ordinary' };
+      return verdict.is === 'free' && silent.length > 0 ? { is: 'waiting', until: context.now } : verdict;
+    });
+  }
+
+  private async read(blob: string): Promise<{ isNeeded: boolean; endedAt: number | undefined }> {
+    const references = await this.deps.accounts().needs.of(blob);
+    return { isNeeded: listRetainingAccounts(references).length > 0, endedAt: references.endedAt };
   }
 
   private async applyLocalNeeds(

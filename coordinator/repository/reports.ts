@@ -7,8 +7,14 @@ import type { DeliveryReport } from '../../protocol/calls/register.js';
 import { type MemberWritesKnownUntil, sortByWritesKnownUntil } from '../../protocol/deletion/decision.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 
+interface WriteReport {
+  until: number;
+  logUntil?: number | undefined;
+  storeId: string;
+}
+
 export class NodeToCoordinatorLogWatermarks {
-  private readonly written = new Map<string, { until: number; storeId: string }>();
+  private readonly written = new Map<string, WriteReport>();
   private readonly deliveries = new Map<string, DeliveryReport | undefined>();
   /** When a holder last asked for the members' reports. Each new value makes the members report at once. */
   wantedAt: number | undefined;
@@ -35,7 +41,7 @@ export class NodeToCoordinatorLogWatermarks {
     },
   ) {}
 
-  observe(peer: string, written: { until: number; storeId: string } | undefined, delivery?: DeliveryReport): void {
+  observe(peer: string, written: WriteReport | undefined, delivery?: DeliveryReport): void {
     this.deliveries.set(peer, delivery);
     if (written === undefined) this.written.delete(peer);
     else this.written.set(peer, written);
@@ -46,14 +52,15 @@ export class NodeToCoordinatorLogWatermarks {
    * revoked, drained and never-registered members. After data loss, a report counts only once the logs that the member
    * holds for others are recovered too. `instead` can override a member's report.
    */
-  list(instead?: (peer: string) => { until: number; storeId: string } | undefined): MemberWritesKnownUntil[] {
+  list(instead?: (peer: string) => WriteReport | undefined): MemberWritesKnownUntil[] {
     const storeId = this.deps.storeId();
     const { doubts } = this.deps;
     const reports: MemberWritesKnownUntil[] = doubts.isUnheard() ? [{ name: 'the coordinator', until: undefined }] : [];
     for (const { peerId, name } of this.listExpected()) {
       const written = instead?.(peerId) ?? this.written.get(peerId);
       const counts = written?.storeId === storeId && !doubts.awaitsLogsOf(peerId);
-      reports.push({ name, until: counts ? written.until : undefined });
+      const logUntil = counts && written.logUntil !== undefined ? { logUntil: written.logUntil } : {};
+      reports.push({ name, until: counts ? written.until : undefined, ...logUntil });
     }
     return sortByWritesKnownUntil(reports);
   }

@@ -22,7 +22,7 @@ import type { NodeFeatureServices } from './services.js';
 
 export interface AccountHomeChangeHandlerDeps {
   core: NodeCore;
-  domain: Pick<NodeFeatureServices, 'jobs' | 'scheduler' | 'archiveExports'>;
+  domain: Pick<NodeFeatureServices, 'jobs' | 'scheduler' | 'archiveExports' | 'intermediates'>;
   network: Pick<NodePeerNetwork, 'directory' | 'peers'>;
   replication: Pick<ReplicationDurabilityTracker, 'adopt'>;
   blobReplicator: Pick<BlobReplicator, 'survey'>;
@@ -61,6 +61,7 @@ export class AccountHomeChangeHandler implements HomeNodeChangeListener {
     await jobs.across.adopt(account, this.findRemoteRuns(view));
     await scheduler.adopt(account);
     this.deps.domain.archiveExports.adopt(account);
+    this.deps.domain.intermediates.purger.adopt(account);
     this.deps.elsewhere.look();
   }
 

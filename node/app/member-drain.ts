@@ -5,6 +5,7 @@ import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { describeAccountOwner } from '../network/drain/leftovers/account-scan.js';
 import { summarizeLinkedInPlaceFiles } from '../network/drain/linked-files.js';
 import { createDrainProcedure, type DrainProcedure } from '../network/drain/procedure.js';
+import { withoutIntermediates } from '../network/drain/without-intermediates.js';
 import type { AccountHomeManager } from '../network/homes/homes.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
 import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
@@ -39,6 +40,7 @@ export function createNodeDrainProcedure(
 ): DrainProcedure {
   const { core, ledger, record } = deps;
   const { jobs, uploads } = deps.domain;
+  const { judge } = deps.domain.intermediates;
   const { options, live, log, blobs, leases } = core;
   const { clock, logger } = core.runtime;
   const { directory, lanes } = parts.network;
@@ -58,7 +60,12 @@ export function createNodeDrainProcedure(
       assigned: async function* () {
         for await (const { account } of directory.leases()) yield account;
       },
-      blobs,
+      blobs: withoutIntermediates(blobs, {
+        judge,
+        isDraining: () => deps.gate.isClosedForGood,
+        producersOf: (blob) => jobs.across.producersOf(blob),
+        clock,
+      }),
       ledger,
       lane: lanes,
       offerAccount: (peer, account, signal) => lanes.offerAccount(peer, account, signal),

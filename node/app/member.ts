@@ -6,7 +6,13 @@
 import type { ToolOrDataRequirement } from '../../protocol/account/needs.js';
 import type { InFlightBlobReaderCallback } from '../../protocol/blobs/blob.js';
 import type { PublicUrlReachability } from '../../protocol/calls/join.js';
-import { type EarlyDeletionQuery, queryDeletableBlobs, queryEarlyDeletion } from '../../protocol/deletion/ask.js';
+import {
+  type EarlyDeletionQuery,
+  type IntermediateDeletionQuery,
+  queryDeletableBlobs,
+  queryEarlyDeletion,
+  queryIntermediateDeletion,
+} from '../../protocol/deletion/ask.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
@@ -47,6 +53,7 @@ import type { FileCensus } from '../network/replication/file-census.js';
 import { listPossibleMemberHolders, type PossibleFileHolders } from '../network/replication/file-search.js';
 import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
 import type { AccountLogReplicator } from '../network/replication/log-replicator.js';
+import { listBlobsAwaitingCopies } from '../network/replication/obtainable-copies.js';
 import type { ReplicationStatus } from '../network/replication/replication.js';
 import type { AccountRpcEndpoint } from '../peers/account-calls.js';
 import type { CourseRpcEndpoint } from '../peers/course-calls.js';
@@ -376,6 +383,27 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
     runWithTimeout(this.deps.core.runtime.clock, LIBP2P_PROTOCOL_LIMITS.deletion.deadlineMs, signal, (limit) =>
       queryEarlyDeletion({ host: this.network.host, coordinator: this.deps.record.coordinator }, blobs, early, limit),
     );
+
+  readonly mayDeleteIntermediates: IntermediateDeletionQuery = (blobs, holder, signal) =>
+    runWithTimeout(this.deps.core.runtime.clock, LIBP2P_PROTOCOL_LIMITS.deletion.deadlineMs, signal, (limit) =>
+      queryIntermediateDeletion(
+        { host: this.network.host, coordinator: this.deps.record.coordinator },
+        blobs,
+        holder,
+        limit,
+      ),
+    );
+
+  listAwaitingCopies(given: readonly string[]): Promise<string[]> {
+    const { core, ledger } = this.deps;
+    const { holders, placement } = this.services;
+    const options = { copies: core.options['replication.copies'], maySendTo: core.options['replication.maySendTo'] };
+    return listBlobsAwaitingCopies(
+      { ledger, holders, blobs: core.blobs, blobRules: placement.blobRules },
+      options,
+      given,
+    );
+  }
 
   get fileHolders(): PossibleFileHolders {
     const { host, lanes, members, peers, registration, coordinators } = this.network;

@@ -4,6 +4,7 @@
  */
 
 import type { ToolOrDataRequirement } from '../../protocol/account/needs.js';
+import { DATASET_COPY_AFTER_PURGE_MS_MAX } from '../../protocol/deletion/decision.js';
 import { SignInTimes } from '../accounts/administration/sign-in-times.js';
 import { Impersonations } from '../accounts/auth/impersonations.js';
 import { SignInTicketRedeemer } from '../accounts/auth/tickets.js';
@@ -43,6 +44,7 @@ import {
 import { createArchiveExports, createExportTransfers } from './export-services.js';
 import { createHistoryImporter } from './history-importer.js';
 import { createGalaxyImportCommands } from './import.js';
+import { createIntermediateServices } from './intermediate-services.js';
 import { createJobManager, createJobServices, createStoredFileIndexer } from './job-services.js';
 import { registerOptionChangeHandlers } from './live-options.js';
 import { createExplainedFetch, createMissingFileTracker } from './missing-files.js';
@@ -124,6 +126,13 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
     whenChangesWritten: () => historyServices.changes.whenAllWritten(),
     release: (blobs) => maintenance.judges.release(blobs),
   });
+  const intermediates = createIntermediateServices(core, {
+    maintenance,
+    // An import stores a history's files long before it logs them.
+    isDeletionPaused: () => isDeletionPaused() || imports.isRunning,
+    // An hour after its delivery, the home's report covers an outcome.
+    busySince: () => jobs.busySince(DATASET_COPY_AFTER_PURGE_MS_MAX),
+  });
   lifecycle.add('libraries', createInstitutionLibraryMirror(core, sharing.libraryHost, isDeletionPaused));
   const { leases, store, runtime } = core;
   lifecycle.add('missed roles', new MissedRoleRepair({ ...sharing, leases, store, logger: runtime.logger }));
@@ -160,6 +169,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
     ...volunteerServices,
     ...maintenance,
     reclaim,
+    intermediates,
     copyCommands: createCopyCommands({ ...core, viewWith: createOriginalLookup(core) }),
     ...historyServices,
     ...site,

@@ -392,10 +392,10 @@ export class JobManager implements JobService, LifecycleService {
    * Returns the start time of the oldest run that still reads its inputs or whose outputs are not yet in an account
    * log, or undefined if there is no such run.
    */
-  busySince(): number | undefined {
+  busySince(deliveredMs?: number): number | undefined {
     const starts = this.keeper.dispatcher.running().map(({ takenAt }) => takenAt ?? 0);
     for (const { note } of this.keeper.table.loans) starts.push(note.loan?.acceptedAt ?? 0);
-    for (const start of this.outbox.startsOfRuns()) starts.push(start);
+    for (const start of this.outbox.startsOfRuns(deliveredMs)) starts.push(start);
     return starts.length === 0 ? undefined : starts.reduce((oldest, start) => Math.min(oldest, start));
   }
 

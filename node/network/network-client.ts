@@ -9,7 +9,7 @@ import type { ToolOrDataRequirement } from '../../protocol/account/needs.js';
 import type { InFlightBlobReaderCallback } from '../../protocol/blobs/blob.js';
 import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js';
 import type { PublicUrlReachability } from '../../protocol/calls/join.js';
-import type { EarlyDeletionQuery } from '../../protocol/deletion/ask.js';
+import type { EarlyDeletionQuery, IntermediateDeletionQuery } from '../../protocol/deletion/ask.js';
 import type { AccountLogWriteLeaseSource } from '../../protocol/log/account-log.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import type { P2pHost, P2pHostStats } from '../../protocol/runtime/p2p/host.js';
@@ -55,6 +55,11 @@ import type { AccountLogReplicator } from './replication/log-replicator.js';
 import type { ReplicationStatus } from './replication/replication.js';
 
 const nodeErrors = defineErrors('node', {
+  'no-network': {
+    kind: 'unavailable',
+    say: 'This node has not connected to its network yet.',
+    mend: 'Try again in a moment.',
+  },
   alone: {
     kind: 'unavailable',
     say: 'The file {blob} is missing from this node, and the node is not in a network from which to fetch it.',
@@ -103,6 +108,9 @@ export interface NetworkDataReplicationClient {
   readonly mayDelete: NetworkBlobDeletionCheck;
   /** Absent on a standalone node. */
   readonly queryEarlyDeletion?: EarlyDeletionQuery | undefined;
+  readonly mayDeleteIntermediates: IntermediateDeletionQuery;
+  /** Returns those of the blobs that do not have all the copies yet that they can get. */
+  listAwaitingCopies(blobs: readonly string[]): Promise<string[]>;
   /** Exchanges tools and reference data with other members. Absent on a standalone node. */
   readonly bundles?: ToolAndDataBundleService | undefined;
   /** Starts and tracks account erasures through the coordinator. Absent on a standalone node. */
@@ -285,6 +293,9 @@ export const standaloneNetworkClient: NetworkClient = {
   bringBlob: (blob) => Promise.reject(nodeErrors('alone', { blob })),
   bringBlobFromSiblings: (blob) => Promise.reject(nodeErrors('alone', { blob })),
   isHeldElsewhere: async () => false,
+  // A member has this client until its network has started.
+  mayDeleteIntermediates: () => Promise.reject(nodeErrors('no-network')),
+  listAwaitingCopies: async (blobs) => [...blobs],
   // A standalone node has no peers that could still need the blobs.
   mayDelete: async () => [],
   logReplicator: { foreignAtRisk: () => 0, isForeignSafe: () => false },

@@ -4,6 +4,7 @@
  * drain. It only reads other services' state, and reports sizes and ages rather than internal queues.
  */
 
+import type { DatasetContentFile } from '../../protocol/account/content.js';
 import {
   type AccountView,
   type DatasetRecord,
@@ -293,6 +294,12 @@ export class NodeStatusReporter {
     return { history: id, name: record.name, items };
   }
 
+  /** An intermediate that is not here is not missing. */
+  private locate(files: readonly DatasetContentFile[], state: DatasetDurability['state']): DatasetWhereabouts {
+    const { missing, ...place } = this.deps.risk.ofFiles(files);
+    return missing && state !== 'recomputable' ? { ...place, missing } : place;
+  }
+
   private async copiesOf(view: AccountView, dataset: DatasetRecord): Promise<DatasetReplicationInfo> {
     const { state, holders, copies } = await this.deps.replication.durability(view, dataset);
     const content = getDatasetContent(view, dataset);
@@ -306,7 +313,7 @@ export class NodeStatusReporter {
       state,
       holders: holders.map(({ name, confirmedAt }) => ({ name, confirmedAt: confirmedAt })),
       copies,
-      ...(dataset.purged ? {} : this.deps.risk.ofFiles(files)),
+      ...(dataset.purged ? {} : this.locate(files, state)),
       ...(linked ? { staysAt: linked.nodeName } : {}),
     };
   }

@@ -1,4 +1,5 @@
 /** Describes which node serves a user and where the user's data is stored, for the home page and dataset details. */
+import { isIntermediate } from '../../protocol/account/intermediates.js';
 import {
   type AccountView,
   type DatasetRecord,
@@ -24,6 +25,9 @@ const DATASETS_MAX = 500;
 /** A count of all datasets is reused for this many times its duration, so that an open page costs little. */
 const REUSE_FACTOR = 20;
 const REUSED_ACCOUNTS_MAX = 256;
+const INTERMEDIATE_TEXT =
+  'This dataset is recomputable: it is an intermediate of a run that keeps only its marked outputs. It gets no copies, ' +
+  'and is purged when the run has succeeded. Copy it to keep it.';
 const LIST = new Intl.ListFormat('en-GB');
 
 export interface UserDataLocationDescriberDeps {
@@ -111,6 +115,7 @@ export class UserDataLocationDescriber {
   private async describe(view: AccountView, dataset: DatasetRecord): Promise<string> {
     const { identity, networkName, isHome } = this.deps;
     if (!hasFiles(view, dataset)) return 'This dataset has no stored content.';
+    if (isIntermediate(dataset)) return INTERMEDIATE_TEXT;
     const { missing } = this.deps.risk.ofFiles(getDatasetContent(view, dataset)?.files ?? []);
     if (missing !== undefined) return missing.text;
     if (networkName() === undefined) {
@@ -159,7 +164,9 @@ export class UserDataLocationDescriber {
   private async tally(view: AccountView, datasets: Iterable<DatasetRecord>): Promise<CopyTally> {
     const tally = { safe: 0, atRisk: 0, unavailable: 0, lost: 0, fewest: Number.POSITIVE_INFINITY, most: 0 };
     const stored: DatasetRecord[] = [];
-    await new EventLoopYielder('counting copies').each(datasets, (one) => hasFiles(view, one) && stored.push(one));
+    await new EventLoopYielder('counting copies').each(datasets, (one) => {
+      if (hasFiles(view, one) && !isIntermediate(one)) stored.push(one);
+    });
     for (let start = 0; start < stored.length; start += DATASETS_MAX) {
       const batch = stored.slice(start, start + DATASETS_MAX);
       for (const { places, share } of await Promise.all(batch.map((one) => this.copiesOf(view, one)))) {

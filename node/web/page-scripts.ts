@@ -31,6 +31,7 @@ const PAGE_SCRIPTS: Record<string, (page: PageFacts) => unknown> = {
   'html-pages.js': always,
   'run-graph.js': always,
   'run-samples.js': always,
+  'kept-outputs.js': always,
   'visitor.js': (page) => page.isReadOnly,
   'charts.js': always,
   'uploads.js': always,

@@ -10,7 +10,7 @@ import { KEPT_FILES_PER_ENTRY_MAX } from './kinds/dataset.js';
 import { listRecordGroup, type RecordGrouping } from './record-groups.js';
 import { type AccountView, getDatasetContent } from './records.js';
 
-type Item = { kind: string; id?: string };
+type ItemOrValue = { kind: 'dataset' | 'collection'; id: string } | { kind: 'value' };
 type NewDataset = LogEntryPayload<'dataset.created'>;
 type SubmittedJob = LogEntryPayload<'job.submitted'>;
 type NewCollection = LogEntryPayload<'collection.created'>;
@@ -45,7 +45,8 @@ function correctMarker(view: AccountView, draft: DraftLogEntry): DraftLogEntry {
   return { ...draft, payload: { ...draft.payload, intermediateOf: source.intermediateOf } };
 }
 
-function buildKeptDrafts(view: AccountView, id: string): DraftLogEntry[] {
+/** Builds the entries that turn an intermediate into ordinary data. */
+export function buildKeptDrafts(view: AccountView, id: string): DraftLogEntry[] {
   const dataset = view.get('dataset', id);
   const files = ((dataset && getDatasetContent(view, dataset))?.files ?? []).map(({ blob, size }) => ({ blob, size }));
   const drafts: DraftLogEntry[] = [];
@@ -170,8 +171,10 @@ class IntermediateUses {
     }
   }
 
-  private addItems(items: readonly Item[] = [], ownRun?: string): void {
-    for (const { kind, id = '' } of items) {
+  private addItems(items: readonly ItemOrValue[] = [], ownRun?: string): void {
+    for (const item of items) {
+      if (item.kind === 'value') continue;
+      const { kind, id } = item;
       if (kind === 'dataset') this.addDataset(id, ownRun);
       if (kind !== 'collection' || this.visited.has(`${id}/${ownRun}`)) continue;
       this.visited.add(`${id}/${ownRun}`);

@@ -5,11 +5,13 @@
 import { z } from 'zod';
 import { entityId } from './kind.js';
 
+export const OUTPUT_NAME_CHARS_MAX = 255;
+
 /** Carried by every job of such a run. `run` is the outermost invocation. */
 export const jobIntermediatesSchema = z.object({
   run: entityId,
   /** The names of the outputs and output collections that are ordinary data. All others are intermediates. */
-  except: z.union([z.literal('all'), z.array(z.string().max(255))]),
+  except: z.union([z.literal('all'), z.array(z.string().max(OUTPUT_NAME_CHARS_MAX))]),
 });
 export type JobIntermediates = z.output<typeof jobIntermediatesSchema>;
 

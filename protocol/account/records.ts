@@ -6,6 +6,7 @@ import { type DatasetContent, getPrimaryFile } from './content.js';
 import type { CopyGuard } from './copy-control.js';
 import type { ElementPosition } from './element-ids.js';
 import type { HybridTimeWriterStamp, JsonObject } from './entry.js';
+import { isIntermediate } from './intermediates.js';
 import type { HistoryItemSummariesByKind } from './item-summary.js';
 import type { AccountLogRecordBase, BlobReferencedByLogEntry } from './kind.js';
 import type { CollectionRecord } from './kinds/collection.js';
@@ -171,14 +172,14 @@ function withMoreFiles(
   return { ...content, files: files.filter((file) => file.role !== 'metadata' || newest.get(file.path) === file) };
 }
 
-/** Yields every blob that the account's records currently need, possibly with duplicates. */
+/** Yields every blob that the account's ordinary data currently needs, possibly with duplicates. */
 export function* listNeededBlobs(view: AccountView): Generator<BlobReferencedByLogEntry, void, undefined> {
   const outcomeOf = (job: string) => view.get('job', job)?.outcome;
   for (const kind of Object.keys(ACCOUNT_RECORD_KIND_DEFINITIONS) as AccountRecordKind[]) {
     const needs = getAccountRecordKindDefinition(kind)?.needs;
     if (needs === undefined) continue;
     for (const record of kind === 'dataset' ? listUnpurged(view, kind) : view.list(kind))
-      yield* needs(record, outcomeOf);
+      if (kind !== 'dataset' || !isIntermediate(record as DatasetRecord)) yield* needs(record, outcomeOf);
   }
 }
 

@@ -191,6 +191,8 @@ export interface BlobStore extends LifecycleService {
   listRecorded(): AsyncIterable<BlobRef>;
   /** Lists blobs in id order, starting after the given id. */
   list(after?: BlobId): AsyncIterable<BlobRefWithLastKeptTime>;
+  /** Returns what `list` would for one blob. */
+  findKept(id: BlobId): Promise<BlobRefWithLastKeptTime | undefined>;
   /**
    * Returns which of the blobs are present, and durably restarts their retention period so that the caller can rely on
    * them. With `checksFiles`, a file of the wrong size is noticed even after the folders have been compared.

@@ -205,6 +205,12 @@ export class FileBlobStore implements BlobStore {
     return this.deps.index.listRecorded();
   }
 
+  async findKept(blob: BlobId): Promise<BlobRefWithLastKeptTime | undefined> {
+    const keptAt = await this.deps.index.keptAt(blob);
+    const size = this.size(blob);
+    return keptAt === undefined || size === undefined ? undefined : { blob, size, keptAt };
+  }
+
   list(after?: BlobId): AsyncIterable<BlobRefWithLastKeptTime> {
     return this.deps.index.list(after);
   }

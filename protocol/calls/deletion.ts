@@ -59,3 +59,36 @@ export const checkBlobDeletionCall = defineCall({
       .optional(),
   }),
 });
+
+/** Asks which blobs are only intermediates, and which of those may go. Sent only once the release gate is open. */
+export const checkIntermediateDeletionCall = defineCall({
+  protocol: 'deletion',
+  name: 'may-delete-intermediates',
+  request: z.object({
+    graceMs: unixMillisSchema,
+    busySince: unixMillisSchema.optional(),
+    /** Each blob with what the caller's logs say about it. See `IntermediateFileFacts`. */
+    blobs: z
+      .array(
+        z.object({
+          blob: z.string().max(128),
+          keptAt: unixMillisSchema,
+          endedAt: unixMillisSchema.optional(),
+          isInUse: z.boolean(),
+          purgedAt: unixMillisSchema.optional(),
+        }),
+      )
+      .max(DELETION_CHECK_BLOBS_MAX),
+  }),
+  response: z.object({
+    /** One verdict per blob, in request order. */
+    verdicts: z
+      .array(
+        z.union([
+          z.object({ is: z.enum(['ordinary', 'unknown', 'in-use', 'free']) }),
+          z.object({ is: z.literal('waiting'), until: unixMillisSchema }),
+        ]),
+      )
+      .max(DELETION_CHECK_BLOBS_MAX),
+  }),
+});

@@ -182,9 +182,9 @@ export const nodeToCoordinatorHeartbeatSchema = peerLoadSchema.extend({
   /**
    * The node's watermark for blob deletion. Up to the time `until`, the repository (`storeId`) has all log entries that
    * this node wrote or that belong to its accounts. The node also no longer relies on copies of blobs that its accounts
-   * did not reference at that time. Absent at first.
+   * did not reference at that time. `logUntil`, since 0.7.0, asserts only the first, and is more recent. Absent at first.
    */
-  written: z.object({ until: unixMillisSchema, storeId }).optional(),
+  written: z.object({ until: unixMillisSchema, logUntil: unixMillisSchema.optional(), storeId }).optional(),
   delivery: deliveryReportSchema.optional(),
   /**
    * The names of the background tasks that keep failing, worst first. The errors stay on the node, because they may

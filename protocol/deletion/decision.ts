@@ -36,6 +36,8 @@ export interface MemberWritesKnownUntil {
    * never reported.
    */
   until: number | undefined;
+  /** Like `until`, but without the member's promise about copies. Since 0.7.0. */
+  logUntil?: number | undefined;
 }
 
 export interface BlobDeletionDecisionInputs {

@@ -36,8 +36,9 @@ export class ErasedAccountBlobList {
   async unshared(account: string, after?: string): Promise<string[]> {
     const page: string[] = [];
     for await (const blob of this.list(account, after)) {
-      const { neededBy, endedAt } = await this.deps.log().needs.of(blob);
-      if (neededBy.size === 0 && endedAt === undefined && page.push(blob) === ACCOUNT_ERASURE_BLOBS_PAGE_MAX) break;
+      const { neededBy, endedAt, intermediates } = await this.deps.log().needs.of(blob);
+      const isUnshared = neededBy.size === 0 && endedAt === undefined && intermediates === undefined;
+      if (isUnshared && page.push(blob) === ACCOUNT_ERASURE_BLOBS_PAGE_MAX) break;
     }
     return page;
   }

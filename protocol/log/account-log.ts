@@ -91,7 +91,7 @@ export interface AccountLog extends InterruptibleService {
    */
   readonly writer: AccountLogWriterProcessId;
   /** The index of the blobs that locally stored accounts reference. */
-  readonly needs: Pick<BlobReferenceIndex, 'of' | 'all' | 'onNeeded'>;
+  readonly needs: Pick<BlobReferenceIndex, 'of' | 'all' | 'onNeeded' | 'withoutIntermediates'>;
   /** Totals and names of all locally stored accounts, available without loading them. */
   readonly census: Pick<AccountSummaryReader, 'all' | 'of' | 'where' | 'writtenByOthers' | 'recordOf'>;
   /** The progress of the rebuilds after a change of version. */

@@ -1,9 +1,11 @@
 /** Reads the records that reference a blob, straight from their rows, so that no account has to be loaded. */
+
 import type { BlobReferencedByLogEntry } from '../account/kind.js';
 import { type AccountRecordKind, getAccountRecordKindDefinition } from '../account/kinds.js';
 import type { AccountRecordsByKind } from '../account/records.js';
 import { isDomainError } from '../runtime/errors.js';
 import type { KeyValueStore } from '../runtime/store/store.js';
+import { INTERMEDIATE_REFERENCE_KIND } from './blob-needs.js';
 import { toPartialPlainRecord } from './merge.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, getAccountRecordDbKey, keyRangeUnder } from './namespaces.js';
 import { AccountLogRowParser } from './rows.js';
@@ -16,7 +18,7 @@ export interface BlobUse {
 
 export interface BlobUses {
   current: BlobUse[];
-  /** Whether a record has stopped referencing the blob. */
+  /** Whether a record has stopped referencing the blob. An intermediate counts as such, and is not in `current`. */
   hasEnded: boolean;
   /** Whether the blob has more references than `current` lists. */
   hasMore: boolean;
@@ -42,7 +44,7 @@ export class BlobUseReader {
     const uses: BlobUses = { current: [], hasEnded: false, hasMore: false };
     for await (const [key, endedAt] of this.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.blob, keyRangeUnder(blob))) {
       const [, account = '', kind = '', id = ''] = key.split('/');
-      if (endedAt.length > 0) uses.hasEnded = true;
+      if (endedAt.length > 0 || kind === INTERMEDIATE_REFERENCE_KIND) uses.hasEnded = true;
       else if (uses.current.length === USES_MAX) return { ...uses, hasMore: true };
       else uses.current.push({ account, kind, id });
     }
@@ -58,7 +60,7 @@ export class BlobUseReader {
     const keepNewest = () => newest.sort((a, b) => b.at - a.at).slice(0, USES_MAX);
     for await (const [key, endedAt] of this.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.blob, keyRangeUnder(blob))) {
       const [, account = '', kind, dataset = ''] = key.split('/');
-      if (kind !== 'dataset' || endedAt.length === 0) continue;
+      if ((kind !== 'dataset' && kind !== INTERMEDIATE_REFERENCE_KIND) || endedAt.length === 0) continue;
       const at = Number(Buffer.from(endedAt).toString('latin1'));
       if (newest.push({ account, dataset, at }) > 2 * USES_MAX) newest = keepNewest();
     }

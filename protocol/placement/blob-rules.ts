@@ -3,12 +3,14 @@
  * content is one blob, so otherwise the strictest owner would block replication of everyone's empty files. A node that
  * holds a blob without its owner's log asks the repository for the owners.
  */
+
 import {
   type BlobOwnerAccount,
   DATA_PLACEMENT_BLOBS_PAGE_MAX,
   type LocalOnlyBlobNeeds,
   OWNERS_PER_BLOB_MAX,
 } from '../calls/placement.js';
+import { INTERMEDIATE_REFERENCE_KIND } from '../log/blob-needs.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder } from '../log/namespaces.js';
 import type { KeyValueStore } from '../runtime/store/store.js';
 import type { DataPlacementPolicy } from './policy.js';
@@ -76,12 +78,13 @@ export class BlobPlacementRules {
     const former = new Map<string, BlobOwnerAccount>();
     const served = new Map<string, BlobOwnerAccount>();
     for await (const [key, endedAt] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.blob, keyRangeUnder(blob))) {
-      const [, account = ''] = key.split('/');
+      const [, account = '', kind] = key.split('/');
       await policy.learn(account);
       const origin = policy.originOf(account);
       const rules = policy.isLocalOnly(account) ? account : (origin ?? '');
       (endedAt.length === 0 ? needing : former).set(rules, { account, origin });
-      if (endedAt.length === 0 && isServed?.(account)) served.set(rules, { account, origin });
+      const isReplicated = endedAt.length === 0 && kind !== INTERMEDIATE_REFERENCE_KIND;
+      if (isReplicated && isServed?.(account)) served.set(rules, { account, origin });
     }
     return { known: [...(needing.size > 0 ? needing : former).values()], served: [...served.values()] };
   }

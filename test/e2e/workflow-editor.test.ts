@@ -217,4 +217,46 @@ describe('the run form', () => {
     });
     expect(await ada.api(`/api/datasets/${inputs[0]?.id}`)).toMatchObject({ state: 'deferred' });
   });
+
+  it.for(['simple', 'expanded'])('keeps only the marked outputs if that is chosen in the %s form', async (form) => {
+    const { page } = browser;
+    const location = `base64://${btoa(`${form}\n2\n3\n4\n`)}`;
+    const head = (input: string, lineNum: number) => ({
+      tool_id: 'Show beginning1',
+      state: { lineNum },
+      in: { input },
+    });
+    const zip = (one: string) => ({ tool_id: '__ZIP_COLLECTION__', in: { input_forward: one, input_reverse: one } });
+    const inner = {
+      class: 'GalaxyWorkflow',
+      inputs: { lines: 'data' },
+      outputs: { short: 'second/out_file1', port: 'first/out_file1' },
+      steps: { first: head('lines', 3), second: head('first/out_file1', 2) },
+    };
+    const workflow = {
+      class: 'GalaxyWorkflow',
+      inputs: { reads: { default: { class: 'File', format: 'txt', location } } },
+      outputs: { kept: 'pair/output' },
+      steps: { inner: { run: inner, in: { lines: 'reads' } }, pair: zip('inner/short'), unused: zip('inner/port') },
+    };
+    const stored = await ada.api<{ id: string }>('/api/workflows', { method: 'POST', json: { workflow } });
+    await page.goto(`${url}/workflows/run?id=${stored.id}`);
+    await page.click('[data-test-id="workflow-run-settings-button"]');
+    if (form === 'simple') await page.getByText('Keep only the marked outputs').click();
+    else {
+      await page.click('.workflow-expand-form-link');
+      await page.click('#form-element-keep-only-marked .custom-switch');
+    }
+    await browser.screenshot(`kept-outputs-${form}`);
+    const response = await browser.answerTo(/\/invocations$/, 'POST', () => page.click('#run-workflow'));
+    const [run] = [await response.json()].flat() as [{ history_id: string; create_time: string }];
+    type Item = { purged: boolean; create_time: string };
+    const listPurged = async () => {
+      const query = 'v=dev&keys=purged,create_time&q=history_content_type&qv=dataset';
+      const items = await ada.api<Item[]>(`/api/histories/${run.history_id}/contents?${query}`);
+      return items.filter((one) => one.create_time >= run.create_time && one.purged).length;
+    };
+    // The subworkflow's first output, and its two copies in the unmarked pair.
+    await eventually('the intermediates are purged', async () => (await listPurged()) === 3);
+  });
 });

@@ -16,6 +16,7 @@ import { BURST_ROUTES, crashInBurst } from './incidents/burst.js';
 import { applyCleanupRules, CLEANUP_ROUTES } from './incidents/cleanup.js';
 import { abandonDisks, refuseFiles, rehearseOnCopy } from './incidents/disks.js';
 import type { Incident, IncidentScene } from './incidents/incident.js';
+import { INTERMEDIATE_ROUTES, keepOnlyMarked } from './incidents/intermediates.js';
 import { teachLesson } from './incidents/lesson.js';
 import { useUriElsewhere } from './incidents/moved-uri.js';
 import { reclaimSpace } from './incidents/reclaim.js';
@@ -44,6 +45,7 @@ const COLLECTION_MS = 330_000;
 const INCIDENTS = {
   'clean-up': applyCleanupRules,
   'early deletion': reclaimSpace,
+  intermediates: keepOnlyMarked,
   'crash in a burst': crashInBurst,
   'copied folder': rehearseOnCopy,
   'dead disks': abandonDisks({ isLocalOnly: false }),
@@ -56,6 +58,8 @@ const INCIDENTS = {
   'weeks away': returnLate({ hasExpired: false }),
   'months away': returnLate({ hasExpired: true }),
 } satisfies Record<string, Incident>;
+/** These need a network without rules, and so come first. */
+const OPENING_INCIDENTS: ReadonlySet<string> = new Set(['clean-up', 'early deletion', 'intermediates']);
 const INCIDENT_SHARE = 0.6;
 
 export type IncidentName = keyof typeof INCIDENTS;
@@ -120,7 +124,11 @@ class CombinationRun implements IncidentScene {
     readonly chance: SimRandom,
   ) {
     this.web = new SimHttpServers(world, {
-      routes: new RegExp(`${ROUTES.source}|${SAME_ID_ROUTES.source}|${BURST_ROUTES.source}|${CLEANUP_ROUTES.source}`),
+      routes: new RegExp(
+        [ROUTES, SAME_ID_ROUTES, BURST_ROUTES, CLEANUP_ROUTES, INTERMEDIATE_ROUTES]
+          .map(({ source }) => source)
+          .join('|'),
+      ),
       hasGateway: false,
     });
     this.sources = new SameIdSources(world, chance);
@@ -129,9 +137,10 @@ class CombinationRun implements IncidentScene {
 
   async play({ hasStandby, collectsGarbage }: { hasStandby: boolean; collectsGarbage: boolean }): Promise<void> {
     const { world, chance } = this;
-    const incidents = Object.entries(INCIDENTS).filter(([name]) => name !== 'clean-up' && name !== 'early deletion');
+    const incidents = Object.entries(INCIDENTS).filter(([name]) => !OPENING_INCIDENTS.has(name));
     await applyCleanupRules(this);
     await reclaimSpace(this);
+    if (!hasStandby) await keepOnlyMarked(this);
     if (hasStandby) await this.pair.enrol();
     const promotion = hasStandby ? chance.int(1, EPISODES) : undefined;
     this.reusedJobs += await teachLesson(this, { isUndisturbed: true });

@@ -38,6 +38,9 @@ export const RECOMPUTE_TASK = 'computing an input again';
 /** Runs only while histories can expire. cleanup.test.ts makes it fail. */
 export const HISTORY_USE_TASK = 'recording the use of histories';
 
+/** Runs only for a run that keeps only its marked outputs. intermediates.test.ts makes it fail. */
+export const INTERMEDIATE_PURGE_TASK = 'purge intermediates';
+
 export class TaskFaults {
   /** The tasks that have begun a pass on this machine. */
   readonly seen = new Set<string>();

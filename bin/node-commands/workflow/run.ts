@@ -2,9 +2,12 @@
  * This folder implements the `galaxy-node workflow` commands. This file runs a workflow as a chosen user, through the
  * same API as the browser. Inputs are uploaded to a new history, which remains available afterwards.
  */
+
 import { deriveUuidFromText } from '../../../node/formats/uuid.js';
 import type { WorkflowDefinition } from '../../../node/workflows/definition.js';
 import { serializeGaWorkflow } from '../../../node/workflows/ga.js';
+import { hasMarkedOutputs } from '../../../node/workflows/intermediates/kept-outputs.js';
+import { invocationErrors } from '../../../node/workflows/invocations/errors.js';
 import { RunFollower, requireEmptyFolder } from './follow.js';
 import type { PlannedWorkflowInput } from './inputs.js';
 import type { CliWorkflowProgressReporter, CliWorkflowRunResult } from './reporter.js';
@@ -20,6 +23,7 @@ export interface CliWorkflowRunRequest {
   output: string | undefined;
   /** Whether stored values that a tool does not accept are replaced by its defaults. */
   isCorrected?: boolean | undefined;
+  keepOnlyMarked?: boolean | undefined;
 }
 
 /**
@@ -33,6 +37,8 @@ export async function runWorkflow(
   telling: CliWorkflowProgressReporter,
   signal: AbortSignal,
 ): Promise<CliWorkflowRunResult> {
+  // The node would refuse only after the uploads.
+  if (wish.keepOnlyMarked && !hasMarkedOutputs(wish.definition)) throw invocationErrors('no-marked-outputs');
   if (wish.output !== undefined) requireEmptyFolder(wish.output);
   return withUserSession(folder, wish.user, signal, (user) => new WorkflowRunner(user, wish, telling, signal).run());
 }
@@ -61,7 +67,9 @@ class WorkflowRunner {
       // Allow other tool versions. The substitutions were already reported to the user.
       require_exact_tool_versions: false,
       allow_tool_state_corrections: this.request.isCorrected ?? false,
+      ...(this.request.keepOnlyMarked && { keep_only_marked_outputs: true }),
     });
+    if (this.request.keepOnlyMarked) await this.warnIfAllIsKept(invocation.id);
     const follower = new RunFollower(this.connection, definition, this.reporter, this.signal);
     return follower.follow(invocation.id, workflow, output).catch(async (error: unknown) => {
       // An interruption during the download leaves the finished run as it is.
@@ -69,6 +77,14 @@ class WorkflowRunner {
         await this.connection.client.api(`/api/invocations/${invocation.id}`, { method: 'DELETE' });
       throw error;
     });
+  }
+
+  /** A node that still runs 0.6.0 ignores the choice. */
+  private async warnIfAllIsKept(invocation: string): Promise<void> {
+    const path = `/api/invocations/${invocation}/request`;
+    const request = await this.connection.client.api<{ keep_only_marked_outputs?: true }>(path);
+    if (!request.keep_only_marked_outputs)
+      this.reporter.say('The running node is too old for --keep-only-marked, so this run keeps all its outputs.');
   }
 
   /**

@@ -375,6 +375,7 @@ export function buildInvocationRerunRequest({
     replacement_params: record.replacements ?? null,
     resource_params: {},
     use_cached_job: record.useCached ?? false,
+    ...(record.keepsOnlyMarked && { keep_only_marked_outputs: true }),
     preferred_object_store_id: null,
     preferred_intermediate_object_store_id: null,
     preferred_outputs_object_store_id: null,

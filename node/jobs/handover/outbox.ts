@@ -166,9 +166,10 @@ export class JobOutcomeOutbox implements LifecycleService {
 
   /**
    * Yields the start times (Unix milliseconds) of the runs in the outbox, whose outputs may not be in any account log.
+   * A delivered outcome counts for `deliveredMs`.
    */
-  *startsOfRuns(): Iterable<number> {
-    const delivered = [...this.delivered.values()].filter((one) => !this.isExpired(one));
+  *startsOfRuns(deliveredMs = SENT_JOB_OUTCOME_RETENTION_MS): Iterable<number> {
+    const delivered = [...this.delivered.values()].filter((one) => !this.isExpired(one, deliveredMs));
     for (const { outcome } of [...this.pending.values(), ...delivered]) yield outcome.startedAt ?? outcome.endedAt;
   }
 
@@ -369,8 +370,8 @@ export class JobOutcomeOutbox implements LifecycleService {
     delivered.set(key, one);
   }
 
-  private isExpired({ deliveredAt }: DeliveredOutcome): boolean {
-    return this.deps.clock.now() - deliveredAt > SENT_JOB_OUTCOME_RETENTION_MS;
+  private isExpired({ deliveredAt }: DeliveredOutcome, afterMs = SENT_JOB_OUTCOME_RETENTION_MS): boolean {
+    return this.deps.clock.now() - deliveredAt > afterMs;
   }
 
   /** Returns an error outcome to replace a permanently rejected one, or undefined if the error is temporary. */

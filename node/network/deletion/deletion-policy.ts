@@ -3,6 +3,7 @@
  * covers the accounts whose home is this node; on a member, the coordinator covers all other accounts and checks that
  * every member has reported.
  */
+
 import type { BlobRefWithLastKeptTime } from '../../../protocol/blobs/blob.js';
 import {
   type BlobDeletionDecision,
@@ -13,6 +14,8 @@ import {
 } from '../../../protocol/deletion/decision.js';
 import type { BlobDeletionPolicy } from '../../../protocol/deletion/deletion.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
+import { listRetainingAccounts } from '../../../protocol/log/blob-needs.js';
+import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import type { ReplicationLedger } from '../replication/ledger.js';
 
 /** Number of blobs released from the ledger in one batch, during which other ledger updates wait. */
@@ -56,6 +59,8 @@ export class NodeBlobDeletionPolicy implements BlobDeletionPolicy {
    * same garbage collection.
    */
   private readonly needed = new Set<string>();
+  /** Emits the blobs of a garbage collection that stay, and that may be only intermediates. */
+  readonly possibleIntermediates = new Listeners<string>();
 
   constructor(
     private readonly deps: NodeBlobDeletionPolicyDeps,
@@ -77,7 +82,7 @@ export class NodeBlobDeletionPolicy implements BlobDeletionPolicy {
   async releaseUnneeded(signal: AbortSignal, onNeeded: (blob: string) => void = () => {}): Promise<void> {
     const at = this.deps.clock.now();
     const isNeeded = async (blob: string) => {
-      const needed = await this.isNeeded(blob);
+      const needed = await this.isReplicated(blob);
       if (needed) onNeeded(blob);
       return needed;
     };
@@ -97,15 +102,19 @@ export class NodeBlobDeletionPolicy implements BlobDeletionPolicy {
     const busySince = jobs.busySince();
     const circumstances = { now: clock.now(), graceMs: this.options.graceMs, busySince, reports: [] };
     const decisions: BlobDeletionDecision[] = [];
+    const unnamed = new Set<string>();
     for (const { blob, keptAt } of blobs) {
       if (this.needed.delete(blob)) {
         decisions.push({ may: 'stay', because: 'needed' });
         continue;
       }
-      const { neededBy, endedAt } = await log.needs.of(blob);
+      const references = await log.needs.of(blob);
+      const { neededBy, endedAt, intermediates } = references;
+      if (neededBy.size === 0 && intermediates) this.possibleIntermediates.tell(blob);
+      else if (neededBy.size === 0) unnamed.add(blob);
       decisions.push(
         decideBlobDeletion(
-          clampFutureTimestamps({ isNeeded: this.isHome(neededBy), endedAt, keptAt }, clock),
+          clampFutureTimestamps({ isNeeded: this.isHome(listRetainingAccounts(references)), endedAt, keptAt }, clock),
           circumstances,
         ),
       );
@@ -114,7 +123,14 @@ export class NodeBlobDeletionPolicy implements BlobDeletionPolicy {
       .filter((_, index) => decisions[index]?.may === 'go')
       .map((kept) => clampFutureTimestamps(kept, clock));
     const remoteDecisions = free.length === 0 ? [] : await others(free, circumstances, signal);
-    return decisions.map((decision) => (decision.may === 'go' ? (remoteDecisions.shift() ?? decision) : decision));
+    const all = decisions.map((decision) => (decision.may === 'go' ? (remoteDecisions.shift() ?? decision) : decision));
+    // Only the network knows what a lender has stored.
+    for (const [index, { blob }] of blobs.entries()) {
+      const decision = all[index];
+      const isWaiting = decision?.may === 'stay' && decision.because === 'grace';
+      if (isWaiting && unnamed.has(blob)) this.possibleIntermediates.tell(blob);
+    }
+    return all;
   }
 
   async mayGo({ blob }: BlobRefWithLastKeptTime): Promise<boolean> {
@@ -123,10 +139,14 @@ export class NodeBlobDeletionPolicy implements BlobDeletionPolicy {
 
   /** Stops tracking the copies of the given blobs, except those that an account on this node needs. */
   async release(blobs: readonly string[]): Promise<void> {
-    await this.deps.ledger.release(blobs, (blob) => this.isNeeded(blob));
+    await this.deps.ledger.release(blobs, (blob) => this.isReplicated(blob));
   }
 
   async isNeeded(blob: string): Promise<boolean> {
+    return this.isHome(listRetainingAccounts(await this.deps.log.needs.of(blob)));
+  }
+
+  private async isReplicated(blob: string): Promise<boolean> {
     return this.isHome((await this.deps.log.needs.of(blob)).neededBy);
   }
 
@@ -134,7 +154,7 @@ export class NodeBlobDeletionPolicy implements BlobDeletionPolicy {
    * Whether any of the accounts is served by this node or is local-only. The local log of any other account may be
    * stale.
    */
-  private isHome(accounts: ReadonlySet<string>): boolean {
+  private isHome(accounts: Iterable<string>): boolean {
     return [...accounts].some(
       (account) => this.deps.leases.current(account) !== undefined || this.deps.isLocalOnly(account),
     );

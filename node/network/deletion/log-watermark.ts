@@ -71,10 +71,10 @@ export class AccountLogSyncWatermarkTracker implements LifecycleService {
   }
 
   /** The time up to which the repository has this node's log, sent to the coordinator with the next heartbeat. */
-  get written(): { until: number; storeId: string } | undefined {
+  get written(): { until: number; logUntil: number; storeId: string } | undefined {
     const releasedAt = this.deps.releasedAt();
     if (this.reached === undefined || releasedAt === undefined) return undefined;
-    return { ...this.reached, until: Math.min(this.reached.until, releasedAt) };
+    return { ...this.reached, until: Math.min(this.reached.until, releasedAt), logUntil: this.reached.until };
   }
 
   /** Returns the repository's store id, if the repository has everything that this process had written by `time`. */

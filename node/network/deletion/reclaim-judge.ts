@@ -1,4 +1,5 @@
 /** Gathers the facts on which the early deletion of a batch of blobs is decided: this node's logs, and the network's. */
+
 import type { BlobRefWithLastKeptTime, EarlyBlobRemover } from '../../../protocol/blobs/blob.js';
 import type { EarlyDeletionQuery } from '../../../protocol/deletion/ask.js';
 import { clampFutureTimestamps, type FutureTimestampClampingClock } from '../../../protocol/deletion/decision.js';
@@ -10,6 +11,7 @@ import {
   type ReclaimFacts,
 } from '../../../protocol/deletion/reclaim-decision.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { listRetainingAccounts } from '../../../protocol/log/blob-needs.js';
 import type { BlobUseReader } from '../../../protocol/log/blob-uses.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 
@@ -84,8 +86,8 @@ export class ReclaimJudge {
 
   /** Rechecks, under the deletion lock, the conditions that this node can change. */
   async isStillFree(judged: JudgedBlob, current: BlobRefWithLastKeptTime): Promise<boolean> {
-    const { neededBy } = await this.deps.log.needs.of(judged.blob);
-    return current.keptAt === judged.keptAt && !this.isNeededBy([...neededBy]) && !this.deps.isPaused();
+    const neededBy = listRetainingAccounts(await this.deps.log.needs.of(judged.blob));
+    return current.keptAt === judged.keptAt && !this.isNeededBy(neededBy) && !this.deps.isPaused();
   }
 
   findObstacle(blob: string): ReclaimFacts['obstacle'] {
@@ -102,10 +104,11 @@ export class ReclaimJudge {
   }
 
   private async readLocalFacts(blob: BlobRefWithLastKeptTime): Promise<LocalFacts> {
-    const { neededBy, endedAt } = await this.deps.log.needs.of(blob.blob);
+    const references = await this.deps.log.needs.of(blob.blob);
+    const { endedAt } = references;
     const found = endedAt === undefined ? undefined : await this.deps.uses.findPurge(blob.blob);
     const purge = found && { ...found, isOwn: this.isCurrent(found.account) };
-    return { ...blob, neededBy: [...neededBy], endedAt, purge };
+    return { ...blob, neededBy: listRetainingAccounts(references), endedAt, purge };
   }
 
   private async ask(

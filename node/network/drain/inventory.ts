@@ -139,15 +139,18 @@ export class SendInventoryDrainStep implements NodeDrainStep {
     this.sent = undefined;
     report({ objects });
     let sentCount = 0;
+    // An intermediate may have become ordinary data since the first listing.
+    const tree = new SortedListMerkleHasher();
     return runDrainStepOrReannounce(async () => {
       for await (const { page, items, last } of paginateInventory(
         withPlacement(listDrainInventory(this.deps, signal), this.deps.blobRules),
       )) {
         await this.deps.handover.inventory(page, items, last, signal);
+        for (const item of items) tree.add(toInventoryMerkleLeaf(item));
         sentCount += items.length;
         report({ objects: objects - sentCount });
       }
-      this.sent = root;
+      this.sent = tree.rootHex();
       return undefined;
     });
   }

@@ -3,6 +3,7 @@
  * optimisation: skipped, failed or interrupted files are fetched on demand. The fetch itself applies the placement
  * rules.
  */
+import { isIntermediate } from '../../../protocol/account/intermediates.js';
 import { type AccountView, getDatasetContent, listUnpurged } from '../../../protocol/account/records.js';
 import type { BlobRef, BlobStore } from '../../../protocol/blobs/blob.js';
 import { fetchBlobsConcurrently } from '../../../protocol/blobs/fetch-many.js';
@@ -139,7 +140,7 @@ async function* recentFiles(view: AccountView, now: number): AsyncGenerator<Blob
     for (const [index, id] of view.itemIds(history.id, 'dataset').slice(-FILES_MAX).entries()) {
       if (index % DATASETS_PER_TURN === 0) await yieldToEventLoop();
       const dataset = view.get('dataset', id);
-      if (dataset !== undefined && isInUse(dataset)) datasets.push(dataset);
+      if (dataset !== undefined && isInUse(dataset) && !isIntermediate(dataset)) datasets.push(dataset);
     }
     if ([history, ...datasets].every(({ writtenAt }) => now - writtenAt > PREFETCH_HISTORY_AGE_MS_MAX)) continue;
     for (const dataset of datasets.sort((a, b) => b.hid - a.hid)) {

@@ -153,7 +153,7 @@ export class FileWorthTracker implements LifecycleService {
   private changesWorth({ type, payload }: AccountLogEntry): boolean {
     if (type === 'dataset.updated' || type === 'history.updated') return payload.deleted !== undefined;
     if (type === 'job.outcome') return this.purgedOutputs.get(String(payload.id)) !== undefined;
-    return type === 'dataset.purged';
+    return type === 'dataset.purged' || type === 'dataset.kept';
   }
 
   private async review(account: string, entries: readonly AccountLogEntry[], signal: AbortSignal): Promise<void> {

@@ -4,6 +4,7 @@
  */
 
 import { getReferencedBlobs } from '../../../protocol/account/entries.js';
+import { isIntermediate } from '../../../protocol/account/intermediates.js';
 import type { BlobReferencedByLogEntry } from '../../../protocol/account/kind.js';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 import { getDatasetContent } from '../../../protocol/account/records.js';
@@ -34,9 +35,9 @@ export { getReferencedBlobs };
 export interface DatasetDurability {
   /**
    * The dataset's durability. `safe` means that `copies` other holders have both its content and its log entries,
-   * and `lost` that no holder has one of its files.
+   * and `lost` that no holder has one of its files. An intermediate is `recomputable`, and gets no copies.
    */
-  state: 'accepted' | 'safe' | 'at-risk' | 'lost';
+  state: 'accepted' | 'safe' | 'at-risk' | 'lost' | 'recomputable';
   /** The other holders that have a confirmed copy of every file of the dataset. */
   holders: { peer: string; name: string; confirmedAt: number }[];
   copies: number;
@@ -138,8 +139,8 @@ export class ReplicationDurabilityTracker implements LifecycleService {
   ): AsyncGenerator<BlobId[], void, undefined> {
     let batch = new Map<BlobId, number>();
     let scanned = 0;
-    const track = () => {
-      const blobs = [...batch].map(([blob, size]) => ({ blob, size }));
+    const track = async () => {
+      const blobs = await this.deps.log.needs.withoutIntermediates([...batch].map(([blob, size]) => ({ blob, size })));
       return isHomeLost ? this.deps.ledger.inherit(blobs) : this.deps.ledger.track(blobs);
     };
     for (const { blob, size } of needed) {
@@ -244,6 +245,7 @@ export class ReplicationDurabilityTracker implements LifecycleService {
     const content = getDatasetContent(view, dataset);
     const copies = this.options.copies;
     if (content === undefined) return { state: 'accepted', holders: [], copies };
+    if (isIntermediate(dataset)) return { state: 'recomputable', holders: [], copies };
     const missing = this.deps.missingFiles();
     if (!dataset.purged && content.files.some(({ blob }) => missing.isLost(blob)))
       return { state: 'lost', holders: [], copies };
@@ -312,7 +314,7 @@ export class ReplicationDurabilityTracker implements LifecycleService {
               named.push({ ...ref, size: ref.size ?? this.sizeOf(ref.blob) });
         }
         position = items[items.length - 1]?.position ?? last;
-        await this.deps.ledger.track(named, { writer, position });
+        await this.deps.ledger.track(await this.deps.log.needs.withoutIntermediates(named), { writer, position });
       }
     }
   }

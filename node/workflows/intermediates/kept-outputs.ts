@@ -2,7 +2,7 @@
  * Decides from a workflow's definition which outputs a run with "Keep only the marked outputs" keeps, so that each
  * dataset has its marker from the start. No I/O.
  */
-import type { JobIntermediates } from '../../../protocol/account/intermediates.js';
+import { type JobIntermediates, OUTPUT_NAME_CHARS_MAX } from '../../../protocol/account/intermediates.js';
 import type { AccountView, InvocationRecord } from '../../../protocol/account/records.js';
 import { isCollectionOperationId } from '../../toolbox/operation-ids.js';
 import type { Tool } from '../../toolbox/tool.js';
@@ -48,12 +48,23 @@ export function getStepIntermediates(
   if (tool?.credentials || tool?.entryPoints || tool?.dataSource || tool?.dataManager)
     return { run: root.id, except: 'all' };
   const outermost = path.length === 0 ? definition : loadWorkflowDefinition(view, root.version);
-  const all = keptByDefinition.getOrInsertComputed(outermost, () => traceKeptOutputs(outermost, listMarked(outermost)));
-  const own = path.reduce<KeptOutputs | undefined>((outer, index) => outer?.subworkflows.get(index), all);
-  const kept = own?.names.get(step) ?? new Set();
+  const kept = findKeptOutputs(outermost, path, step);
   const isKept = (name: string) =>
     kept.has(name) || kept.has(migrateLegacyStepOutputName(definition.steps[step], name));
-  return { run: root.id, except: [...new Set(names)].filter(isKept) };
+  // A job that replaces this one can have a marked output that this one lacks.
+  const possible = [...kept].filter(({ length }) => length <= OUTPUT_NAME_CHARS_MAX);
+  return { run: root.id, except: [...new Set([...possible, ...names.filter(isKept)])] };
+}
+
+/** Returns the names of a step's kept outputs. `path` leads through the subworkflow steps to the step's workflow. */
+export function findKeptOutputs(
+  outermost: WorkflowDefinition,
+  path: readonly number[],
+  step: number,
+): ReadonlySet<string> {
+  const all = keptByDefinition.getOrInsertComputed(outermost, () => traceKeptOutputs(outermost, listMarked(outermost)));
+  const own = path.reduce<KeptOutputs | undefined>((outer, index) => outer?.subworkflows.get(index), all);
+  return own?.names.get(step) ?? new Set();
 }
 
 /** `path` has the indexes of the subworkflow steps that lead from the root to `record`. */

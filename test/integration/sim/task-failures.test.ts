@@ -15,6 +15,7 @@ import { COMMON_OPTIONS, settleAndCheck } from '../../sim/simulation.js';
 import { CoordinatorPair } from '../../sim/standby/pair.js';
 import {
   HISTORY_USE_TASK,
+  INTERMEDIATE_PURGE_TASK,
   KEY_SHARING_TASK,
   RARE_JOB_TASKS,
   RARE_LOG_TASKS,
@@ -54,6 +55,7 @@ const LEFT_OUT = [
   REUSE_TASK,
   RECOMPUTE_TASK,
   HISTORY_USE_TASK,
+  INTERMEDIATE_PURGE_TASK,
   ...RARE_LOG_TASKS,
   ...Object.values(RARE_JOB_TASKS).flat(),
 ];

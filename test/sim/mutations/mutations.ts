@@ -336,6 +336,20 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
     edits: [['protocol/deletion/ask.ts', 'graceMs: 0, early }', 'graceMs: 0 }']],
   },
   {
+    name: 'copied-intermediate',
+    incident: 'intermediates',
+    breaks: 'no intermediate is replicated',
+    edits: [['protocol/log/blob-needs.ts', 'isIntermediate(dataset) || ofRivals', 'ofRivals']],
+  },
+  {
+    name: 'same-bytes',
+    incident: 'intermediates',
+    breaks: 'no ordinary file is deleted early',
+    edits: [
+      ['protocol/deletion/intermediate-decision.ts', 'now < endedAt + Math.max(graceMs, shortestGraceMs)', 'false'],
+    ],
+  },
+  {
     name: 'same-id',
     incident: 'moved URI',
     breaks: 'a name means one place',

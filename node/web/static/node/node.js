@@ -96,6 +96,7 @@ const STATES = {
   'at-risk': ['wait', 'at risk'],
   unavailable: ['bad', 'unavailable'],
   lost: ['bad', 'lost'],
+  recomputable: ['', 'recomputable'],
   accepted: ['', 'no data yet'],
   linked: ['wait', 'linked, no copy'],
 };
@@ -111,7 +112,11 @@ function drawDatasets({ name, items }, joined) {
       ({ id, hid, name: title, bytes: size, state: durability, holders, copies, staysAt, isElsewhere, missing }) => {
         const state = missing && durability !== 'lost' ? 'unavailable' : durability;
         const isNowhere = state === 'accepted' || state === 'lost';
-        const [kind, word] = staysAt ? STATES.linked : joined || isNowhere ? STATES[state] : ['', 'saved'];
+        const [kind, word] = staysAt
+          ? STATES.linked
+          : joined || isNowhere || state === 'recomputable'
+            ? STATES[state]
+            : ['', 'saved'];
         // Omit the count if the files have enough copies and only the dataset's log entries are still at risk.
         const have =
           state === 'at-risk' && joined && !staysAt && holders.length < copies

@@ -83,6 +83,7 @@ async function member(name: string, account: string) {
             return test.log.needs.of(blob);
           },
           all: () => test.log.needs.all(),
+          withoutIntermediates: (files) => test.log.needs.withoutIntermediates(files),
           onNeeded: (listener) => test.log.needs.onNeeded(listener),
         },
       },
