@@ -30,6 +30,7 @@ const PAGE_SCRIPTS: Record<string, (page: PageFacts) => unknown> = {
   'sanitize.js': always,
   'html-pages.js': always,
   'run-graph.js': always,
+  'run-metrics.js': always,
   'run-samples.js': always,
   'kept-outputs.js': always,
   'visitor.js': (page) => page.isReadOnly,

@@ -92,6 +92,23 @@ async function openTab(title: string): Promise<void> {
   await browser.page.locator('[data-description="workflow invocation state"] .nav').getByText(title).click();
 }
 
+it("the totals on the Metrics tab are the sums of the run's jobs", async () => {
+  const metrics = await ada.api<{ name: string; raw_value: string }[]>(`/api/invocations/${ids.run}/metrics`);
+  const seconds = metrics.flatMap(({ name, raw_value: raw }) => (name === 'runtime_seconds' ? Number(raw) : []));
+  expect(seconds).toHaveLength(2);
+  await browser.page.goto(`${url}/workflows/invocations/${ids.run}/metrics`);
+  // Each job has one core.
+  for (const title of ['Runtime', 'Allocated Core Time']) {
+    const bar = browser.page.locator(`[aria-roledescription="bar"][aria-label^="${title} (in Seconds)"]`);
+    const [, total] = /: ([\d.]+)/.exec((await bar.getAttribute('aria-label')) ?? '') ?? [];
+    expect(Number(total)).toBeCloseTo(
+      seconds.reduce((sum, one) => sum + one),
+      4,
+    );
+  }
+  await browser.screenshot('metrics');
+});
+
 it('the owner downloads a run in each format', async () => {
   await browser.page.goto(`${url}/workflows/invocations/${ids.run}/export`);
   const crate = await readZipTexts(await exportRun('rocrate.zip'));
