@@ -23,7 +23,7 @@ import type { OfferedFileSource } from '../data/file-sources/file-sources.js';
 import type { FileSizeAndMtime } from '../data/file-sources/linked-files.js';
 import type { ContentScan } from '../formats/datatypes/content-scan.js';
 import type { RemoteFileRequest } from '../remote/download.js';
-import type { ContainerEngine } from '../toolbox/requirements/requirement-engine.js';
+import { type ContainerEngine, hasImageStore } from '../toolbox/requirements/requirement-engine.js';
 import type { DatasetDiscoveryRule, RenderedJobCommand } from '../toolbox/tool.js';
 import type { JobDestination } from './destination.js';
 import type {
@@ -165,6 +165,11 @@ export function isConfinedAsUntrusted(place: SandboxOrContainer | undefined): bo
   return place !== undefined && (place.kind === 'sandbox' || place.confined);
 }
 
+/** Whether the run uses a container engine that creates its own cgroups, as engines with an image store do. */
+export function usesEngineCgroups(work: JobRunWorkload): boolean {
+  return work.kind === 'command' && work.place?.kind === 'container' && hasImageStore(work.place.engine);
+}
+
 interface ReadOnlyMounts {
   /** Files and folders that are mounted read-only at their host paths, in addition to the run's folder. */
   reads: string[];
@@ -285,6 +290,7 @@ export interface JobRunSpec {
   facts?: {
     commandLine: string;
     inputBlobs: Record<string, string>;
+    inputBytes?: number | undefined;
     programs?: JobOutcome['programs'];
     digests?: JobOutcome['digests'];
     epoch: number;
@@ -389,6 +395,7 @@ export const jobRunResultSchema = z.object({
   endedAt: z.number().int(),
   outputs: z.array(runOutputResult),
   toolVersion: z.string().optional(),
+  usage: z.object({ cpuSeconds: z.number().optional(), memoryPeakBytes: z.number().optional() }).optional(),
   /** Additional output datasets that were discovered among the tool's files after the run. */
   found: z.array(foundFile).optional(),
   /** Elements of discovered collections, by output. */
@@ -506,6 +513,8 @@ export function getJobRunFolderPaths(folder: string) {
     byteLocale: `${folder}/tmp/.byte_locale`,
     /** Lists the exit codes and names of the programs that were missing or have crashed. */
     programFaults: `${folder}/tmp/.program_faults`,
+    /** What the first process of an engine's container has measured. */
+    containerUsage: `${folder}/tmp/.usage`,
     /** Marker file that is created if the job's machine lacks a storage folder. */
     storageMissing: `${folder}/tmp/.storage_missing`,
     /**

@@ -18,6 +18,7 @@ import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { refreshJobIndex } from '../../data/datasets/job-queries.js';
 import { getSortedJobIndex, toJobIndexRow } from '../../data/datasets/job-rows.js';
 import { getJobState, isUploadJob, type JobState, type JobStateSource } from '../../data/datasets/job-state.js';
+import { getOwnStartTime } from '../../data/provenance/job-figures.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import { redactIfPurged } from '../administration/administration.js';
 
@@ -139,8 +140,9 @@ export class CourseJobTally {
   }
 }
 
-function getJobTimes({ createdAt, attempts, outcome }: JobRecord) {
-  const startedAt = outcome?.startedAt ?? Object.values(attempts).at(-1)?.startedAt ?? null;
+function getJobTimes(job: JobRecord) {
+  const { createdAt, attempts, outcome } = job;
+  const startedAt = getOwnStartTime(job) ?? Object.values(attempts).at(-1)?.startedAt ?? null;
   return { createdAt, startedAt, endedAt: outcome?.endedAt ?? null };
 }
 

@@ -39,7 +39,8 @@ import {
   serializeDatasetStorageDetails,
 } from '../serializers/dataset-details.js';
 import { serializeItemForCaller } from '../serializers/item-for-caller.js';
-import { buildJobParametersDisplay, serializeJobMetrics } from '../serializers/job.js';
+import { buildJobParametersDisplay } from '../serializers/job.js';
+import { serializeJobMetrics } from '../serializers/job-metrics.js';
 import { serializeLibraryAssociation } from '../serializers/library.js';
 import { serializeCollectionLazily } from '../serializers/long-collection.js';
 import { listUserToolOutputLabels } from '../serializers/output-labels.js';

@@ -7,6 +7,7 @@ import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { ProgressReporter } from '../../data/bulk/progress.js';
+import { addProducingJobs } from '../../data/model-store/crate-software.js';
 import {
   type ArchiveExportOptions,
   type ExportArchiveFile,
@@ -127,6 +128,7 @@ export async function addRoCrateMetadata(
   const yielder = new EventLoopYielder('planning an archive');
   const crate = new RoCrateBuilder(buildRoCrateRoot(deps, view, { name, description }));
   await yielder.run(crate.addFiles(members, createRoCrateDatasetDescriber(deps, view)));
+  await yielder.run(addProducingJobs(crate, view, members));
   return { name, format, members: [await yielder.run(crate.member()), ...members] };
 }
 

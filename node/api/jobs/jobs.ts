@@ -56,10 +56,10 @@ import {
   serializeFullJob,
   serializeJobDetails,
   serializeJobInputs,
-  serializeJobMetrics,
   serializeJobWaitInfo,
   serializeReusedFrom,
 } from '../serializers/job.js';
+import { serializeJobMetrics } from '../serializers/job-metrics.js';
 import { listUserToolOutputLabels } from '../serializers/output-labels.js';
 import { isVisitorPageRequest } from '../site/visitor-pages.js';
 import { serializeJobCredentialsContext } from '../users/tool-credentials.js';

@@ -16,6 +16,7 @@ import {
   type ResolvedWorkflowInvocation,
   resolveStepOutput,
 } from '../../workflows/invocations/progress.js';
+import { listStepSoftware, type StepSoftware } from '../../workflows/methods/step-software.js';
 import { listWorkflowVersions } from '../../workflows/versions.js';
 import { findToolForJob, serializeJobParams } from './job.js';
 
@@ -82,7 +83,7 @@ export function buildBioComputeObject(
     execution_domain: {
       script: [{ uri: { uri: `${site}/api/workflows/${record.version}/download` } }],
       script_driver: 'Galaxy',
-      software_prerequisites: prerequisites(executed),
+      software_prerequisites: [...prerequisites(executed), ...listPrograms(listStepSoftware(invocation))],
       external_data_endpoints: [],
       environment_variables: {},
     },
@@ -123,7 +124,7 @@ function listExecutedSteps(invocation: ResolvedWorkflowInvocation): ExecutedStep
   });
 }
 
-/** Lists each tool version once. Tool Shed tools are identified by their Tool Shed URL. */
+/** Lists each wrapper version once. Tool Shed tools are identified by their Tool Shed URL. */
 function prerequisites(executed: readonly ExecutedStep[]): JsonObject[] {
   const known = new Map<string, JsonObject>();
   for (const { job, tool, name } of executed) {
@@ -131,6 +132,22 @@ function prerequisites(executed: readonly ExecutedStep[]): JsonObject[] {
     known.set(`${job.tool} ${job.toolVersion}`, { name, version: job.toolVersion, uri: { uri } });
   }
   return [...known.values()];
+}
+
+/** Lists what the jobs of all steps ran. The standard requires a URI, which only identifies the entry here. */
+function listPrograms(steps: readonly StepSoftware[]): JsonObject[] {
+  const entries = steps.flatMap(({ name: tool, variants }) =>
+    variants.flatMap(({ software }) => [
+      ...(software?.programs ?? []),
+      ...(software?.image ? [{ name: `Container image of ${tool}`, version: software.image, source: 'image' }] : []),
+      ...(software?.reported ? [{ name: `Programs of ${tool}`, version: software.reported, source: 'reported' }] : []),
+    ]),
+  );
+  const known = new Map(entries.map((one) => [JSON.stringify(one), one]));
+  return Array.from(known.values(), ({ name, version, source }) => {
+    const parts = [source, name].map((part) => encodeURIComponent(Buffer.from(part).toString()));
+    return { name, version, uri: { uri: `urn:galaxy:program:${parts.join(':')}` } };
+  });
 }
 
 function toUriObject(view: AccountView, item: InvocationInput, site: string): JsonObject | undefined {

@@ -16,11 +16,12 @@ import { getJobState, type InMemoryActiveJobState, isUploadJob, type JobState } 
 import { withoutImportSecrets } from '../../data/model-store/import-job.js';
 import { RUN_AFRESH_ADVICE } from '../../data/provenance/reused-result.js';
 import type { JobQueueEstimate } from '../../jobs/job.js';
-import { describeVolunteerCheck, type JobPlaceDescription } from '../../jobs/rules/job-place.js';
+import type { JobPlaceDescription } from '../../jobs/rules/job-place.js';
 import { parseReuseReason } from '../../jobs/rules/reuse-reasons.js';
 import { describeUnpinnedPrograms, IMAGE_PROGRAMS } from '../../toolbox/requirements/pinned-versions.js';
 import type { Tool, Toolbox, ToolParameter } from '../../toolbox/tool.js';
 import { getGalaxyVersionOfJob } from '../../version.js';
+import { serializeJobMetrics } from './job-metrics.js';
 import { formatGalaxyTime } from './time.js';
 
 export type JobSummary = components['schemas']['JobSummary'];
@@ -333,39 +334,6 @@ function datasetsIn(value: JsonValue): ItemReference[] {
 
 function isObject(value: JsonValue | undefined): value is JsonObject {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
-
-const METRIC_TITLES: Record<string, string> = {
-  galaxy_slots: 'Cores Allocated',
-  galaxy_memory_mb: 'Memory Allocated (MB)',
-  node: 'Ran on Node',
-  volunteer: 'Ran on Volunteer',
-  tool_varies: "Tool's Output Varies",
-  volunteer_check: "Check of the Volunteer's Result",
-  environment: 'Environment',
-  runner: 'Batch System',
-  external_id: 'Batch System Job ID',
-};
-
-/** Serialises a job's metrics. Each name appears once, so that sums are right. */
-export function serializeJobMetrics(record: JobRecord): components['schemas']['JobMetricCollection'] {
-  const { outcome } = record;
-  const metrics: components['schemas']['JobMetric'][] = [];
-  const add = (name: string, title: string, value: string, raw: JsonValue) =>
-    metrics.push({ plugin: 'core', name, title, value, raw_value: String(raw) });
-  if (outcome?.startedAt) {
-    add('start_epoch', 'Job Start Time', formatGalaxyTime(outcome.startedAt), outcome.startedAt / 1000);
-    add('end_epoch', 'Job End Time', formatGalaxyTime(outcome.endedAt), outcome.endedAt / 1000);
-    const seconds = Math.max(0, outcome.endedAt - outcome.startedAt) / 1000;
-    add('runtime_seconds', 'Job Runtime (Wall Clock)', `${seconds.toFixed(1)} seconds`, seconds);
-  }
-  for (const [name, value] of Object.entries(outcome?.metrics ?? {})) {
-    const isRepeated = metrics.some((one) => one.name === name);
-    if (isRepeated || value === null || typeof value === 'object') continue;
-    const explained = name === 'volunteer_check' ? describeVolunteerCheck(outcome?.metrics) : undefined;
-    add(name, METRIC_TITLES[name] ?? name, explained ?? String(value), value);
-  }
-  return metrics;
 }
 
 /** Galaxy's numbers for the levels of `<stdio>` rules. */

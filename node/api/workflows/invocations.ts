@@ -3,6 +3,7 @@
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { type AccountView, getLastChangeTime, type InvocationRecord } from '../../../protocol/account/records.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { AccountScanFilter } from '../../accounts/homed-accounts.js';
 import { PageCollector } from '../../data/histories/page-collector.js';
 import { GALAXY_VERSION } from '../../version.js';
@@ -18,6 +19,7 @@ import {
 } from '../../workflows/invocations/progress.js';
 import { buildInvocationReport, listReportErrors, type MappedJobsNaming } from '../../workflows/invocations/report.js';
 import { blankForeignReportIds } from '../../workflows/invocations/report-ids.js';
+import { buildMethodsText } from '../../workflows/methods/methods.js';
 import { WORKFLOW_UUID_PATTERN } from '../../workflows/versions.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -34,7 +36,8 @@ import {
   summarizeInvocationJobs,
   summarizeStepJobs,
 } from '../serializers/invocation.js';
-import { serializeJobMetrics } from '../serializers/job.js';
+import { findToolForJob } from '../serializers/job.js';
+import { serializeInvocationMetrics } from '../serializers/job-metrics.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 import { isVisitorPageRequest } from '../site/visitor-pages.js';
 import { iterateVisibleAccountViews } from '../users/users.js';
@@ -148,6 +151,12 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     buildBioComputeObject(await found(request), { ...deps, site: deps.siteUrl() }),
   );
 
+  app.get('/api/invocations/:invocation/methods', reads({ historyUse: 'progress' }), async (request, reply) => {
+    const writing = buildMethodsText(await found(request), (job) => findToolForJob(deps.toolbox, job));
+    const text = await new EventLoopYielder('writing the methods of a run').run(writing);
+    return reply.type('text/plain; charset=utf-8').header('x-content-type-options', 'nosniff').send(text);
+  });
+
   app.get('/api/invocations/:invocation/request', reads({ historyUse: 'progress' }), async (request) =>
     buildInvocationRerunRequest(await changeable(request)),
   );
@@ -165,16 +174,7 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   });
 
   app.get('/api/invocations/:invocation/metrics', reads({ historyUse: 'progress' }), async (request) =>
-    flattenInvocations(await found(request)).flatMap((one) =>
-      one.definition.steps.flatMap((step, index) =>
-        getExistingStepJobs(one, index).flatMap((id) => {
-          const job = one.view.isListed?.('job', id) === false ? undefined : one.view.get('job', id);
-          if (job === undefined) return [];
-          const place = { job_id: id, tool_id: job.tool, step_index: index, step_label: step.label ?? null };
-          return serializeJobMetrics(job).map((metric) => ({ ...metric, ...place }));
-        }),
-      ),
-    ),
+    serializeInvocationMetrics(await found(request)),
   );
 };
 

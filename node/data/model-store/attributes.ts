@@ -6,6 +6,7 @@
 import { z } from 'zod';
 import type { SampleSheet } from '../../../protocol/account/entries.js';
 import { sampleSheetSchema } from '../../../protocol/account/kinds/collection.js';
+import { ranSoftwareSchema } from '../provenance/job-programs.js';
 
 export const MODEL_STORE_FILES = {
   version: 'export_attrs.txt',
@@ -178,6 +179,7 @@ export const modelStoreJobSchema = z.looseObject({
   input_mapping: z.record(z.string(), key.nullable()).nullish(),
   output_datasets: keys,
   galaxy_version: z.string().max(255).nullish(),
+  software: ranSoftwareSchema.optional().catch(undefined),
   info: text,
   create_time: time,
   update_time: time,

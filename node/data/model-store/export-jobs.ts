@@ -14,6 +14,7 @@ import { getGalaxyVersionOfJob } from '../../version.js';
 import { iterateJobProducedParts, iterateNestedCollections } from '../collections/traversal.js';
 import { redactNodePaths } from '../datasets/command-line.js';
 import { isUploadJob } from '../datasets/job-state.js';
+import { getRanSoftware } from '../provenance/job-programs.js';
 import { type HistoryItemIdMapper, redactJob, remapJobItemIds } from '../provenance/job-references.js';
 import {
   findHistoryItem,
@@ -160,12 +161,15 @@ export class ExportArchiveJobSerializer {
       );
     const outputs = (pairs: [string, string][]) => Object.fromEntries(pairs.map(([name, id]) => [name, [id]]));
     const collections = Object.entries(job.outputCollections ?? {});
+    const software = getRanSoftware(job);
     return {
       model_class: 'Job',
       encoded_id: job.id,
       tool_id: job.tool,
       tool_version: job.toolVersion,
       galaxy_version: getGalaxyVersionOfJob(job),
+      // Galaxy has no such field, and ignores it.
+      ...(software && { software: software as JsonObject }),
       state: outcome?.state ?? 'new',
       info: outcome?.message ?? null,
       traceback: null,

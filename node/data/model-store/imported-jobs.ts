@@ -9,6 +9,7 @@ import { getLongPayloadBytesMax } from '../../../protocol/log/long-entries.js';
 import { parseEmbeddedJsonString } from '../../../protocol/runtime/input/json.js';
 import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
 import { clipText, getJsonByteLength, shrinkOutcomeToFit } from '../datasets/outcome-size.js';
+import { toOutcomeSoftware } from '../provenance/job-programs.js';
 import { mapDataReferences, UNAVAILABLE_INPUT_REF } from '../provenance/job-references.js';
 import type { ImportedCollectionElement, ImportedIdsByModelStoreKey } from './archive-ids.js';
 import { DISCOVERED_OUTPUT_PREFIX, type ModelStoreJob } from './attributes.js';
@@ -174,6 +175,7 @@ function outcomeOf(
     commandLine: clipText(one.command_line ?? '', 16_384),
     stdout: clipText(one.tool_stdout ?? one.stdout ?? '', 8192),
     stderr: clipText(one.tool_stderr ?? one.stderr ?? '', 8192),
+    ...(one.software && toOutcomeSoftware(one.software)),
     startedAt: createdAt,
     endedAt,
     outputs: {},

@@ -29,21 +29,26 @@ export interface JobFigures extends JobUsage {
 }
 
 /** The key of each figure in an outcome's `metrics`. Absent up to 0.6.0. */
-export const USAGE_METRIC_KEYS = {
+const USAGE_METRIC_KEYS = {
   cpuSeconds: 'cpu_seconds',
   memoryPeakBytes: 'memory_peak_bytes',
   inputBytes: 'input_bytes',
   outputBytes: 'output_bytes',
 } as const satisfies Record<keyof JobUsage, string>;
 const USAGE_FIELDS = Object.keys(USAGE_METRIC_KEYS) as (keyof JobUsage)[];
-export const TIME_METRIC_KEYS = ['start_epoch', 'end_epoch', 'runtime_seconds'] as const;
+const USAGE_KEYS: readonly string[] = Object.values(USAGE_METRIC_KEYS);
+const TIME_METRIC_KEYS = ['start_epoch', 'end_epoch', 'runtime_seconds'];
+/** The metrics that `getJobFigures` stands for. */
+export const FIGURE_METRIC_KEYS: readonly string[] = [...TIME_METRIC_KEYS, ...USAGE_KEYS];
 /** The latest time that a `Date` can hold, in seconds. */
 const EPOCH_SECONDS_MAX = 8.64e12;
 
 export function getJobFigures(job: JobRecord): JobFigures {
   const { outcome } = job;
   if (outcome === undefined || outcome.state === 'skipped') return { isReused: false };
-  const isReused = (job.copiedFrom ?? outcome.reusedFrom) !== undefined;
+  // Another reader's view of a job does not name the original.
+  const hasOnlyOtherTimes = outcome.startedAt === null && outcome.metrics?.runtime_seconds !== undefined;
+  const isReused = (job.copiedFrom ?? outcome.reusedFrom) !== undefined || hasOnlyOtherTimes;
   const usage = fromUsageMetrics(outcome.metrics);
   if (isReused) return { ...getOriginalTimes(outcome.metrics), ...usage, isReused };
   const { startedAt, endedAt } = outcome;
@@ -78,8 +83,12 @@ export function fromUsageMetrics(metrics: JsonObject = {}): JobUsage {
 
 /** Returns the metrics that another user's job may take over. They do not say where the original ran. */
 export function selectReusableMetrics(metrics: JsonObject = {}): JsonObject {
-  const keys: readonly string[] = [...TIME_METRIC_KEYS, ...Object.values(USAGE_METRIC_KEYS)];
-  return Object.fromEntries(Object.entries(metrics).filter(([key]) => keys.includes(key)));
+  return Object.fromEntries(Object.entries(metrics).filter(([key]) => FIGURE_METRIC_KEYS.includes(key)));
+}
+
+/** Removes the usage, which says something about the datasets, for a reader who may not read them all. */
+export function withoutUsageMetrics(metrics: JsonObject): JsonObject {
+  return Object.fromEntries(Object.entries(metrics).filter(([key]) => !USAGE_KEYS.includes(key)));
 }
 
 function getOriginalTimes(metrics: JsonObject = {}): Omit<JobFigures, 'isReused'> {

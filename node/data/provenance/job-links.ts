@@ -118,6 +118,7 @@ export class CopiedItemToJobLinker {
         exitCode: outcome.exitCode,
         message: outcome.message,
         toolVersion: outcome.toolVersion,
+        programs: outcome.programs,
         commandLine: '',
         stdout: outcome.stdout,
         stderr: outcome.stderr,

@@ -7,6 +7,7 @@ import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { isUploadJob } from '../datasets/job-state.js';
 import { BLANK_ID, blankPlantedIds, listMentionedIds } from '../sharing/planted-ids.js';
 import { withoutUrlSecrets } from '../sharing/url-secrets.js';
+import { getOwnStartTime, withoutUsageMetrics } from './job-figures.js';
 import { findHistoryItem, type HistoryItemKind, type ReadPermissionCheck } from './lineage.js';
 
 /**
@@ -132,7 +133,8 @@ export function redactJob(
     isComplete &&= mayRead(kind === 'collection' ? 'elements' : kind, id);
     return rename(kind, id);
   });
-  return withholdJobText(renamed, isComplete);
+  const outcome = renamed.outcome && { outcome: { ...renamed.outcome, startedAt: getOwnStartTime(job) } };
+  return withholdJobText({ ...renamed, ...outcome }, isComplete);
 }
 
 /** Whether the reader may read every dataset that a job was given, including those that a copied job no longer names. */
@@ -149,7 +151,7 @@ export function mayReadJobInputs({ inputs, params }: JobRecord, mayRead: ReadPer
 
 /**
  * Removes a job's command line, its outputs' content, the secrets of URLs, its volunteer's name and, unless
- * `showsConsole`, its console text.
+ * `showsConsole`, its console text and usage.
  */
 export function withholdJobText(job: JobRecord, showsConsole: boolean): JobRecord {
   const { outcome, outcomeRivals: _rivals, cancelReason: _reason, notReused: _search, ...rest } = job;
@@ -166,6 +168,8 @@ export function withholdJobText(job: JobRecord, showsConsole: boolean): JobRecor
     const { volunteer: _name, ...metrics } = silent.metrics;
     silent.metrics = metrics;
   }
+  silent.startedAt = getOwnStartTime(job);
+  if (!showsConsole && silent.metrics) silent.metrics = reusedFrom ? {} : withoutUsageMetrics(silent.metrics);
   const text = showsConsole && {
     stdout: withoutUrlSecrets(stdout),
     stderr: withoutUrlSecrets(stderr),

@@ -23,6 +23,7 @@ import type { JobQueue } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import type { JobResubmission } from '../routing/routing.js';
 import { getLentJobAccountView } from '../rules/loan.js';
+import { readRunUsage } from '../run-folder/run-usage.js';
 import { UNWRITABLE_RUN_FOLDER_REASON } from '../run-folder/shared-run.js';
 import type { JobRunCallbacks, JobRunResult } from '../run-spec.js';
 import { BatchFolderChooser } from './batch-folders.js';
@@ -390,6 +391,7 @@ export class JobRunCompletionHandler {
       }
       const result = {
         ...(await readRunLogs(ready.spec.folder)),
+        usage: await readRunUsage(ready.spec),
         exitCode: null,
         startedAt: item.takenAt ?? clock.now(),
       };

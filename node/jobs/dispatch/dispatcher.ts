@@ -419,12 +419,20 @@ export class JobDispatcher {
   }
 
   private sendToExecutor(item: TrackedJob, ready: PreparedJobRunWithEpoch, why: string): void {
-    const { commandLine, inputBlobs, digests, programs, epoch } = ready;
+    const { commandLine, inputBlobs, inputBytes, digests, programs, epoch } = ready;
     const spec = {
       ...ready.spec,
       account: item.account,
       ...(item.note.request === undefined ? {} : { request: item.note.request }),
-      facts: { commandLine, inputBlobs, digests, programs, epoch, environment: item.destination?.environment },
+      facts: {
+        commandLine,
+        inputBlobs,
+        inputBytes,
+        digests,
+        programs,
+        epoch,
+        environment: item.destination?.environment,
+      },
     };
     this.specs.set(item, spec);
     this.events.moved(item, 'starting', why);

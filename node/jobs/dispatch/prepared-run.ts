@@ -64,6 +64,8 @@ export interface PreparedJobRun {
   commandLine: string;
   /** Input dataset id → the blob that held its content when the run was prepared. */
   inputBlobs: Record<string, string>;
+  /** Total size of those datasets. */
+  inputBytes?: number | undefined;
   programs?: JobOutcome['programs'];
   digests?: JobOutcome['digests'];
 }
@@ -151,6 +153,7 @@ export async function prepareJobRun(
     throw new ToolMissing(`The tool ${job.tool} (version ${job.toolVersion}) is not installed on this node.`);
   if (tool.dataManager) deps.dataManagers?.mayStart(view.account, tool, job.params);
   const inputBlobs: Record<string, string> = {};
+  let inputBytes = 0;
   const links: JobInputFileLink[] = [];
   const linked = new Map<string, string>();
   const unfitIndexes = new Map<string, string | undefined>();
@@ -168,6 +171,7 @@ export async function prepareJobRun(
     const content = dataset && getDatasetContent(view, dataset);
     const main = getPrimaryFile(content);
     if (content === undefined || main === undefined) continue;
+    if (inputBlobs[id] === undefined) inputBytes += content.size;
     inputBlobs[id] = main.id;
     unfitIndexes.set(id, await findUnfitIndex(view, dataset, deps, toolbox.siteDatatypes));
     const index = unfitIndexes.get(id) ?? findAbsentIndex(view, dataset, toolbox.siteDatatypes);
@@ -370,6 +374,7 @@ export async function prepareJobRun(
     ),
     commandLine,
     inputBlobs,
+    inputBytes,
     // Exclude the job from the job cache, which could not detect changes to an unrecorded data table row, or
     // to the service that the credentials give access to.
     digests: unforeseen || credentials ? undefined : digests,

@@ -86,7 +86,11 @@ export class FinishedJobFinalizer {
     const result = this.withoutPeeks(item, reported);
     const { spec } = ready;
     await this.deps.dataManagers?.fillTables(spec, result);
-    const { adopted, found } = await storeJobOutputsAsBlobs({ blobs }, spec, await this.keepingRenames(item, result));
+    const { adopted, found, outputBytes } = await storeJobOutputsAsBlobs(
+      { blobs },
+      spec,
+      await this.keepingRenames(item, result),
+    );
     const names =
       item.note.fetch?.map(({ createdFrom }, index) => [uploadOutputName(index), createdFrom] as const) ?? [];
     return buildOutcomeFromRun(this.baseOf(item, spec.attempt, ready.epoch), result, {
@@ -94,6 +98,8 @@ export class FinishedJobFinalizer {
       cores: spec.cores,
       memoryMb: spec.memoryMb,
       inputBlobs: ready.inputBlobs,
+      inputBytes: spec.facts?.inputBytes,
+      outputBytes,
       programs: spec.facts?.programs,
       digests: spec.facts?.digests,
       adopted,
@@ -159,7 +165,7 @@ export class FinishedJobFinalizer {
 
   private async logsOf({ ready, result, blobs }: FinishedJobRun) {
     const { stdoutBlob, stderrBlob } = await storeLogs(ready, result, blobs).catch(() => NO_BLOBS);
-    return { commandLine: ready.commandLine, stdoutBlob, stderrBlob };
+    return { commandLine: ready.commandLine, inputBytes: ready.spec.facts?.inputBytes, stdoutBlob, stderrBlob };
   }
 
   /** Removes the run's folder and any uploaded source files. Call only once the outcome is durable. */

@@ -20,7 +20,8 @@ import type { DataTableRowList } from '../isolation/reference-files.js';
 import { splitShellWords } from '../routing/native-specification.js';
 import type { SandboxOrContainer } from '../run-spec.js';
 
-export type ToolProgramResolver = Pick<ToolDependencyResolver, 'refuse'> & { searchPath?: string };
+export type ToolProgramResolver = Pick<ToolDependencyResolver, 'refuse'> &
+  Partial<Pick<ToolDependencyResolver, 'searchPath' | 'findCondaVersion'>>;
 
 export interface ConfinedJobNeeds {
   tool: Tool;
@@ -63,7 +64,7 @@ export function describeProgramsUsed(
     const { name, by, prefix } = one;
     // A volunteer resolves its sponsor's versions in place of the wrapper's.
     const { version } = tool.requirements.find((written) => written.name === name) ?? one;
-    const ran = by === 'path' && hasOwnPath ? undefined : getProvidedVersion(one);
+    const ran = by === 'path' && hasOwnPath ? undefined : (programs.findCondaVersion?.(one) ?? getProvidedVersion(one));
     const exact = ran && version ? isVersionAccepted(ran, version) : (one.exact ?? false);
     const source = image ?? (prefix && basename(prefix));
     return {

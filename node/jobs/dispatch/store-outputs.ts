@@ -21,6 +21,7 @@ import {
   type DiscoveredOutputList,
   discoveredOutputListSchema,
   isDiscoveredOutputListEmpty,
+  sumOutputSizes,
 } from '../outputs/discovered-list.js';
 import { trimDiscoveredOutputList } from '../outputs/fitted-list.js';
 import {
@@ -48,6 +49,8 @@ const CONCURRENCY = 16;
 export interface StoredJobOutputBlobs {
   adopted: Map<string, StoredJobOutputContent>;
   found: JobOutcome['found'];
+  /** Total size of the declared and discovered datasets. */
+  outputBytes: number;
 }
 
 /**
@@ -103,12 +106,13 @@ export async function storeJobOutputsAsBlobs(
   const metadataBytesMax = DISCOVERED_OUTPUT_LIST_BYTES_MAX / 2 / found.length;
   list.datasets = await mapInGroups(found, (one) => importer.dataset(one, metadataBytesMax));
   list.collections = result.elements ?? {};
-  if (isDiscoveredOutputListEmpty(list)) return { adopted, found: undefined };
+  const outputBytes = sumOutputSizes(adopted.values(), list);
+  if (isDiscoveredOutputListEmpty(list)) return { adopted, found: undefined, outputBytes };
   const { data, problem } = validateWithSchema(discoveredOutputListSchema, trimDiscoveredOutputList(list));
   if (problem !== undefined) throw new Error(formatSchemaProblem(problem, "the list of the tool's output files"));
   const bytes = Buffer.from(JSON.stringify(data));
   const { blob, size } = await deps.blobs.put(once(bytes));
-  return { adopted, found: { blob, size } };
+  return { adopted, found: { blob, size }, outputBytes };
 }
 
 async function mapInGroups<T, R>(items: readonly T[], map: (item: T) => Promise<R>): Promise<R[]> {

@@ -33,6 +33,7 @@ import {
   readPersistedJobRunState,
   UNISOLATED_RUN_FILE,
 } from '../run-folder/run-state.js';
+import { readRunUsage } from '../run-folder/run-usage.js';
 import { getLocalRunPath } from '../run-folder/shared-run.js';
 import { writeFileWithoutFollowingLink } from '../run-folder/work-files.js';
 import {
@@ -223,13 +224,14 @@ export class JobRunSupervisor {
       else if (work.kind === 'command') ending.failure = 'unknown_error';
       if (error instanceof InsufficientSpaceError) ending.neededBytes = error.neededBytes;
     }
+    const usage = work.kind === 'command' ? { usage: await readRunUsage(spec) } : {};
     this.running.delete(runKey(spec));
     if (active.signal.aborted)
       ending = cancelled('lost' in ending ? emptyResult(startedAt, clock.now(), '') : ending, work);
     if (!('lost' in ending) && ending.state === 'ok' && ending.exitCode === 0) this.spares.noteSuccess(spec);
     log.debug({ request, job, attempt, state: 'lost' in ending ? 'lost' : ending.state }, 'run finished');
     if ('lost' in ending) this.send({ type: 'lost', job, attempt, text: ending.lost.slice(0, TEXT_CHARS_MAX) });
-    else this.send({ type: 'finished', job, attempt, result: ending });
+    else this.send({ type: 'finished', job, attempt, result: { ...ending, ...usage } });
   }
 
   private prepare(spec: JobRunSpec): void {

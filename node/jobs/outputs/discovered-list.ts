@@ -177,3 +177,9 @@ function collectionDrafts(
   };
   return buildElementTreeDrafts(id, root, base, made);
 }
+
+/** Returns the total size of a run's declared and discovered datasets. */
+export function sumOutputSizes(declared: Iterable<{ size: number }>, list: DiscoveredOutputList | undefined): number {
+  const discovered = list?.datasets.map(({ content }) => content) ?? [];
+  return [...declared, ...discovered].reduce((sum, { size }) => sum + size, 0);
+}

@@ -8,6 +8,7 @@ import {
   JOB_OUTCOME_BYTES_MAX,
   shrinkOutcomeToFit,
 } from '../../data/datasets/outcome-size.js';
+import { toUsageMetrics } from '../../data/provenance/job-figures.js';
 import type { JobRunResult } from '../run-spec.js';
 import { isAutoDetectExtension } from './collect.js';
 
@@ -39,6 +40,8 @@ export interface JobExecutionDetails {
   cores: number;
   memoryMb: number;
   inputBlobs: Record<string, string>;
+  inputBytes?: number | undefined;
+  outputBytes?: number | undefined;
   programs?: JobOutcome['programs'];
   digests?: JobOutcome['digests'];
   /** The outputs that were moved into the blob store, by output name. */
@@ -131,6 +134,7 @@ export function buildOutcomeFromRun(
     start_epoch: Math.floor(result.startedAt / 1000),
     end_epoch: Math.floor(result.endedAt / 1000),
     runtime_seconds: Math.max(0, result.endedAt - result.startedAt) / 1000,
+    ...toUsageMetrics({ ...result.usage, inputBytes: details.inputBytes, outputBytes: details.outputBytes }),
     ...(details.node === undefined ? {} : { node: clipText(details.node, 255) }),
     ...(details.environment === undefined ? {} : { environment: clipText(details.environment, 255) }),
     ...(details.runner === undefined ? {} : { runner: details.runner }),
@@ -154,14 +158,16 @@ export function buildOutcomeFromRun(
   });
 }
 
-/** The logs, exit code and start time of a run, which exist even if it failed. */
-export type RunLogsAndExit = Pick<JobRunResult, 'stdout' | 'stderr' | 'exitCode' | 'startedAt'>;
+/** The logs, exit code, start time and usage of a run, which exist even if it failed. */
+export type RunLogsAndExit = Pick<JobRunResult, 'stdout' | 'stderr' | 'exitCode' | 'startedAt' | 'usage'>;
 
-type LogDetails = Pick<JobExecutionDetails, 'commandLine' | 'stdoutBlob' | 'stderrBlob'>;
+type LogDetails = Pick<JobExecutionDetails, 'commandLine' | 'inputBytes' | 'stdoutBlob' | 'stderrBlob'>;
 
-/** Adds a run's logs and exit code to an outcome that has no outputs. */
+/** Adds a run's logs, exit code and usage to an outcome that has no outputs. */
 export function addLogsToOutcome(outcome: JobOutcome, result: RunLogsAndExit, details: LogDetails): JobOutcome {
-  return shrinkOutcomeToFit({ ...outcome, exitCode: result.exitCode, ...logsOf(result, details) });
+  const metrics = toUsageMetrics({ ...result.usage, inputBytes: details.inputBytes });
+  const measured = Object.keys(metrics).length > 0 && { metrics };
+  return shrinkOutcomeToFit({ ...outcome, exitCode: result.exitCode, ...logsOf(result, details), ...measured });
 }
 
 function logsOf(result: RunLogsAndExit, details: LogDetails) {

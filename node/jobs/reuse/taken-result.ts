@@ -5,6 +5,7 @@ import { createDraftEntry, getReferencedBlobs, type JobOutcome } from '../../../
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
+import { selectReusableMetrics } from '../../data/provenance/job-figures.js';
 import { withholdJobText } from '../../data/provenance/job-references.js';
 import { withoutUrlSecrets } from '../../data/sharing/url-secrets.js';
 import {
@@ -73,6 +74,7 @@ export async function takeResult(
         Object.entries(outputs).map(([name, content]) => [name, { ...content, info: withoutUrlSecrets(content.info) }]),
       ),
       found,
+      metrics: selectReusableMetrics(shown.metrics),
       reusedFrom: { history: job.history, job: job.id, institution, endedAt: shown.endedAt },
     },
     list,

@@ -17,6 +17,7 @@
  * - `started.PID`: the tool is running in that process group.
  * - `stopped`, `stopped.REASON` (also by the handler): the run must stop early.
  * - `exit.CODE`, `memory`, `done`: how the tool exited, and that its logs are complete.
+ * - `usage`: the tool's processor time and memory (run-usage.ts).
  * - `synced`: the outputs will survive a power failure.
  * - `sizes`, `sizes.BYTES`: the files of a batch run (file-sizes.ts).
  * - `unisolated`: why the machine of a batch run cannot isolate it.
@@ -46,6 +47,7 @@ import { getLocalRunPath, readSharedRunLink } from './shared-run.js';
 const SUFFIX = '.run';
 export const STAGED_INPUTS_LINK = 'inputs';
 export const WANTED_RUN_FILE = 'wanted';
+export const USAGE_RUN_FILE = 'usage';
 export const PAUSED_RUN_FILE = 'paused';
 export const UNISOLATED_RUN_FILE = 'unisolated';
 

@@ -217,6 +217,7 @@ export const savedJobRunSpecSchema: z.ZodType<JobRunSpec> = z.looseObject({
     .looseObject({
       commandLine: z.string(),
       inputBlobs: textsByName,
+      inputBytes: z.number().optional(),
       programs: packagesUsedByJobSchema.optional(),
       digests: z.looseObject({ tool: z.string(), inputs: z.string() }).optional(),
       epoch: z.number(),

@@ -15,6 +15,7 @@ import {
   type JobRunSpec,
   type SandboxOrContainer,
 } from '../run-spec.js';
+import { buildUsageFunctions, CONTAINER_SAMPLING_LOOP } from './usage-script.js';
 
 /** Maximum number of read-only mounts. Each repeats its path, and the system limits arguments to about 2 MiB. */
 const READS_MAX = 4000;
@@ -42,16 +43,22 @@ export function buildSandboxEntryScript(options: {
   script: string;
   /** Shell code that runs when the script exits as PID 1. */
   onExit?: string | undefined;
+  /** The file to which the script writes the tool's usage as PID 1. */
+  usage?: string | undefined;
 }): string {
-  const { entered, environment, script, onExit } = options;
+  const { entered, environment, script, usage } = options;
+  const onExit = [usage && 'totals', options.onExit].filter(Boolean).join('\n');
   return [
     `: >${quoteForShell(entered)} || exit 125`,
     `. ${quoteForShell(environment)} || exit 125`,
     `[ "$$" -eq 1 ] || exec /bin/sh ${quoteForShell(script)}`,
+    // The subshell keeps the functions' variables out of the tool's environment.
+    ...(usage ? [buildUsageFunctions(usage), '(totals)'] : []),
     ...(onExit ? [`trap ${quoteForShell(onExit)} EXIT`] : []),
     `trap 'trap "" TERM; kill -TERM -1 2>/dev/null' TERM`,
     `/bin/sh ${quoteForShell(script)} &`,
     'tool=$!',
+    ...(usage ? [CONTAINER_SAMPLING_LOOP] : []),
     // Loop, because a signal interrupts `wait` while the tool is still running.
     'while :; do wait "$tool"; code=$?; kill -0 "$tool" 2>/dev/null || exit "$code"; done',
     '',

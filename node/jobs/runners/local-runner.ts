@@ -8,10 +8,9 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
-import { hasImageStore } from '../../toolbox/requirements/requirement-engine.js';
 import { killJobProcessesUnderFolder, readLastAssignedProcessId } from '../run-folder/process-sweep.js';
 import { getJobRunStateFilePath, readJobRunMarkerFiles, readJobRunStateFile } from '../run-folder/run-state.js';
-import type { JobRunSpec } from '../run-spec.js';
+import { type JobRunSpec, usesEngineCgroups } from '../run-spec.js';
 import { signalProcessGroup } from './local.js';
 import { isOptionNameInProgramBinary } from './program-option.js';
 import { applyResourceLimits, buildContainerOomCheck, removeRunCgroups } from './resource-limits.js';
@@ -62,7 +61,9 @@ export class LocalJobRunner implements JobRunner {
       if (shell.pid === undefined || this.isClosed) throw new Error('no process could be started on this node');
       const id = this.ids.get(shell) ?? `${shell.pid}:${startOfProcess(shell.pid) ?? ''}:${getMachineBootId()}`;
       this.ids.set(shell, id);
-      const fence = usesEngineCgroups(spec) ? buildContainerOomCheck(spec.folder).hooks : applyResourceLimits(spec);
+      const fence = usesEngineCgroups(spec.work)
+        ? buildContainerOomCheck(spec.folder).hooks
+        : applyResourceLimits(spec);
       const script = getJobRunStateFilePath(spec.folder, 'run.sh');
       const text = shell.isStanding
         ? buildReusableSupervisorInput(spec, start, fence)
@@ -139,12 +140,7 @@ export class LocalJobRunner implements JobRunner {
  * cgroups.
  */
 function needsSweep(spec: JobRunSpec): boolean {
-  return usesEngineCgroups(spec) || !spec.bounds?.by.startsWith('cgroup');
-}
-
-/** Whether the run uses a container engine that creates its own cgroups, as engines with an image store do. */
-function usesEngineCgroups({ work }: JobRunSpec): boolean {
-  return work.kind === 'command' && work.place?.kind === 'container' && hasImageStore(work.place.engine);
+  return usesEngineCgroups(spec.work) || !spec.bounds?.by.startsWith('cgroup');
 }
 
 function pidOf(id: string): number | undefined {

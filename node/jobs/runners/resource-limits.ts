@@ -9,6 +9,7 @@ import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
 import { getDefaultMemoryLimitMb } from '../rules/machine-shares.js';
 import { buildUniqueJobRunName } from '../run-folder/run-name.js';
 import { getJobRunFolderPaths, type JobRunSpec, type ResourceLimitBackend } from '../run-spec.js';
+import { buildCgroupUsageReport } from './usage-script.js';
 
 export const RESOURCE_LIMIT_BACKENDS = [
   'cgroup v2',
@@ -105,7 +106,7 @@ export interface ResourceLimitShellHooks {
   /** Shell code to run in the tool's process before `exec`. */
   enter: string;
   before: string[];
-  /** Shell code to run after the tool exits. It records an out-of-memory kill and kills leftover processes. */
+  /** Shell code to run after the tool exits. It records the usage and an out-of-memory kill, and kills leftover processes. */
   after: string;
   /** Shell code for cleanup once the run is complete. */
   last: string;
@@ -208,7 +209,8 @@ for round in 1 2 3 4 5 6 7 8; do
   left=
   while read -r pid; do left=yes; kill -KILL "$pid"; done <${inMemory('cgroup.procs')}
   [ -n "$left" ] || break
-done 2>/dev/null`,
+done 2>/dev/null
+${buildCgroupUsageReport(groups, isV1)}`,
     last: `kill -0 "$PPID" 2>/dev/null || rmdir ${all.map(quoteForShell).join(' ')} 2>/dev/null`,
   };
 }

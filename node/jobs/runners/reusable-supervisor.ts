@@ -66,10 +66,11 @@ watch() {
   exec 3<&- 4>&-
   while read -r tool; do
     [ -n "$tool" ] && IFS= read -r folder || continue
-    ran=0 asked=0 missed=0 tick=1 missable=${MISSING_JOB_STATE_GRACE_MS.here / 1000}
+    ran=0 asked=0 missed=0 tick=1000 missable=${MISSING_JOB_STATE_GRACE_MS.here / 1000}
     limits() { :; }; finish() { :; }
     cd ${STATE} && . ./run.sh
-    until read -r -t "$tick"; do
+    reset_samples "$tick"
+    until pace; read -r -t "$nap"; do
       heard=$?
       [ ! -e ended ] || break
       [ "$heard" -gt 128 ] && look || { stop signal; signal KILL; finish; exit; }
@@ -79,6 +80,8 @@ watch() {
   done
 }
 look() {
+  measure
+  is_tick || return 0
   if [ -e run.json ]; then missed=0; elif [ $((missed += 1)) -ge "$missable" ]; then return 1; fi
   limits
   return 0
@@ -122,6 +125,7 @@ while :; do
   IFS= read -r folder <&3 && cd ${STATE} && [ ! -e stopped ] && kill -0 "$tool" && exec 2>said || exit 1
   printf '%s\\n' "$folder" >&10 && printf '%s\\n' "$folder" >&11 || exit 1
   again=yes
+  totals
   trap 'again=; stop signal' TERM HUP
   printf '%s\\n' "$tool" "$folder" >&5
   printf '%s\\n' "$folder" >&8
@@ -133,6 +137,7 @@ while :; do
   [ "$code" -ne 0 ] || trap again= TERM HUP
   trap again= PIPE
   kill -KILL -"$tool"
+  totals
   [ "$code" -le 128 ] || { read -r said <said; case $said in *' Exit '*) true >said ;; esac; }
   through=3
   [ ! -e stopped ] || { again= through=4; { finish; printf . >&6; } & }
@@ -165,7 +170,7 @@ export function buildReusableSupervisorInput(
   const others = variables.filter(([name]) => BASH_VARIABLES.test(name)).map(([name, value]) => `${name}=${value}`);
   const command = ignoreSignalsInShell(start.argv);
   const argv = [...(others.length > 0 ? [ENV_PROGRAM, ...others] : []), ...hooks.before, ...command.argv];
-  return `tick=${tickMs / 1000} missable=${Math.ceil(MISSING_JOB_STATE_GRACE_MS.here / tickMs)}
+  return `tick=${tickMs} missable=${Math.ceil(MISSING_JOB_STATE_GRACE_MS.here / tickMs)}
 blocks=${Math.floor(spec.limits.logBytesMax / BLOCK_BYTES) + 1}
 limits() {
 ${buildJobLimitCheckScript(spec, 'return')}

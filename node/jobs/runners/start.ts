@@ -12,7 +12,7 @@ import { BASIC_SETTINGS, expandSystemPaths, SYSTEM_FOLDERS } from '../isolation/
 import type { SystemView } from '../isolation/system-view.js';
 import { writeFileWithoutFollowingLink } from '../run-folder/work-files.js';
 import type { JobRunSpec, JobRunWorkload, SandboxOrContainer } from '../run-spec.js';
-import { getJobRunFolderPaths, isConfinedAsUntrusted } from '../run-spec.js';
+import { getJobRunFolderPaths, isConfinedAsUntrusted, usesEngineCgroups } from '../run-spec.js';
 import { buildIsolatedBatchCommand } from './batch-isolation.js';
 import { withDefaultSignals } from './bubblewrap.js';
 import { buildContainerCommand } from './container.js';
@@ -80,13 +80,14 @@ export function prepareLaunchCommand(
   rmSync(paths.entered, { force: true });
   const hasOwnCgroup = place.kind === 'container' && hasImageStore(place.engine) && place.limits;
   const onExit = hasOwnCgroup ? buildContainerOomCheck(spec.folder).inside : undefined;
+  const usage = purpose === 'tool' && usesEngineCgroups(work) ? paths.containerUsage : undefined;
   const { PATH: ownPath = '' } = environment;
   const { searchPath: PATH = ownPath } = place;
   const setPath = place.kind === 'sandbox' && PATH !== ownPath ? `export PATH=${quoteForShell(ownPath)}\n` : '';
   writeFileWithoutFollowingLink(paths.environment, buildEnvironmentScript(environment) + setPath);
   writeFileWithoutFollowingLink(
     paths.entry,
-    buildSandboxEntryScript({ entered: paths.entered, environment: paths.environment, script, onExit }),
+    buildSandboxEntryScript({ entered: paths.entered, environment: paths.environment, script, onExit, usage }),
   );
   const { sharedHome } = work;
   const writes = isConfinedAsUntrusted(place) || sharedHome === undefined ? [] : [sharedHome];

@@ -1,6 +1,6 @@
 /**
  * Builds the supervisor script for batch jobs, and for local jobs if the reusable supervisor is unavailable. It starts
- * the tool, captures its logs, enforces its limits and writes the marker files of run-state.ts. It is independent of
+ * the tool, captures its logs, enforces its limits, measures it and writes the marker files of run-state.ts. It is independent of
  * the node, so runs continue while the node is down. A Node.js supervisor would cost 40 MB and 40 ms per run.
  *
  * Logs pass through `cat` under a file size limit, which caps them without buffering. If the tool wrote to the files
@@ -9,10 +9,11 @@
 
 import { quoteForShell } from '../../../protocol/runtime/text/shell.js';
 import { buildFileSizesScript } from '../run-folder/file-sizes.js';
-import { getJobRunStateFolder, PAUSED_RUN_FILE, WANTED_RUN_FILE } from '../run-folder/run-state.js';
+import { getJobRunStateFolder, PAUSED_RUN_FILE, USAGE_RUN_FILE, WANTED_RUN_FILE } from '../run-folder/run-state.js';
 import { getJobRunFolderPaths, type JobRunSpec } from '../run-spec.js';
 import type { ResourceLimitShellHooks } from './resource-limits.js';
 import type { JobLaunchCommand } from './start.js';
+import { buildUsageFunctions } from './usage-script.js';
 
 export const ENV_PROGRAM = '/usr/bin/env';
 export const ENV_COMMAND_RESET_SIGNALS_FLAG = '--default-signal';
@@ -29,7 +30,8 @@ const NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
 
 export const SYNC_OUTPUTS_COMMAND = 'sync -f . && true >synced';
 export const JOB_SUPERVISOR_SHELL_HELPERS = `stop() { [ -e stopped ] || { true >"stopped.$1"; true >stopped; }; }
-signal() { kill -"$1" -"$tool" || kill -"$1" "$tool"; } 2>/dev/null`;
+signal() { kill -"$1" -"$tool" || kill -"$1" "$tool"; } 2>/dev/null
+${buildUsageFunctions(USAGE_RUN_FILE)}`;
 /**
  * Stops the run unless the `cat` of the log `$1` succeeded. 153 is the signal for its size limit. Any other signal, as
  * in an eviction, says nothing about the disk.
@@ -64,6 +66,7 @@ keep() {
   (ulimit -c 0; ulimit -f ${Math.floor(spec.limits.logBytesMax / BLOCK_BYTES) + 1}; exec cat >${quoteForShell(spec.folder)}/"$1")
   ${LOG_COPY_EXIT_CHECK}
 } 2>/dev/null
+totals
 ${toolText(spec, supervision)} >stdout 2>stderr 3>&- &
 tool=$!
 keep stdout <stdout &
@@ -78,6 +81,7 @@ watch=$!
 while wait "$tool" 2>&3; code=$?; kill -0 "$tool" 2>/dev/null; do :; done
 [ "$code" -ne 0 ] || trap : TERM HUP
 kill -KILL -"$tool" 2>/dev/null
+totals
 [ ! -e stopped ] || { finish & logs="$logs $!"; }
 ${fence.after}
 true >"exit.$code"
@@ -129,7 +133,10 @@ function watchText(spec: JobRunSpec, isRemote: boolean): string {
   trap '' TERM HUP
   ran=0 asked=0 over=0 missed=0 before=$!
   trap '[ "$!" = "$before" ] || kill -KILL $!; wait; exit' USR2
-  while sleep ${tickMs / 1000} & wait $!; kill -0 $$; do
+  reset_samples ${tickMs}
+  while pace; sleep "$nap" & wait $!; kill -0 $$; do
+    [ -e ended ] || measure
+    is_tick || continue
     if [ -e ${spec.localPath === undefined ? 'run.json' : WANTED_RUN_FILE} ]; then missed=0; elif [ $((missed += 1)) -ge ${ticks(MISSING_JOB_STATE_GRACE_MS[isRemote ? 'remote' : 'here'])} ]; then break; fi
     if [ -e ended ]; then
       [ $((over += 1)) -lt ${ticks(TOOL_STDIO_FLUSH_TIMEOUT_MS)} ] || kill -USR1 $$
@@ -143,7 +150,7 @@ ${buildJobLimitCheckScript(spec, 'continue')}
 }
 
 export function getSupervisorTickMs({ limits }: JobRunSpec): number {
-  return Math.max(10, Math.min(TICK_MS, limits.killGraceMs, limits.walltimeMs ?? TICK_MS));
+  return Math.ceil(Math.max(10, Math.min(TICK_MS, limits.killGraceMs, limits.walltimeMs ?? TICK_MS)));
 }
 
 /** Builds the shell code that checks the run's limits on each tick. `leave` is the keyword that ends the tick early. */

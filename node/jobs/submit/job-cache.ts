@@ -79,7 +79,9 @@ export async function applyJobCache(
     for (const job of await listCandidates(inputs)) {
       if (slices.isDue()) await slices.pause();
       if (job.outcome && hasUsableOutputs(view, job, submission, disposal) && isSame(view, job, submission)) {
-        return (await isCurrent(job)) ? { ...submission, known: job.outcome, copiedFrom: job.id } : submission;
+        // The job itself starts nothing. The original's times stay in the metrics.
+        const known = { ...job.outcome, startedAt: null };
+        return (await isCurrent(job)) ? { ...submission, known, copiedFrom: job.id } : submission;
       }
     }
     return submission;

@@ -11,12 +11,14 @@ import { InFlightTaskAndByteLimiter } from '../../../protocol/blobs/window.js';
 import { validateDraftEntry } from '../../../protocol/log/draft-check.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { clipText, shrinkOutcomeToFit } from '../../data/datasets/outcome-size.js';
+import { fromUsageMetrics, toUsageMetrics } from '../../data/provenance/job-figures.js';
 import { buildOutcomeEntries } from '../handover/outcome-entries.js';
 import {
   DISCOVERED_OUTPUT_LIST_BYTES_MAX,
   type DiscoveredOutputList,
   listDiscoveredFiles,
   readDiscoveredOutputList,
+  sumOutputSizes,
 } from '../outputs/discovered-list.js';
 import type { VolunteerRun } from '../queue/queue.js';
 import { sumFileSizes } from '../rules/loan.js';
@@ -27,6 +29,9 @@ const CONCURRENT_FILES_MAX = 4;
 /** A run's log is cut off at 16 MiB, and may overshoot before the cut takes effect. */
 const LOG_BYTES_MAX = 64 * 2 ** 20;
 const SAFE_EXTENSION = /^[\w.+-]{0,255}$/;
+
+/** No volunteer's machine has more. A tool can use more than its job was given. */
+const MACHINE_MAX = { cores: 256, memoryBytes: 4 * 2 ** 40 };
 
 const reject = (reason: string) => sponsorErrors('bad-result', { reason });
 
@@ -73,11 +78,31 @@ export function buildVolunteerOutcome(
       start_epoch: Math.floor((now - ranMs) / 1000),
       end_epoch: Math.floor(now / 1000),
       runtime_seconds: ranMs / 1000,
+      ...toUsageMetrics(selectPossibleUsage(reported, run, ranMs)),
       ...(node !== undefined && { node: clipText(node, 255) }),
       volunteer: run.name,
       volunteer_check: 'unchecked',
     },
   };
+}
+
+/** Leaves out the figures that no run can have had. A lowered figure would be one that nobody has measured. */
+function selectPossibleUsage(reported: JobOutcome, run: VolunteerRun, ranMs: number) {
+  const { cpuSeconds, memoryPeakBytes } = fromUsageMetrics(reported.metrics);
+  const upTo = (max: number, value: number | undefined) => (value !== undefined && value <= max ? value : undefined);
+  const sizes = new Map(run.files.map(({ blob, size }) => [blob, size]));
+  const sent = Object.values(run.inputBlobs).map((blob) => ({ size: sizes.get(blob) ?? 0 }));
+  return {
+    cpuSeconds: upTo((MACHINE_MAX.cores * ranMs) / 1000, cpuSeconds),
+    memoryPeakBytes: upTo(MACHINE_MAX.memoryBytes, memoryPeakBytes),
+    inputBytes: sumFileSizes(sent),
+  };
+}
+
+/** Adds the size of the outputs, which this node knows once it has received them. */
+export function addOutputBytes(outcome: JobOutcome, list: DiscoveredOutputList | undefined): JobOutcome {
+  const outputBytes = sumOutputSizes(Object.values(outcome.outputs), list);
+  return { ...outcome, metrics: { ...outcome.metrics, ...toUsageMetrics({ outputBytes }) } };
 }
 
 export interface ResultFileDeps {

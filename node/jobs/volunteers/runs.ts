@@ -24,7 +24,13 @@ import { reportsMissingProgram } from './check-policy.js';
 import type { VolunteerChecks } from './checks.js';
 import type { VolunteerClient, VolunteerPresence } from './presence.js';
 import type { VolunteerRegistry } from './registry.js';
-import { assertRecordable, buildVolunteerOutcome, type ResultFileDeps, receiveResultFiles } from './result-intake.js';
+import {
+  addOutputBytes,
+  assertRecordable,
+  buildVolunteerOutcome,
+  type ResultFileDeps,
+  receiveResultFiles,
+} from './result-intake.js';
 import { isPauseTooLong, type RunTimes, whyRunIsOverdue } from './run-deadlines.js';
 import type { VolunteerTrial, VolunteerTrials } from './trials.js';
 
@@ -277,7 +283,7 @@ export class VolunteerRuns implements LifecycleService {
       speeds.record(run.peer, intake.bytes - knownBytes, side.clock.monotonic() - began);
       presence.addFiles(run.peer, received.keys());
       if (!claim.isOpen()) return;
-      const result = { ...reported, outcome };
+      const result = { ...reported, outcome: addOutputBytes(outcome, list) };
       if (isTrial(claim)) {
         claim.result = result;
         claim.release();

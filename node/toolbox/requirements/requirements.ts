@@ -213,6 +213,11 @@ export class ToolDependencyResolver {
     return { ...resolution, packages };
   }
 
+  /** Returns the version that conda has installed, which can be longer than the pinned one: 3.10.14 for 3.10. */
+  findCondaVersion(one: ResolvedToolRequirement): string | undefined {
+    return one.prefix && this.deps.versions.cache.findInEnvironment(one.prefix, one);
+  }
+
   private findVersion({ bundled, confine }: ToolWithRequirements, one: ResolvedToolRequirement): string | undefined {
     const { cache, mayAsk } = this.deps.versions;
     const isPinned = one.version !== undefined;

@@ -7,6 +7,7 @@ import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput, JobRecord } from '../../../protocol/account/records.js';
 import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
 import { redactNodePaths } from '../../data/datasets/command-line.js';
+import { addRanSoftware, describeWrapperVersion } from '../../data/model-store/crate-software.js';
 import type { ExportArchiveFile } from '../../data/model-store/export.js';
 import {
   pathToRoCrateId,
@@ -14,6 +15,7 @@ import {
   type RoCrateEntityRef,
   toRoCrateReferences,
 } from '../../data/model-store/ro-crate.js';
+import { getOwnStartTime } from '../../data/provenance/job-figures.js';
 import { describeRepeat, listSuccessfulRepeats } from '../../data/provenance/recomputed.js';
 import { getDescribedJob } from '../../data/sharing/reader-view.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
@@ -240,19 +242,20 @@ class RunWriter {
       ...Object.values(job.outputs).map((id) => ({ kind: 'dataset' as const, id })),
       ...Object.values(job.outputCollections ?? {}).map((id) => ({ kind: 'collection' as const, id })),
     ]);
-    return crate.add(`#job-${job.id}`, 'CreateAction', {
+    const action = crate.add(`#job-${job.id}`, 'CreateAction', {
       name: `Run of ${job.tool} ${job.toolVersion}`,
       description: redactNodePaths(outcome?.commandLine ?? '') || undefined,
       instrument,
       agent: crate.owner,
-      startTime: timeOf(outcome?.startedAt ?? job.createdAt),
+      startTime: timeOf(getOwnStartTime(job) ?? job.createdAt),
       endTime: outcome && timeOf(outcome.endedAt),
       actionStatus: `${STATUS}/${isFailure(job) ? 'Failed' : outcome ? 'Completed' : 'Active'}ActionStatus`,
       error: isFailure(job) ? outcome?.message || undefined : undefined,
-      disambiguatingDescription: describeRepeat(this.view, job),
       object: objects,
       result: results,
     });
+    addRanSoftware(crate, job, { tool: instrument, action, note: describeRepeat(this.view, job) });
+    return action;
   }
 
   private *items(
@@ -278,7 +281,7 @@ class RunWriter {
         name: tool?.name ?? named,
         description: tool?.description || undefined,
         identifier: named,
-        softwareVersion: version || undefined,
+        ...describeWrapperVersion(version),
         url: isAddress ? `https://${named}` : undefined,
       },
     );

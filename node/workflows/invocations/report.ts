@@ -13,6 +13,7 @@ import {
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { isInputStepType } from '../check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
+import { buildProgramsSection } from '../methods/report-section.js';
 import { listWorkflowVersions } from '../versions.js';
 import {
   getExistingStepJobs,
@@ -81,7 +82,8 @@ export function buildInvocationReport(
     .replace(/```vega[ \t]*\n[\s\S]*?```/g, (block) => resolveChartData(invocation, block))
     .replace(/(\$\{galaxy )([^}]*)(\}?)/g, (whole, start: string, text: string, end: string) =>
       end === '' ? whole : start + named(text) + end,
-    );
+    )
+    .concat(buildProgramsSection(invocation));
 }
 
 /**

@@ -24,6 +24,14 @@ const SHOWN_FIELDS_MAX = 3;
 
 type Listed = { id: string; hid: number; history_content_type: string; creating_job?: string; elements?: Listed[] };
 
+/** A short job has this metric only if it lasted until a sample. */
+const MEMORY_PEAK = /,\{"plugin":"cgroup","name":"memory\.peak"[^}]*\}/g;
+
+function withoutMemoryPeaks<T extends { body: Buffer }>(response: T): T {
+  if (!response.body.includes('"memory.peak"')) return response;
+  return { ...response, body: Buffer.from(response.body.toString().replace(MEMORY_PEAK, '')) };
+}
+
 export function readScenarioSteps(name: string): ReplayStep[] {
   return parseScenario(readFileSync(join(packageRoot(), `test/data/privacy/${name}.txt`), 'utf8'));
 }
@@ -121,7 +129,7 @@ export class TwinRuns {
     const route = this.findRoute(step);
     if (route === undefined) throw new Error(`No route serves this step: ${step.text}`);
     for (const caller of step.callers) {
-      const responses = await this.play(caller, step);
+      const responses = (await this.play(caller, step)).map(withoutMemoryPeaks);
       if (caller === 'other' && isConclusive(step, responses[0]?.status ?? 500)) this.coveredRoutes.add(route);
       const found = await findDifferences(responses, { ignoresOrder: LIST_BY_TIME.test(step.path) });
       const differences = found.filter(({ field }) => !TIME_FIELD.test(`${route}: ${field}`));

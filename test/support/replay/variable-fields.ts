@@ -24,6 +24,7 @@ const VARYING: FieldRule[] = [
     ANY,
     /\.(server_startttime|ctime|create_time_pretty)$|\[(start_epoch|end_epoch|runtime_seconds)(#\d)?\]\.(raw_)?value$/,
   ],
+  [ANY, /\[(cpu\.stat\.usage_usec|memory\.peak)\]\.(raw_)?value$/],
   [NODE_REPORTS, /(At|Ms|Seconds|\.at|\.now)$/],
   [/\/biocompute(\/download)?$/, /^\.etag$/],
   // Secrets.

@@ -26,6 +26,7 @@ import {
   JobManagerFixture,
   removeJobFixtures,
 } from '../../../fixtures/node/jobs/job-manager-fixture.js';
+import { expectMemoryNear, holdMemory, untilSampled } from '../../../fixtures/node/jobs/known-use.js';
 import { openPodman, TEST_CONTAINER_IMAGE, type TestPodman, unpackImage } from '../../../support/podman.js';
 import { createVersionPolicy } from '../../../support/program-versions.js';
 import { itWithPrograms } from '../../../support/programs.js';
@@ -450,7 +451,7 @@ describe('a tool whose package is in a folder of images', () => {
   itWithPrograms('apptainer', 'busybox')('runs in the highest build, with no engine messages in its log', async () => {
     await setUpApptainer({ command: "galaxy-test-aligner < '$input' > '$out'" });
     const { outcome, text } = await run(await upload('acgt\n'));
-    expect(outcome).toMatchObject({ state: 'ok', stderr: '' });
+    expect(outcome).toMatchObject({ state: 'ok', stderr: '', metrics: { cpu_seconds: expect.any(Number) } });
     expect(text).toBe('ACGT\n');
   });
 
@@ -519,7 +520,9 @@ describe('a tool whose package is in a conda environment', () => {
 
   it("runs with the environment's programs and activation scripts, and fails if the environment is broken", async () => {
     const prefix = await setUpConda({ command: "galaxy-test-aligner > '$out'" });
-    expect((await run()).text).toBe('aligned well\n');
+    writeFileSync(join(prefix, 'conda-meta', 'galaxy-test-aligner-1.2.7-h1_0.json'), '{}');
+    now += 3_600_000;
+    expect(await run()).toMatchObject({ text: 'aligned well\n', outcome: { programs: [{ found: '1.2.7' }] } });
     rmSync(join(prefix, 'conda-meta'), { recursive: true });
     expect((await run()).outcome).toMatchObject({
       state: 'error',
@@ -571,6 +574,14 @@ describe('a tool in a container', () => {
       { container, engineEnvironment: podman.environment },
     );
     expect((await run()).text).toBe('ls: /usr: No such file or directory\n/bin/busybox\n');
+  });
+
+  itWithPrograms('podman', 'busybox')("has the figures of its programs, and not the engine's", async () => {
+    const hold = holdMemory(100, untilSampled('"$TMPDIR/.usage"', 100)).replace(/\b(dd|awk|sleep) /g, 'busybox $1 ');
+    await setUpPodman({ command: `${hold.replaceAll('$', '\\$')}; cat '$input' '$input' > '$out'` });
+    const { metrics } = (await run(await upload('acgt\n'))).outcome;
+    expectMemoryNear(metrics?.memory_peak_bytes, 100);
+    expect(metrics).toMatchObject({ cpu_seconds: expect.any(Number), input_bytes: 5, output_bytes: 10 });
   });
 
   itWithPrograms('podman', 'busybox')('sees its input and output at the same paths as on the host', async () => {

@@ -144,6 +144,7 @@ describe.skipIf(process.env.CI !== 'true' && !canRunHtcondor())('a job in HTCond
     const { state, attempt, metrics } = await fixture.ended(job);
     expect([state, attempt, node.starts().length]).toEqual(['ok', 1, 1]);
     expect(metrics).toMatchObject({ runner: 'condor', environment: 'cluster', external_id: id });
+    expect(metrics).toMatchObject({ cpu_seconds: expect.any(Number), memory_peak_bytes: expect.any(Number) });
     // HTCondor rounds memory up to a multiple of 128 MB.
     expect(await node.text(output)).toBe('here 2 384 1\n');
   });

@@ -40,6 +40,7 @@ describe.skipIf(skipsSlurm)('a job in Slurm', () => {
     const { state, attempt, metrics } = await fixture.ended(job);
     expect([state, attempt, node.starts().length]).toEqual(['ok', 1, 1]);
     expect(metrics).toMatchObject({ runner: 'slurm', environment: 'cluster' });
+    expect(metrics).toMatchObject({ cpu_seconds: expect.any(Number), memory_peak_bytes: expect.any(Number) });
     expect(await node.text(output)).toBe(`here 2 2 300 ${metrics?.external_id}\n`);
   });
 

@@ -11,15 +11,18 @@ import {
   persistJobRunState,
   readJobRunMarkerFiles,
 } from '../../../../node/jobs/run-folder/run-state.js';
+import { readRunUsage } from '../../../../node/jobs/run-folder/run-usage.js';
 import { getJobRunFolderPaths, type JobRunResourceLimits, type JobRunSpec } from '../../../../node/jobs/run-spec.js';
 import { LocalJobRunner } from '../../../../node/jobs/runners/local-runner.js';
 import { findSupervisorBash } from '../../../../node/jobs/runners/shells.js';
 import type { ToolCommandWorkload } from '../../../../node/jobs/runners/start.js';
 import { systemClock as clock } from '../../../../protocol/runtime/clock.js';
+import { expectMemoryNear, holdMemory, untilSampled, useProcessor } from '../../../fixtures/node/jobs/known-use.js';
 import { hasPidExited, waitForPidExit } from '../../../fixtures/node/jobs/processes.js';
 import { pollForValue } from './handler-pool-fixture.js';
 
 const PATH = '/usr/bin:/bin';
+const USAGE = '"$(dirname "$PWD").run/usage"';
 
 let root: string;
 let runner: LocalJobRunner;
@@ -65,7 +68,15 @@ async function run(script: string, overrides?: RunOverrides) {
   const [stdout, stderr] = ['stdout', 'stderr'].map((log) => readFileSync(join(folder, log), 'latin1'));
   const isSignalled =
     (readJobRunMarkerFiles(folder).exitCode ?? 0) > 128 && statSync(getJobRunStateFilePath(folder, 'said')).size > 0;
-  return { ...readJobRunMarkerFiles(folder), supervisor, stdout, stderr, isSignalled, folder };
+  return {
+    ...readJobRunMarkerFiles(folder),
+    supervisor,
+    stdout,
+    stderr,
+    isSignalled,
+    folder,
+    ...(await readRunUsage(spec)),
+  };
 }
 
 describe.each([
@@ -103,6 +114,28 @@ describe.each([
     const flood = await run('yes; sleep 1000', { limits: { logBytesMax: 5000 } });
     expect([flood.stopped, Math.floor((flood.stdout?.length ?? 0) / 1000)]).toEqual(['stdout', 5]);
     expect(await run('echo next')).toMatchObject({ stopped: undefined, exitCode: 0, stdout: 'next\n' });
+  });
+
+  it("adds up the processor time of a tool's processes, and not that of an earlier tool", async () => {
+    const { cpuSeconds } = await run(`${useProcessor(0.15)} & ${useProcessor(0.15)}; wait; exit 1`);
+    expect(cpuSeconds).toBeGreaterThanOrEqual(0.28);
+    expect((await run('true')).cpuSeconds).toBeLessThan(0.15);
+  });
+
+  it('adds up the memory of processes, but counts no cached file and no shared page twice', async () => {
+    const until = untilSampled(USAGE, 80);
+    const forks = `perl -e 'vec($x, 40 * 2**20, 8) = 1; $p = fork; if ($p) { <STDIN>; kill 9, $p } else { sleep }'`;
+    const script = `head -c 50000000 /dev/zero >file; { ${until}; } | ${forks} & ${holdMemory(40, until)}; wait`;
+    expectMemoryNear((await run(script)).memoryPeakBytes, 80);
+  });
+
+  it('has the figures of a tool whose processes are killed together', async () => {
+    const until = `until awk '$1 == "sample" && $2 > 30000 && $3 >= 10 { found = 1 } END { exit !found }' ${USAGE}; do sleep 0.1; done`;
+    const usage = await run(
+      `(${useProcessor(0.1)}; ${holdMemory(30, 'sleep 1000')}) & (${until}; kill -KILL 0) & wait`,
+    );
+    expect(usage.cpuSeconds).toBeGreaterThanOrEqual(0.1);
+    expectMemoryNear(usage.memoryPeakBytes, 30);
   });
 
   it('kills its tool when it is killed itself, even without a handler', async () => {

@@ -340,6 +340,7 @@ it('hides invocations from other users', async () => {
     '/report.pdf',
     '/request',
     '/metrics',
+    '/methods',
     '/completion',
   ]) {
     expect((await bert.get(`/api/invocations/${body.id}${path}`)).status).toBe(404);
