@@ -16,7 +16,8 @@ import { eventually } from '../../bin/demo/waits.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { PAGE_WAIT_MS, TestBrowser } from './chromium.js';
-import { killAllPrograms, scratchFolder } from './processes.js';
+import { killAllPrograms, runProgramToExit, scratchFolder } from './processes.js';
+import { buildStudyCommand, writeStudyReads } from './sample-study.js';
 
 const ADMIN = { email: 'grace@example.org', username: 'grace', password: DEMO_ACCOUNT.password, admin: true };
 const WINDOW = { width: 1280, height: 760 };
@@ -94,6 +95,16 @@ async function photographGuide(scene: DemoContext, page: Page): Promise<void> {
   await visitor.api(`/history/set_as_current?id=${scene.history}`);
 }
 
+/** Shows a study in which one sample has failed. */
+async function photographStudy({ network, visitor }: DemoContext, page: Page): Promise<void> {
+  const reads = writeStudyReads(join(scratch.path, 'study'), { P01: 9, P02: 10, P03: 11, P04: 12, P05: 13 }, ['P02']);
+  const owner = ['--user', DEMO_ACCOUNT.email, '--data', network.node('uppsala').folder];
+  const { stdout } = await runProgramToExit('galaxy-node', [...buildStudyCommand(reads), ...owner, '--json']);
+  await page.goto(`${visitor.base}/workflows/invocations/${JSON.parse(stdout).invocation}/samples`);
+  await page.locator('[data-run-state="blocked"]').waitFor();
+  await savePicture(page, 'guide-samples');
+}
+
 async function photographDashboard({ network }: DemoContext, page: Page): Promise<void> {
   const folder = network.folderOf('coordinator');
   // Otherwise the dashboard begins with a reminder.
@@ -151,6 +162,7 @@ try {
   await browser.signIn(network.networkUrl, DEMO_ACCOUNT.username, DEMO_ACCOUNT.password);
   await photographGuide(scene, browser.page);
   await photographDashboard(scene, browser.page);
+  await photographStudy(scene, browser.page);
   await photographNodePage(scene, browser);
   await photographDrain(scene, browser);
 } catch (error) {

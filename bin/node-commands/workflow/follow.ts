@@ -15,7 +15,7 @@ import {
   type WorkflowRunProgress,
 } from './progress.js';
 import type { CliWorkflowProgressReporter, CliWorkflowRunResult } from './reporter.js';
-import { fetchSampleTable, formatFailedSamples } from './sample-table.js';
+import { fetchSampleTable, formatFailures } from './sample-table.js';
 import type { UserConnection } from './session.js';
 
 const POLL_INTERVAL_MS = { least: 250, most: 5000 };
@@ -62,11 +62,11 @@ export class RunFollower {
   }
 
   private async explain(ended: InvocationResponse): Promise<Pick<CliWorkflowRunResult, 'problems' | 'failedSamples'>> {
-    const problems = [...formatInvocationMessages(ended), ...(await this.failures(ended.id))];
+    const messages = formatInvocationMessages(ended);
     const table = await fetchSampleTable(this.client, ended.id, { state: 'failed' });
-    if (!table?.samples.length) return { problems };
+    if (!table?.samples.length) return { problems: [...messages, ...(await this.failures(ended.id))] };
     const failedSamples = table.samples.map(({ name }) => name);
-    return { problems: [...problems, ...formatFailedSamples(table)], failedSamples };
+    return { problems: [...messages, ...formatFailures(table)], failedSamples };
   }
 
   private async waitForInvocation(id: string): Promise<WorkflowRunProgress> {

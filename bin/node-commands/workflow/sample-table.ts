@@ -71,11 +71,14 @@ export function formatSampleTable(table: SampleTableAnswer): string[] {
   ];
 }
 
-/** Names the samples of a table that has only failed ones, and says what to do. */
-export function formatFailedSamples(table: SampleTableAnswer): string[] {
+/** Names the failed steps and the samples of a table that has only failed ones, and says what to do. */
+export function formatFailures(table: SampleTableAnswer): string[] {
   const { id, samples } = table;
   const more = samples.length - FAILED_SHOWN_MAX;
   return [
+    ...table.steps
+      .filter(({ shared }) => shared?.state === 'error')
+      .map(({ number, tool_id: tool, shared }) => `step ${number}, ${tool}, failed: ${shared?.jobs[0]?.error ?? ''}`),
     `${pluralise(samples.length, 'sample')} failed:`,
     ...samples
       .slice(0, FAILED_SHOWN_MAX)

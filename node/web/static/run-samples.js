@@ -24,11 +24,11 @@
     const { render } = page.$options;
     page.$options.render = function (create) {
       const tree = render.call(this, create);
-      const { invocation, BNavItem } = this._setupProxy ?? {};
-      const findTabs = (node) => node.componentOptions?.propsData?.pills !== undefined;
-      const tabs = tree.children?.find(findTabs)?.componentOptions.children;
+      const { invocation } = this._setupProxy ?? {};
+      const tabs = tree.children?.find(({ tag }) => tag === 'ul')?.children;
       if (!tabs || !Object.values(invocation?.inputs ?? {}).some(({ src }) => src === 'hdca')) return tree;
-      tabs.splice(1, 0, create(BNavItem, { key: 'samples', attrs: { to: getPath(invocation.id) } }, 'Samples'));
+      const link = create('router-link', { class: 'nav-link', props: { to: getPath(invocation.id) } }, 'Samples');
+      tabs.splice(1, 0, create('li', { key: 'samples', class: 'nav-item' }, [link]));
       return tree;
     };
     page.$forceUpdate();

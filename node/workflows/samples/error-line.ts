@@ -6,13 +6,14 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 
 const TAIL_BYTES = 8192;
 const LINE_CHARS_MAX = 500;
+/** A progress meter ends its lines with a carriage return alone. */
+const LINE_END = /[\r\n]/;
 
 /** The last line of a job's error output, without the frames of a stack trace, which do not name the cause. */
 export function findLastErrorLine(stderr: string): string | undefined {
   const isFiller = (line: string) => /^(?:\s*$|\s+at |\s+\.{3} \d+ more|Execution halted|Calls: )/.test(line);
-  // A progress meter ends its lines with a carriage return alone.
   return stderr
-    .split(/[\r\n]/)
+    .split(LINE_END)
     .findLast((line) => !isFiller(line))
     ?.slice(0, LINE_CHARS_MAX);
 }
@@ -27,7 +28,11 @@ export async function readLastErrorLine(
 ): Promise<string | undefined> {
   if (outcome === undefined) return cancelReason;
   const stderr = outcome.stderrBlob === undefined ? outcome.stderr : await readTail(blobs, outcome.stderrBlob);
-  return findLastErrorLine(stderr) ?? findLastErrorLine(outcome.message ?? '');
+  // A program whose wrapper found the error in its output may have gone on, and ended with its usual summary.
+  const rule = outcome.matchedRules?.find(({ level, match }) => level.startsWith('fatal') && match);
+  if (rule === undefined) return findLastErrorLine(stderr) ?? findLastErrorLine(outcome.message ?? '');
+  const lines = (rule.stream === 'stdout' ? outcome.stdout : `${outcome.stderr}\n${stderr}`).split(LINE_END);
+  return (lines.findLast((line) => line.includes(rule.match ?? '')) ?? rule.text).slice(0, LINE_CHARS_MAX);
 }
 
 async function readTail(blobs: Pick<BlobStore, 'size' | 'read'>, blob: string): Promise<string> {

@@ -3,6 +3,7 @@
  * inputs, except lists that its steps only read as a whole, such as one of reference genomes. No I/O.
  */
 import type { CollectionRecord, JobRecord } from '../../../protocol/account/records.js';
+import { getSubmittedJob } from '../../data/provenance/recomputed.js';
 import { findCollectionOperation } from '../../jobs/collection-ops/operations.js';
 import { sampleSheetToListType } from '../../toolbox/parameters/collection-type.js';
 import {
@@ -95,6 +96,6 @@ function traceLists(run: ResolvedWorkflowInvocation, lists: readonly SampleInput
 }
 
 function readsWhole(job: JobRecord, path: string, { id, elements }: CollectionRecord): boolean {
-  const read = new Set(job.inputs[path]?.map((input) => input.id));
+  const read = new Set(getSubmittedJob(job).inputs[path]?.map((input) => input.id));
   return read.has(id) || (elements.length > 1 && elements.every((element) => read.has(element.id)));
 }

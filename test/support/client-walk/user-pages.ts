@@ -118,6 +118,7 @@ const WORKFLOW_PAGES: PageTable = {
   '/workflows/invocations/report?id={invocation}': ['Workflow Execution Report: workflow of ada', '1: table of ada'],
   [INVOCATION]: ['1 of 1 jobs complete', '2: Concatenate datasets 1 job successful'],
   [`${INVOCATION}/steps`]: ['Step 1: table', 'Step 2: Concatenate datasets'],
+  [`${INVOCATION}/samples`]: ['This run has no samples', '2: Concatenate datasets'],
   [`${INVOCATION}/inputs`]: ['table 1: table of ada'],
   [`${INVOCATION}/outputs`]: ['No steps were checked to mark their outputs'],
   [`${INVOCATION}/report`]: ['Workflow Execution Report: workflow of ada', 'Step 2: Concatenate datasets'],

@@ -81,6 +81,7 @@ export const NODE_E2E_FILES = [
   'workflow-editor',
   'workflow-install',
   'workflow-run',
+  'workflow-samples',
   'workflows',
 ];
 

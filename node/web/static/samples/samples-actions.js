@@ -65,13 +65,10 @@ const ItemSelect = {
 const HistoryItems = {
   props: ['history'],
   data() {
-    return { chosen: this.history, search: '', items: [], error: '', isLoading: true };
-  },
-  computed: {
-    current() {
-      const current = this.$pinia?._s?.get('historyStore')?.currentHistory;
-      return current?.id === this.history ? undefined : current;
-    },
+    // Uploads go to the current history, which need not be that of the run.
+    const current = this.$pinia?._s?.get('historyStore')?.currentHistory;
+    const other = current && current.id !== this.history ? { id: current.id, name: current.name } : undefined;
+    return { current: other, chosen: other?.id ?? this.history, search: '', items: [], error: '', isLoading: true };
   },
   watch: {
     chosen: { handler: 'load', immediate: true },
@@ -97,7 +94,7 @@ const HistoryItems = {
     <label v-if="current" class="samples-field">History
       <select v-model="chosen" class="custom-select">
         <option :value="history">The history of this run</option>
-        <option :value="current.id">{{ current.name }}</option>
+        <option :value="current.id">The current one: {{ current.name }}</option>
       </select>
     </label>
     <label class="samples-field">Search the history
@@ -158,7 +155,7 @@ const SampleFiles = {
 
 const REASON_FIELD = `
   <label class="samples-field">Reason (optional; exports of the run include it)
-    <input v-model.trim="reason" class="form-control" maxlength="500">
+    <input v-model.trim="reason" class="form-control" maxlength="1000">
   </label>`;
 const FRAME_EVENTS = `:submit="submit" @done="$emit('done', $event)" @close="$emit('close')"`;
 const REPEATS = 'The steps that combine samples run again.';

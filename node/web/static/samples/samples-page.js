@@ -44,7 +44,7 @@ const Cell = {
 };
 
 const FIGURE_HEADERS = `
-  <th scope="col" class="samples-number">Time</th><th scope="col" class="samples-number">Processor</th>
+  <th scope="col" class="samples-number">Time</th><th scope="col" class="samples-number">CPU</th>
   <th scope="col" class="samples-number">Memory</th><th scope="col" class="samples-number">Written</th>`;
 const renderFigureCells = (owner) => `
   <td class="samples-number">{{ formatSeconds(${owner}.totals.runtime_seconds) }}</td>
@@ -59,8 +59,8 @@ const SAMPLE_TABLE = `
       <th scope="col">Sample</th>
       <th v-for="{ step } in columns" :key="step.number" scope="col">{{ step.number }}: {{ step.label }}</th>${FIGURE_HEADERS}
     </tr></thead>
-    <tbody>
-      <tr v-for="sample in table.samples" :key="sample.name" :data-sample="sample.name" :data-sample-state="sample.state">
+    <tbody v-for="sample in table.samples" :key="sample.name" :data-sample="sample.name" :data-sample-state="sample.state">
+      <tr>
         <th scope="row">
           <div class="samples-name">
             <span>{{ sample.name }}</span>
@@ -70,10 +70,6 @@ const SAMPLE_TABLE = `
               <button type="button" class="btn btn-link btn-sm" title="Continue without it" :aria-label="'Continue without ' + sample.name"
                 @click="open('LeaveOutDialog', { sample })"><span class="fa fa-ban" aria-hidden="true"></span></button>
             </template>
-          </div>
-          <div v-if="canChange && sample.state === 'failed'" class="samples-repair">
-            <button type="button" class="btn btn-primary btn-sm" @click="open('ReplaceDialog', { sample })">Replace this sample's files</button>
-            <button type="button" class="btn btn-secondary btn-sm" @click="open('LeaveOutDialog', { sample })">Continue without it</button>
           </div>
         </th>
         <td v-if="sample.left_out" :colspan="columns.length + 4">
@@ -87,8 +83,14 @@ const SAMPLE_TABLE = `
           </td>${renderFigureCells('sample')}
         </template>
       </tr>
-      <tr v-if="!table.samples.length"><td :colspan="columns.length + 5">No sample matches.</td></tr>
+      <tr v-if="canChange && sample.state === 'failed'" class="samples-repair">
+        <td :colspan="columns.length + 5"><div role="group" :aria-label="'Repair ' + sample.name">
+          <button type="button" class="btn btn-primary btn-sm" @click="open('ReplaceDialog', { sample })">Replace this sample's files</button>
+          <button type="button" class="btn btn-secondary btn-sm" @click="open('LeaveOutDialog', { sample })">Continue without it</button>
+        </div></td>
+      </tr>
     </tbody>
+    <tbody v-if="!table.samples.length"><tr><td :colspan="columns.length + 5">No sample matches.</td></tr></tbody>
   </table>
 </div>
 <nav v-if="pageCount > 1" class="samples-bar" aria-label="Pages of samples">
@@ -291,10 +293,12 @@ export const SamplesPage = {
     </p>
     <div class="samples-bar">
       <FigureList :totals="table.totals" class="mr-auto" />
-      <button v-if="canChange" type="button" class="btn btn-primary btn-sm" @click="open('AddDialog')"><span class="fa fa-plus" aria-hidden="true"></span> Add samples</button>
-      <a v-if="sampleCount" class="btn btn-secondary btn-sm" :href="tsvPath" download><span class="fa fa-download" aria-hidden="true"></span> Download TSV</a>
-      <button type="button" class="btn btn-secondary btn-sm" @click="open('MethodsDialog')">Methods paragraph</button>
-      <button v-if="intermediates" type="button" class="btn btn-secondary btn-sm" @click="open('FreeDialog', { intermediates })">Free {{ formatGalaxySize(intermediates.total_size) }} of intermediates</button>
+      <div class="samples-bar mb-0">
+        <button v-if="canChange" type="button" class="btn btn-primary btn-sm" @click="open('AddDialog')"><span class="fa fa-plus" aria-hidden="true"></span> Add samples</button>
+        <a v-if="sampleCount" class="btn btn-secondary btn-sm" :href="tsvPath" download><span class="fa fa-download" aria-hidden="true"></span> Download TSV</a>
+        <button type="button" class="btn btn-secondary btn-sm" @click="open('MethodsDialog')">Methods paragraph</button>
+        <button v-if="intermediates" type="button" class="btn btn-secondary btn-sm" @click="open('FreeDialog', { intermediates })">Free {{ formatGalaxySize(intermediates.total_size) }} of intermediates</button>
+      </div>
     </div>
     <p v-if="table.totals.reused_count" class="text-muted">The figures include those of the originals of {{ formatCount(table.totals.reused_count, 'reused result') }}.</p>
     <p v-if="!sampleCount" class="alert alert-info">This run has no samples, because {{ table.read_only ? 'no list among its inputs is shared with you' : 'none of its inputs is a list with elements' }}.</p>

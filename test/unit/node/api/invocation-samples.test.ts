@@ -97,6 +97,13 @@ it('takes the error line from the end of a long output', async () => {
   );
 });
 
+it('takes the line that the wrapper found, if the program went on after it', async () => {
+  const matchedRules = [{ level: 'fatal', stream: 'stderr', match: 'ERROR: ', text: 'Fatal error' }];
+  const outcome = { stderr: 'ERROR: sequence and quality have different length\ntime used: 6 seconds\n', matchedRules };
+  const line = await readLastErrorLine(api.core.blobs, { outcome } as JobRecord);
+  expect(line).toBe('ERROR: sequence and quality have different length');
+});
+
 it('shows a reader of the link no job, error or output of a restricted sample, and a stranger nothing', async () => {
   const { run, path, jobs, view } = await startRun(['open', 'closed']);
   await fail(jobs[0], 'harmless\n');
