@@ -42,17 +42,19 @@ itWithPrograms('chromium', ...STUDY_PROGRAMS)(
     await page.getByRole('link', { name: 'Open the samples' }).click();
     await press('Failed (2)');
     await page.locator('[data-sample="liver"]').waitFor({ state: 'detached' });
-    await page.locator('[data-sample="lung"]').getByText('sequence and quality have different length').press('Enter');
+    await page.getByRole('button', { name: /^lung, trim.*ERROR: / }).press('Enter');
     await page.getByRole('link', { name: 'Open the job' }).waitFor();
     await page.keyboard.press('Escape');
 
     await press("Replace this sample's files");
     await page.getByLabel('Reverse dataset').selectOption({ index: 1 });
     await press('Replace and run');
+    await page.getByRole('dialog').waitFor({ state: 'detached' });
     await page.locator('[data-sample="lung"]').waitFor({ state: 'detached' });
     await page.locator('[data-sample="skin"]').getByRole('button', { name: 'Continue without it' }).press('Enter');
     await page.getByLabel('Reason').fill('<b>too few</b> reads');
     await page.keyboard.press('Enter');
+    await page.getByRole('dialog').waitFor({ state: 'detached' });
     await press('All (3)');
     await page.locator('[data-run-state="ok"]').waitFor();
     await page.getByText(/by ada, .*: <b>too few<\/b> reads/).waitFor();
