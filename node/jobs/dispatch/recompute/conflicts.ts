@@ -20,6 +20,8 @@ import { listJobInputDatasets } from '../../rules/job-inputs.js';
 
 export interface ConflictContext {
   hasBlob(blob: string): boolean;
+  /** An attempt that was lost with its node has left nothing. */
+  isRunning(job: string): boolean;
   /** Whether the finished job may have drawn random numbers without a seed. */
   mayUseChance(view: AccountView, job: JobRecord): boolean;
 }
@@ -111,10 +113,10 @@ function findRemainingResult(
   view: AccountView,
   history: string,
   datasets: readonly DatasetRecord[],
-  { hasBlob }: ConflictContext,
+  { hasBlob, isRunning }: ConflictContext,
 ): DatasetRecord | undefined {
   if (datasets.length === 0) return undefined;
-  const readers = indexReaders(view, history);
+  const readers = indexReaders(view, history, isRunning);
   const reached = new Map(datasets.map((dataset) => [dataset.id, dataset]));
   const sources = new Set(reached.keys());
   for (const dataset of reached.values()) {
@@ -135,7 +137,7 @@ type ReaderIndex = Map<string, string[]>;
 const finishedReaders = new WeakMap<AccountView, Map<string, { seen: Set<string>; index: ReaderIndex }>>();
 
 /** Indexes a history's successful and running jobs. Hundreds of repeats may ask, so a finished job is read only once. */
-function indexReaders(view: AccountView, history: string): ReaderIndex[] {
+function indexReaders(view: AccountView, history: string, isRunning: ConflictContext['isRunning']): ReaderIndex[] {
   const { seen, index } = finishedReaders
     .getOrInsertComputed(view, () => new Map())
     .getOrInsertComputed(history, () => ({ seen: new Set(), index: new Map() }));
@@ -147,7 +149,7 @@ function indexReaders(view: AccountView, history: string): ReaderIndex[] {
     const job = seen.has(id) ? undefined : view.get('job', id);
     if (job === undefined) continue;
     if (job.outcome) seen.add(id);
-    const hasRead = job.outcome ? hasSucceeded(job) : !job.cancelled && Object.keys(job.attempts).length > 0;
+    const hasRead = job.outcome ? hasSucceeded(job) : !job.cancelled && isRunning(id);
     if (!hasRead || findCollectionOperation(job.tool)) continue;
     for (const read of [...listJobInputDatasets(view, job).map((input) => input.id), ...(job.valuesFrom ?? [])]) {
       const blob = getPrimaryFile(getContentById(view, read))?.id;

@@ -86,6 +86,7 @@ export class InputRecomputer {
     this.context = {
       hasBlob: (blob) => deps.blobs.has(blob),
       isUnfetchable: (blob) => this.unfetchable.has(blob) && !deps.blobs.has(blob),
+      isRunning: (job) => deps.dispatcher.holds(job) || deps.keeper.get(job)?.phase === 'elsewhere',
       mayUseChance: (view, job) => {
         const { commandLine: code = '', digests } = job.outcome ?? {};
         const tool = findJobTool(deps, view, job);

@@ -165,10 +165,11 @@ describe('ordinary data', () => {
 
 describe('an intermediate', () => {
   it('is replaced by the other bytes of a repeat, and each job names what it has read', async () => {
-    const { fixture, made, submit, finishNext, job, readBy } = await setUp();
+    const { fixture, append, made, submit, finishNext, job, readBy } = await setUp();
     const one = await made('shuf', [], { out: 'one\n' }, INTERMEDIATE);
     const two = await made('two', [one.out], { out: 'two\n' }, INTERMEDIATE);
     const reader = await submit('read', [two.out], KEPT);
+    await append(createDraftEntry('job.started', { id: reader.job, attempt: 1, executor: 'dead', startedAt: 1 }));
     await finishNext({ out: 'one again\n' });
     const repeat = await finishNext({ out: 'two again\n' });
     await finishNext({});
