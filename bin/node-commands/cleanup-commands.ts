@@ -131,7 +131,9 @@ export function formatDryRun({
     ...sums,
     ...(exemptions.length > 0 ? [`Exempt items: ${exemptions.join(', ')}.`] : []),
     ...(hiddenElements.datasets > 0
-      ? [`No rule purges the ${hidden}. Only their owners can delete them; see docs/users/expiry.md.`]
+      ? [
+          `No rule purges the ${hidden}. Their owners can, in the storage dashboard; see docs/reference/storage-dashboard.md.`,
+        ]
       : []),
     ...(isComplete ? [] : ['The list may be incomplete, because some accounts at other nodes could not be fetched.']),
     'This dry run has changed nothing.',

@@ -6,8 +6,7 @@ import { NoticeMailer } from '../accounts/cleanup/notice-mail.js';
 import type { OutgoingMailQueue } from '../accounts/mail/mail.js';
 import { createCleanupCommands } from '../commands/cleanup.js';
 import type { BulkAccountLogWriteService } from '../data/bulk/changes.js';
-import type { WorkflowVersionReader } from '../data/histories/referrers.js';
-import { hasAllDefinitionParts, loadWorkflowDefinition } from '../workflows/versions.js';
+import { loadCompleteDefinition as readWorkflow } from '../workflows/versions.js';
 import type { NodeCore } from './core.js';
 
 interface CleanupServicesDeps {
@@ -17,9 +16,6 @@ interface CleanupServicesDeps {
   changes: Pick<BulkAccountLogWriteService, 'whenWritten'>;
   isPaused: () => boolean;
 }
-
-const readWorkflow: WorkflowVersionReader = (view, version) =>
-  hasAllDefinitionParts(version) ? loadWorkflowDefinition(view, version.id) : undefined;
 
 export function createHistoryUse(
   core: NodeCore,

@@ -25,6 +25,7 @@ import { ToolRunRequestService } from '../jobs/submit/tool-requests.js';
 import type { ReplicationLedger } from '../network/replication/ledger.js';
 import { Invocations } from '../workflows/invocations/invocations.js';
 import { BlockageNotifier } from '../workflows/samples/blockage-notifier.js';
+import { StorageCleaner } from '../workflows/storage/storage-cleaner.js';
 import { loadWorkflowDefinition } from '../workflows/versions.js';
 import { Workflows } from '../workflows/workflows.js';
 import { createSignInAndNotifyServices } from './account-services.js';
@@ -208,6 +209,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
     genomeBuilds: new CustomGenomeBuilds({ log, ids, clock, blobs, datasets: historyServices.datasets }),
     signInTimes: new SignInTimes(core),
     shareGrants: createShareGrants(core, sharing, notifications),
+    storageCleaner: new StorageCleaner({ ...historyServices, log, toolbox }),
     pages: new GalaxyPageService(sharing),
     workflows: new Workflows(sharing),
     libraryHost: sharing.libraryHost,

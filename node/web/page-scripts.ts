@@ -43,6 +43,7 @@ const PAGE_SCRIPTS: Record<string, (page: PageFacts) => unknown> = {
   'landing.js': always,
   'api-keys.js': always,
   'lists.js': always,
+  'storage.js': always,
   'shared-runs.js': always,
   'sharing.js': always,
   'absent-pages.js': always,

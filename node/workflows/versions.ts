@@ -181,3 +181,11 @@ export function buildWorkflowVersionDrafts(
 export function hasAllDefinitionParts({ definition, parts }: WorkflowVersionRecord): boolean {
   return (definition?.length ?? 0) >= parts;
 }
+
+/** Returns a version's definition, or undefined while parts of it have not reached this node. */
+export function loadCompleteDefinition(
+  view: AccountView,
+  version: WorkflowVersionRecord,
+): WorkflowDefinition | undefined {
+  return hasAllDefinitionParts(version) ? loadWorkflowDefinition(view, version.id) : undefined;
+}

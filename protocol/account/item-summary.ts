@@ -26,6 +26,8 @@ export interface CollectionTraits extends HistoryItemTraits {
 export interface HistoryItemSummary<Traits = DatasetTraits | CollectionTraits> {
   id: string;
   history: string;
+  /** Set for a collection inside another one, which is not a history item. */
+  nested?: true;
   hid: number;
   traits: Traits;
   name: string;
@@ -45,4 +47,13 @@ export interface HistoryItemSummary<Traits = DatasetTraits | CollectionTraits> {
 export interface HistoryItemSummariesByKind {
   dataset: HistoryItemSummary<DatasetTraits>;
   collection: HistoryItemSummary<CollectionTraits>;
+}
+
+/** A file that counts towards an account's usage, once however many datasets have it. */
+export interface CountedFile {
+  /** Identifies the blob within its quota source. */
+  key: string;
+  size: number;
+  /** The number of unpurged datasets of that source that have the blob. */
+  datasetCount: number;
 }

@@ -22,6 +22,7 @@ export interface RecordGrouping<K extends AccountRecordKind = AccountRecordKind>
 export interface GroupedIndexEntry {
   open?: true | undefined;
   purged?: true | undefined;
+  history?: string | undefined;
   traits?: HistoryItemTraits | undefined;
   copiedFrom?: string | undefined;
 }

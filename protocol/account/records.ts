@@ -7,7 +7,7 @@ import type { CopyGuard } from './copy-control.js';
 import type { ElementPosition } from './element-ids.js';
 import type { HybridTimeWriterStamp, JsonObject } from './entry.js';
 import { isIntermediate } from './intermediates.js';
-import type { HistoryItemSummariesByKind } from './item-summary.js';
+import type { CountedFile, HistoryItemSummariesByKind } from './item-summary.js';
 import type { AccountLogRecordBase, BlobReferencedByLogEntry } from './kind.js';
 import type { CollectionRecord } from './kinds/collection.js';
 import type { DatasetRecord } from './kinds/dataset.js';
@@ -83,6 +83,8 @@ export interface AccountView {
   usage(): { bytes: number; tags: string[] };
   /** Returns the sizes of the other unpurged data, by `getQuotaSource`. Not available on temporary views. */
   usageBySource?(): Map<string, number>;
+  /** Returns the files by which a dataset adds to the usage of any quota source. Not available on temporary views. */
+  countedFilesOf?(dataset: string): CountedFile[];
   /** Returns the ids of the unpurged controlled copies, by the originals' owner. Not available on temporary views. */
   controlledCopies?(): ReadonlyMap<string, ReadonlySet<string>>;
   /** Returns the ids of the histories' unpurged datasets that `isPlaceholderCopy`. Not available on temporary views. */

@@ -41,13 +41,22 @@ export class BlobSizeTotal {
   count(files: readonly BlobSuffixAndSize[] | undefined, by: 1 | -1): void {
     if (files === undefined) return;
     for (const file of files) {
-      if (this.used * 2 > this.sizes.length) this.grow();
-      const slot = this.claim(readBase32(file[0], 0), readBase32(file[0], BLOB_SUFFIX_LENGTH / 2));
+      const slot = this.findSlot(file[0]);
       const references = this.slots[slot * SLOT_LENGTH + 2]! - 1;
       this.slots[slot * SLOT_LENGTH + 2] = references + by + 1;
       if (references === 0) this.sizes[slot] = file[1];
       if (references === 0 || references + by === 0) this.bytes += by * this.sizes[slot]!;
     }
+  }
+
+  countReferences(suffix: string): number {
+    const slot = this.findSlot(suffix);
+    return this.slots[slot * SLOT_LENGTH + 2]! - 1;
+  }
+
+  private findSlot(suffix: string): number {
+    if (this.used * 2 > this.sizes.length) this.grow();
+    return this.claim(readBase32(suffix, 0), readBase32(suffix, BLOB_SUFFIX_LENGTH / 2));
   }
 
   /** Returns a blob's slot, adding one without references if there is none. */

@@ -18,8 +18,6 @@ export interface AccountRecordIndexEntry extends Partial<HistoryItemSummary> {
   id: string;
   /** Set while the record's creation entry has not arrived. The record is stored but not visible. */
   hidden?: true;
-  /** Set for a collection inside another one, which is not a history item. */
-  nested?: true;
   /** The item's earlier or last reserved number, if that is higher than `hid`. */
   hidMax?: number;
   /** Set for a job that has no outcome yet. */

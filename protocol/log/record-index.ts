@@ -6,6 +6,8 @@
  */
 
 import type { ElementPosition } from '../account/element-ids.js';
+import type { CountedFile } from '../account/item-summary.js';
+import { NO_QUOTA_SOURCE } from '../account/kinds/dataset.js';
 import { BlobSizeTotal } from './blob-size-total.js';
 import { CollectionElementIndex } from './element-index.js';
 import { HistoryMembers } from './history-members.js';
@@ -222,11 +224,26 @@ export class AccountRecordIndex {
   }
 
   usageBySource(): Map<string, number> {
+    return new Map(Array.from(this.countSources(), ([source, { bytes }]) => [source, bytes]));
+  }
+
+  countedFilesOf(dataset: string): CountedFile[] {
+    const { files, hidden, quotaSource } = this.get('dataset', dataset) ?? {};
+    if (files === undefined || hidden || quotaSource === NO_QUOTA_SOURCE) return [];
+    const total = quotaSource ? this.countSources().get(quotaSource) : this.countBlobs(Number.POSITIVE_INFINITY);
+    return files.map(([blob, size]) => ({
+      key: blob + (quotaSource ?? ''),
+      size,
+      datasetCount: total?.countReferences(blob) ?? 0,
+    }));
+  }
+
+  private countSources(): Map<string, BlobSizeTotal> {
     if (!this.sources) {
       this.sources = new Map();
       for (const entry of this.entriesOf('dataset')) this.countSource(entry, 1);
     }
-    return new Map(Array.from(this.sources, ([source, { bytes }]) => [source, bytes]));
+    return this.sources;
   }
 
   private countSource(entry: AccountRecordIndexEntry, by: 1 | -1): void {

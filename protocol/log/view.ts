@@ -9,7 +9,7 @@
 import { type CopyGuard, isPlaceholderCopy } from '../account/copy-control.js';
 import type { ElementPosition } from '../account/element-ids.js';
 import type { HybridTimeWriterStamp, JsonObject } from '../account/entry.js';
-import type { HistoryItemSummariesByKind } from '../account/item-summary.js';
+import type { CountedFile, HistoryItemSummariesByKind } from '../account/item-summary.js';
 import type { ProducedFilesByJobOutputName } from '../account/kind.js';
 import { ACCOUNT_RECORD_KIND_DEFINITIONS } from '../account/kinds.js';
 import type { AccountRecordPatch, StampedAccountRecord } from '../account/patch.js';
@@ -288,6 +288,10 @@ export class MaterialisedAccountView implements AccountView {
 
   usageBySource(): Map<string, number> {
     return (this.successor ?? this.outlines).usageBySource();
+  }
+
+  countedFilesOf(dataset: string): CountedFile[] {
+    return (this.successor ?? this.outlines).countedFilesOf(dataset);
   }
 
   controlledCopies(): ReadonlyMap<string, ReadonlySet<string>> {

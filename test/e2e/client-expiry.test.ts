@@ -128,7 +128,7 @@ it.skipIf(lacksBrowser)(
     await page.getByText('An expired history was restored').waitFor();
     await browser.screenshot('notification');
 
-    // These are the steps of docs/users/expiry.md.
+    // The dry run counts a deleted collection's hidden datasets until their owner purges them.
     await clickItemButton(page, 'samples', 'delete');
     await locateItem(page, 'samples').getByText('Collection only').click();
     await locateItem(page, 'samples').waitFor({ state: 'detached' });

@@ -1,5 +1,4 @@
 /** Finds what no clean-up rule may touch in an account. No I/O. The generator yields so that its caller can pause. */
-import { deriveImportedId, type ImportedIdKind } from '../../../protocol/account/imported-ids.js';
 import { isAccountReadOnly, listImportedServers } from '../../../protocol/account/read-only.js';
 import {
   type AccountView,
@@ -8,7 +7,7 @@ import {
   isAnonymousAccount,
 } from '../../../protocol/account/records.js';
 import { iterateNestedCollections } from '../../data/collections/traversal.js';
-import { findPossibleIds, iterateReferrers, type WorkflowVersionReader } from '../../data/histories/referrers.js';
+import { findReferencedIds, iterateReferrers, type WorkflowVersionReader } from '../../data/histories/referrers.js';
 import { isExplicitAccessGrant } from '../../data/sharing/restrictions.js';
 import { findAbandonedJobs } from './abandoned-jobs.js';
 
@@ -20,14 +19,6 @@ export interface CleanupExemptions {
   /** Histories that must stay because of an item in them. Their other datasets are judged on their own. */
   containers: Map<string, CleanupExemption>;
 }
-
-const IMPORTED_KINDS: readonly ImportedIdKind[] = [
-  'history',
-  'history_dataset_association',
-  'history_dataset_collection_association',
-  'job',
-  'workflow_invocation',
-];
 
 /** Whether the owner cannot keep anything: the account is disabled, anonymous or still being imported. */
 export function isAccountExempt(view: AccountView): boolean {
@@ -64,25 +55,10 @@ export function* findCleanupExemptions(
     yield;
   }
   const abandoned = yield* findAbandonedJobs(view);
-  for (const [reason, source] of iterateReferrers(view, readWorkflow, abandoned)) {
-    const named = findPossibleIds(JSON.stringify(source) ?? '');
-    // The set grows while it is read, with what its members refer to in turn.
-    const ids = new Set(named);
-    // Imported pages and visualisations keep some of the old server's ids, which still lead to their items.
-    for (const server of listImportedServers(view)) {
-      for (const id of named) {
-        for (const kind of IMPORTED_KINDS) ids.add(deriveImportedId(server, kind, id));
-        yield;
-      }
-    }
-    for (const id of ids) {
-      if (items.has(id)) continue;
-      items.set(id, reason);
-      const item = view.get('dataset', id) ?? view.get('collection', id);
-      if (item !== undefined) containers.set(item.history, reason);
-      for (const part of listParts(view, id)) ids.add(part);
-      yield;
-    }
+  for (const [id, reason] of yield* findReferencedIds(view, iterateReferrers(view, readWorkflow, abandoned))) {
+    if (!items.has(id)) items.set(id, reason);
+    const item = view.get('dataset', id) ?? view.get('collection', id);
+    if (item !== undefined) containers.set(item.history, reason);
     yield;
   }
   for (const { id, history, cancelled } of view.openJobs())
@@ -107,12 +83,4 @@ function getOwnExemption({ published, importable, sharedWith, archived }: Histor
   if (published) return 'published';
   if (importable || Object.keys(sharedWith).length > 0) return 'shared';
   return archived ? 'archived' : undefined;
-}
-
-/** Returns the ids that a reference to a collection, job or workflow run includes. */
-function listParts(view: AccountView, id: string): string[] {
-  const [job, run] = [view.get('job', id), view.get('invocation', id)];
-  if (job) return findPossibleIds(JSON.stringify([job.inputs, job.outputs, job.outputCollections]));
-  if (run) return findPossibleIds(JSON.stringify([run.history, run.inputs]));
-  return view.get('collection', id)?.elements.map((element) => element.id) ?? [];
 }

@@ -5,9 +5,10 @@ import { DAY_MS } from '../../../protocol/deletion/decision.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
 import { findUnusedConversions } from '../../data/histories/conversion-purge.js';
 import type { WorkflowVersionReader } from '../../data/histories/referrers.js';
+import { findDiscardedDatasets } from '../../data/storage/discarded-datasets.js';
+import { measureChoices } from '../../data/storage/freed-bytes.js';
 import type { Cleanup } from './cleanup.js';
 import type { CleanupExemption } from './exemptions.js';
 import type { CleanupRules } from './rules.js';
@@ -51,7 +52,7 @@ export interface CleanupForecastReport {
   items: ForecastItem[];
   itemCount: number;
   exempt: CleanupSurvey['exempt'];
-  /** The hidden datasets that only deleted collections contain. No rule purges them, since nobody has deleted them. */
+  /** The hidden datasets that remain of deleted collections. No rule purges them, since nobody has deleted them. */
   hiddenElements: { datasets: number; bytes: number };
 }
 
@@ -89,11 +90,12 @@ export class CleanupForecast {
     const { candidates, exempt } = await slices.run(surveyAccount(view, rules, starts, deps.readWorkflow));
     for (const [reason, count] of Object.entries(exempt) as [CleanupExemption, number][])
       report.exempt[reason] = (report.exempt[reason] ?? 0) + count;
-    for (const dataset of await slices.run(findHiddenElements(view))) {
-      report.hiddenElements.datasets += 1;
-      for (const { size } of getDatasetContent(view, dataset)?.files ?? []) report.hiddenElements.bytes += size;
-      if (slices.isDue()) await slices.pause();
-    }
+    // Those in a deleted history go with it.
+    const hidden = (await findDiscardedDatasets(view, slices)).flatMap(({ id, deleted, history }) =>
+      deleted || view.get('history', history)?.deleted ? [] : id,
+    );
+    report.hiddenElements.datasets += hidden.length;
+    report.hiddenElements.bytes += (await slices.run(measureChoices(view, [{ id: '', datasets: hidden }]))).bytes;
     if (candidates.length === 0) return;
     const sizes = await this.addFiles(view, candidates);
     const user = view.get('account', view.account)?.email ?? '';
@@ -159,22 +161,4 @@ export class CleanupForecast {
     });
     return sizes;
   }
-}
-
-/** Returns the hidden datasets that only deleted collections contain. Those in a deleted history go with it. */
-function* findHiddenElements(view: AccountView): Generator<void, DatasetRecord[]> {
-  const hidden = new Map<string, DatasetRecord>();
-  const reachable = new Set<string>();
-  for (const collection of view.list('collection')) {
-    yield;
-    if (collection.parent !== undefined) continue;
-    const isDeleted = collection.deleted || view.get('history', collection.history)?.purged;
-    for (const dataset of iterateCollectionDatasets(view, collection)) {
-      const isLeft = !dataset.deleted && !dataset.purged && !view.get('history', dataset.history)?.deleted;
-      if (!isDeleted) reachable.add(dataset.id);
-      else if (dataset.visible === false && isLeft) hidden.set(dataset.id, dataset);
-      yield;
-    }
-  }
-  return [...hidden.values()].filter(({ id }) => !reachable.has(id));
 }

@@ -1,149 +1,160 @@
-/** Routes for the storage dashboard (/api/storage), where users purge deleted and archived items to free space. */
+/** Routes for the storage dashboard (/api/storage), where users see what takes space and purge items to free it. */
 
 import type { components } from '@galaxyproject/galaxy-api-client';
+import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { ImportedIdKind } from '../../../protocol/account/imported-ids.js';
-import { loadRecordGroup, type RecordGrouping } from '../../../protocol/account/record-groups.js';
-import { type AccountView, getLastChangeTime, listUnpurged } from '../../../protocol/account/records.js';
-import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import type { AccountView } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { BULK_CHANGE_HISTORY_ITEMS_MAX } from '../../data/bulk/plan.js';
-import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
+import { measureChoices } from '../../data/storage/freed-bytes.js';
+import { divideUsage, getTotalUsage } from '../../data/storage/usage-shares.js';
+import { invocationErrors } from '../../workflows/invocations/errors.js';
+import type { IntermediatesObstacle, StorageOffer, StorageOffers } from '../../workflows/storage/offers.js';
+import type { StoragePurge } from '../../workflows/storage/storage-cleaner.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { requireSignedInUser } from '../http/required-caller.js';
 import { reads, rules, withRules } from '../http/route-rules.js';
-import { entityId, integerParam, parseRequestInput } from '../http/validation.js';
+import { entityId, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 
-type Item = components['schemas']['StoredItem'];
-type Uses = 'histories' | 'datasets';
+type CleanupResult = components['schemas']['StorageItemsCleanupResult'];
+type Uses = 'storageCleaner' | 'invocations';
 
 const listQuery = z.object({
   offset: integerParam({ min: 0, max: 10_000_000 }).optional(),
-  limit: integerParam({ min: 1, max: 1000 }).optional(),
+  // The client's "select all" asks for the whole list.
+  limit: integerParam({ min: 1, max: BULK_CHANGE_HISTORY_ITEMS_MAX }).optional(),
   order: z.enum(['name-asc', 'name-dsc', 'size-asc', 'size-dsc', 'update_time-asc', 'update_time-dsc']).optional(),
 });
 const cleanupBody = z.object({ item_ids: z.array(entityId).max(BULK_CHANGE_HISTORY_ITEMS_MAX) });
 
-const LISTING_TASK = 'listing deleted and archived items';
+const LISTING_TASK = 'listing what can be freed';
+const STILL_NEEDED = 'a collection, an unfinished job or run, or a page still needs';
 
-export const storageDashboardRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
+const OBSTACLE_REASONS: Record<IntermediatesObstacle, string> = {
+  subworkflow: 'it is part of another run, whose intermediates include its own',
+  no_marked_outputs: 'its workflow marks no outputs, so the results cannot be told from the rest',
+  history_unavailable: 'its history is deleted or archived',
+  shared: 'its history is shared',
+  unfinished: 'it has not finished',
+  failed: 'it has not succeeded',
+};
+
+export const storageDashboardRoutes: ApiRouteRegistrar<Uses> = (parent, { storageCleaner: cleaner, invocations }) => {
   const app = withRules(parent, { historyUse: 'none' });
-  const lists: [path: string, items: (view: AccountView) => Promise<Item[]>][] = [
-    ['datasets/discarded', (view) => discardedDatasets(deps, view)],
-    ['histories/discarded', (view) => storedHistories(deps, view, 'deleted')],
-    ['histories/archived', (view) => storedHistories(deps, view, 'archived')],
+  const lists: [path: string, find: (offers: StorageOffers) => Promise<StorageOffer[]>][] = [
+    ['datasets/discarded', (offers) => offers.ofDatasets()],
+    ['histories/discarded', (offers) => offers.ofHistories('deleted')],
+    ['histories/archived', (offers) => offers.ofHistories('archived')],
+    ['intermediates', (offers) => offers.ofRuns()],
   ];
-  for (const [path, items] of lists) {
+  for (const [path, find] of lists) {
     app.get(`/api/storage/${path}`, reads(), async (request) => {
-      const { offset = 0, limit = 100, order = 'update_time-dsc' } = parseRequestInput(listQuery, request.query);
-      const [field, direction] = order.split('-') as ['name' | 'size' | 'update_time', string];
-      const compare = (a: Item, b: Item) => (a[field] < b[field] ? -1 : Number(a[field] > b[field]));
-      const found = await new EventLoopYielder(LISTING_TASK).sorted(
-        await items(requireSignedInUser(request).view),
-        compare,
-      );
-      return (direction === 'dsc' ? found.reverse() : found).slice(offset, offset + limit);
+      const query = parseRequestInput(listQuery, request.query);
+      const { view } = requireSignedInUser(request);
+      return serializeOffers(view, await find(cleaner.offers(view)), query);
     });
     app.get(`/api/storage/${path}/summary`, reads(), async (request) => {
-      const found = await items(requireSignedInUser(request).view);
-      return { total_items: found.length, total_size: found.reduce((sum, { size }) => sum + size, 0) };
+      const { view } = requireSignedInUser(request);
+      const offers = await find(cleaner.offers(view));
+      return { total_items: offers.length, total_size: await measureTotal(view, offers) };
     });
   }
 
-  const cleanups: [path: string, kind: ImportedIdKind, items: (view: AccountView) => Promise<Item[]>, purge: Purge][] =
+  type Purge = (view: AccountView, ids: ReadonlySet<string>) => Promise<StoragePurge>;
+  const cleanups: [path: string, kind: ImportedIdKind, purge: Purge, refusal: string][] = [
     [
-      [
-        '/api/storage/datasets',
-        'history_dataset_association',
-        (view) => discardedDatasets(deps, view),
-        async (account, ids) => (await deps.datasets.deleteAll(account, ids, { purge: true })).errors,
-      ],
-      [
-        '/api/storage/histories',
-        'history',
-        (view) => storedHistories(deps, view, 'deleted', 'archived'),
-        (account, ids) => deps.histories.deleteAll(account, ids, { purge: true }).then(() => []),
-      ],
-    ];
-  for (const [path, kind, items, purge] of cleanups) {
-    app.delete(path, rules({ ids: { item_ids: kind } }), async (request) => {
-      const { account, view } = requireSignedInUser(request);
+      'datasets',
+      'history_dataset_association',
+      (view, ids) => cleaner.purgeDatasets(view, ids),
+      `This dataset was not purged: it is not one of your discarded datasets, its history is archived, or ${STILL_NEEDED} it.`,
+    ],
+    [
+      'histories',
+      'history',
+      (view, ids) => cleaner.purgeHistories(view, ids),
+      `This history was not purged: it is not one of your deleted or archived histories, or ${STILL_NEEDED} one of its datasets.`,
+    ],
+    [
+      'intermediates',
+      'workflow_invocation',
+      (view, ids) => cleaner.purgeIntermediates(view, ids),
+      'Nothing was purged: this is not one of your successful runs, or it has no unused intermediates left.',
+    ],
+  ];
+  for (const [path, kind, purge, error] of cleanups) {
+    app.delete(`/api/storage/${path}`, rules({ ids: { item_ids: kind } }), async (request): Promise<CleanupResult> => {
+      const { view } = requireSignedInUser(request);
       const wanted = new Set(parseRequestInput(cleanupBody, request.body).item_ids);
-      const known = new Map((await items(view)).map((item) => [item.id, item]));
-      const result = {
+      const { purged, freedBytes } = await purge(view, wanted);
+      const refused = wanted.difference(new Set(purged.map(({ id }) => id)));
+      return {
         total_item_count: wanted.size,
-        success_item_count: 0,
-        total_free_bytes: 0,
-        errors: [] as CleanupError[],
+        success_item_count: purged.length,
+        total_free_bytes: freedBytes,
+        errors: Array.from(refused, (item_id) => ({ item_id, error })),
       };
-      const purgeable = [...wanted].filter((id) => known.has(id));
-      const failures = await purgeTogether(purge, account, purgeable);
-      for (const id of wanted) {
-        const item = known.get(id);
-        const failure = item
-          ? failures.get(id)
-          : 'This item cannot be purged: it has not been deleted or archived, or does not belong to you.';
-        if (failure !== undefined) result.errors.push({ item_id: id, error: failure });
-        else {
-          result.success_item_count += 1;
-          result.total_free_bytes += item?.size ?? 0;
-        }
-      }
-      return result;
     });
   }
+
+  app.get('/api/storage/usage', reads(), async (request) => {
+    const { view } = requireSignedInUser(request);
+    const shares = await divideUsage(view, new EventLoopYielder(LISTING_TASK));
+    return {
+      total_size: getTotalUsage(view),
+      histories: shares.map(({ history: { id, name, deleted = false, archived = false }, bytes, discardedBytes }) => {
+        return { id, name, deleted, archived, size: bytes, discarded_size: discardedBytes };
+      }),
+    };
+  });
+
+  const loadOwnRun = (request: FastifyRequest) =>
+    invocations.get(requireSignedInUser(request).view, entityIdParam(request.params, 'invocation'));
+
+  app.get('/api/invocations/:invocation/intermediates', reads(), async (request) => {
+    const run = loadOwnRun(request);
+    const offers = cleaner.offers(run.view);
+    const obstacle = (await offers.findObstacle(run)) ?? null;
+    const found = obstacle ? [] : await offers.ofRuns([run.record.id]);
+    return { total_items: found[0]?.datasets.length ?? 0, total_size: await measureTotal(run.view, found), obstacle };
+  });
+
+  app.delete('/api/invocations/:invocation/intermediates', async (request): Promise<CleanupResult> => {
+    const run = loadOwnRun(request);
+    const obstacle = await cleaner.offers(run.view).findObstacle(run);
+    if (obstacle) throw invocationErrors('cannot-free', { reason: OBSTACLE_REASONS[obstacle] });
+    const { purged, freedBytes } = await cleaner.purgeIntermediates(run.view, new Set([run.record.id]));
+    const count = purged[0]?.datasets.length ?? 0;
+    return { total_item_count: count, success_item_count: count, total_free_bytes: freedBytes, errors: [] };
+  });
 };
 
-type Purge = (account: string, ids: readonly string[]) => Promise<{ item: { id: string }; message: string }[]>;
-type CleanupError = components['schemas']['StorageItemCleanupError'];
-
-/** Returns why items failed, by id. It makes one change, because each one searches the account for conversions. */
-async function purgeTogether(purge: Purge, account: string, ids: readonly string[]): Promise<Map<string, string>> {
-  try {
-    return new Map((await purge(account, ids)).map(({ item, message }) => [item.id, message]));
-  } catch (error) {
-    if (!isDomainError(error)) throw error;
-    return new Map(ids.map((id) => [id, describeError(error)]));
-  }
+async function measureTotal(view: AccountView, offers: readonly StorageOffer[]): Promise<number> {
+  return (await new EventLoopYielder(LISTING_TASK).run(measureChoices(view, offers))).bytes;
 }
 
-const DISCARDED: RecordGrouping<'dataset'> = {
-  kind: 'dataset',
-  keyOf: ({ deleted, purged }) => (deleted && !purged ? '' : undefined),
-  keyOfEntry: ({ purged, traits }) => {
-    if (purged || traits?.purged || traits?.deleted === false) return undefined;
-    return traits === undefined ? null : '';
-  },
-};
-
-async function discardedDatasets({ datasets }: Pick<ApiDeps, Uses>, view: AccountView): Promise<Item[]> {
-  const items: Item[] = [];
+/** Returns a page of offers. `size` never promises too much, and the order by size includes `shared_size`. */
+async function serializeOffers(
+  view: AccountView,
+  offers: readonly StorageOffer[],
+  { offset = 0, limit = 100, order = 'update_time-dsc' }: z.output<typeof listQuery>,
+) {
   const slices = new EventLoopYielder(LISTING_TASK);
-  await slices.each(await loadRecordGroup(view, DISCARDED, '', slices), (record) => {
-    const { size } = datasets.facts(view, record);
-    items.push({
-      id: record.id,
-      name: record.name,
-      type: 'dataset',
-      size,
-      update_time: formatGalaxyTime(getLastChangeTime(record)),
-    });
+  const { sizes } = await slices.run(measureChoices(view, offers));
+  const sizeOf = ({ id }: StorageOffer) => sizes.get(id) ?? { bytes: 0, sharedBytes: 0 };
+  const [field, direction] = order.split('-') as ['name' | 'size' | 'update_time', string];
+  const keyOf = {
+    name: (offer: StorageOffer) => offer.name,
+    size: (offer: StorageOffer) => sizeOf(offer).bytes + sizeOf(offer).sharedBytes,
+    update_time: (offer: StorageOffer) => offer.updatedAt,
+  }[field];
+  const sorted = await slices.sorted(offers, (a, b) => (keyOf(a) < keyOf(b) ? -1 : Number(keyOf(a) > keyOf(b))));
+  const items: object[] = [];
+  await slices.each((direction === 'dsc' ? sorted.reverse() : sorted).slice(offset, offset + limit), (offer) => {
+    const { id, name, type, updatedAt } = offer;
+    const { bytes, sharedBytes } = sizeOf(offer);
+    items.push({ id, name, type, size: bytes, shared_size: sharedBytes, update_time: formatGalaxyTime(updatedAt) });
   });
   return items;
-}
-
-async function storedHistories(
-  { histories }: Pick<ApiDeps, Uses>,
-  view: AccountView,
-  ...flags: ('deleted' | 'archived')[]
-): Promise<Item[]> {
-  const records = [...listUnpurged(view, 'history')].filter((record) => flags.some((mark) => record[mark]));
-  await histories.catchUp(view, records);
-  return records.map((record) => ({
-    id: record.id,
-    name: record.name,
-    type: 'history',
-    size: histories.stats(view, record).size,
-    update_time: formatGalaxyTime(getLastChangeTime(record)),
-  }));
 }

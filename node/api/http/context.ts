@@ -65,6 +65,7 @@ import type { UserTools } from '../../toolbox/user-tool/user-tools.js';
 import type { Invocations } from '../../workflows/invocations/invocations.js';
 import type { WorkflowToolAndDataVersionPinner } from '../../workflows/invocations/requirements.js';
 import type { InvocationScheduler } from '../../workflows/invocations/scheduler.js';
+import type { StorageCleaner } from '../../workflows/storage/storage-cleaner.js';
 import type { Workflows } from '../../workflows/workflows.js';
 
 export interface ApiDeps {
@@ -100,6 +101,7 @@ export interface ApiDeps {
   notifications: Notifications;
   signInTimes: Pick<SignInTimes, 'listLocal' | 'find'>;
   shareGrants: ShareGrants;
+  storageCleaner: StorageCleaner;
   broadcasts: BroadcastNotifications;
   mail: Pick<OutgoingMailQueue, 'isOn' | 'send'>;
   histories: Histories;

@@ -17,6 +17,7 @@ import type { Accounts } from '../../accounts/accounts.js';
 import { runAdminActionOnUser } from '../../accounts/administration/user-actions.js';
 import { accountErrors } from '../../accounts/errors.js';
 import type { AccountScanFilter } from '../../accounts/homed-accounts.js';
+import { getTotalUsage } from '../../data/storage/usage-shares.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { withholdFromProxy } from '../http/incomplete.js';
@@ -186,7 +187,7 @@ export function userRoutes(parent: FastifyInstance, deps: Pick<ApiDeps, 'account
     },
   );
   app.get('/api/users/:id/objectstore_usage', reads({ revealsUser: false }), async (request) => {
-    const { bytes } = (await accounts.administration.user(requireSelfOrAdmin(request))).view.usage();
+    const bytes = getTotalUsage((await accounts.administration.user(requireSelfOrAdmin(request))).view);
     // The client lists the datasets that have this id as their storage.
     return [{ object_store_id: 'blobs', total_disk_usage: bytes }];
   });

@@ -15,7 +15,7 @@ import { listDirectContainers } from '../collections/lookup.js';
 import type { JobGroups } from './job-queries.js';
 import { listLeadingOriginals, type NormalizedJobInputs } from './same-inputs.js';
 
-const DATASETS_BY_ORIGINAL: RecordGrouping<'dataset'> = {
+export const DATASETS_BY_ORIGINAL: RecordGrouping<'dataset'> = {
   kind: 'dataset',
   keyOf: ({ copiedFrom }) => copiedFrom,
   keyOfEntry: ({ traits, copiedFrom }) => (traits === undefined ? null : copiedFrom),

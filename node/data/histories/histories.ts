@@ -24,6 +24,7 @@ import { type HistoryWithOwner, type OtherNodeSharedItemAccess, SharedItemOwnerL
 import { ItemSharingService } from '../sharing/shareables.js';
 import { HistorySharingService } from '../sharing/sharing.js';
 import { buildShareableUpdate } from '../sharing/sharing-start.js';
+import { withFreedBytes } from '../storage/freed-bytes.js';
 import { refreshHistoryIndexes } from './account-indexes.js';
 import { listAllHistories } from './all-histories.js';
 import { HistoryChangeTimeReader } from './change-times.js';
@@ -161,19 +162,21 @@ export class Histories {
     return this.changeEach(account, [id], undeletion).then(([record]) => record!);
   }
 
-  /** Deletes or purges several histories. If any id is unknown, nothing is changed. */
-  async deleteAll(account: string, ids: readonly string[], { purge }: { purge: boolean }): Promise<HistoryRecord[]> {
+  /** Deletes or purges several histories. If any id is unknown, nothing is changed. `onFreed` is called for each pass. */
+  async deleteAll(
+    account: string,
+    ids: readonly string[],
+    { purge, onFreed }: { purge: boolean; onFreed?(bytes: number): void },
+  ): Promise<HistoryRecord[]> {
+    const plan = withConversionPurges({
+      name: 'deleting histories',
+      subject: { action: purge ? 'Purging' : 'Deleting', histories: ids },
+      *steps(now) {
+        for (const id of new Set(ids)) yield* generateHistoryDeletion(now, requireOwnHistory(now, id), purge);
+      },
+    });
     const write = () =>
-      getBulkAccountLogWriter(this.deps).write(
-        account,
-        withConversionPurges({
-          name: 'deleting histories',
-          subject: { action: purge ? 'Purging' : 'Deleting', histories: ids },
-          *steps(now) {
-            for (const id of new Set(ids)) yield* generateHistoryDeletion(now, requireOwnHistory(now, id), purge);
-          },
-        }),
-      );
+      getBulkAccountLogWriter(this.deps).write(account, onFreed ? withFreedBytes(plan, onFreed) : plan);
     const view = await write();
     // Purge again, because a job may have added datasets to a history while the first pass was being written.
     if (purge) await write();

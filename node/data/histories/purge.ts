@@ -38,13 +38,13 @@ export function* generateHistoryPurge(
 
 /**
  * Whether the purge of a history has begun and not ended. It is read from the records, because the purge may run at
- * another node. Only a history's purge takes datasets that were not deleted, apart from the conversions of a purged one.
+ * another node. Only a history's purge takes datasets that were not deleted, apart from conversions and intermediates.
  */
 export function* isPartlyPurged(view: AccountView, id: string): Generator<undefined, boolean> {
   const record = view.get('history', id);
   if (!record?.deleted || record.purged) return false;
-  for (const { purged, deleted, derivedFrom } of iterateHistoryRecords(view, id, 'dataset')) {
-    if (purged && !deleted && derivedFrom === undefined) return true;
+  for (const { purged, deleted, derivedFrom, intermediateOf } of iterateHistoryRecords(view, id, 'dataset')) {
+    if (purged && !deleted && derivedFrom === undefined && intermediateOf === undefined) return true;
     yield;
   }
   return false;

@@ -312,7 +312,7 @@ function permissionsOf(
   };
 }
 
-function isHistoryShared({ importable, published, sharedWith }: HistoryRecord): boolean {
+export function isHistoryShared({ importable, published, sharedWith }: HistoryRecord): boolean {
   return Boolean(importable || published || Object.keys(sharedWith).length > 0);
 }
 

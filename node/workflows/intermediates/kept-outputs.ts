@@ -37,14 +37,19 @@ export function findRunWithIntermediates(view: AccountView, record: InvocationRe
  * Returns the marker for the jobs of a step, or undefined in an ordinary run. `names` are those of the outputs and
  * output collections.
  */
-export function getStepIntermediates(
+export function getStepIntermediates(...step: Parameters<typeof selectUnmarkedOutputs>): JobIntermediates | undefined {
+  const [{ view, record }] = step;
+  return findRunWithIntermediates(view, record) && selectUnmarkedOutputs(...step);
+}
+
+/** Decides the same for any run, so that the owner of an ordinary one can free these outputs afterwards. */
+export function selectUnmarkedOutputs(
   { view, record, definition }: ResolvedWorkflowInvocation,
   step: number,
   names: readonly string[],
   tool?: Pick<Tool, 'credentials' | 'entryPoints' | 'dataSource' | 'dataManager'>,
-): JobIntermediates | undefined {
+): JobIntermediates {
   const { root, path } = findRoot(view, record);
-  if (!root.keepsOnlyMarked) return undefined;
   if (tool?.credentials || tool?.entryPoints || tool?.dataSource || tool?.dataManager)
     return { run: root.id, except: 'all' };
   const outermost = path.length === 0 ? definition : loadWorkflowDefinition(view, root.version);
@@ -68,7 +73,7 @@ export function findKeptOutputs(
 }
 
 /** `path` has the indexes of the subworkflow steps that lead from the root to `record`. */
-function findRoot(view: AccountView, record: InvocationRecord): { root: InvocationRecord; path: number[] } {
+export function findRoot(view: AccountView, record: InvocationRecord): { root: InvocationRecord; path: number[] } {
   const outer = record.parent && view.get('invocation', record.parent.invocation);
   if (record.parent === undefined || outer === undefined) return { root: record, path: [] };
   const { root, path } = findRoot(view, outer);

@@ -9,6 +9,11 @@ export const invocationErrors = defineErrors('invocations', {
     say: 'The workflow cannot be run: {reason}.',
     mend: 'Correct this in the run form or the workflow editor, then run the workflow again.',
   },
+  'cannot-free': {
+    kind: 'conflict',
+    say: 'The intermediates of this run cannot be freed, because {reason}.',
+    mend: 'You can still delete and purge single datasets in its history.',
+  },
   // The workflow's author wrote the message for its users, so nothing is added to it.
   'rejected-value': { kind: 'bad-request', say: '{label}: {message}', mend: '' },
   'foreign-data': {

@@ -30,7 +30,7 @@ const BY_WORKFLOW: RecordGrouping<'invocation'> = {
   kind: 'invocation',
   keyOf: ({ workflow, parent }) => (parent === undefined ? workflow : undefined),
 };
-const BY_REFERENCE: RecordGrouping<'invocation'> = {
+export const BY_REFERENCE: RecordGrouping<'invocation'> = {
   kind: 'invocation',
   keyOf: ({ history, workflow, version }) => [history, workflow, version],
 };

@@ -261,6 +261,32 @@ const RUNS = [
   },
 ];
 
+const STORAGE_DASHBOARD = [
+  {
+    request: /^(GET|DELETE) \/api\/storage\//,
+    callers: ['owner'],
+    changes: [/(\[\]\.size|\.total_size|\.total_free_bytes) was \d+ and is 0/],
+    note: 'A size is the fall in usage, and other datasets have the same files.',
+  },
+  {
+    request: /^(GET|DELETE) \/api\/storage\/(datasets|histories\/archived)/,
+    callers: ['owner'],
+    changes: [
+      '[] is missing',
+      /the body lacks "confidential (output|history)"/,
+      /\.(total_items|success_item_count) was \d and is \d/,
+      /\.errors also has .*/,
+    ],
+    note: 'What is still needed is neither offered nor purged.',
+  },
+  {
+    request: /^GET \/api\/storage\/datasets\/discarded/,
+    callers: ['admin'],
+    changes: ['[] is missing', 'the body lacks "renamed"', /\.total_(items|size) was \d+ and is 0/],
+    note: "A library's deleted datasets count towards nobody's usage.",
+  },
+];
+
 /** Follows the changelog's upgrade step for a script that waits for a `scheduled` invocation. */
 export function upgradeInvocationWait(step: ReplayStep): ReplayStep {
   const until = step.until.map(([field, value]): [string, string] => [
@@ -271,9 +297,11 @@ export function upgradeInvocationWait(step: ReplayStep): ReplayStep {
 }
 
 export const REPLAY_EXCEPTIONS: ReplayException[] = [
-  ...[...ONE_BEHAVIOUR, ...SAFE_DEFAULTS, ...TABLE_DIALECTS, ...WEB_CLIENT, ...RUNS].map((selector) => ({
-    ...selector,
-    ...LISTED,
-  })),
+  ...[...ONE_BEHAVIOUR, ...SAFE_DEFAULTS, ...TABLE_DIALECTS, ...WEB_CLIENT, ...STORAGE_DASHBOARD, ...RUNS].map(
+    (selector) => ({
+      ...selector,
+      ...LISTED,
+    }),
+  ),
   ...CORRECTIONS.map((selector) => ({ ...selector, ...LISTED, reason: 'the old result was wrong' as const })),
 ];

@@ -40,6 +40,7 @@ export const NODE_E2E_FILES = [
   'client-previews',
   'client-progress',
   'client-results',
+  'client-storage',
   'client',
   'completion',
   'compute',

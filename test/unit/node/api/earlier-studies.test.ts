@@ -120,6 +120,7 @@ it('a study searches only for elements that exist, since any other search hashes
   expect(ids.filter((id) => !runAtOnce(view.searchElement?.(id) ?? expect.unreachable()))).toEqual([]);
 });
 
+const DISCARDED_KINDS = ['collection', 'dataset', 'history', 'invocation', 'workflow', 'workflowVersion'];
 /** The routes that list or search the whole account, with the kinds of earlier records that each may read. */
 const ACCOUNT_LISTS: Record<string, string[]> = {
   '/api/datasets': ['dataset', 'history', 'job'],
@@ -131,12 +132,15 @@ const ACCOUNT_LISTS: Record<string, string[]> = {
   '/api/histories/published': ['history'],
   '/api/invocations': ['invocation', 'workflow', 'workflowVersion'],
   '/api/jobs': ['job'],
-  '/api/storage/datasets/discarded': ['dataset', 'job'],
-  '/api/storage/datasets/discarded/summary': ['dataset', 'job'],
+  '/api/storage/datasets/discarded': DISCARDED_KINDS,
+  '/api/storage/datasets/discarded/summary': DISCARDED_KINDS,
   '/api/storage/histories/archived': ['history'],
   '/api/storage/histories/archived/summary': ['history'],
   '/api/storage/histories/discarded': ['history'],
   '/api/storage/histories/discarded/summary': ['history'],
+  '/api/storage/intermediates': ['history', 'invocation', 'workflowVersion'],
+  '/api/storage/intermediates/summary': ['history', 'invocation', 'workflowVersion'],
+  '/api/storage/usage': ['collection', 'dataset', 'history'],
   '/api/workflows': ['workflow', 'workflowVersion'],
   '/api/workflows/menu': ['workflow', 'workflowVersion'],
 };

@@ -1,0 +1,103 @@
+/** Tests which outputs of a run its owner is offered to free. */
+import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { ReleaseGate } from '../../../../protocol/releases/gate.js';
+import { removeCollectionTools } from '../../../fixtures/node/api/collection-tools.js';
+import { closeTestApis } from '../../../fixtures/node/api/data-api.js';
+import { openStorageAccount, openStorageApi, type StorageAccount } from '../../../fixtures/node/api/storage-account.js';
+import { eventually } from '../../../support/stand-alone.js';
+
+let api: Awaited<ReturnType<typeof openStorageApi>>;
+let ada: StorageAccount;
+let count = 0;
+
+beforeAll(async () => {
+  api = await openStorageApi();
+});
+beforeEach(async () => {
+  ada = await openStorageAccount(api, `ada${++count}`);
+});
+afterAll(async () => {
+  await closeTestApis();
+  removeCollectionTools();
+});
+
+/** Runs two steps on two samples. The outputs of the first have 100 bytes each, and those of the second 7. */
+async function runStudy({ marks = true, request = {} } = {}) {
+  const double = (id: number, output_name: string) => ({
+    ...{ id, type: 'tool', tool_id: 'double' },
+    input_connections: { one: { id: id - 1, output_name } },
+  });
+  const steps = {
+    0: { id: 0, type: 'data_collection_input', tool_state: '{"collection_type": "list"}' },
+    1: double(1, 'output'),
+    2: { ...double(2, 'out'), workflow_outputs: marks ? [{ output_name: 'out', label: 'result' }] : [] },
+  };
+  const workflow = await ada.post('workflows', { workflow: { a_galaxy_workflow: 'true', name: 'Twice', steps } });
+  const samples = await ada.collect([await ada.upload(3000), await ada.upload(3000)]);
+  const body = { history_id: ada.history, inputs: { 0: { src: 'hdca', id: samples.id } }, ...request };
+  const { id } = await ada.post(`workflows/${workflow.id}/invocations`, body);
+  const jobs = await eventually('the first step has its jobs', async () => {
+    const open = ada.view.openJobs();
+    const isSample = (id = '') => ada.view.get('dataset', id)?.copiedFrom !== undefined;
+    return open.length >= 2 && open.filter(({ inputs }) => isSample(inputs.one?.[0]?.id));
+  });
+  for (const [at, job] of jobs.entries()) await api.jobs.finish(ada.user.account, job.id, { out: `${at}`.repeat(100) });
+  await eventually('the run is scheduled', async () => ada.view.get('invocation', id)?.ended);
+  const intermediates = jobs.map(({ outputs }) => outputs.out as string);
+  const [collection = ''] = ada.view.collectionsWith?.(intermediates[0] ?? '') ?? [];
+  return { id: id as string, path: `invocations/${id}/intermediates`, intermediates, collection };
+}
+
+it.each([{}, { keep_only_marked_outputs: true }])('frees the unmarked outputs of a run with %j', async (request) => {
+  const gate = vi.spyOn(ReleaseGate.prototype, 'require').mockResolvedValue();
+  onTestFinished(() => gate.mockRestore());
+  const { id, path, intermediates } = await runStudy({ request });
+  expect(await ada.get(path)).toEqual({ total_items: 0, total_size: 0, obstacle: 'unfinished' });
+  expect((await ada.user.delete(`/api/${path}`)).status).toBe(409);
+  await ada.finishJobs(7);
+  expect(await ada.get(path)).toEqual({ total_items: 2, total_size: 200, obstacle: null });
+  expect(await ada.list('intermediates')).toMatchObject([{ id, name: 'Twice in "study"', size: 200 }]);
+  expect(await ada.clear('intermediates')).toBe(200);
+  const purged = [...ada.view.list('dataset')].filter((dataset) => dataset.purged);
+  expect(purged.map((dataset) => dataset.id).sort()).toEqual(intermediates.toSorted());
+  expect(await ada.list('intermediates')).toEqual([]);
+});
+
+it('frees one run for its owner only, and nothing when asked again', async () => {
+  const { path } = await runStudy();
+  await ada.finishJobs(7);
+  expect((await (await api.user('ben')).delete(`/api/${path}`)).status).toBe(404);
+  expect(await ada.remove(path)).toMatchObject({ success_item_count: 2, total_free_bytes: 200 });
+  expect(await ada.remove(path)).toMatchObject({ success_item_count: 0, total_free_bytes: 0, errors: [] });
+});
+
+it('frees nothing if a job has failed, no output is marked, or the history is shared', async () => {
+  const failed = await runStudy();
+  for (const { id } of ada.view.openJobs()) await api.jobs.finish(ada.user.account, id, { out: '' }, { message: 'no' });
+  expect(await ada.get(failed.path)).toMatchObject({ total_items: 0, obstacle: 'failed' });
+  for (const obstacle of ['no_marked_outputs', 'shared']) {
+    expect(await ada.list('intermediates')).toEqual([]);
+    ada = await openStorageAccount(api, `ada${++count}`);
+    const { path } = await runStudy({ marks: obstacle === 'shared' });
+    await ada.finishJobs(7);
+    if (obstacle === 'shared') await ada.put(`histories/${ada.history}/enable_link_access`);
+    expect(await ada.get(path)).toMatchObject({ total_items: 0, obstacle });
+  }
+  expect(await ada.list('intermediates')).toEqual([]);
+});
+
+const runTool = async (tool_id: string, inputs: object) =>
+  ada.post('tools', { history_id: await ada.addHistory(), tool_id, inputs });
+
+it.each<[string, number, (id: string, collection: string) => Promise<unknown>]>([
+  ['copied', 1, async (id) => ada.copy(id, await ada.addHistory())],
+  ['given to a tool', 1, (id) => runTool('double', { one: { src: 'hda', id } })],
+  ['given to a tool as a list', 0, (_, id) => runTool('gather', { parts: { src: 'hdca', id } })],
+  ['put into a list', 1, (id) => ada.collect([id], { copy_elements: false })],
+  ['opened to others', 1, (id) => ada.put(`datasets/${id}/permissions`, { action: 'remove_restrictions' })],
+])('keeps an output that the user has %s', async (_, left, use) => {
+  const { path, intermediates, collection } = await runStudy();
+  await use(intermediates[0] ?? '', collection);
+  await ada.finishJobs(7);
+  expect(await ada.get(path)).toEqual({ total_items: left, total_size: 100 * left, obstacle: null });
+});
