@@ -209,7 +209,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
     genomeBuilds: new CustomGenomeBuilds({ log, ids, clock, blobs, datasets: historyServices.datasets }),
     signInTimes: new SignInTimes(core),
     shareGrants: createShareGrants(core, sharing, notifications),
-    storageCleaner: new StorageCleaner({ ...historyServices, log, toolbox }),
+    storageCleaner: new StorageCleaner({ ...historyServices, log, toolbox, releaseGate: core.releaseGate }),
     pages: new GalaxyPageService(sharing),
     workflows: new Workflows(sharing),
     libraryHost: sharing.libraryHost,

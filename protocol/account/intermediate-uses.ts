@@ -18,7 +18,7 @@ type NewCollection = LogEntryPayload<'collection.created'>;
 /** Planning a step reads such values, and they have only a few bytes. */
 export const VALUE_DATATYPE = 'expression.json';
 /** The reasons against reusing a result that also rule out making it again. */
-export const UNREPEATABLE_OBSTACLES: ReadonlySet<string> = new Set(['network', 'credentials', 'side-effects']);
+const UNREPEATABLE_OBSTACLES: ReadonlySet<string> = new Set(['network', 'credentials', 'side-effects']);
 const POSSIBLE_IDS = /(?<![0-9a-f])[0-9a-f]{16}(?![0-9a-f])/g;
 
 const RUNS_BY_HISTORY: RecordGrouping<'invocation'> = {

@@ -3,6 +3,7 @@
  * purged when the run has succeeded. See docs/design/intermediates.md. All functions are pure.
  */
 import { z } from 'zod';
+import type { DraftLogEntry } from './entry.js';
 import { entityId } from './kind.js';
 
 export const OUTPUT_NAME_CHARS_MAX = 255;
@@ -16,7 +17,7 @@ export const jobIntermediatesSchema = z.object({
 export type JobIntermediates = z.output<typeof jobIntermediatesSchema>;
 
 export interface IntermediateFields {
-  /** The outermost invocation of the run that created the dataset as an intermediate. Never changes. */
+  /** The outermost invocation of the run that created the dataset as an intermediate, or whose owner freed it as one. */
   intermediateOf?: string | undefined;
   /** Set once an intermediate has become ordinary data. */
   kept?: boolean | undefined;
@@ -55,4 +56,14 @@ export function getIntermediateMarker(
   if (intermediates === undefined) return {};
   const { run, except } = intermediates;
   return except === 'all' || except.some((name) => names.includes(name)) ? {} : { intermediateOf: run };
+}
+
+/** Returns the purge of a dataset. An ordinary one becomes an intermediate of `run` with it, and so can be computed again. */
+export function buildIntermediatePurge(id: string, run: string | undefined): DraftLogEntry {
+  return { type: 'dataset.purged', payload: run === undefined ? { id } : { id, intermediateOf: run } };
+}
+
+/** Returns the purge of a new copy of a purged intermediate. In an ordinary run, the copy has no marker yet. */
+export function buildCopyPurge(id: string, original: IntermediateFields & { wasOrdinary?: boolean }): DraftLogEntry {
+  return buildIntermediatePurge(id, original.wasOrdinary ? original.intermediateOf : undefined);
 }

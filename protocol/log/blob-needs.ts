@@ -287,7 +287,8 @@ function getRecordBlobs(view: StoredRecordSource, name: string): References {
   const needs = getAccountRecordKindDefinition(kind)?.needs?.(unpurged as Partial<AccountLogRecordBase>, outcomeOf);
   const ofRivals = kind === 'job' && record.intermediates ? listRivalIntermediates(record) : undefined;
   for (const { blob } of needs ?? []) {
-    const rowKind = isIntermediate(dataset) || ofRivals?.has(blob) ? INTERMEDIATE_REFERENCE_KIND : kind;
+    const rowKind =
+      (isIntermediate(dataset) && !dataset?.wasOrdinary) || ofRivals?.has(blob) ? INTERMEDIATE_REFERENCE_KIND : kind;
     // Ignore malformed blob ids, which only a faulty node writes and no blob can have.
     if (BLOB_ID.test(blob)) references.set(`${blob}/${rowKind}`, !dataset?.purged);
   }

@@ -30,7 +30,7 @@ export function listRepeats(view: AccountView, original: string): JobRecord[] {
 
 /** Returns the repeats whose outputs other jobs of a run may have read. They belong to every record of the run. */
 export function listSuccessfulRepeats(view: AccountView, job: JobRecord): JobRecord[] {
-  return job.intermediates ? listRepeats(view, job.id).filter(({ outcome }) => outcome?.state === 'ok') : [];
+  return listRepeats(view, job.id).filter(({ intermediates, outcome }) => intermediates && outcome?.state === 'ok');
 }
 
 /** Returns the job with the inputs that it had before they were switched to stand-ins. */

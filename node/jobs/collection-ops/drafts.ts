@@ -5,7 +5,7 @@
 
 import { createDraftEntry, type DatasetContent, type JobOutcome } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { getIntermediateMarker } from '../../../protocol/account/intermediates.js';
+import { buildCopyPurge, getIntermediateMarker } from '../../../protocol/account/intermediates.js';
 import { getQuotaSource } from '../../../protocol/account/kinds/dataset.js';
 import {
   type AccountView,
@@ -101,7 +101,7 @@ export function buildCollectionOpLogEntries(
     };
     const info = note && [note, dataset.info ?? getDatasetContent(now, dataset)?.info].filter(Boolean).join('\n');
     drafts.push({ ...draft, payload: info ? { ...payload, info } : payload });
-    if (dataset.purged) drafts.push(createDraftEntry('dataset.purged', { id }));
+    if (dataset.purged) drafts.push(buildCopyPurge(id, dataset));
     return id;
   };
   const levelOf = (
@@ -163,7 +163,7 @@ export function buildCollectionOpLogEntries(
     }
     drafts.push({ type: 'dataset.updated', payload: update });
     // Only an intermediate can be purged here. Its copy is computed again in the same way.
-    if (dataset.purged) drafts.push(createDraftEntry('dataset.purged', { id }));
+    if (dataset.purged) drafts.push(buildCopyPurge(id, dataset));
     // The dataset may have been restricted, or put into its collection, after this job was submitted.
     if (record)
       drafts.push(...buildAddedRoleDrafts(derivation.kind, { view: now, record }, [{ view: now, record: dataset }]));

@@ -53,7 +53,7 @@ function isPending(view: AccountView, dataset: DatasetRecord): boolean {
 
 export function checkCollectionOpReadiness(
   view: AccountView,
-  job: Pick<JobRecord, 'inputs' | 'outputChanges' | 'intermediates'>,
+  job: Pick<JobRecord, 'inputs' | 'outputChanges' | 'intermediates' | 'invocation'>,
   operation: CollectionOperation,
   { hasBlob, isPaused, peerId, substitutes }: CollectionOpReadinessContext,
 ): InputReadiness {
@@ -63,8 +63,11 @@ export function checkCollectionOpReadiness(
   if (unfilled) return unfilled;
   if (unknown) return waitForUnknownInput(unknown.id);
   const datasets = found.flatMap(({ dataset }) => dataset ?? []);
-  // Only in a run with intermediates can the copy of a purged one be computed again.
-  const purged = datasets.find((dataset) => dataset.purged && !(job.intermediates && isIntermediate(dataset)));
+  // Only in a run with intermediates can the copy of a purged one be computed again. An ordinary run has those that its
+  // owner has freed.
+  const isRecomputable = (dataset: DatasetRecord) =>
+    isIntermediate(dataset) && (job.intermediates || isPartOfRun(view, job.invocation, dataset.intermediateOf));
+  const purged = datasets.find((dataset) => dataset.purged && !isRecomputable(dataset));
   if (purged) return { is: 'failed', reason: `Dataset ${getHistoryItemNumber(purged)} (${purged.name}) was purged.` };
   const files = new Set((operation.files ?? []).flatMap((path) => (job.inputs[path] ?? []).map(({ id }) => id)));
   const datatypes = getDatatypeOverrides(job);
@@ -112,4 +115,9 @@ export function checkCollectionOpReadiness(
   return blobs.length > 0 || opened.some(({ purged }) => purged)
     ? { is: 'fetching', reason: 'fetching an input file from other nodes', blobs, read: opened }
     : { is: 'ready' };
+}
+
+function isPartOfRun(view: AccountView, invocation: string | undefined, run: string | undefined): boolean {
+  if (invocation === undefined) return false;
+  return invocation === run || isPartOfRun(view, view.get('invocation', invocation)?.parent?.invocation, run);
 }

@@ -6,7 +6,7 @@
 import { hash } from 'node:crypto';
 import { createDraftEntry, type RecomputedMetadata } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
-import { getIntermediateMarker, isIntermediate } from '../../../protocol/account/intermediates.js';
+import { buildCopyPurge, getIntermediateMarker, isIntermediate } from '../../../protocol/account/intermediates.js';
 import type { DatasetRecord } from '../../../protocol/account/records.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import {
@@ -137,7 +137,7 @@ export class PickOutputBuilder {
       ...draft,
       payload: { ...draft.payload, ...getIntermediateMarker({ intermediates }, 'output') },
     });
-    if (dataset.purged) this.drafts.push(createDraftEntry('dataset.purged', { id }));
+    if (dataset.purged) this.drafts.push(buildCopyPurge(id, dataset));
     // The copy of an unfinished dataset gets its content from the job, without the columns that were assigned to it.
     const edits = { ...(draft.payload.content === undefined && dataset.metadata), ...metadata };
     if (Object.keys(edits).length > 0) this.drafts.push(createDraftEntry('dataset.updated', { id, metadata: edits }));

@@ -1,5 +1,8 @@
 /** The service behind the storage dashboard. A purge takes only what is offered once its turn has come. */
-import type { AccountView } from '../../../protocol/account/records.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
+import { buildIntermediatePurge } from '../../../protocol/account/intermediates.js';
+import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
+import type { ReleaseGate } from '../../../protocol/releases/gate.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { BulkAccountLogWriter } from '../../data/bulk/changes.js';
 import { buildDatasetDeletionDrafts } from '../../data/datasets/bulk.js';
@@ -12,6 +15,7 @@ import { type StorageOffer, StorageOffers, type StorageOffersDeps } from './offe
 export interface StorageCleanerDeps extends StorageOffersDeps {
   changes: Pick<BulkAccountLogWriter, 'write'>;
   histories: Pick<Histories, 'deleteAll' | 'viewOf'>;
+  releaseGate: Pick<ReleaseGate, 'require'>;
 }
 
 export interface StoragePurge {
@@ -33,15 +37,25 @@ export class StorageCleaner {
       action: 'Purging datasets of',
       historyOf: (id) => readStoredDataset(view, id)?.history,
       find: (offers) => offers.ofDatasets(),
+      buildDrafts: (dataset) => buildDatasetDeletionDrafts(dataset, true),
     });
   }
 
-  /** Purges the intermediates of the runs with these ids. */
+  /**
+   * Purges the intermediates of the runs with these ids, which compute them again if a later change needs them.
+   * @throws `release/needs-gate`
+   */
   purgeIntermediates(view: AccountView, ids: ReadonlySet<string>): Promise<StoragePurge> {
     return this.purge(view, ids, {
       action: 'Purging intermediates in',
       historyOf: (id) => view.get('invocation', id)?.history,
-      find: (offers) => offers.ofRuns(ids),
+      find: async (offers) => {
+        const found = await offers.ofRuns(ids);
+        // Release 0.6.0 would replicate the results that are computed again, and report them as lost.
+        if (found.length > 0) await this.deps.releaseGate.require('Freeing the intermediates of a run');
+        return found;
+      },
+      buildDrafts: ({ id, intermediateOf }, run) => [buildIntermediatePurge(id, intermediateOf ? undefined : run)],
     });
   }
 
@@ -64,6 +78,7 @@ export class StorageCleaner {
       action: string;
       historyOf(id: string): string | undefined;
       find(offers: StorageOffers): Promise<StorageOffer[]>;
+      buildDrafts(dataset: DatasetRecord, offer: string): DraftLogEntry[];
     },
   ): Promise<StoragePurge> {
     const histories = new Set<string>();
@@ -82,11 +97,11 @@ export class StorageCleaner {
         result.purged = offered.filter(({ id }) => ids.has(id));
       },
       *steps(now) {
-        for (const { datasets } of result.purged) {
+        for (const { id: offer, datasets } of result.purged) {
           for (const id of datasets) {
             const record = now.get('dataset', id);
             yield;
-            if (record !== undefined) yield* buildDatasetDeletionDrafts(record, true);
+            if (record !== undefined) yield* category.buildDrafts(record, offer);
           }
         }
       },

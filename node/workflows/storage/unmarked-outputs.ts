@@ -2,13 +2,14 @@
  * Finds the outputs of an ordinary run that "Keep only the marked outputs" would have purged. Such a run has no markers,
  * so the uses that intermediate-uses.ts records as they happen are read from the account afterwards. No I/O.
  */
-import { UNREPEATABLE_OBSTACLES, VALUE_DATATYPE } from '../../../protocol/account/intermediate-uses.js';
+import { VALUE_DATATYPE } from '../../../protocol/account/intermediate-uses.js';
 import { getIntermediateMarker } from '../../../protocol/account/intermediates.js';
 import type { RecordGroupIndex, RecordGrouping } from '../../../protocol/account/record-groups.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { DATASETS_BY_ORIGINAL } from '../../data/datasets/input-search.js';
 import { listEarlierAttempts } from '../../data/provenance/attempts.js';
 import { OuterCollections, readStoredDataset } from '../../data/storage/stored-datasets.js';
+import { canRunAgain } from '../../jobs/dispatch/recompute/sources.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import { findRoot, selectUnmarkedOutputs } from '../intermediates/kept-outputs.js';
 import {
@@ -76,7 +77,7 @@ export function* selectUnusedOutputs(
   const isForeignJob = (id: string) => {
     const job = jobs.has(id) ? undefined : view.get('job', id);
     if (job === undefined || view.get('history', job.history)?.purged || isConversion(view, job)) return false;
-    const invocation = view.get('invocation', job.invocation ?? '');
+    const invocation = view.get('invocation', job.invocation ?? job.intermediates?.run ?? '');
     return invocation === undefined || findRoot(view, invocation).root.id !== record.id;
   };
   const reads = new Map<string, boolean>();
@@ -122,8 +123,7 @@ function* surveyJobs(run: ResolvedWorkflowInvocation) {
       for (const { id } of iteratePlannedJobs(one, step)) yield void jobs.set(id, { isRepeatable: false });
   for (const job of iterateAllInvocationJobs(run)) {
     for (const { id } of listEarlierAttempts(run.view, job)) jobs.set(id, { isRepeatable: false });
-    const isRepeatable = !job.credentials && !UNREPEATABLE_OBSTACLES.has(job.outcome?.digests?.obstacle ?? '');
-    jobs.set(job.id, { isRepeatable });
+    jobs.set(job.id, { isRepeatable: canRunAgain(job) });
     for (const id of job.valuesFrom ?? []) valueSources.add(id);
     yield;
   }

@@ -113,6 +113,8 @@ export interface DatasetRecord extends AccountLogRecordBase, Created {
   purged: boolean;
   /** Set once an intermediate has become ordinary data. */
   kept?: boolean;
+  /** Set if the dataset got `intermediateOf` only with its purge. Its files then have the ordinary grace period. */
+  wasOrdinary?: boolean;
   /**
    * Whether the roles last set in `access` let users read the dataset even if its history is not shared with them.
    * `unknown` if 0.2.0 set the roles; undefined if `access` never changed.
@@ -253,9 +255,13 @@ export const datasetRecordKind = defineRecordKind<DatasetRecord, Created>()({
       blobs: ({ files }) => files,
     }),
     'dataset.purged': defineLogEntryType({
-      said: 'permanently purges a dataset',
-      schema: z.object({ id: entityId }),
-      patches: ({ id }) => [{ kind: 'dataset', id, once: ['purged'] }],
+      said: 'permanently purges a dataset; with `intermediateOf`, that run may compute it again',
+      schema: z.object({ id: entityId, intermediateOf: entityId.optional() }),
+      patches: ({ id, intermediateOf }) => [
+        intermediateOf === undefined
+          ? { kind: 'dataset', id, once: ['purged'] }
+          : { kind: 'dataset', id, once: ['purged', 'wasOrdinary'], last: { intermediateOf } },
+      ],
       thing: 'dataset',
       blobs: 'none',
     }),

@@ -91,7 +91,7 @@ function findInputWithContent(view: AccountView, operation: JobRecord, output: D
     ?.dataset;
 }
 
-function canRunAgain(job: JobRecord): boolean {
+export function canRunAgain(job: JobRecord): boolean {
   if (job.outcome?.state !== 'ok' || isUploadJob(job) || isImportedJob(job) || job.credentials) return false;
   const obstacle = getObstacleCode(job.outcome.digests?.obstacle ?? '');
   return obstacle !== 'network' && obstacle !== 'credentials' && obstacle !== 'side-effects';

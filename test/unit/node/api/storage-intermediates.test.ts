@@ -1,9 +1,12 @@
 /** Tests which outputs of a run its owner is offered to free. */
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { buildIntermediatePurge } from '../../../../protocol/account/intermediates.js';
 import { ReleaseGate } from '../../../../protocol/releases/gate.js';
 import { removeCollectionTools } from '../../../fixtures/node/api/collection-tools.js';
 import { closeTestApis } from '../../../fixtures/node/api/data-api.js';
 import { openStorageAccount, openStorageApi, type StorageAccount } from '../../../fixtures/node/api/storage-account.js';
+import { datasetCreated, singleFileContent, toHexEntityId } from '../../../fixtures/protocol/log/fixture.js';
+import { computeTextBlobId } from '../../../sim/executor.js';
 import { eventually } from '../../../support/stand-alone.js';
 
 let api: Awaited<ReturnType<typeof openStorageApi>>;
@@ -60,7 +63,18 @@ it.each([{}, { keep_only_marked_outputs: true }])('frees the unmarked outputs of
   expect(await ada.clear('intermediates')).toBe(200);
   const purged = [...ada.view.list('dataset')].filter((dataset) => dataset.purged);
   expect(purged.map((dataset) => dataset.id).sort()).toEqual(intermediates.toSorted());
+  expect(purged.map(({ intermediateOf }) => intermediateOf)).toEqual([id, id]);
   expect(await ada.list('intermediates')).toEqual([]);
+});
+
+it('leaves a freed file its grace period, also at a holder that applies the whole log at once', async () => {
+  const blob = computeTextBlobId('a freed file');
+  const [id, content] = [toHexEntityId(0x7000), singleFileContent(blob)];
+  await api.core.log.append(ada.user.account, () => [
+    datasetCreated(id, 1, { history: ada.history, content }),
+    buildIntermediatePurge(id, toHexEntityId(0x7001)),
+  ]);
+  expect(await api.core.log.needs.of(blob)).toEqual({ neededBy: new Set(), endedAt: expect.any(Number) });
 });
 
 it('frees one run for its owner only, and nothing when asked again', async () => {
