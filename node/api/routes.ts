@@ -94,6 +94,7 @@ import { invocationSampleRoutes } from './workflows/invocation-samples.js';
 import { invocationStepRoutes } from './workflows/invocation-steps.js';
 import { invocationRoutes } from './workflows/invocations.js';
 import { workflowRegistryRoutes } from './workflows/registries.js';
+import { sampleChangeRoutes } from './workflows/sample-changes.js';
 import { workflowEditorRoutes } from './workflows/workflow-editor.js';
 import { workflowExtractionRoutes } from './workflows/workflow-extraction.js';
 import { workflowImportRoutes } from './workflows/workflow-imports.js';
@@ -176,6 +177,7 @@ export const API_ROUTE_MODULES: readonly ApiRouteModuleInstaller[] = [
   invocationRoutes,
   invocationSampleRoutes,
   invocationStepRoutes,
+  sampleChangeRoutes,
   invocationArchiveRoutes,
   invocationLinkRoutes,
   jobListRoutes,

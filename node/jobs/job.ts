@@ -106,6 +106,8 @@ export interface JobSubmitOptions {
    * call completes a submission that a crash interrupted.
    */
   jobs?: readonly string[];
+  /** Replaces the planning of the implicit collections from the submissions alone. */
+  collections?: ImplicitCollectionPlanner | undefined;
   /** Extra entries to append to the account log together with the first job. */
   drafts?: readonly DraftLogEntry[];
   /** Ids of the credential groups to use instead of those that the user has selected. */
@@ -191,6 +193,25 @@ export interface ImplicitCollection {
   emptyLists?: MapOverEmptyListPosition[];
   sheet?: SampleSheet | undefined;
   tags?: string[];
+}
+
+/** For a mapped-over job: output name → the implicit collection that contains the output. */
+export type ImplicitCollectionsByOutput = ReadonlyMap<string, { id: string; hid: number }>;
+
+export interface ImplicitCollectionPlan {
+  drafts: DraftLogEntry[];
+  hids: number;
+  /** The parent collections of each job's outputs, in submission order. */
+  around: ImplicitCollectionsByOutput[];
+  /** Ids of the implicit collections, by output name. */
+  ids: Record<string, string>;
+}
+
+/** Plans implicit collections that also have the outputs of jobs which exist already. */
+export interface ImplicitCollectionPlanner {
+  plan(hid: number, now: number): ImplicitCollectionPlan;
+  /** See `resumeImplicitCollections`. */
+  resume(): ImplicitCollectionPlan;
 }
 
 /** The source of an upload's content. URLs are downloaded by the upload job itself. */

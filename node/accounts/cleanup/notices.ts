@@ -4,6 +4,7 @@ import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { withoutControlCharacters } from '../../../protocol/runtime/text/text.js';
+import { escapeMarkdown } from '../../formats/markup/inert-text.js';
 import { EXPIRED_NOTICE_SOURCE, EXPIRY_NOTICE_SOURCE, RESTORED_NOTICE_SOURCE } from '../notifications/schemas.js';
 import { type CleanupRules, formatCleanupPeriod } from './rules.js';
 
@@ -88,11 +89,6 @@ export function buildRestoredMail(
 
 function describeRestoration(name: string): string {
   return `Your history ${name} had been deleted as unused. It was restored, because you or a program with your API key used it again. If you no longer need it, delete it yourself; it then stays deleted.`;
-}
-
-/** The client renders Markdown, in which any punctuation may be escaped. */
-function escapeMarkdown(text: string): string {
-  return text.replace(/[!-/:-@[-`{-~]/g, '\\$&');
 }
 
 function describeNotice({ histories, hasExpired, rules }: CleanupNotice): { subject: string; text: string } {

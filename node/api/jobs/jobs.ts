@@ -46,6 +46,7 @@ import { isWebClient } from '../http/web-client.js';
 import {
   addPlaceToJobMessages,
   buildJobParametersDisplay,
+  describeAttempts,
   describeJobPrograms,
   findToolForJob,
   getApiJobState,
@@ -53,6 +54,7 @@ import {
   type JobWithAccountAndLiveState,
   listJobInputs,
   serializeAdminJobRow,
+  serializeAttempts,
   serializeFullJob,
   serializeJobDetails,
   serializeJobInputs,
@@ -210,7 +212,10 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
     const place = describeJobPlace(found.record, local, deps.identity.name, historyName);
     const warning = isSuspectJob(found.view, found.record) ? SUSPECT_NOTICE : undefined;
     const programs = describeJobPrograms(deps.toolbox, found.record);
+    const attempts = serializeAttempts(found);
+    const attemptMessages = describeAttempts(attempts);
     const shown = {
+      ...attempts,
       ...(full ? serializeFullJob(found) : serializeJobDetails(found)),
       inputs: serializeJobInputs(found.view, withReadInputs(found)),
       ...serializeJobWaitInfo(found, jobs.prospect?.(found.record.id)),
@@ -218,12 +223,13 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (parent, deps) => {
       ...(warning && { warning }),
       ...(programs && { unchecked_programs: programs }),
       ...serializeReusedFrom(found.record, historyName),
-      ...((place || warning || programs) &&
+      ...((place || warning || programs || attemptMessages.length > 0) &&
         full &&
         isWebClient(request) && {
           job_messages: [
             ...addPlaceToJobMessages(found, place, warning),
             ...(programs ? [{ Programs: programs }] : []),
+            ...attemptMessages,
           ],
         }),
     };

@@ -5,6 +5,7 @@
 import { createHash } from 'node:crypto';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput, JobRecord } from '../../../protocol/account/records.js';
+import { findCurrentAttempt, serializeEarlierAttempts } from '../../data/provenance/attempts.js';
 import { getDescribedJob } from '../../data/sharing/reader-view.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import type { Toolbox } from '../../toolbox/tool.js';
@@ -13,10 +14,12 @@ import {
   flattenInvocations,
   getExistingStepJobs,
   getToolStepOutputs,
+  iteratePlannedJobs,
   type ResolvedWorkflowInvocation,
   resolveStepOutput,
 } from '../../workflows/invocations/progress.js';
 import { listStepSoftware, type StepSoftware } from '../../workflows/methods/step-software.js';
+import { describeSampleChanges } from '../../workflows/revisions/sample-changes.js';
 import { listWorkflowVersions } from '../../workflows/versions.js';
 import { findToolForJob, serializeJobParams } from './job.js';
 
@@ -63,7 +66,10 @@ export function buildBioComputeObject(
       contributors: [{ name: view.get('account', view.account)?.username ?? '', contribution: ['createdBy'] }],
       license: typeof license === 'string' ? license : '',
     },
-    usability_domain: definition.annotation === '' ? [] : [definition.annotation],
+    usability_domain: [
+      ...(definition.annotation === '' ? [] : [definition.annotation]),
+      ...describeSampleChanges(record),
+    ],
     description_domain: {
       keywords: definition.tags,
       platform: ['Galaxy'],
@@ -103,7 +109,7 @@ export function buildBioComputeObject(
         })),
       ),
     },
-    error_domain: { empirical_error: {}, algorithmic_error: {} },
+    error_domain: { empirical_error: {}, algorithmic_error: listRepairs(invocation) },
   };
   return {
     object_id: `${site}/api/invocations/${record.id}/biocompute`,
@@ -111,6 +117,19 @@ export function buildBioComputeObject(
     etag: createHash('sha256').update(JSON.stringify(body)).digest('hex'),
     ...body,
   };
+}
+
+/** Names the failed attempts whose place another job has taken. */
+function listRepairs(run: ResolvedWorkflowInvocation): JsonObject {
+  const repairs: JsonObject[] = [];
+  for (const one of flattenInvocations(run)) {
+    for (const first of one.definition.steps.flatMap((_, step) => [...iteratePlannedJobs(one, step)])) {
+      const job = findCurrentAttempt(run.view, first);
+      if (job !== first)
+        repairs.push({ job_id: job.id, tool_id: job.tool, ...serializeEarlierAttempts(run.view, job, first) });
+    }
+  }
+  return repairs.length > 0 ? { repaired_jobs: repairs } : {};
 }
 
 function listExecutedSteps(invocation: ResolvedWorkflowInvocation): ExecutedStep[] {

@@ -33,6 +33,7 @@ import {
   resolveInvocation,
   resolveStepOutput,
 } from '../../workflows/invocations/progress.js';
+import { serializeSampleChanges } from '../../workflows/revisions/sample-changes.js';
 import { listWorkflowVersions, loadWorkflowDefinition } from '../../workflows/versions.js';
 import { serializeCompletionExports } from '../exports/export-records.js';
 import { getApiJobState, serializeJobSummary } from './job.js';
@@ -113,6 +114,7 @@ export function serializeInvocationDetails(
     inputs,
     input_step_parameters: parameters,
     ...markedOutputs(invocation),
+    ...serializeSampleChanges(record),
     messages: (record.ended?.messages ?? []) as (JsonObject & InvocationDetails['messages'][number])[],
   };
 }

@@ -14,6 +14,7 @@ import { redactNodePaths } from '../../data/datasets/command-line.js';
 import { getJobRunnerAndHandler } from '../../data/datasets/job-queries.js';
 import { getJobState, type InMemoryActiveJobState, isUploadJob, type JobState } from '../../data/datasets/job-state.js';
 import { withoutImportSecrets } from '../../data/model-store/import-job.js';
+import { findCurrentAttempt, serializeEarlierAttempts } from '../../data/provenance/attempts.js';
 import { RUN_AFRESH_ADVICE } from '../../data/provenance/reused-result.js';
 import type { JobQueueEstimate } from '../../jobs/job.js';
 import type { JobPlaceDescription } from '../../jobs/rules/job-place.js';
@@ -171,6 +172,25 @@ export function serializeReusedFrom({ outcome, notReused }: JobRecord, historyNa
   const { history, job, institution, endedAt } = outcome.reusedFrom;
   const source = { history_id: history, history_name: historyName ?? null, job_id: job };
   return { reused_from: { ...source, institution, end_time: formatGalaxyTime(endedAt) } };
+}
+
+/** Returns the non-Galaxy fields that link a failed job and the job that was run in its place. */
+export function serializeAttempts({ view, record }: JobWithAccountAndLiveState) {
+  const { id } = findCurrentAttempt(view, record);
+  return { ...serializeEarlierAttempts(view, record), ...(id !== record.id && { replaced_by_job_id: id }) };
+}
+
+/** Returns the messages for the web client's page of a job that has replaced another, or was replaced. */
+export function describeAttempts({
+  earlier_attempts: earlier,
+  replaced_by_job_id: later,
+}: ReturnType<typeof serializeAttempts>) {
+  return [
+    ...(earlier
+      ? [{ 'Earlier attempts': `This job has replaced ${earlier.map(({ id }) => id).join(', ')}, which failed.` }]
+      : []),
+    ...(later ? [{ Replaced: `The job ${later} has taken this job's place.` }] : []),
+  ];
 }
 
 /** Returns stderr as Galaxy displays it: the node's message about the job, followed by the tool's stderr. */

@@ -33,7 +33,7 @@ import {
   type CollectionElementTree,
   generateElementTreeDrafts,
 } from './collection-drafts.js';
-import { listDirectContainers, searchCollectionElement } from './lookup.js';
+import { iterateOwnedDatasets, listDirectContainers, searchCollectionElement } from './lookup.js';
 import {
   getElementsForCopy,
   type NewCollectionElement,
@@ -46,7 +46,6 @@ import {
   type CollectionElementAtPosition,
   countMissingSheetRows,
   getPopulatedState,
-  iterateCollectionDatasets,
   iterateCollectionElementRange,
   iterateNestedCollections,
   listPositionedCollectionElements,
@@ -379,7 +378,7 @@ export class DatasetCollectionService {
           requireMutableHistory(now, record.history);
           yield* buildItemUpdateDrafts(record, { deleted: true });
           if (!options.recursive && !options.purge) return;
-          for (const dataset of iterateCollectionDatasets(now, record)) {
+          for (const dataset of iterateOwnedDatasets(now, record)) {
             yield* buildItemUpdateDrafts(dataset, { deleted: true });
             if (options.purge) yield { type: 'dataset.purged', payload: { id: dataset.id } };
           }

@@ -3,12 +3,13 @@
  * without them, such as a lent job's, is scanned.
  */
 import { deriveElementId, type ElementPosition } from '../../../protocol/account/element-ids.js';
-import type { AccountView, CollectionRecord } from '../../../protocol/account/records.js';
+import type { AccountView, CollectionRecord, DatasetRecord } from '../../../protocol/account/records.js';
 import { runAtOnce } from '../../../protocol/runtime/event-loop-yielder.js';
 import { getOwnerView } from '../sharing/owner-view.js';
 import {
   COLLECTION_NESTING_MAX,
   type CollectionElementAtPosition,
+  iterateCollectionDatasets,
   iterateCollectionElementRange,
 } from './traversal.js';
 
@@ -64,6 +65,17 @@ export function isInCollection(
     }
   }
   return false;
+}
+
+/**
+ * Yields the datasets that are deleted or purged with a collection. A revised run shares the datasets of its unchanged
+ * samples with its earlier collections, so those that a later revision still has are left out.
+ */
+export function* iterateOwnedDatasets(view: AccountView, record: CollectionRecord): Iterable<DatasetRecord> {
+  const isLater = (other: CollectionRecord) =>
+    other.isRevised === true && !other.deleted && other.id !== record.id && other.createdAt >= record.createdAt;
+  for (const dataset of iterateCollectionDatasets(view, record))
+    if (!isInCollection(view, dataset.id, isLater)) yield dataset;
 }
 
 function getListedCollection(view: AccountView, id: string): CollectionRecord | undefined {

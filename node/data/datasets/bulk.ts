@@ -4,7 +4,7 @@ import type { LogEntryPayload, RecomputedMetadata } from '../../../protocol/acco
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, CollectionRecord, DatasetRecord } from '../../../protocol/account/records.js';
 import type { BulkChangeDraftLogEntry } from '../bulk/plan.js';
-import { isInCollection } from '../collections/lookup.js';
+import { isInCollection, iterateOwnedDatasets } from '../collections/lookup.js';
 import { iterateCollectionDatasets } from '../collections/traversal.js';
 import { getHistoryItemKind, type HistoryItemRecord } from '../provenance/lineage.js';
 import { buildRecomputedMetadataFields } from './inspection.js';
@@ -147,7 +147,7 @@ export function buildBulkHistoryItemLogEntries(
       if (item.kind === 'dataset') return buildDatasetDeletionDrafts(record as DatasetRecord, true);
       return [
         ...change({ deleted: true }),
-        ...('elements' in record ? [...iterateCollectionDatasets(view, record)] : []).flatMap((dataset) =>
+        ...('elements' in record ? [...iterateOwnedDatasets(view, record)] : []).flatMap((dataset) =>
           buildDatasetDeletionDrafts(dataset, true),
         ),
       ];

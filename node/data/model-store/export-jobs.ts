@@ -14,6 +14,7 @@ import { getGalaxyVersionOfJob } from '../../version.js';
 import { iterateJobProducedParts, iterateNestedCollections } from '../collections/traversal.js';
 import { redactNodePaths } from '../datasets/command-line.js';
 import { isUploadJob } from '../datasets/job-state.js';
+import { serializeEarlierAttempts } from '../provenance/attempts.js';
 import { getRanSoftware } from '../provenance/job-programs.js';
 import { type HistoryItemIdMapper, redactJob, remapJobItemIds } from '../provenance/job-references.js';
 import {
@@ -173,6 +174,7 @@ export class ExportArchiveJobSerializer {
       state: outcome?.state ?? 'new',
       info: outcome?.message ?? null,
       traceback: null,
+      ...serializeEarlierAttempts(this.view, job),
       command_line: redactNodePaths(outcome?.commandLine ?? ''),
       stdout: outcome?.stdout ?? '',
       stderr: outcome?.stderr ?? '',

@@ -1,6 +1,7 @@
 /** Follows the link between a failed job and the job that was run in its place. No I/O. */
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 
+type SerializedAttempt = { id: string; state: string; exit_code: number | null; create_time: string };
 type Records = Pick<AccountView, 'get'>;
 
 /**
@@ -30,6 +31,21 @@ export function listEarlierAttempts(view: Records, job: JobRecord, first: JobRec
   }
   if (!attempts.has(first.id)) attempts.set(first.id, first);
   return [...attempts.values()].slice(1).reverse();
+}
+
+/** Returns the field `earlier_attempts` of the API and of exports, if the job has any. It quotes nothing that they printed. */
+export function serializeEarlierAttempts(
+  view: Records,
+  job: JobRecord,
+  first?: JobRecord,
+): { earlier_attempts?: SerializedAttempt[] } {
+  const attempts = listEarlierAttempts(view, job, first).map(({ id, outcome, createdAt }) => ({
+    id,
+    state: outcome?.state ?? 'deleted',
+    exit_code: outcome?.exitCode ?? null,
+    create_time: new Date(createdAt).toISOString(),
+  }));
+  return attempts.length > 0 ? { earlier_attempts: attempts } : {};
 }
 
 /** Whether a job has ended without a result, or was cancelled. */

@@ -35,3 +35,8 @@ export function unescapeActiveMarkup(text: string): string {
   const original = text.replaceAll('&lt;', '<').replaceAll('&amp;', '&');
   return escapeActiveMarkup(original) === text ? original : text;
 }
+
+/** Escapes text for the client's Markdown, in which any punctuation may be escaped. */
+export function escapeMarkdown(text: string): string {
+  return text.replace(/[!-/:-@[-`{-~]/g, '\\$&');
+}

@@ -10,6 +10,7 @@ import type { AccountView, InvocationRecord, JobRecord } from '../../../protocol
 import { getHistoryItemNumber } from '../../../protocol/account/records.js';
 import { isInCollection } from '../../data/collections/lookup.js';
 import { findCurrentAttempt, hasFailed } from '../../data/provenance/attempts.js';
+import { buildRestatedDatasetDraft } from '../../data/sharing/copy-control.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { stripToolIdVersion } from '../../toolbox/tool-address.js';
 import { jobErrors } from '../errors.js';
@@ -85,6 +86,13 @@ export function planFailedJobReplacement(
     if (Array.isArray(payload.tags)) kept.tags = [...new Set([...tags, ...payload.tags])];
     return { type, payload: { ...payload, ...kept } };
   });
+  // A collection operation of the run may have copied an output before the job failed. Later steps wait for the copy.
+  for (const id of runs.length > 0 ? before.madeBy(failed.id) : []) {
+    const copy = before.get('dataset', id);
+    const isPending = copy?.made && copy.copiedFrom && copy.content === undefined && ids.has(copy.output ?? '');
+    if (isPending && copy.history === failed.history)
+      drafts.push(buildRestatedDatasetDraft(copy, { job: identity.job }));
+  }
   for (const { id, repairs = 0 } of runs)
     drafts.push(createDraftEntry('invocation.repaired', { id, repairs: repairs + 1 }));
   return { ...planned, drafts, hids: next - hid };
@@ -93,7 +101,7 @@ export function planFailedJobReplacement(
 const RUNS_BY_PARENT: RecordGrouping<'invocation'> = { kind: 'invocation', keyOf: ({ parent }) => parent?.invocation };
 
 /**
- * Lists the outermost run and those of its subworkflows that have failed, as any of them may have stopped for the job.
+ * Lists the outermost run and those of its subworkflows that are not scheduled, as any of them may stop for the job.
  * A cancelled run never continues.
  */
 function listRepairedRuns(view: AccountView, run: InvocationRecord): InvocationRecord[] {
@@ -102,7 +110,7 @@ function listRepairedRuns(view: AccountView, run: InvocationRecord): InvocationR
   if (outer) return listRepairedRuns(view, outer);
   const listInner = ({ id }: InvocationRecord): InvocationRecord[] =>
     listRecordGroup(view, RUNS_BY_PARENT, id).flatMap((inner) => [inner, ...listInner(inner)]);
-  return [...listInner(run).filter(({ ended }) => ended?.state === 'failed'), run];
+  return [...listInner(run).filter(({ ended }) => !ended || ended.state === 'failed'), run];
 }
 
 /**

@@ -29,6 +29,8 @@ import { GALAXY_VERSION } from '../../version.js';
 import { jobErrors } from '../errors.js';
 import type {
   ImplicitCollection,
+  ImplicitCollectionPlan,
+  ImplicitCollectionsByOutput,
   JobOutputCollectionDeclaration,
   JobSubmission,
   SubmittedJob,
@@ -68,9 +70,6 @@ export interface JobSubmissionLogDrafts {
   /** Number of history item numbers (hids) that the job uses. */
   hids: number;
 }
-
-/** For a mapped-over job: output name → the implicit collection that contains the output. */
-export type ImplicitCollectionsByOutput = ReadonlyMap<string, { id: string; hid: number }>;
 
 /**
  * Checks that each job and its future outcome fit into the account log. `longBytes` is the size of the request's earlier
@@ -218,15 +217,6 @@ function collectionDrafts(
     ? []
     : buildElementTreeDrafts(id, buildElementTree(members), { ...base, collectionType });
   return [...created, ...inside];
-}
-
-export interface ImplicitCollectionPlan {
-  drafts: DraftLogEntry[];
-  hids: number;
-  /** The parent collections of each job's outputs, in submission order. */
-  around: ImplicitCollectionsByOutput[];
-  /** Ids of the implicit collections, by output name. */
-  ids: Record<string, string>;
 }
 
 /** Plans the implicit collections of a mapped-over run. `jobs` has the job ids in submission order. */

@@ -139,7 +139,7 @@ export class JobSubmitter {
     account: string,
     requested: JobSubmission[],
     implicit: ImplicitCollection[] = [],
-    { replaces, jobs, drafts = [], request, waitsForPrograms, credentials }: JobSubmitOptions = {},
+    { replaces, jobs, collections, drafts = [], request, waitsForPrograms, credentials }: JobSubmitOptions = {},
   ): Promise<SubmittedJob[]> {
     const admitted = requested.map((one) => this.authorize(account, one));
     const before = await this.deps.log.view(account);
@@ -188,9 +188,10 @@ export class JobSubmitter {
       const identity = identities[index] as JobAndOutputIds;
       return view.get('job', identity.job) === undefined ? [{ submission, identity, index }] : [];
     });
-    let around = wanted[0]?.index ? resumeImplicitCollections(view, implicit, submissions, identities) : undefined;
+    const resume = () => collections?.resume() ?? resumeImplicitCollections(view, implicit, submissions, identities);
+    let around = wanted[0]?.index ? resume() : undefined;
     const opening = (hid: number, now: number) => {
-      around ??= planImplicitCollections(implicit, submissions, identities, hid, now);
+      around ??= collections?.plan(hid, now) ?? planImplicitCollections(implicit, submissions, identities, hid, now);
       return around;
     };
     const toRun = (some: typeof wanted) => some.filter(({ submission }) => submission.known === undefined).length;

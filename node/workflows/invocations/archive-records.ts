@@ -3,6 +3,7 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { InvocationInput } from '../../../protocol/account/records.js';
 import { isInputStepType } from '../check.js';
 import type { ReorderedWorkflow } from '../order.js';
+import { serializeSampleChanges } from '../revisions/sample-changes.js';
 import {
   deriveInvocationStepId,
   flattenInvocations,
@@ -61,6 +62,7 @@ export function toModelStoreInvocation(run: ArchivedRun, has: IsArchived): JsonO
       type: 'replacements',
     })),
     step_states: [],
+    ...serializeSampleChanges(record),
     input_step_parameters: listValues(inputs, 'parameter_value'),
     input_datasets: listLinks(inputs, 'dataset', has),
     input_dataset_collections: listLinks(inputs, 'collection', has),

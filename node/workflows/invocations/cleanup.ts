@@ -7,6 +7,7 @@ import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { iterateCollectionDatasets, iterateNestedCollections } from '../../data/collections/traversal.js';
 import { flattenWorkflowSteps, type WorkflowDefinition } from '../definition.js';
+import { listEarlierOutputs } from '../revisions/earlier-plans.js';
 import {
   flattenInvocations,
   getAllInvocationJobs,
@@ -42,10 +43,12 @@ export function planIntermediateCleanup(
   }
   if (open !== undefined) return { job: open };
   const allSucceeded = [...own].every((id) => ['ok', 'skipped'].includes(view.get('job', id)?.outcome?.state ?? ''));
-  return { drafts: allSucceeded ? [...candidates].flatMap((id) => deletionOf(view, id)) : [] };
+  // The collections of several revisions share most of their datasets.
+  const drafts = allSucceeded ? [...candidates].flatMap((id) => deletionOf(view, id)) : [];
+  return { drafts: [...new Map(drafts.map((draft) => [draft.payload.id, draft])).values()] };
 }
 
-/** Returns the ids of the step outputs that feed other steps and are not workflow outputs. */
+/** Returns the ids of the step outputs that feed other steps and are not workflow outputs, superseded ones too. */
 function intermediates(invocation: ResolvedWorkflowInvocation): string[] {
   const { steps } = invocation.definition;
   const consumed = new Set(
@@ -62,7 +65,9 @@ function intermediates(invocation: ResolvedWorkflowInvocation): string[] {
   );
   return steps.flatMap((_, index) => {
     return [...(getProducedOutputs(invocation, index) ?? [])].flatMap(([name, value]) =>
-      value.kind === 'value' || marked.has(value.id) || !consumed.has(`${index}/${name}`) ? [] : [value.id],
+      value.kind === 'value' || marked.has(value.id) || !consumed.has(`${index}/${name}`)
+        ? []
+        : [value.id, ...listEarlierOutputs(invocation, index, name)],
     );
   });
 }

@@ -15,6 +15,7 @@ import {
   type RoCrateEntityRef,
   toRoCrateReferences,
 } from '../../data/model-store/ro-crate.js';
+import { findCurrentAttempt } from '../../data/provenance/attempts.js';
 import { getOwnStartTime } from '../../data/provenance/job-figures.js';
 import { describeRepeat, listSuccessfulRepeats } from '../../data/provenance/recomputed.js';
 import { getDescribedJob } from '../../data/sharing/reader-view.js';
@@ -29,11 +30,12 @@ import {
   type WorkflowStep,
   type WorkflowStepToolRef,
 } from '../definition.js';
+import { addEarlierAttemptsToRoCrate, addSampleChangesToRoCrate } from './crate-changes.js';
 import { getInputConstraints } from './input-rules.js';
 import {
   getSubworkflowInvocation,
   iterateAllInvocationJobs,
-  iterateStepJobs,
+  iteratePlannedJobs,
   type ResolvedWorkflowInvocation,
   resolveStepOutput,
 } from './progress.js';
@@ -78,6 +80,7 @@ export function* addInvocationToRoCrate(
   const action = yield* writer.run(invocation, main);
   // As in Galaxy, the root mentions only the main run and its collections.
   crate.say('mentions', action, ...writer.collectionsOf(action));
+  addSampleChangesToRoCrate(crate, invocation.record, action);
   if (writer.hasFullProvenance()) crate.conformsTo(PROVENANCE_PROFILE, 'Provenance Run Crate', '0.5');
   const engine = crate.add('#engine', 'SoftwareApplication', {
     name: 'Galaxy workflow engine',
@@ -223,10 +226,16 @@ class RunWriter {
     step: WorkflowStep,
   ): Generator<void, RoCrateEntityRef[]> {
     const actions: RoCrateEntityRef[] = [];
-    for (const first of iterateStepJobs(invocation, index)) {
-      for (const { id } of [first, ...listSuccessfulRepeats(this.view, first)]) {
+    for (const first of iteratePlannedJobs(invocation, index)) {
+      const current = findCurrentAttempt(this.view, first);
+      for (const { id } of [current, ...listSuccessfulRepeats(this.view, current)]) {
         const job = getDescribedJob(this.view, id);
-        if (job) actions.push(yield* this.job(job, this.tool(step.tool ?? { id: job.tool, version: job.toolVersion })));
+        if (job === undefined) continue;
+        // The user may have rerun a failed job with another version of its tool.
+        const planned = job.toolVersion === first.toolVersion ? step.tool : undefined;
+        const action = yield* this.job(job, this.tool(planned ?? { id: job.tool, version: job.toolVersion }));
+        if (id === current.id) addEarlierAttemptsToRoCrate(this.crate, this.view, { first, job }, action);
+        actions.push(action);
         yield;
       }
     }

@@ -1,5 +1,6 @@
 /** Mapping a tool over an empty collection creates no jobs, and an empty collection for each output. No I/O. */
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
+import type { InvocationRecord } from '../../../protocol/account/records.js';
 import {
   buildElementTree,
   buildElementTreeDrafts,
@@ -11,8 +12,15 @@ import { deriveImplicitCollectionId } from './progress.js';
 
 export function buildEmptyOutputCollectionDrafts(
   implicit: readonly ImplicitCollection[],
-  target: { invocation: string; step: number; history: string; hid: number; now: number; runLevels?: number },
-  idBase = target.invocation,
+  target: {
+    invocation: Pick<InvocationRecord, 'id' | 'revision'>;
+    step: number;
+    history: string;
+    hid: number;
+    now: number;
+    runLevels?: number;
+  },
+  idBase = target.invocation.id,
 ): DraftLogEntry[] {
   const { invocation, step, history, hid, now, runLevels } = target;
   const drafts = implicit.flatMap(({ output, label, collectionType, hidden, tags, emptyLists = [] }, index) => {

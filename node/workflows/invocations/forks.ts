@@ -7,7 +7,7 @@
 import { hash } from 'node:crypto';
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
-import type { InvocationStepProgress } from '../../../protocol/account/kinds/invocation.js';
+import type { RevisedStepPlan } from '../../../protocol/account/kinds/invocation.js';
 import type { AccountView, InvocationInput, InvocationRecord } from '../../../protocol/account/records.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { iterateJobProducedParts } from '../../data/collections/traversal.js';
@@ -36,7 +36,7 @@ export interface WorkflowStepWithJobPlan {
 
 /**
  * Chooses the id from which a step's job ids are derived: normally the invocation's id, or a hash of the step's plan if
- * an earlier home node may have planned different jobs.
+ * an earlier home node or an earlier revision may have planned different jobs.
  */
 export function chooseJobIdBase(
   invocation: ResolvedWorkflowInvocation,
@@ -44,7 +44,9 @@ export function chooseJobIdBase(
   { hasMoved, takesValue }: { hasMoved: boolean; takesValue: (path: string) => boolean },
 ): string {
   const { view, record, definition } = invocation;
-  const fork = () => deriveEntityId(record.id, `fork/${hash('sha256', JSON.stringify(plan))}`);
+  const revision = record.revision?.steps[step];
+  const fork = () => deriveEntityId(revision ?? record.id, `fork/${hash('sha256', JSON.stringify(plan))}`);
+  if (revision !== undefined) return fork();
   const first = deriveStepJobId(record.id, step, 0);
   const isBegun =
     record.steps[step] !== undefined || outputs.some((one) => view.get('dataset', deriveEntityId(first, one)));
@@ -153,11 +155,13 @@ export function rejectListsDivergedAcrossHomes(
 }
 
 export function buildStepProgressDraft(
-  id: string,
+  { id, revision: current }: Pick<InvocationRecord, 'id' | 'revision'>,
   step: number,
   base: string,
-  progress: InvocationStepProgress,
+  progress: Omit<RevisedStepPlan, 'base'>,
 ): DraftLogEntry {
+  const revision = current?.steps[step];
+  if (revision) return createDraftEntry('invocation.replanned', { id, revision, step, plan: { ...progress, base } });
   return base === id
     ? createDraftEntry('invocation.advanced', { id, steps: { [step]: progress } })
     : createDraftEntry('invocation.forked', { id, steps: { [step]: { ...progress, base } } });

@@ -18,6 +18,7 @@ import { isInputStepType } from '../check.js';
 import type { WorkflowDefinition } from '../definition.js';
 import type { ReorderedWorkflow, StepRenumbering } from '../order.js';
 import { createWorkflowSizeBudget, readWorkflow } from '../read.js';
+import { parseSampleChanges } from '../revisions/sample-changes.js';
 import { withMissingRunDatasets } from './archive-gaps.js';
 import { restoreOwnOrder } from './archive-order.js';
 import { deriveImplicitCollectionId, deriveStepJobId, deriveSubInvocationId } from './progress.js';
@@ -213,7 +214,7 @@ function draftsOf(
       version,
       history,
       ...request,
-      ...(parent ? { parent } : {}),
+      ...(parent ? { parent } : { importedSampleChanges: parseSampleChanges(attributes.sample_changes) }),
     }),
     ...(Object.keys(steps).length > 0 ? [createDraftEntry('invocation.advanced', { id, steps })] : []),
     ...(reviews ? [createDraftEntry('invocation.reviewed', { id, reviews })] : []),

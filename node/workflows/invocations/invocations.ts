@@ -1,6 +1,6 @@
 /**
  * This folder runs workflows: it validates run requests, schedules their steps and reports their progress. This file is
- * the service that creates, reads, imports, shares, reviews and cancels invocations.
+ * the service that creates, reads, imports, shares, reviews, revises and cancels invocations.
  */
 
 import { createDraftEntry, type LogEntryPayload } from '../../../protocol/account/entries.js';
@@ -17,6 +17,9 @@ import type { ParsedModelStore } from '../../data/model-store/read.js';
 import { withArchiveAccess } from '../../data/sharing/derivation.js';
 import { buildRunSharingDrafts, findShareableRun } from '../../data/sharing/invocation-links.js';
 import type { WorkflowDefinition } from '../definition.js';
+import { isSupersededInvocation } from '../revisions/earlier-plans.js';
+import type { DatatypeCheck } from '../revisions/revised-inputs.js';
+import { generateRevision, type SampleChangeRequest } from '../revisions/revision.js';
 import { invocationErrors } from './errors.js';
 import { generateInvocationImport, type WorkflowVersionRefWithDrafts } from './import.js';
 import {
@@ -175,7 +178,7 @@ export class Invocations {
    */
   list(view: AccountView, { nested, of }: { nested?: boolean; of?: string | undefined } = {}): InvocationRecord[] {
     const all = (of === undefined ? [...view.list('invocation')] : listRecordGroup(view, BY_REFERENCE, of)).reverse();
-    return nested ? all : all.filter(({ parent }) => parent === undefined);
+    return all.filter((record) => record.parent === undefined || (nested && !isSupersededInvocation(view, record)));
   }
 
   /** Lists a workflow's invocations, newest first, without those as a subworkflow. */
@@ -213,7 +216,35 @@ export class Invocations {
       const { record, definition } = this.get(view, id);
       if (definition.steps[step]?.type !== 'pause' || record.ended)
         throw invocationErrors('not-paused', { step: step + 1 });
-      return [{ type: 'invocation.reviewed', payload: { id, reviews: { [step]: shouldContinue } } }];
+      const revision = record.revision?.steps[step];
+      return [
+        createDraftEntry('invocation.reviewed', {
+          id,
+          reviews: { [step]: shouldContinue },
+          ...(revision && { revision }),
+        }),
+      ];
+    });
+  }
+
+  /**
+   * Adds, replaces or leaves out samples, and resolves once that is fsynced. The scheduler then plans the affected steps
+   * again. Changes of one run take turns, so each starts from the result of the one before.
+   * @throws `invocations/not-found`, and the errors of `generateRevision`
+   */
+  async changeSamples(
+    account: string,
+    id: string,
+    request: SampleChangeRequest,
+    accepts: DatatypeCheck,
+  ): Promise<void> {
+    const { log, changes, ids, clock } = this.deps;
+    const { history } = this.get(await log.view(account), id).record;
+    await changes.write(account, {
+      name: 'changing the samples of a run',
+      subject: { action: 'Changing the samples of a run in', histories: [history] },
+      numbersIn: history,
+      steps: (view) => generateRevision(this.get(view, id), request, { id: ids.next(), now: clock.now(), accepts }),
     });
   }
 

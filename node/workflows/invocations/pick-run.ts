@@ -15,6 +15,7 @@ import type { ToolParameterDataLookup } from '../../toolbox/tool.js';
 import type { JavaScriptIsolate } from '../../toolbox/user-tool/evaluation.js';
 import type { WorkflowStep } from '../definition.js';
 import { getPickState, isPickInput, PICK_MODES } from '../pick-value.js';
+import { buildReinstatedDrafts } from '../revisions/superseded.js';
 import { assertStepsSupported } from '../unsupported.js';
 import { invocationErrors } from './errors.js';
 import { buildStepProgressDraft, rejectListsDivergedAcrossHomes } from './forks.js';
@@ -76,7 +77,7 @@ export async function runPickStep(
     if (getPickState(step).mode === 'all_non_null' || !isUniform)
       throw invocationErrors('cannot-run', { reason: 'a collection cannot hold the picked value of a parameter' });
     // The value may be a secret, so it is not stored again: `resolveStepOutput` finds it among the step's inputs.
-    await deps.log.append(view.account, () => [buildStepProgressDraft(record.id, index, base, {})]);
+    await deps.log.append(view.account, () => [buildStepProgressDraft(record, index, base, {})]);
     return;
   }
   const picked = choices.map((all) => all.flatMap((one) => (one.kind === 'value' ? [] : one.id)));
@@ -101,8 +102,15 @@ export async function runPickStep(
       ...(base === record.id && { jobs: 0 }),
       ...(runLevels > 0 && { runLevels }),
     };
+    // A revision that picks the same again gets the output of the earlier plan.
+    const isVisible = drafts.find(({ payload }) => payload.id === output.id)?.payload.visible !== false;
+    const reinstated = buildReinstatedDrafts(now.get(output.kind, output.id), isVisible);
     // The progress entry comes last, so that a node with only part of the log does not consider the step complete.
-    return [...dropExistingItemDrafts(now, drafts), buildStepProgressDraft(record.id, index, base, progress)];
+    return [
+      ...dropExistingItemDrafts(now, drafts),
+      ...reinstated,
+      buildStepProgressDraft(record, index, base, progress),
+    ];
   });
 }
 

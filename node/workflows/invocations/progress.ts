@@ -113,12 +113,16 @@ function getCurrentJob(view: AccountView, id: string): JobRecord | undefined {
 
 const idsOfStretches = new WeakMap<readonly JobStretch[], string[]>();
 
+export function expandJobStretches(stretches: readonly JobStretch[], step: number): readonly string[] {
+  return idsOfStretches.getOrInsertComputed(stretches, (all) =>
+    all.flatMap(([base, first, length]) => Array.from({ length }, (_, at) => deriveStepJobId(base, step, first + at))),
+  );
+}
+
 /** Returns the id of the job that was planned for a place in a step. `iterateStepJobs` follows its replacements. */
 export function getStepJobId(record: InvocationRecord, step: number, number: number): string {
   const stretches = getRevisedPlan(record, step)?.stretches;
-  const expand = (all: readonly JobStretch[]) =>
-    all.flatMap(([base, first, length]) => Array.from({ length }, (_, at) => deriveStepJobId(base, step, first + at)));
-  if (stretches) return idsOfStretches.getOrInsertComputed(stretches, expand)[number] ?? '';
+  if (stretches) return expandJobStretches(stretches, step)[number] ?? '';
   const part = record.jobIds?.[`${step}.${Math.floor(number / STEP_JOB_IDS_PER_PART)}`];
   return part?.[number % STEP_JOB_IDS_PER_PART] ?? deriveStepJobId(getStepIdBase(record, step), step, number);
 }

@@ -10,10 +10,12 @@ import {
   replaceArgument,
   rewriteDirectives,
 } from '../../data/datasets/report-directives.js';
+import { escapeMarkdown } from '../../formats/markup/inert-text.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { isInputStepType } from '../check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
 import { buildProgramsSection } from '../methods/report-section.js';
+import { describeSampleChanges } from '../revisions/sample-changes.js';
 import { listWorkflowVersions } from '../versions.js';
 import {
   getExistingStepJobs,
@@ -74,7 +76,7 @@ export function buildInvocationReport(
       const isVersioned = version >= 0 && /^workflow_(display|image)$/.test(name) && !given.includes('workflow_');
       return `${argumentsFor(invocation, name, given.trim(), coversAllJobs)}${isVersioned ? `, workflow_checkpoint=${version}` : ''}`;
     });
-  return (naming === 'each' ? repeatForMappedJobs(invocation, markdown) : markdown)
+  const resolved = (naming === 'each' ? repeatForMappedJobs(invocation, markdown) : markdown)
     .replace(
       /(```galaxy[ \t]*\n)([\s\S]*?)(```)/g,
       (_, start: string, text: string, end: string) => start + named(text) + end,
@@ -84,6 +86,8 @@ export function buildInvocationReport(
       end === '' ? whole : start + named(text) + end,
     )
     .concat(buildProgramsSection(invocation));
+  const changes = describeSampleChanges(record).map((text) => `- ${escapeMarkdown(text.replace(/\s+/g, ' '))}\n`);
+  return changes.length === 0 ? resolved : `${resolved}\n\n## Changes of samples\n\n${changes.join('')}`;
 }
 
 /**

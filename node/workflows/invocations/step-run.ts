@@ -2,12 +2,14 @@
  * Runs a step whose inputs are known: submits the jobs of a tool step, or creates the invocation of a subworkflow step.
  */
 
+import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { storeJsonNullBlob } from '../../data/datasets/value-content.js';
 import type { JobService, JobSubmission } from '../../jobs/job.js';
 import type { JobEmailNotifier } from '../../jobs/notices.js';
@@ -28,6 +30,7 @@ import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
 import { getOutputDisposal } from '../intermediates/disposal.js';
 import { getStepIntermediates } from '../intermediates/kept-outputs.js';
 import { isPickInput } from '../pick-value.js';
+import { adoptEarlierJobs } from '../revisions/revised-step.js';
 import { applyPostJobActions, getPostJobActions } from './actions.js';
 import { buildEmptyOutputCollectionDrafts } from './empty-run.js';
 import { invocationErrors } from './errors.js';
@@ -46,6 +49,7 @@ import {
   deriveSubInvocationId,
   getPlaceholderReplacements,
   type InvocationMessage,
+  isRevisedStep,
   OMITTED_WORKFLOW_INPUT,
   type ResolvedWorkflowInvocation,
 } from './progress.js';
@@ -67,7 +71,7 @@ import { evaluateStepCondition } from './when.js';
 
 export interface WorkflowStepRunnerDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
-  jobs: Pick<JobService, 'submit' | 'download' | 'provideIntermediates' | 'isCurrent'>;
+  jobs: Pick<JobService, 'submit' | 'cancelAll' | 'download' | 'provideIntermediates' | 'isCurrent'>;
   toolbox: Pick<Toolbox, 'tool' | 'ofUser' | 'expand' | 'outputPlan'>;
   blobs: Pick<BlobStore, 'path' | 'has' | 'read' | 'put' | 'verify'>;
   /**
@@ -132,16 +136,6 @@ export class WorkflowStepRunner {
         implicit.map(({ identifiers, emptyLists }) => [identifiers, emptyLists]),
       ],
     });
-    if (named.submissions.length === 0) {
-      const target = { invocation: record.id, step, runLevels, history: record.history, now: this.deps.clock.now() };
-      await this.deps.log.append(view.account, (now) =>
-        dropExistingItemDrafts(
-          now,
-          buildEmptyOutputCollectionDrafts(implicit, { ...target, hid: now.nextHid(record.history) }, base),
-        ),
-      );
-      return;
-    }
     const nullBlob = plan.jobs.some(({ isSkipped }) => isSkipped) ? await storeJsonNullBlob(this.deps.blobs) : '';
     const planned = named.submissions.map((one, number): JobSubmission => {
       const job = plan.jobs[number];
@@ -153,7 +147,37 @@ export class WorkflowStepRunner {
       const { known: _, outputChanges: __, ...pending } = skipped;
       return tool.action === 'operation' && one.collections && job.isValid ? { ...pending, skipped: true } : skipped;
     });
-    const ofRun = planned.map((one) => {
+    const adoption = isRevisedStep(record, step)
+      ? await adoptEarlierJobs(this.deps, invocation, { step, base, submissions: planned, implicit })
+      : undefined;
+    if (planned.length === 0) {
+      const target = { invocation: record, step, runLevels, history: record.history, now: this.deps.clock.now() };
+      await this.deps.log.append(view.account, (now) =>
+        dropExistingItemDrafts(
+          now,
+          buildEmptyOutputCollectionDrafts(implicit, { ...target, hid: now.nextHid(record.history) }, base),
+        ),
+      );
+      return;
+    }
+    const isPlain = planned.length === 1 && implicit.length === 0;
+    const progress = {
+      ...(!isPlain && { jobs: planned.length, implicit: implicit.map(({ output }) => output) }),
+      ...(!isPlain && runLevels > 0 && { runLevels }),
+      ...(adoption && { stretches: adoption.stretches }),
+    };
+    const drafts: DraftLogEntry[] =
+      isPlain && base === record.id ? [] : [buildStepProgressDraft(record, step, base, progress)];
+    if (adoption?.missing.length === 0) {
+      await this.deps.log.append(view.account, (now) => {
+        const collections = adoption.collections.plan(now.nextHid(record.history), this.deps.clock.now());
+        return [...dropExistingItemDrafts(now, collections.drafts), ...drafts];
+      });
+      return;
+    }
+    const numbers = adoption?.missing ?? [...planned.keys()];
+    const ofRun = numbers.map((number) => {
+      const one = planned[number] as JobSubmission;
       const names = [...one.outputs, ...(one.collections ?? [])].map(({ name }) => name);
       return { ...one, invocation: record.id, intermediates: getStepIntermediates(invocation, step, names, tool) };
     });
@@ -162,15 +186,7 @@ export class WorkflowStepRunner {
       record.useCached && tool.action !== 'operation'
         ? await applyJobCache(view, wanted, tool, this.deps.jobs, getOutputDisposal(invocation, step, this.deps.blobs))
         : wanted;
-    const jobs = submissions.map((_, number) => deriveStepJobId(base, step, number));
-    const isPlain = submissions.length === 1 && implicit.length === 0;
-    const progress = {
-      jobs: jobs.length,
-      implicit: implicit.map(({ output }) => output),
-      ...(runLevels > 0 ? { runLevels } : {}),
-    };
-    const drafts: DraftLogEntry[] =
-      isPlain && base === record.id ? [] : [buildStepProgressDraft(record.id, step, base, isPlain ? {} : progress)];
+    const jobs = numbers.map((number) => deriveStepJobId(base, step, number));
     // The step's progress entries are normally written with its first job. If another home node already submitted that
     // job, write them now, or the step may show the jobs of a different plan.
     if (base !== record.id && view.get('job', jobs[0] ?? '')) await this.deps.log.append(view.account, () => drafts);
@@ -180,6 +196,7 @@ export class WorkflowStepRunner {
     await this.deps.jobs.submit(view.account, submissions, implicit, {
       jobs,
       drafts,
+      collections: adoption?.collections,
       waitsForPrograms: pinned?.hasMoved,
     });
   }
@@ -345,11 +362,18 @@ export class WorkflowStepRunner {
       ...(source ? { runs: { ...source, ...(skipped.includes(true) ? { skipped } : {}) } } : {}),
       parent: { invocation: record.id, step },
     };
-    const progress = buildStepProgressDraft(record.id, step, base, runLevels > 0 ? { runLevels } : {});
+    const progress = buildStepProgressDraft(record, step, base, runLevels > 0 ? { runLevels } : {});
+    const first = runLevels > 0 || base !== record.id ? [progress] : [];
+    if (isRevisedStep(record, step)) {
+      // The steps of the new invocation count as revised, so that they adopt the jobs of the earlier ones.
+      const revision = deriveEntityId(id, 'revision');
+      const steps = Object.fromEntries(subworkflow?.steps.map((_, index) => [index, revision]) ?? []);
+      first.push(
+        createDraftEntry('invocation.revised', { id, revision: { id: revision, number: 1, inputs: {}, steps } }),
+      );
+    }
     await this.deps.log.append(view.account, (before) =>
-      before.get('invocation', id)
-        ? []
-        : [...(runLevels > 0 || base !== record.id ? [progress] : []), { type: 'invocation.created', payload }],
+      before.get('invocation', id) ? [] : [...first, { type: 'invocation.created', payload }],
     );
     return id;
   }

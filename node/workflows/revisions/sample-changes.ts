@@ -1,7 +1,14 @@
 /** Reads who has added, replaced or left out which samples of a run. No I/O. */
-import type { SampleChange } from '../../../protocol/account/invocation-revisions.js';
+
+import { z } from 'zod';
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import { type SampleChange, sampleChangeSchema } from '../../../protocol/account/invocation-revisions.js';
 import type { RevisionCause } from '../../../protocol/account/kinds/invocation.js';
 import type { InvocationRecord } from '../../../protocol/account/records.js';
+import { createInvalidModelStoreError } from '../../data/model-store/read.js';
+
+/** Each revision stays in the run's record, which is written whole whenever a step is planned. */
+export const REVISIONS_PER_RUN_MAX = 500;
 
 export interface LeftOutSample extends Pick<SampleChange, 'at' | 'by' | 'reason'> {
   name: string;
@@ -46,4 +53,42 @@ export function describeSampleChange({ action, samples, at, by, reason }: Sample
   const day = new Date(at).toISOString().slice(0, 10);
   const subject = `the ${samples.length === 1 ? 'sample' : 'samples'} ${names}`;
   return `On ${day}, ${by} ${ACTION_PHRASES[action]} ${subject}.${reason ? ` Reason: ${reason}` : ''}`;
+}
+
+export function describeSampleChanges(record: InvocationRecord): string[] {
+  return listSampleChanges(record).map(describeSampleChange);
+}
+
+/** Returns the field `sample_changes` of the API and of archives, if the run has any. */
+export function serializeSampleChanges(record: InvocationRecord): { sample_changes?: JsonObject[] } {
+  const changes = listSampleChanges(record).map(({ action, samples, by, at, reason = null }) => {
+    return { action, samples, user: by, time: new Date(at).toISOString(), reason };
+  });
+  return changes.length > 0 ? { sample_changes: changes } : {};
+}
+
+const archivedChanges = z
+  .array(
+    sampleChangeSchema.pick({ action: true, samples: true }).extend({
+      user: sampleChangeSchema.shape.by,
+      time: z.iso.datetime().transform(Date.parse).pipe(sampleChangeSchema.shape.at),
+      reason: sampleChangeSchema.shape.reason.nullable(),
+    }),
+  )
+  .max(REVISIONS_PER_RUN_MAX);
+
+/**
+ * Reads an archive's `sample_changes`.
+ * @throws `histories/bad-archive`, because the run would otherwise pass for one with all its samples
+ */
+export function parseSampleChanges(archived: unknown): SampleChange[] {
+  const { data } = archivedChanges.safeParse(archived ?? []);
+  if (data === undefined) throw createInvalidModelStoreError("the changes of a run's samples cannot be read");
+  return data.map(({ action, samples, user, time, reason }) => ({
+    action,
+    samples,
+    by: user,
+    at: time,
+    ...(reason && { reason }),
+  }));
 }

@@ -36,11 +36,14 @@ export interface RunSample {
 
 /** Reads at most one job of each step. */
 export function listSampleInputs(run: ResolvedWorkflowInvocation): SampleInput[] {
+  // The steps of a new revision have no jobs yet that would show how they read the lists.
+  const known = run.record.causes?.[run.record.revision?.id ?? '']?.namedBy;
   const lists = run.definition.steps.flatMap(({ label }, step): SampleInput[] => {
+    const namedBy = known ? known[step] : step;
     const given = run.record.inputs[step];
     const collection = given?.kind === 'collection' ? run.view.get('collection', given.id) : undefined;
     const isList = collection && sampleSheetToListType(collection.collectionType).split(':')[0] === 'list';
-    return isList ? [{ step, label: label ?? String(step + 1), collection, namedBy: step }] : [];
+    return isList && namedBy !== undefined ? [{ step, label: label ?? String(step + 1), collection, namedBy }] : [];
   });
   if (lists.length < 2) return lists;
   const { split, matched } = traceLists(run, lists);
@@ -48,7 +51,11 @@ export function listSampleInputs(run: ResolvedWorkflowInvocation): SampleInput[]
     const names = new Set(group.map(({ namedBy }) => namedBy));
     for (const list of lists) if (names.has(list.namedBy)) list.namedBy = Math.min(...names);
   }
-  return split.size > 0 ? lists.filter((list) => split.has(list)) : lists;
+  // A list that steps read only as a whole still has the samples if its elements have their names.
+  const namesOf = ({ collection }: SampleInput) =>
+    JSON.stringify(collection.elements.map((one) => one.identifier).sort());
+  const named = new Set([...split].map(namesOf));
+  return split.size > 0 ? lists.filter((list) => named.has(namesOf(list))) : lists;
 }
 
 /** Lists the samples in the order of the inputs. Elements of several inputs that have one name are one sample. */

@@ -77,6 +77,8 @@ const created = z.object({
   elementHids: z.number().int().positive().optional(),
   /** Whether the collection gathers the outputs of a tool that was mapped over another collection. */
   implicit: z.boolean().optional(),
+  /** Set if a revision of a run has made the collection from the elements of an earlier one. Absent up to 0.6.0. */
+  isRevised: z.literal(true).optional(),
   /** Why a collection from a Galaxy server lacks elements; empty if it lacks none. Absent up to 0.3.0. */
   failure: z.string().max(1024).optional(),
   /** The annotation on that server. Galaxy's API shows none for a collection. Absent up to 0.3.0. */
@@ -141,6 +143,8 @@ export const collectionKind = defineRecordKind<CollectionRecord, Created>()({
         tags: tagListSchema.optional(),
         deleted: z.boolean().optional(),
         visible: z.boolean().optional(),
+        /** Moves a job's nested collection into that of the revision which has adopted the job. */
+        parent: entityId.optional(),
       }),
       patches: (payload) => [createUpsertPatch('collection', payload)],
       thing: 'collection',

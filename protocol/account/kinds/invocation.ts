@@ -76,7 +76,7 @@ const created = z.object({
       skipped: z.array(z.boolean()).max(10_000).optional(),
     })
     .optional(),
-  /** The changes of samples that the archive of an imported run lists, oldest first. Absent up to 0.6.0. */
+  /** Marks a run from an archive, and has the changes of samples that it lists, oldest first. Absent up to 0.6.0. */
   importedSampleChanges: z.array(sampleChangeSchema).optional(),
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
@@ -123,9 +123,11 @@ export type InvocationRevision = z.output<typeof revision>;
 const revisionCause = sampleChangeSchema.extend({
   /** The revision that this one has changed. Absent for the first. */
   follows: entityId.optional(),
-  /** The changed inputs before and after the revision: collection ids by step index. */
+  /** The inputs that have samples, before and after the revision: collection ids by step index. */
   before: z.record(index, entityId),
   after: z.record(index, entityId),
+  /** For each of these inputs, the one that names its samples. The jobs show that only once the steps are planned. */
+  namedBy: z.record(index, z.number().int().nonnegative()).optional(),
   /** The revision whose change this one repeats, because another home node's revision has displaced it. */
   repeats: entityId.optional(),
 });

@@ -251,7 +251,9 @@ class RowBuilder {
     const { record } = found;
     const { outcome } = record;
     if (outcome) for (const dataset of Object.values(record.outputs)) this.add('dataset', dataset);
-    const run = await this.noted<string>(`run/${id}`);
+    // The ids of replacements and of a revision's jobs do not derive from the run's.
+    const named = record.invocation && (await this.findRoot(record.invocation, 'job', id))?.root.id;
+    const run = (await this.noted<string>(`run/${id}`)) ?? named;
     const bytesFound = outcome && (await this.noted<number>(`found/${id}/${outcome.epoch}/${outcome.attempt}`));
     const row = toJobUsageRow(record, {
       id: this.pseudonymOf('job', id),

@@ -1,7 +1,8 @@
 /** Tests the order in which a job's outputs get their numbers in a history. The expected order is Galaxy's. */
+
 import { expect, it } from 'vitest';
-import type { JobSubmission } from '../../../../../node/jobs/job.js';
-import { type ImplicitCollectionsByOutput, planSubmission } from '../../../../../node/jobs/submit/submission.js';
+import type { ImplicitCollectionsByOutput, JobSubmission } from '../../../../../node/jobs/job.js';
+import { planSubmission } from '../../../../../node/jobs/submit/submission.js';
 
 const dataset = (name: string, collection?: string) => ({
   ...{ name, label: name, extension: 'txt', hidden: false },
