@@ -12,7 +12,7 @@ import { mergeAccountRecordPatch } from './merge.js';
  * Increase this whenever the same entries produce different records or index rows. Records stored by another version
  * are rebuilt from the entries.
  */
-export const ACCOUNT_LOG_REDUCER_VERSION = 20;
+export const ACCOUNT_LOG_REDUCER_VERSION = 21;
 
 /** A reducer version that no release uses, which forces every release to rebuild the account. */
 export const REDUCER_NEEDS_REBUILD = 0;

@@ -266,7 +266,8 @@ describe('a damaged store', () => {
 });
 
 describe('records written by another reducer version', () => {
-  it('are rebuilt from the entries', async () => {
+  // Release 0.6.0 has version 20. It stores the entries of later releases, but applies only what it knows of them.
+  it.each([0, 20])('are rebuilt from the entries (version %i)', async (reducer) => {
     const first = await openTestLog();
     await first.log.append(ACCOUNT, () => [
       historyCreated(),
@@ -284,7 +285,7 @@ describe('records written by another reducer version', () => {
     const dataset = `${ACCOUNT}/dataset/${toHexEntityId(1)}`;
     const record = Buffer.from((await store.get(ACCOUNT_LOG_DB_NAMESPACES.record, dataset)) ?? []).toString();
     await store.commit([
-      { ns: ACCOUNT_LOG_DB_NAMESPACES.account, key: ACCOUNT, value: JSON.stringify({ ...account, reducer: 0 }) },
+      { ns: ACCOUNT_LOG_DB_NAMESPACES.account, key: ACCOUNT, value: JSON.stringify({ ...account, reducer }) },
       { ns: ACCOUNT_LOG_DB_NAMESPACES.record, key: dataset, value: record.replace('"txt"', '"old"') },
       {
         ns: ACCOUNT_LOG_DB_NAMESPACES.record,
