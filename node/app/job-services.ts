@@ -207,6 +207,7 @@ export function createJobServices(
       steps,
       needs,
       capabilities,
+      releaseGate: core.releaseGate,
       definition: loadWorkflowDefinition,
       clock,
       logger,

@@ -65,11 +65,16 @@ export class PickOutputBuilder {
 
   /** @throws `invocations/cannot-run` if a dataset to copy has no content */
   build(): { output: Item; drafts: DraftLogEntry[] } {
-    const { record, definition } = this.invocation;
+    const { view, record, definition } = this.invocation;
     const { picked, mapOver } = this.plan;
     const step = definition.steps[this.index] as WorkflowStep;
     // Two home nodes write the same items if they pick the same, and otherwise never mix their elements.
-    const digest = hash('sha256', JSON.stringify([picked, mapOver?.identifiers, mapOver?.emptyLists]));
+    // A repair keeps the id of a dataset, but not its content, so an earlier copy of it must not be used again.
+    const repairs = picked.flat().flatMap((one) => {
+      const job = view.get('job', view.get('dataset', one)?.job ?? '');
+      return job?.replaces === undefined ? [] : job.id;
+    });
+    const digest = hash('sha256', JSON.stringify([picked, mapOver?.identifiers, mapOver?.emptyLists, ...repairs]));
     const id = deriveEntityId(record.id, `step/${this.index}/pick/${digest}`);
     const isList = getPickState(step).mode === 'all_non_null';
     const output = isList || mapOver ? this.addCollection(id, isList) : this.addSingle(id, step, picked[0]?.[0]);

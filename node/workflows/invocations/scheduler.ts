@@ -16,7 +16,7 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
-import { findDisplacedChange } from '../revisions/revision.js';
+import { findDisplacedChange, mayNeedRepairRevision } from '../revisions/revision.js';
 import { findUnfinishedReplannedSteps } from './forks.js';
 import { type ActiveInvocation, RETRY_MS, type SchedulingPassDeps, SchedulingPasses } from './scheduling-pass.js';
 
@@ -98,7 +98,9 @@ export class InvocationScheduler implements LifecycleService {
       // A cancelled invocation may still have jobs that need to be cancelled.
       const isCancelling = isBusy && ended?.state === 'cancelled';
       const isContested = findUnfinishedReplannedSteps({ view, record }).length > 0 || findDisplacedChange({ record });
-      if (isInvocationInProgress(record) || isCancelling || isContested) this.look(account, id);
+      // The former home may have stopped between a repair and the revision that it needs.
+      const isRepairing = isBusy && mayNeedRepairRevision(record);
+      if (isInvocationInProgress(record) || isCancelling || isContested || isRepairing) this.look(account, id);
     }
   }
 

@@ -4,8 +4,10 @@ import { hasPendingCompletionActions } from '../../../protocol/account/kinds/inv
 import { describeToolOrDataRequirement, type ToolOrDataRequirement } from '../../../protocol/account/needs.js';
 import type { AccountView, InvocationRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { ReleaseGate } from '../../../protocol/releases/gate.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
@@ -14,8 +16,14 @@ import type { JobService } from '../../jobs/job.js';
 import type { ToolAndDataRequirementChecker } from '../../toolbox/capabilities.js';
 import type { WorkflowDefinition } from '../definition.js';
 import { isSupersededInvocation } from '../revisions/earlier-plans.js';
+import { listOutdatedSteps } from '../revisions/outdated-steps.js';
 import { prepareRevisedStep } from '../revisions/revised-step.js';
-import { buildRepeatedRevision, findDisplacedChange } from '../revisions/revision.js';
+import {
+  buildRepairRevision,
+  buildRepeatedRevision,
+  findDisplacedChange,
+  mayNeedRepairRevision,
+} from '../revisions/revision.js';
 import {
   cancelInvocationJobs,
   cleanUpInvocation,
@@ -42,6 +50,7 @@ export interface SchedulingPassDeps {
   needs: PinnedWorkflowRequirements | undefined;
   capabilities: Pick<ToolAndDataRequirementChecker, 'firstLack' | 'watch'> | undefined;
   jobs: Pick<JobService, 'cancelAll'>;
+  releaseGate: Pick<ReleaseGate, 'isAvailable' | 'require'>;
   /** Returns the definition of a workflow version. Throws if it is not in the account's log. */
   definition: (view: AccountView, version: string) => WorkflowDefinition;
   clock: Clock;
@@ -122,8 +131,29 @@ export class SchedulingPasses {
       );
       invocation = await this.read(one);
     }
-    if (one.round !== getInvocationRound(invocation?.record)) one.done.clear();
-    one.round = getInvocationRound(invocation?.record);
+    const round = getInvocationRound(invocation?.record);
+    if (one.round === round) return;
+    one.done.clear();
+    // If this revises the run, the pass notices the new round at its first step, and starts again.
+    if (invocation) await this.replanOutdatedSteps(invocation);
+    one.round = round;
+  }
+
+  /** Has the steps planned again that finished with a failure which has since been repaired. */
+  private async replanOutdatedSteps(run: ResolvedWorkflowInvocation): Promise<void> {
+    const { log, clock, releaseGate } = this.deps;
+    const { view, record } = run;
+    if (!mayNeedRepairRevision(record) || !releaseGate.isAvailable) return;
+    if (this.scheduler.isTemporaryHome(view.account) || view.get('history', record.history)?.deleted) return;
+    const outdated = await new EventLoopYielder('checking a repaired run').run(listOutdatedSteps(run));
+    if (outdated.length === 0) return;
+    await releaseGate.require('Repeating the collection operations of a repaired run');
+    await log.append(view.account, (now) => {
+      const current = now.get('invocation', record.id);
+      return current && getInvocationRound(current) === getInvocationRound(record) && mayNeedRepairRevision(current)
+        ? buildRepairRevision({ ...run, view: now, record: current }, outdated, clock.now())
+        : [];
+    });
   }
 
   /** Makes one scheduling pass over the invocation's steps, in dependency order. */

@@ -23,6 +23,7 @@ import { findCollectionOperation } from '../../jobs/collection-ops/operations.js
 import type { JobSubmission } from '../../jobs/job.js';
 import { listJobInputDatasets } from '../../jobs/rules/job-inputs.js';
 import type { EarlierJob } from './earlier-plans.js';
+import { isOutdatedOperation } from './outdated-steps.js';
 import { getOwnTags, isSuperseded, listJobOutputs, SUPERSEDED_JOB_REASON } from './superseded.js';
 
 type JobRequest = Pick<JobRecord, 'tool' | 'toolVersion' | 'params' | 'inputs'>;
@@ -65,6 +66,7 @@ export function* planAdoption(
 
 /** A failed job of a sample that the revision does not touch stays in the run as it is. It would only fail again. */
 function isAdoptable(view: AccountView, job: JobRecord): boolean {
+  if (isOutdatedOperation(view, job)) return false;
   const superseded = listJobOutputs(view, job).filter(isSuperseded);
   if (job.outcome === undefined || hasFailed(job)) {
     // The planned job may read an intact copy of the input.

@@ -160,9 +160,10 @@ function buildRevisionDrafts(
   inputs: readonly SampleInput[],
   changed: ReadonlyMap<number, string>,
   change: SampleChange & Pick<RevisionCause, 'repeats'>,
+  outdated: readonly number[] = [],
 ): DraftLogEntry[] {
   const { view, record, definition } = run;
-  const affected = new Set(changed.keys());
+  const affected = new Set([...changed.keys(), ...outdated]);
   // Steps are in the order of their dependencies.
   for (const [index, { connections }] of definition.steps.entries())
     if (connections.some(({ from }) => affected.has(from.step))) affected.add(index);
@@ -212,6 +213,23 @@ function listProduced(invocation: ResolvedWorkflowInvocation, step: number): Inv
   return [...(getProducedOutputs(invocation, step)?.values() ?? [])].filter(
     (output) => output.kind !== 'value' && !read.includes(output.id),
   );
+}
+
+/** Whether the run has been repaired, and no revision in force has planned the steps again that this has outdated. */
+export function mayNeedRepairRevision(record: InvocationRecord): boolean {
+  if (!record.repairs || record.parent || record.ended?.state === 'cancelled') return false;
+  return !listRevisionCauses(record).some(([id, { follows }]) => id === deriveRepairRevisionId(record, follows));
+}
+
+/** Builds the revision that plans outdated steps again. It changes no sample, so users do not see it among the changes. */
+export function buildRepairRevision(run: ResolvedWorkflowInvocation, outdated: number[], now: number): DraftLogEntry[] {
+  const id = deriveRepairRevisionId(run.record, run.record.revision?.id);
+  const change: SampleChange = { action: 'replace', samples: [], at: now, by: '' };
+  return buildRevisionDrafts(run, id, listSampleInputs(run), new Map(), change, outdated);
+}
+
+function deriveRepairRevisionId({ id, repairs }: InvocationRecord, follows: string | undefined): string {
+  return deriveEntityId(follows ?? id, `repair/${repairs}`);
 }
 
 /** Finds the oldest change that is not in force, because another home node has revised the run at the same time. */

@@ -5,7 +5,7 @@ import { findCurrentAttempt, listEarlierAttempts } from '../../../../../node/dat
 import type { Toolbox } from '../../../../../node/toolbox/tool.js';
 import { getFirstImplicitCollectionId } from '../../../../../node/workflows/invocations/progress.js';
 import { generateRevision } from '../../../../../node/workflows/revisions/revision.js';
-import { listLeftOutSamples } from '../../../../../node/workflows/revisions/sample-changes.js';
+import { listLeftOutSamples, listSampleChanges } from '../../../../../node/workflows/revisions/sample-changes.js';
 import type { DraftLogEntry } from '../../../../../protocol/account/entry.js';
 import type { CollectionRecord, JobRecord } from '../../../../../protocol/account/records.js';
 import { removeCollectionTools } from '../../../../fixtures/node/api/collection-tools.js';
@@ -140,6 +140,67 @@ describe('a repaired run', () => {
     await study.repair(findFailed(id).id, 'one');
     await study.settle(id);
     expect(study.results(id)).toEqual(['gather([S1_a=double(one)])']);
+  });
+
+  describe('whose steps have finished with the failure', () => {
+    const FILTER = buildToolStep('__FILTER_FAILED_DATASETS__', { input: [1, 'out'] });
+    const PICK = buildWorkflowStep('pick_value', {
+      state: { mode: 'first_non_null' },
+      connections: buildStepConnections({ input_0: [1, 'out'] }),
+    });
+    const around = (step: typeof FILTER) =>
+      buildTestWorkflow(
+        ...CHAIN.steps.slice(0, 2),
+        step,
+        buildToolStep('double', { one: [2, 'output'] }),
+        buildToolStep('gather', { parts: [3, 'out'] }, marking('out')),
+      );
+    const RESULT = 'gather([S1=double:S1(double:S1(one)) S2=double:S2(double(two))])';
+    const repair = async (id: string) => {
+      await study.fixture.ended(await study.repair(findFailed(id).id, 'two'));
+      await study.fixture.until(() => study.get(id).record.revision);
+      await study.settle(id);
+    };
+
+    it.each([
+      ['filtered it out', FILTER],
+      ['kept only the successes', buildToolStep('__KEEP_SUCCESS_DATASETS__', { input: [1, 'out'] })],
+      ['picked it', PICK],
+    ])('repeats a step that has %s, and no job of another sample', async (_, step) => {
+      const id = await runSettled(around(step), [['list', { S1: 'one', S2: 'bad' }]]);
+      await repair(id);
+      expect(study.results(id)).toEqual([RESULT]);
+      expect(new Set(listStates(id))).toEqual(new Set(['ok']));
+      expect(study.executor.described.filter((text) => text.startsWith('double:S1'))).toHaveLength(2);
+      expect(listSampleChanges(study.get(id).record)).toEqual([]);
+    });
+
+    it('repeats an operation that has copied it', async () => {
+      const workflow = buildTestWorkflow(
+        listInput('list:list'),
+        buildToolStep('double', { one: [0, 'output'] }),
+        buildWorkflowStep('pause', { connections: buildStepConnections({ input: [1, 'out'] }) }),
+        buildToolStep('__FLATTEN__', { input: [2, 'output'] }, marking('output')),
+      );
+      const id = await study.run(workflow, [['list:list', { S1: { a: 'bad' } }]]);
+      await study.fixture.until(() => findFailed(id));
+      await study.engine.invocations.review(ANNA_ACCOUNT_ID, id, 2, true);
+      await study.settle(id);
+      await repair(id);
+      expect(study.results(id)).toEqual(['[S1_a=double(two)]']);
+    });
+
+    it('does so after a crash that follows the repair', async () => {
+      const id = await runSettled(around(FILTER), [['list', { S1: 'one', S2: 'bad' }]]);
+      await study.stop();
+      study.fixture.jobs.lock(true);
+      await study.repair(findFailed(id).id, 'two');
+      await study.fixture.crash();
+      await study.open();
+      await study.fixture.until(() => study.get(id).record.revision);
+      await study.settle(id);
+      expect(study.results(id)).toEqual([RESULT]);
+    });
   });
 
   it('follows the job that has the outputs, if an earlier release or a second home node has replaced the job', async () => {
