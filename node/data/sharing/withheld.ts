@@ -125,7 +125,9 @@ function toSharedRevisions(
     return { ...change, samples: isOpen ? change.samples.map((name) => withoutUrlSecrets(name)) : [], reason };
   };
   const lists = Object.values(inputs).flatMap((input) => (input.kind === 'collection' ? input.id : []));
-  const shared = Object.entries(causes ?? {}).map(([id, cause]) => [id, toShared(cause, Object.values(cause.after))]);
+  // The present lists decide, because the owner may delete superseded ones, and the run would then seem to lack no sample.
+  const present = causes?.[revision?.id ?? '']?.after ?? lists;
+  const shared = Object.entries(causes ?? {}).map(([id, cause]) => [id, toShared(cause, Object.values(present))]);
   return {
     ...(revision && { revision: { ...revision, inputs: {} }, causes: Object.fromEntries(shared) }),
     ...(plans && { plans }),

@@ -2,6 +2,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import { getProducingJobIds } from '../../../../../node/data/collections/traversal.js';
 import { buildBulkHistoryItemLogEntries } from '../../../../../node/data/datasets/bulk.js';
 import { findCurrentAttempt, listEarlierAttempts } from '../../../../../node/data/provenance/attempts.js';
+import { toSharedInvocation } from '../../../../../node/data/sharing/withheld.js';
 import type { Toolbox } from '../../../../../node/toolbox/tool.js';
 import { getFirstImplicitCollectionId } from '../../../../../node/workflows/invocations/progress.js';
 import { generateRevision } from '../../../../../node/workflows/revisions/revision.js';
@@ -357,6 +358,19 @@ describe('a change of samples', () => {
       current?.id,
       current?.id,
     ]);
+  });
+
+  it('is shown to the readers of the present lists, even if a superseded one is deleted', async () => {
+    const id = await runSettled(CHAIN, [['list', GOOD]]);
+    await study.change(id, 'leave_out', ['S2']);
+    await study.change(id, 'add', [], { S3: 'three' });
+    await study.settle(id);
+    const { record } = study.get(id);
+    const [present] = Object.values(record.inputs).flatMap((input) => (input.kind === 'value' ? [] : input.id));
+    const listShown = (mayRead: (id: string) => boolean) =>
+      listLeftOutSamples(toSharedInvocation(record, (_, one) => mayRead(one))).map(({ name }) => name);
+    expect(listShown((one) => one === present)).toEqual(['S2']);
+    expect(listShown((one) => one !== present)).toEqual([]);
   });
 
   it('gives a sample sheet the rows of its samples', async () => {
