@@ -52,7 +52,8 @@ export function buildSampleTable(
     return [{ ...step, sharedJobs, awaitsReview, isPerSample: sharedJobs.length < step.jobs.length }];
   });
   const state = decideRunState(run.record.ended?.state, steps, stateOf);
-  const isPlanned = run.record.ended !== undefined;
+  // A run that has failed plans its remaining steps once the cause is removed.
+  const isPlanned = run.record.ended !== undefined && run.record.ended.state !== 'failed';
   const rows = samples.map((sample): SampleRow => {
     const jobs = jobsBySample.get(sample.name) ?? [];
     return { ...sample, jobs, state: decideSampleState(jobs.map(stateOf), state, isPlanned) };
@@ -92,7 +93,7 @@ function decideSampleState(jobs: readonly JobState[], run: RunState, isPlanned: 
   if (jobs.some(isActiveJobState)) return 'running';
   if (jobs.includes('paused')) return 'paused';
   // Steps that have no jobs yet may still get one for this sample.
-  if (!isPlanned) return run === 'blocked' ? 'paused' : 'running';
+  if (!isPlanned) return run === 'running' ? 'running' : 'paused';
   return jobs.length === 0 && run === 'cancelled' ? 'cancelled' : 'ok';
 }
 

@@ -66,6 +66,18 @@ it('follows samples through operations that filter, sort and give them the names
   expect(await findSamples(listFailedJobs(table)[0]?.id ?? '')).toEqual(['b']);
 });
 
+it('calls no sample done whose later steps a failure has kept from being planned', async () => {
+  const workflow = buildTestWorkflow(
+    list(),
+    buildToolStep('double', { one: [0, 'output'] }),
+    buildToolStep('double', { one: [1, 'out'], label: [1, 'out'] }),
+  );
+  const id = await study.start(workflow, await study.add({ a: 'A', b: 'bad' }));
+  await study.finish(2);
+  const { rows } = await study.untilState(id, 'failed');
+  expect(rows.map(({ state }) => state)).toEqual(['paused', 'failed']);
+});
+
 it('puts the jobs of both reads of a pair in one cell, and gives the steps of a subworkflow columns', async () => {
   const inner = buildTestWorkflow(list('paired'), buildToolStep('join_pair', { pair: [0, 'output'] }));
   const connections = [{ input: '0', inner: 0, from: { step: 1, output: 'out' } }];
