@@ -60,6 +60,13 @@ export function getStepProgress(record: InvocationRecord, step: number): Invocat
   return isRevisedStep(record, step) ? getRevisedPlan(record, step) : (record.forks?.[step] ?? record.steps[step]);
 }
 
+/** Counts the jobs of the current plans, except those of steps that have recorded no progress. */
+export function countPlannedJobs(record: InvocationRecord | undefined): number {
+  if (record === undefined) return 0;
+  const steps = Object.keys({ ...record.steps, ...record.forks, ...record.revision?.steps });
+  return steps.reduce((count, step) => count + (getStepProgress(record, Number(step))?.jobs ?? 1), 0);
+}
+
 type PlannedRecord = Pick<InvocationRecord, 'id' | 'forks' | 'revision' | 'plans'>;
 
 /** Whether a revision of the run has discarded the step's first plan. */

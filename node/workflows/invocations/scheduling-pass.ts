@@ -2,7 +2,7 @@
 
 import { hasPendingCompletionActions } from '../../../protocol/account/kinds/invocation.js';
 import { describeToolOrDataRequirement, type ToolOrDataRequirement } from '../../../protocol/account/needs.js';
-import type { AccountView, InvocationRecord } from '../../../protocol/account/records.js';
+import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { ReleaseGate } from '../../../protocol/releases/gate.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -32,7 +32,12 @@ import {
   type InvocationEndState,
 } from './finishing.js';
 import { findUnfinishedReplannedSteps } from './forks.js';
-import { type InvocationMessage, type ResolvedWorkflowInvocation, resolveInvocation } from './progress.js';
+import {
+  countPlannedJobs,
+  type InvocationMessage,
+  type ResolvedWorkflowInvocation,
+  resolveInvocation,
+} from './progress.js';
 import { isInternalError, isTransientError, toStepFailureMessage } from './step-errors.js';
 import { findMissingWorkflowOutputs, getStepReadiness, selectAwaitedJobs } from './step-readiness.js';
 import {
@@ -338,8 +343,4 @@ export class SchedulingPasses {
     // Request another scheduling pass, for the follow-up work of the finished invocation.
     one.isWanted = true;
   }
-}
-
-function countPlannedJobs(record: InvocationRecord | undefined): number {
-  return Object.values(record?.steps ?? {}).reduce((count, { jobs = 1 }) => count + jobs, 0);
 }

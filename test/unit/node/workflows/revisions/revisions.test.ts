@@ -4,7 +4,7 @@ import { buildBulkHistoryItemLogEntries } from '../../../../../node/data/dataset
 import { findCurrentAttempt, listEarlierAttempts } from '../../../../../node/data/provenance/attempts.js';
 import { toSharedInvocation } from '../../../../../node/data/sharing/withheld.js';
 import type { Toolbox } from '../../../../../node/toolbox/tool.js';
-import { getFirstImplicitCollectionId } from '../../../../../node/workflows/invocations/progress.js';
+import { countPlannedJobs, getFirstImplicitCollectionId } from '../../../../../node/workflows/invocations/progress.js';
 import { generateRevision } from '../../../../../node/workflows/revisions/revision.js';
 import { listLeftOutSamples, listSampleChanges } from '../../../../../node/workflows/revisions/sample-changes.js';
 import type { DraftLogEntry } from '../../../../../protocol/account/entry.js';
@@ -236,6 +236,7 @@ describe('a repaired run', () => {
     await study.change(id, 'add', [], { S2: 'two' });
     await study.settle(id);
     expect(study.results(id)[0]).toBe('[S1=double:S1(double(one)) S2=double:S2(double:S2(two))]');
+    expect(countPlannedJobs(study.get(id).record)).toBe(5);
   });
 });
 
